@@ -82,7 +82,8 @@ async fn run(settings: Settings) -> ExitCode {
             Ok(server) => server,
             Err(error) => return report_failure(with_causes(error.as_ref())),
         };
-        let (mut failure, mut old_copy) = (None, None);
+        let mut failure = None;
+        let mut old_copy = None;
         let must_repair = tokio::select! {
             () = signals.next() => false,
             reason = server.failed() => {

@@ -120,9 +120,12 @@ impl Server {
         let (opened, state, reader) = ports
             .serve_probes_during(start::data_dir::load(dir, &settings, level))
             .await?;
-        let (identity, committed) = (opened.identity, opened.recovered.hard_state.commit);
+        let identity = opened.identity;
+        let committed = opened.recovered.hard_state.commit;
 
-        let (clients, node, network) = (Shutdown::new(), Shutdown::new(), Shutdown::new());
+        let clients = Shutdown::new();
+        let node = Shutdown::new();
+        let network = Shutdown::new();
         let connections = PeerConnections::new(&settings, token, &opened, &tuning, &network)?;
         connections.load_quarantined_logs().await;
         let observers = Observers::open(identity.id, &settings, &reader, &ports.capacity);
@@ -149,7 +152,8 @@ impl Server {
         let gateway = serve_grpc(&services, &foundation, listener, server, &network);
         let starting = start::wiring::start_service_tasks(&services, &foundation, committed);
         let is_repair_due = ports.serve_probes_during(starting).await?;
-        let (http_address, grpc_address) = (ports.http_address, ports.grpc_address);
+        let http_address = ports.http_address;
+        let grpc_address = ports.grpc_address;
         tasks::local_commands::store_listen_addresses(&settings, &ports).await;
         ports.serve(&services, &clients);
         tracing::info!(http = %http_address, grpc = %grpc_address, node = identity.id.0, boot = identity.boot.0, "serving");
@@ -276,7 +280,8 @@ impl Server {
     /// Whether the failure reported by [`Server::failed`] was caused by a corrupt table that can be restored from other
     /// voters.
     pub async fn can_be_repaired(&self) -> bool {
-        let (status, verifier) = (self.handle.status(), self.verifier.clone());
+        let status = self.handle.status();
+        let verifier = self.verifier.clone();
         if status.failure.is_none() {
             return false;
         }
@@ -364,7 +369,8 @@ fn start_consensus(
     node: &Shutdown,
 ) -> anyhow::Result<(Handle, Arc<WriterMetrics>)> {
     let (core, handle, inbox) = Node::start(parts)?;
-    let (writer, peers) = (core.log_metrics(), &connections.peers);
+    let writer = core.log_metrics();
+    let peers = &connections.peers;
     peers.attach_raft_node(handle.clone(), inbox, reader.clone(), connections.has_token());
     drop(node.spawn(engine::urgent::run_with_priority(Box::pin(core.run()))));
     Ok((handle, writer))

@@ -28,7 +28,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     let hash = format!("{:08x}", crc.sum());
     println!("cargo::rustc-env=CONSOLE_HASH={hash}");
 
-    let (output, mut list) = (PathBuf::from(std::env::var("OUT_DIR")?), String::new());
+    let output = PathBuf::from(std::env::var("OUT_DIR")?);
+    let mut list = String::new();
     for (name, content) in files {
         let compressed = output.join(format!("{name}.gz"));
         let mut encoder = GzEncoder::new(File::create(&compressed)?, Compression::best());

@@ -35,14 +35,13 @@ impl SimulatedNode {
     /// Starts a node. The caller must pass the requests to [`SimulatedLog::serve`].
     pub fn start(mut settings: Settings) -> Starting {
         Box::pin(async move {
-            let (tuning, stopping) = (Tuning::default(), Shutdown::new());
+            let tuning = Tuning::default();
+            let stopping = Shutdown::new();
             let authenticator =
                 start::external_auth::create_authenticator(&settings.access.company, None).await?;
             let (ports, listener) = Ports::open(&mut settings).await?;
-            let (token, level) = (
-                ClusterToken::for_node(&settings.cluster, None),
-                tuning.feature_level,
-            );
+            let token = ClusterToken::for_node(&settings.cluster, None);
+            let level = tuning.feature_level;
             let forming =
                 start::data_dir::bootstrap_or_join(&settings, &token, listener, level, &ports.startup);
             let (dir, _) = Box::pin(forming).await?;
@@ -65,7 +64,8 @@ impl SimulatedNode {
                 stopping: &stopping,
             };
             let services = build_services(&context, authenticator);
-            let (cluster, applied) = (Arc::clone(&services.cluster), handle.applied());
+            let cluster = Arc::clone(&services.cluster);
+            let applied = handle.applied();
             stopping.spawn_until_shutdown(async move { cluster.catch_up_after_start(applied).await });
             stopping.spawn_until_shutdown(Arc::clone(&observers.discovery).run());
             stopping.spawn_until_shutdown(start::discovery::watch_members(handle, observers.discovery));

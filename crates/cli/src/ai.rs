@@ -218,11 +218,10 @@ async fn remove_entry(
     place: &NamespaceTarget,
     settings: &Settings,
 ) -> CommandResult {
-    let (mut context, route) = (place.write_context(settings).await?, way.route.release_mode());
-    let (whole, kept) = (
-        format!("{} {name}", kind.display_name()),
-        deleted.keep.map(|kept| kept.to_string()),
-    );
+    let mut context = place.write_context(settings).await?;
+    let route = way.route.release_mode();
+    let whole = format!("{} {name}", kind.display_name());
+    let kept = deleted.keep.map(|kept| kept.to_string());
     let (mut what, part) = match (&deleted.release, &kept) {
         (Some(version), _) => (
             format!("version {version} of {whole}"),
@@ -413,10 +412,8 @@ async fn template_variables(
     template: &str,
     place: &NamespaceTarget,
 ) -> Result<Option<String>, ClientError> {
-    let (client, named) = (
-        &mut context.client,
-        [("namespaceId", place.namespace.as_str()), ("promptKey", name)],
-    );
+    let client = &mut context.client;
+    let named = [("namespaceId", place.namespace.as_str()), ("promptKey", name)];
     let about = client
         .request_extension(Method::GET, "/v3/admin/ai/prompt/governance", &named)
         .await?;
@@ -450,11 +447,10 @@ async fn publish_version(
     way: &ChangeFlags,
     place: &NamespaceTarget,
 ) -> Result<VersionPublishResult, Failure> {
-    let (route, noun) = (
-        way.route.release_mode(),
-        file.map_or(AiEntryKind::Prompt, |_| AiEntryKind::Skill)
-            .display_name(),
-    );
+    let route = way.route.release_mode();
+    let noun = file
+        .map_or(AiEntryKind::Prompt, |_| AiEntryKind::Skill)
+        .display_name();
     confirm_if_protected(context, "publish", &format!("a version of {noun} {name}"), &route)?;
     let new = NewVersion {
         namespace: &place.namespace,

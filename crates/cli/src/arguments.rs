@@ -342,12 +342,14 @@ where
         let value = innermost_flag_value(&matches, setting.name)?;
         Some((setting.name.to_owned(), value))
     });
-    let (flags, file): (BTreeMap<_, _>, _) = (flags.collect(), arguments.env_file.as_deref());
+    let flags: BTreeMap<_, _> = flags.collect();
+    let file = arguments.env_file.as_deref();
     if let Some(Command::Dev(command)) = arguments.command {
         return load_dev_settings(command, flags, file);
     }
     // The settings file may be a pipe, so it is read only once.
-    let (path, in_file) = (file.unwrap_or(Path::new(".env")), OnceCell::new());
+    let path = file.unwrap_or(Path::new(".env"));
+    let in_file = OnceCell::new();
     let url = innermost_flag_value(&matches, "url");
     let read_file = |wanted: &Path| {
         let read = match (read_file(wanted), &arguments.command) {

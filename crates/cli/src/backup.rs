@@ -125,7 +125,8 @@ fn check_free_space(streamed: &StreamedResponse, dir: &Path) -> Result<(), Failu
 }
 
 async fn copy_response_body(mut streamed: StreamedResponse, out: &mut impl Write) -> Result<(), Failure> {
-    let (progress, mut received) = (Progress::new(None, Unit::Bytes), 0);
+    let progress = Progress::new(None, Unit::Bytes);
+    let mut received = 0;
     while let Some(bytes) = streamed.next_chunk().await? {
         received += bytes.len() as u64;
         progress.set_position(received);
@@ -205,7 +206,8 @@ fn config_secrets_hint(secrets: &BackupSecrets) -> String {
 fn list(file: &Path, json: bool) -> CommandResult {
     let mut rows = Vec::new();
     for_each_config(&Backup::open(file)?, |config| {
-        let (entry, key) = (&config.entry, &config.entry.key);
+        let entry = &config.entry;
+        let key = &config.entry.key;
         let names = [
             key.public_namespace(),
             key.group(),

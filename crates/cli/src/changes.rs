@@ -23,7 +23,8 @@ pub(super) async fn run(command: &ChangesCommand, settings: &Settings) -> Comman
     let since_ms = i64::try_from(command.since.as_millis()).unwrap_or(i64::MAX);
     let from_ms = clock::wall_ms().saturating_sub(since_ms).to_string();
     let mut items = Vec::new();
-    let (mut below, mut path) = (String::new(), AUDIT_API_PATH);
+    let mut below = String::new();
+    let mut path = AUDIT_API_PATH;
     loop {
         let params = [
             ("fromMs", from_ms.as_str()),

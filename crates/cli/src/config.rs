@@ -202,7 +202,8 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
 }
 
 async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResult {
-    let (from, pattern) = (&command.from, &command.pattern);
+    let from = &command.from;
+    let pattern = &command.pattern;
     let listed = context.client.configs(from, "", pattern).await?;
     let ai = Promotion::plan(&mut context, from, &command.to, pattern).await?;
     if listed.is_empty() && !ai.has_matches() {

@@ -221,7 +221,8 @@ impl DevServer {
     /// # Errors
     /// The directory could not be deleted.
     pub fn delete_data_dir(self) -> Result<(), String> {
-        let (dir, until) = (self.dir.keep(), clock::now() + DELETE_TIMEOUT);
+        let dir = self.dir.keep();
+        let until = clock::now() + DELETE_TIMEOUT;
         loop {
             match std::fs::remove_dir_all(&dir) {
                 Ok(()) => return Ok(()),

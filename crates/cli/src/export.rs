@@ -253,7 +253,8 @@ async fn copy_items_to_target(
         drop(sender);
         ignore_closed_channel(read)
     };
-    let (mut ours, mut report) = (LocalItems::default(), Report::default());
+    let mut ours = LocalItems::default();
+    let mut report = Report::default();
     let taking = write_items(receiver, target, pass, &mut ours, secrets, &mut report);
     let (read, mut done) = tokio::join!(Box::pin(reading), Box::pin(taking));
     if read.is_ok() && done.is_ok() {

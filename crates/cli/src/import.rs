@@ -166,8 +166,10 @@ struct ImportBatchResponse {
 impl Import {
     /// Selects the sync base of the source, after comparing the source with the bases of other addresses.
     async fn select_base(&mut self, origin: &ImportOrigin, how: &MigrationOptions) -> Result<(), Failure> {
-        let (address, stored) = (origin.to_string(), last_synced::read(&mut self.client).await?);
-        let (id, mut others) = (RegistryId::from_address(&address), stored.unwrap_or_default());
+        let address = origin.to_string();
+        let stored = last_synced::read(&mut self.client).await?;
+        let id = RegistryId::from_address(&address);
+        let mut others = stored.unwrap_or_default();
         others
             .retain(|it| it.registry != id && self.filter.includes_namespace(it.key.namespace_id().as_str()));
         let md5s = origin.config_md5s(&self.filter, &others).await?;

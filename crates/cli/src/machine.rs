@@ -128,10 +128,8 @@ async fn set_instances_enabled(
             ));
         }
     }
-    let (instances, state) = (
-        format_count(count, "instance"),
-        if is_enabled { "online" } else { "offline" },
-    );
+    let instances = format_count(count, "instance");
+    let state = if is_enabled { "online" } else { "offline" };
     let was_in_state = found.iter().all(|instance| instance.is_taken_out != is_enabled);
     let done = match (is_enabled, time) {
         _ if was_in_state && time.is_none() && others.is_empty() => {

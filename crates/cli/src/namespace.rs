@@ -270,10 +270,8 @@ fn describe_rules(id: &str, rules: &[Value]) -> String {
 /// Version 0.3 servers return none of this.
 fn describe_rule_effects(meant: &Value, at: usize, arguments: &str) -> String {
     let mut text = String::new();
-    let (approvers, left_open) = (
-        json_string_array(&meant["approvers"][at]),
-        json_string_array(&meant["leftOpen"]),
-    );
+    let approvers = json_string_array(&meant["approvers"][at]);
+    let left_open = json_string_array(&meant["leftOpen"]);
     if !approvers.is_empty() {
         text.push_str(&format!("\neligible approvers: {}", approvers.join(", ")));
     }

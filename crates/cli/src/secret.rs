@@ -42,10 +42,8 @@ pub(super) async fn run(command: &SecretCommand, settings: &Settings) -> Command
 }
 
 async fn set(mut context: Context, change: &SecretChange) -> CommandResult {
-    let (options, name) = (
-        change.release.release_mode(),
-        format!("{}/{}", change.namespace, change.name),
-    );
+    let options = change.release.release_mode();
+    let name = format!("{}/{}", change.namespace, change.name);
     let value = read_value(&name)?;
     if !options.is_dry_run {
         context.confirm_write(&format!("set secret {name}"))?;
@@ -59,10 +57,8 @@ async fn set(mut context: Context, change: &SecretChange) -> CommandResult {
         .client
         .set_secret(id, &value, &change.message, &options)
         .await?;
-    let (count, suffix) = (
-        format_count(configs, "config"),
-        proposal_message_suffix(&released, &options),
-    );
+    let count = format_count(configs, "config");
+    let suffix = proposal_message_suffix(&released, &options);
     let effect = match (configs, options.is_dry_run, options.becomes_proposal()) {
         (0, ..) => format!("; refer to it as ${{rnacos.secret.{}}}", change.name),
         (_, true, false) => format!(" and release it to {count}"),
@@ -119,10 +115,8 @@ fn read_value(name: &str) -> Result<String, Failure> {
 }
 
 async fn remove(mut context: Context, change: &SecretChange) -> CommandResult {
-    let (options, name) = (
-        change.release.release_mode(),
-        format!("{}/{}", change.namespace, change.name),
-    );
+    let options = change.release.release_mode();
+    let name = format!("{}/{}", change.namespace, change.name);
     if !options.is_dry_run {
         context.confirm_write(&format!("delete secret {name}"))?;
     }

@@ -39,7 +39,8 @@ impl ServerSelection {
         let node = self
             .is_any_setting_set(&DATA_DIR_SETTINGS)
             .then(|| LocalNode::from_data_dir(&directory));
-        let (directory, url) = (directory.display(), self.effective_url());
+        let directory = directory.display();
+        let url = self.effective_url();
         let network = &mut settings.network;
         match node {
             Some(LocalNode::Running(node)) => {
@@ -65,8 +66,9 @@ impl ServerSelection {
                     )?;
                 }
                 if !self.is_set_by_flag(&HTTP_PORT_SETTINGS) || network.http_port == 0 || url.is_none() {
-                    (network.host, network.http_port, network.grpc_port) =
-                        (node.http.ip(), port, node.grpc_port);
+                    network.host = node.http.ip();
+                    network.http_port = port;
+                    network.grpc_port = node.grpc_port;
                 }
             }
             Some(LocalNode::Stopped) if url.is_none() || self.is_set_by_flag(&DATA_DIR_SETTINGS) => {

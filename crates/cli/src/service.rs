@@ -89,7 +89,8 @@ async fn deregister(
     address: &str,
     must_exist: bool,
 ) -> CommandResult {
-    let (service, wanted) = (&name.service, split_host_port(address));
+    let service = &name.service;
+    let wanted = split_host_port(address);
     match context.client.instances(service_key(name)).await {
         Ok(there) if there.is_empty() => {
             let reason = typo_hints::missing_service_message(&mut context.client, service_key(name)).await;

@@ -117,7 +117,8 @@ async fn run(
     settings: &Settings,
     must_exist: bool,
 ) -> CommandResult {
-    let (dir, json) = (&settings.storage.dir, server.json);
+    let dir = &settings.storage.dir;
+    let json = server.json;
     let response = if is_remote(server) {
         Some(remote::execute(request, &password, server, settings).await?)
     } else if crate::profile::has_login_flag(server) {

@@ -57,7 +57,8 @@ where
         shown: 0,
         is_stdout_closed: false,
     };
-    let (mut has_begun, mut was_away) = (false, false);
+    let mut has_begun = false;
+    let mut was_away = false;
     loop {
         match watch_until_disconnected(&mut context.client, &mut watched, count, &mut has_begun).await {
             Ok(()) => return Ok(Output::default()),
@@ -236,7 +237,8 @@ fn instance_diff_lines(before: &[Instance], after: &[Instance]) -> Vec<String> {
         })
         .collect()
     };
-    let (mut before, after) = (by_place(before), by_place(after));
+    let mut before = by_place(before);
+    let after = by_place(after);
     let mut lines = Vec::new();
     for (place, it) in after {
         let state = if it.healthy == "true" { "" } else { " unhealthy" };

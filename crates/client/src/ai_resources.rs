@@ -47,10 +47,8 @@ impl Client {
     /// # Errors
     /// The server rejects the request or does not respond.
     pub async fn resource_names(&mut self, kind: Kind, namespace: &str) -> Result<Option<Vec<String>>> {
-        let (list, [namespace, _]) = (
-            resource_route_path(kind, "/list"),
-            resource_identity_params(kind, namespace, ""),
-        );
+        let list = resource_route_path(kind, "/list");
+        let [namespace, _] = resource_identity_params(kind, namespace, "");
         let asked = ApiRequest {
             method: &Method::GET,
             path: &list,
@@ -168,7 +166,8 @@ impl Client {
     /// # Errors
     /// The file is too large, or the server rejects the request or does not respond.
     pub async fn download_skill_zip(&mut self, path: &str, params: &[(&str, &str)]) -> Result<Bytes> {
-        let (mut response, mut packed) = (self.request_streamed(path, params).await?, Vec::new());
+        let mut response = self.request_streamed(path, params).await?;
+        let mut packed = Vec::new();
         while let Some(part) = response.next_chunk().await? {
             packed.extend_from_slice(&part);
             if packed.len() > skill::ZIP_BYTES_MAX {

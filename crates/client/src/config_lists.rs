@@ -109,7 +109,8 @@ impl Client {
         group: &str,
         data_id: &str,
     ) -> Result<Vec<ListedConfig>> {
-        let (group, data_id) = (substring_pattern(group), substring_pattern(data_id));
+        let group = substring_pattern(group);
+        let data_id = substring_pattern(data_id);
         self.list_configs((namespace, &group, &data_id), None).await
     }
 
@@ -123,7 +124,8 @@ impl Client {
         group: &str,
         data_id: &str,
     ) -> Result<Vec<ListedConfig>> {
-        let (group, data_id) = (substring_pattern(group), substring_pattern(data_id));
+        let group = substring_pattern(group);
+        let data_id = substring_pattern(data_id);
         self.list_configs((namespace, &group, &data_id), Some("ignoreCase"))
             .await
     }
@@ -178,7 +180,8 @@ impl Client {
 
     async fn list_config_pages(&mut self, key: ResourceKey<'_>) -> Result<Vec<ListedConfig>> {
         let size = CONFIG_LIST_PAGE_SIZE.to_string();
-        let (mut found, mut seen) = (Vec::new(), 0);
+        let mut found = Vec::new();
+        let mut seen = 0;
         for number in 1_u64.. {
             let number = number.to_string();
             let page = [
@@ -238,7 +241,9 @@ impl Client {
         let Ok(mut lines) = self.transport.stream(path, &params).await? else {
             return Ok(None);
         };
-        let (mut found, mut received, mut bytes) = (Vec::new(), Vec::new(), 0);
+        let mut found = Vec::new();
+        let mut received = Vec::new();
+        let mut bytes = 0;
         while let Some(part) = lines.next_chunk().await? {
             bytes += part.len();
             if bytes > COMPACT_LIST_BYTES_MAX {

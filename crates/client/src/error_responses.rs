@@ -126,7 +126,8 @@ pub(super) fn error_from_v3_code(response: &HttpResponse, code: i64, body: &Valu
 }
 
 fn error_from_message(response: &HttpResponse, code: Option<i64>, reported: &str) -> ClientError {
-    let (status, mut cause) = (response.status.as_u16(), reason_of(response));
+    let status = response.status.as_u16();
+    let mut cause = reason_of(response);
     let reason = match readable_message(reported) {
         reason if !reason.is_empty() => reason,
         // Nacos 3 rejects role and permission requests with a successful HTTP status.

@@ -59,7 +59,8 @@ impl Client {
     }
 
     async fn history_page(&mut self, key: ResourceKey<'_>, number: usize) -> Result<(Vec<Version>, u64)> {
-        let (number, size) = (number.to_string(), HISTORY_PAGE_SIZE.to_string());
+        let number = number.to_string();
+        let size = HISTORY_PAGE_SIZE.to_string();
         let page = [("pageNo", number.as_str()), ("pageSize", &size)];
         let params = [v3_config_params(key), page.to_vec()].concat();
         let response = match self
@@ -136,7 +137,8 @@ impl Client {
 
     /// ID of the next entry in the config's history, skipping changes to gray versions.
     async fn next_history_id(&mut self, key: ResourceKey<'_>, number: u64) -> Result<Option<u64>> {
-        let (mut next, mut seen) = (None, 0);
+        let mut next = None;
+        let mut seen = 0;
         for page in 1.. {
             let (versions, total) = self.history_page(key, page).await?;
             seen += versions.len() as u64;

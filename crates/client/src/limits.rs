@@ -187,7 +187,8 @@ impl Client {
     /// The server does not respond.
     pub async fn requires_login(&self) -> Result<bool> {
         let mut without = self.clone();
-        (without.transport.credentials, without.transport.token) = (Credentials::None, None);
+        without.transport.credentials = Credentials::None;
+        without.transport.token = None;
         match without.config_count("public").await {
             Err(error @ ClientError::Unreachable(_)) => Err(error),
             counted => Ok(matches!(counted, Err(ClientError::NotAllowed(_)))),

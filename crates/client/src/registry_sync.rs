@@ -217,7 +217,9 @@ impl Client {
         product: Product,
     ) -> Result<NamespaceServices> {
         let size = SERVICES_PER_PAGE.to_string();
-        let (mut names, mut found, mut helpers) = (BTreeSet::new(), Vec::new(), Vec::new());
+        let mut names = BTreeSet::new();
+        let mut found = Vec::new();
+        let mut helpers = Vec::new();
         // Nacos 1 counts the pages of this list from 0.
         for number in u64::from(product != Product::Nacos1).. {
             let number = number.to_string();
@@ -245,7 +247,8 @@ impl Client {
                 Value::Array(services) => (services, u64::MAX),
                 page => parse_page(&page)?,
             };
-            let (mut without, known) = (Vec::new(), names.len());
+            let mut without = Vec::new();
+            let known = names.len();
             for service in &services {
                 let (group, name) = parse_group_and_name(service);
                 // A page beyond the last one can repeat the first.

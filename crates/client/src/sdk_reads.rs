@@ -83,10 +83,8 @@ impl Client {
             .request_v3(Method::GET, "/v3/client/cs/config", &v3_config_params(key))
             .await?
         {
-            let (content, md5) = (
-                first_field_as_string(&found, &["content"]),
-                first_field_as_string(&found, &["md5"]),
-            );
+            let content = first_field_as_string(&found, &["content"]);
+            let md5 = first_field_as_string(&found, &["md5"]);
             return Ok(of(
                 first_field_as_string(&found, &["beta"]) == "true",
                 content.as_bytes(),

@@ -140,7 +140,8 @@ impl Client {
             first.map_err(|error| grpc_connection_error(&error))?;
             let (received, pushes) = mpsc::channel(QUEUED_MESSAGES_MAX);
             let sender = RequestSender { channel, token };
-            let (mut task, checker) = (JoinSet::new(), sender.clone());
+            let mut task = JoinSet::new();
+            let checker = sender.clone();
             task.spawn(async move {
                 let Err(ended) = tokio::select! {
                     ended = checker.channel.clone().run_stream(waiting, &received) => ended,

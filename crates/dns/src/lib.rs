@@ -78,7 +78,8 @@ impl DnsServer {
             zone,
             counters,
         } = self;
-        let (services, tasks) = (Arc::clone(services), stopping.clone());
+        let services = Arc::clone(services);
+        let tasks = stopping.clone();
         stopping.spawn_until_shutdown(async move {
             while services
                 .cluster

@@ -48,7 +48,8 @@ pub(super) async fn serve(listener: TcpListener, answerer: Arc<DnsResponder>, ta
             answerer.counters.evicted.fetch_add(1, Relaxed);
         }
         let connection = Connection::new(stream, requester.ip(), started, Arc::clone(&answerer));
-        let (heard_us, stopped) = (Arc::clone(&connection.last_query_us), tasks.wait_for_signal());
+        let heard_us = Arc::clone(&connection.last_query_us);
+        let stopped = tasks.wait_for_signal();
         let task = tasks.spawn(async move {
             tokio::select! {
                 () = stopped => {}

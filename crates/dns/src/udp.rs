@@ -17,8 +17,10 @@ const DATAGRAM_BYTES_MAX: usize = 1 << 16;
 
 /// Serves UDP queries. Never returns.
 pub(super) async fn serve(socket: UdpSocket, answerer: Arc<DnsResponder>) {
-    let (mut buffer, mut scratch) = (vec![0; DATAGRAM_BYTES_MAX], ResponseBuffers::default());
-    let (mut budgets, started) = (AddressRateLimits::default(), clock::now());
+    let mut buffer = vec![0; DATAGRAM_BYTES_MAX];
+    let mut scratch = ResponseBuffers::default();
+    let mut budgets = AddressRateLimits::default();
+    let started = clock::now();
     loop {
         let (length, asker) = match socket.recv_from(&mut buffer).await {
             Ok(received) => received,

@@ -7,7 +7,8 @@ use std::io::{self, BufReader, BufWriter, Read, Write};
 use domain::syntax::{self, Format};
 
 fn main() -> io::Result<()> {
-    let (mut texts, mut responses) = (BufReader::new(io::stdin()), BufWriter::new(io::stdout()));
+    let mut texts = BufReader::new(io::stdin());
+    let mut responses = BufWriter::new(io::stdout());
     loop {
         let mut head = [0; 5];
         match texts.read_exact(&mut head) {

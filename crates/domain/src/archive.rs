@@ -239,7 +239,8 @@ impl Archive {
             }
             None => Manifest::default(),
         };
-        let (mut configs, mut unrecognized) = (Vec::new(), Vec::new());
+        let mut configs = Vec::new();
+        let mut unrecognized = Vec::new();
         for (place, name) in names {
             let path = of_root(&name);
             if path

@@ -145,7 +145,8 @@ impl AdmissionController {
     /// Admits, delays or rejects a request, and charges its cost to the client unless it is rejected.
     pub fn admit_request(&mut self, request: &Request<'_>, now: Duration) -> AdmissionDecision {
         let by_share = self.fair_share.required_delay(request, now);
-        let (mut longest, mut observed) = ((by_share, ThrottleReason::Pressure), None);
+        let mut longest = (by_share, ThrottleReason::Pressure);
+        let mut observed = None;
         self.for_each_rate_limiter(request, |number, limit, pace, rate| {
             let wait = pace.required_delay(now, 1, rate, RATE_LIMIT_BURST_DURATION);
             if limit.observes && !wait.is_zero() {

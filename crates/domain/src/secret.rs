@@ -318,7 +318,8 @@ mod tests {
     #[test]
     fn delayed_rotation_keeps_a_newer_version() {
         let key = ConfigKey::new(&NamespaceId::new(""), "group", "app.yaml");
-        let (mut secret, mut secrets) = (Secret::default(), Secrets::default());
+        let mut secret = Secret::default();
+        let mut secrets = Secrets::default();
         let version = SecretVersion {
             number: 0,
             value: EncryptedValue {

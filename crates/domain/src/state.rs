@@ -354,7 +354,8 @@ impl LoadedState {
         digest += Digest::of_feature_level(level);
         digest += LoadedState::naming_digest(tables)?;
         digest += LoadedState::table_digest(row_codec::resource::AI_RESOURCES, tables)?;
-        let (mut rules, mut proposals) = (Rules::default(), ProposalIndex::default());
+        let mut rules = Rules::default();
+        let mut proposals = ProposalIndex::default();
         for table in row_codec::proposal::TABLES {
             for row in tables.scan(table, &[]) {
                 let (key, row) = row?;

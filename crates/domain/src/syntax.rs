@@ -178,7 +178,8 @@ fn check_json(text: &str) -> Result<(), PositionedError> {
 /// unterminated comment is left in place.
 fn without_comments(text: &str) -> Vec<u8> {
     let mut bytes = text.as_bytes().to_vec();
-    let (mut at, mut is_quoted) = (0, false);
+    let mut at = 0;
+    let mut is_quoted = false;
     while let Some(&byte) = bytes.get(at) {
         match byte {
             b'"' => is_quoted = !is_quoted,

@@ -87,7 +87,8 @@ mod tests {
     #[test]
     fn headroom_is_reserved_for_addresses_with_few_connections() {
         let addresses = Arc::new(ConnectionsByAddress::default());
-        let (leaking, other) = (IpAddr::from([10, 0, 0, 1]), IpAddr::from([10, 0, 0, 2]));
+        let leaking = IpAddr::from([10, 0, 0, 1]);
+        let other = IpAddr::from([10, 0, 0, 2]);
         let mut leaked: Vec<_> = (0..HEADROOM_CONNECTIONS_PER_ADDRESS)
             .map(|_| addresses.track(leaking))
             .collect();

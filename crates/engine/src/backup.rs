@@ -183,7 +183,8 @@ impl Backup {
     /// # Errors
     /// The file is corrupt or incomplete.
     pub fn verify(&self) -> Result<BackupItemCounts, BackupError> {
-        let (mut counts, mut pinned) = (BackupItemCounts::default(), BTreeMap::<_, BTreeSet<_>>::new());
+        let mut counts = BackupItemCounts::default();
+        let mut pinned = BTreeMap::<_, BTreeSet<_>>::new();
         for row in self.file.rows()? {
             let row = row?;
             counts.secrets += u64::from(has_secret(&row)?);

@@ -245,7 +245,8 @@ mod tests {
 
     #[test]
     fn configs_reduce_budgets_but_not_configured_connection_limit() {
-        let (derived, chosen) = (capacity_with_memory(24 * GIB), Capacity::new(24 * GIB, 500, 400));
+        let derived = capacity_with_memory(24 * GIB);
+        let chosen = Capacity::new(24 * GIB, 500, 400);
         for capacity in [&derived, &chosen] {
             capacity.set_config_bytes(16 * GIB);
             assert_eq!(

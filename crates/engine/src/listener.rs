@@ -316,7 +316,9 @@ impl Listener {
             capacity,
         } = self;
         let mut server = ListenerState::new(peer_server, other, limits, local, metrics, clients, network);
-        (server.tls, server.files, server.capacity) = (tls, files, capacity);
+        server.tls = tls;
+        server.files = files;
+        server.capacity = capacity;
         let server = Arc::new(server);
         drop(network.spawn(server.clone().accept(tcp)));
         drop(network.spawn(server.forward_stop_signals()));

@@ -58,7 +58,8 @@ pub fn load(setting: Option<&str>, data_dir: &Path) -> Result<Reloadable<KeyRing
     let Some(setting) = setting else {
         return Reloadable::load(Vec::new(), || Ok(KeyRing::default()));
     };
-    let (is_optional, data_dir) = (setting.starts_with('-'), data_dir.to_owned());
+    let is_optional = setting.starts_with('-');
+    let data_dir = data_dir.to_owned();
     let path = PathBuf::from(setting.strip_prefix('-').unwrap_or(setting));
     Reloadable::load(vec![path.clone()], move || match read_file(&path, &data_dir) {
         Err(KeyFileError::Unreadable(error)) if is_optional && error.kind() == io::ErrorKind::NotFound => {
@@ -123,7 +124,8 @@ impl KeyRing {
 
     /// Encrypts a value of a secret. `None` if this node does not have the encryption key.
     pub fn encrypt(&self, key: KeyFingerprint, id: &SecretId, value: &[u8]) -> Option<EncryptedValue> {
-        let (cipher, nonce) = (self.key(key)?, rand::random());
+        let cipher = self.key(key)?;
+        let nonce = rand::random();
         let mut buffer = Vec::with_capacity(value.len() + AUTH_TAG_BYTES);
         buffer.extend_from_slice(value);
         cipher
@@ -171,7 +173,8 @@ mod tests {
     #[test]
     fn value_decrypts_only_with_its_key_and_name() {
         let ring = |text: &str| KeyRing::parse(text.as_bytes()).unwrap();
-        let (old, new) = (generate_key(), generate_key());
+        let old = generate_key();
+        let new = generate_key();
         let id = SecretId::new(&NamespaceId::new("prod"), "db");
         let value = ring(&old)
             .encrypt(ring(&old).fingerprints()[0], &id, b"hunter2")
@@ -203,8 +206,9 @@ mod tests {
         ];
         for seed in 0..500 {
             let mut random = StdRng::seed_from_u64(seed);
-            let (mut text, mut keys, mut first_invalid) =
-                (["", "\u{feff}"][seed as usize % 2].to_owned(), 0, None);
+            let mut text = ["", "\u{feff}"][seed as usize % 2].to_owned();
+            let mut keys = 0;
+            let mut first_invalid = None;
             for number in 1..random.random_range(1..8) {
                 match random.random_range(0..10) {
                     0 => {

@@ -234,7 +234,8 @@ mod tests {
         let frame = pieces.concat();
         let (prefix, member) = frame.split_at(PREFIX_BYTES);
         assert_eq!(prefix, [&[1][..], &(member.len() as u32).to_be_bytes()].concat());
-        let (mut decoder, mut message) = (GzDecoder::new(member), Vec::new());
+        let mut decoder = GzDecoder::new(member);
+        let mut message = Vec::new();
         decoder.read_to_end(&mut message).expect("gzip");
         assert!(decoder.into_inner().is_empty(), "one member");
         message
@@ -251,7 +252,8 @@ mod tests {
             let mut blocks = Vec::new();
             // The per-message bytes can have any length, because the client chooses the request ID.
             for own in [0, 1, 65_535, 65_536, 200_000] {
-                let (head, tail) = (vec![b'h'; own], vec![b't'; own]);
+                let head = vec![b'h'; own];
+                let tail = vec![b't'; own];
                 let pieces = json
                     .gzip_frame(&[b"00000", &*head].concat(), &tail)
                     .expect("compressed");

@@ -45,7 +45,8 @@ struct PriorityTask {
 /// # Cancel safety
 /// Dropping the future drops `work`.
 pub async fn run_with_priority(work: impl Future<Output = ()> + Send + 'static) {
-    let (work, runtime) = (Box::pin(work), Handle::current());
+    let work = Box::pin(work);
+    let runtime = Handle::current();
     // A single-threaded runtime may run in virtual time, and its owner does not expect a second thread.
     if runtime.runtime_flavor() != RuntimeFlavor::MultiThread {
         return work.await;

@@ -279,7 +279,8 @@ mod tests {
 
     #[test]
     fn connection_cannot_exceed_its_budget() {
-        let (connection, process) = (MemoryBudget::new(64 << 10), MemoryBudget::new(1 << 20));
+        let connection = MemoryBudget::new(64 << 10);
+        let process = MemoryBudget::new(1 << 20);
         let mut room = BodyReservation::new(&connection, &process);
         room.grow_to(1).unwrap();
         room.grow_to(40 << 10).unwrap();

@@ -68,7 +68,8 @@ pub(super) async fn collect_config_metrics(
                 .spawn(async move { client.query_config_metrics(&asked).await })
         })
         .collect();
-    let (mut all, mut bytes) = (BTreeMap::new(), 0);
+    let mut all = BTreeMap::new();
+    let mut bytes = 0;
     for answer in responses {
         let Some(answer) = answer.await.ok().flatten() else {
             continue;

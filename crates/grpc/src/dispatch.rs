@@ -257,7 +257,8 @@ impl Failure {
 impl From<Error> for Failure {
     fn from(error: Error) -> Failure {
         let reply = api_code::to_grpc_error(&error);
-        let (code, message) = (reply.code, reply.message);
+        let code = reply.code;
+        let message = reply.message;
         match reply.throws {
             true => Failure::Exception { code, message },
             false => Failure::Response { code, message },
@@ -371,10 +372,8 @@ pub(super) async fn dispatch_request(
         operation: ("gRPC", row.name),
         is_write: admission::is_write(row.name),
     };
-    let (tally, client) = (
-        clients.request_stats.record_request(&counted, clock::now()),
-        admission::admission_client_key(&call),
-    );
+    let tally = clients.request_stats.record_request(&counted, clock::now());
+    let client = admission::admission_client_key(&call);
     let response = match is_full || clients.admission.is_throttling_active() || slot.has_queued_requests() {
         // Boxed to keep the future small, because few requests go through admission control.
         true => {

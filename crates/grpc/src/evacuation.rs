@@ -21,13 +21,12 @@ const PYTHON_SETTLE_MS: u64 = 3_000;
 
 /// Never returns.
 pub(super) async fn evacuate_clients(gateway: Arc<Gateway>) {
-    let (mut requests, mut before) = (MoveRequests::default(), None);
+    let mut requests = MoveRequests::default();
+    let mut before = None;
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
-        let (impairment, resolver) = (
-            gateway.readiness.impairment(),
-            &gateway.services().configs.releases.resolver,
-        );
+        let impairment = gateway.readiness.impairment();
+        let resolver = &gateway.services().configs.releases.resolver;
         let without_key = match impairment {
             Some(_) => None,
             None => resolver.connections_to_redirect().await,

@@ -90,7 +90,8 @@ mod tests {
     fn chunks_are_consumed_in_order_at_any_size() {
         for portion in 1..9 {
             let mut frame = Frame(["abc", "", "defg"].map(|piece| Bytes::from_static(piece.as_bytes())));
-            let (mut taken, mut left) = (Vec::new(), frame.len());
+            let mut taken = Vec::new();
+            let mut left = frame.len();
             while left > 0 {
                 let piece = frame.take(portion);
                 assert!(!piece.is_empty() && piece.len() <= portion);

@@ -284,7 +284,8 @@ pub(super) fn check_pattern_access(
     check: &mut PermissionCheck<'_>,
 ) -> Result<(), AccessDenied> {
     let mut parts = text.split(">>");
-    let (namespace, group) = (parts.next().unwrap_or_default(), parts.next());
+    let namespace = parts.next().unwrap_or_default();
+    let group = parts.next();
     if namespace.contains('*') {
         return check(AccessRequirement::Administrator);
     }

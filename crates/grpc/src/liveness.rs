@@ -90,10 +90,8 @@ fn check_client_liveness(
     let ms = Duration::from_millis;
     let asked = asked.filter(|asked| asked.last_message_ms == last_message_ms);
     let ago = asked.map(|asked| ms(now.saturating_sub(asked.at_ms)));
-    let (silent, stuck) = (
-        ms(client.idle_ms()),
-        ms(client.pushes.queue().stall_duration_ms()),
-    );
+    let silent = ms(client.idle_ms());
+    let stuck = ms(client.pushes.queue().stall_duration_ms());
     match liveness_action(silent, stuck, ago) {
         LivenessAction::None => None,
         LivenessAction::Wait => asked,
@@ -131,7 +129,8 @@ impl DisconnectSummary {
     fn add(&mut self, id: &str, ip: &str, silent: Duration, stuck: Duration) {
         if self.count < EXAMPLES_MAX {
             let comma = if self.count == 0 { "" } else { ", " };
-            let (silent, stuck) = (silent.as_secs(), stuck.as_secs());
+            let silent = silent.as_secs();
+            let stuck = stuck.as_secs();
             // Writing to a string never fails.
             let _ = write!(
                 self.examples,

@@ -121,7 +121,8 @@ impl ClientConnections for Connections {
         clients.sort_by_key(|client| client.registered_ms);
         let leaving = clients.split_off(keep.min(clients.len()));
         let count = leaving.len();
-        let (metrics, to) = (Arc::clone(self.metrics()), to.cloned());
+        let metrics = Arc::clone(self.metrics());
+        let to = to.cloned();
         self.shutdown_signal().spawn_until_shutdown(async move {
             redirect_in_batches(&leaving, to.as_ref(), &metrics, || true).await
         });

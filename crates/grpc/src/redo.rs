@@ -99,10 +99,8 @@ fn parse_key(kind: RedoRequestKind, payload: &Payload) -> Option<RedoKey> {
         service_name: Text<'a>,
     }
     let named: ServiceNameFields<'_> = payload.read().ok()?;
-    let (namespace, group) = (
-        named.namespace.unwrap_or_default(),
-        named.group_name.unwrap_or_default(),
-    );
+    let namespace = named.namespace.unwrap_or_default();
+    let group = named.group_name.unwrap_or_default();
     Some((
         kind,
         handlers::service_key(&namespace, &group, &named.service_name).ok()?,

@@ -80,13 +80,13 @@ static AUTH_ROUTE_TABLE: &[Route] = route_table! {
 /// POST `/login`: the response is the same in all API versions. The console identifies itself with a header; it gets an
 /// error for a wrong password even while applications need no authentication.
 fn login(call: Call<'_>) -> Result<HandlerOutput> {
-    let (services, request, params) = (call.services, call.request, &call.params);
+    let services = call.services;
+    let request = call.request;
+    let params = &call.params;
     let user = params.required("username")?.to_owned();
     let password = params.required("password")?.to_owned();
-    let (from, strict) = (
-        guard::trusted_client_ip(request),
-        request.header(cookie::CONSOLE_HEADER).is_some(),
-    );
+    let from = guard::trusted_client_ip(request);
+    let strict = request.header(cookie::CONSOLE_HEADER).is_some();
     let services = Arc::clone(services);
     let is_blank = user.trim().is_empty() || password.trim().is_empty();
     Ok(HandlerOutput::deferred(async move {
@@ -162,7 +162,8 @@ fn create_first_admin(call: Call<'_>) -> Result<HandlerOutput> {
     let dialect = call.route.dialect;
     let password = call.params.get("password").map(str::to_owned);
     let code = call.params.get("setupCode").unwrap_or_default().to_owned();
-    let (services, from) = (Arc::clone(call.services), guard::trusted_client_ip(call.request));
+    let services = Arc::clone(call.services);
+    let from = guard::trusted_client_ip(call.request);
     Ok(HandlerOutput::deferred(async move {
         if services.access.user_directory().is_initialized() {
             return Ok(admin_exists_reply(dialect));
@@ -193,10 +194,8 @@ fn admin_exists_reply(dialect: Dialect) -> Reply {
 
 /// POST `/users`: creates a user.
 fn create_user(call: Call<'_>) -> Result<HandlerOutput> {
-    let (user, password) = (
-        call.params.required("username")?.to_owned(),
-        call.params.required("password")?.to_owned(),
-    );
+    let user = call.params.required("username")?.to_owned();
+    let password = call.params.required("password")?.to_owned();
     await_change_and_reply(call, "create user ok!", move |services, caller| async move {
         services
             .access
@@ -210,10 +209,8 @@ fn create_user(call: Call<'_>) -> Result<HandlerOutput> {
 /// tokens stay valid until they expire. With `oldPassword`, the current password must match it. Console users must
 /// provide it to change their own password, because another person may be using their session.
 fn set_password(call: Call<'_>) -> Result<HandlerOutput> {
-    let (user, password) = (
-        call.params.required("username")?.to_owned(),
-        call.params.required("newPassword")?.to_owned(),
-    );
+    let user = call.params.required("username")?.to_owned();
+    let password = call.params.required("newPassword")?.to_owned();
     let is_own = matches!(&call.identity, Identity::User(name) if **name == *user);
     let access = &call.services.access;
     if access.requires_auth(ApiArea::Access)
@@ -249,10 +246,8 @@ fn delete_user(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// POST `/roles`: assigns a role to a user.
 fn assign_role(call: Call<'_>) -> Result<HandlerOutput> {
-    let (role, user) = (
-        call.params.required("role")?.to_owned(),
-        call.params.required("username")?.to_owned(),
-    );
+    let role = call.params.required("role")?.to_owned();
+    let user = call.params.required("username")?.to_owned();
     await_change_and_reply(call, "add role ok!", move |services, caller| async move {
         services.access.accounts.bind_role(&role, &user, &caller).await
     })
@@ -283,10 +278,8 @@ fn revoke_permission(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn set_permission(call: Call<'_>, done: &'static str, there: bool) -> Result<HandlerOutput> {
-    let (role, resource) = (
-        call.params.required("role")?.to_owned(),
-        call.params.required("resource")?.to_owned(),
-    );
+    let role = call.params.required("role")?.to_owned();
+    let resource = call.params.required("resource")?.to_owned();
     let actions = call.params.required("action")?.to_owned();
     await_change_and_reply(call, done, move |services, caller| async move {
         let permission = RolePermission::new(&role, &resource, &actions);
@@ -343,7 +336,8 @@ fn list_permissions(call: Call<'_>) -> Result<HandlerOutput> {
 /// GET `/permission`: whether a role has exactly the given permission. The response has the v3 format, even in API v1.
 fn has_permission(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
-    let (role, resource) = (params.required("role")?, params.required("resource")?);
+    let role = params.required("role")?;
+    let resource = params.required("resource")?;
     let actions = params.required("action")?;
     let has = call
         .services

@@ -17,7 +17,8 @@ const FAILOVER_HEADER: &str = "x-rnacos-failover";
 pub(super) fn precondition<'a>(
     call: &Call<'a>,
 ) -> Option<Pin<Box<dyn Future<Output = Result<()>> + Send + 'a>>> {
-    let (services, route) = (call.services, call.route);
+    let services = call.services;
+    let route = call.route;
     if let Err(lagging) = check_not_lagging(call) {
         return Some(Box::pin(std::future::ready(Err(lagging))));
     }

@@ -18,7 +18,8 @@ const PRIVATE_SUFFIXES: [&str; 4] = [".localhost", ".local", ".internal", ".test
 /// The error response if the request is a forbidden cross-site request. A request with credentials is trusted, because
 /// a page of another site has none.
 pub(super) fn cross_site_rejection(call: &Call<'_>) -> Option<Box<Reply>> {
-    let (node, request) = (&call.services.node, call.request);
+    let node = &call.services.node;
+    let request = call.request;
     let is_allowed = |origin: &str| node.trusted.origins.iter().any(|allowed| allowed == origin);
     let reason = if !node.trusted.hosts.is_empty() && !is_allowed_host(request, &node.trusted.hosts) {
         "the Host header is not allowed: add the name to RNACOS_HTTP_ALLOWED_HOSTS"

@@ -55,10 +55,8 @@ impl Call<'_> {
         let HandlerOutput::Pending(making) = response else {
             return Ok(response);
         };
-        let (clients, address) = (
-            Arc::clone(&self.services.clients),
-            guard::trusted_client_ip(self.request),
-        );
+        let clients = Arc::clone(&self.services.clients);
+        let address = guard::trusted_client_ip(self.request);
         Ok(HandlerOutput::deferred(async move {
             let mut room = clients.expensive_reads.acquire(address, bytes).await?;
             // The work cannot be cancelled, so it runs in its own task, which holds the permit even if the client

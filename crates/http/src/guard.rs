@@ -188,7 +188,8 @@ async fn authenticate_and_authorize(
     }
     let basic = basic_auth_credentials(request);
     let credentials = request_credentials(services, request, params, basic.as_ref());
-    let (from, by_password) = (trusted_client_ip(request), credentials.token.is_none());
+    let from = trusted_client_ip(request);
+    let by_password = credentials.token.is_none();
     if is_open || (route.access == RouteAccess::Shown && services.ai.store.is_public) {
         // A client with valid credentials sees more than an anonymous one.
         let who = access.authenticate(&credentials, from).await;

@@ -36,7 +36,8 @@ impl Call<'_> {
     /// The caller, with the requested release options: `dryRun`, `propose`, `atMs`, `emergencyReason`, `reason`,
     /// `force` and `partOf`.
     pub(super) fn caller_with_release_options(&self) -> Result<Caller> {
-        let (params, mut caller) = (&self.params, self.caller());
+        let params = &self.params;
+        let mut caller = self.caller();
         let at_ms = params.number("atMs", "long")?;
         let is_proposed = params.flag("propose")?.unwrap_or(false) || at_ms.is_some();
         let routing = &mut caller.release_options;

@@ -211,7 +211,8 @@ impl LdapAuthenticator {
 
     fn record_user_failure(&self, user: &str, reason: &str) {
         tracing::warn!("LDAP request for user {user} failed: {reason}");
-        let (now, mut failed) = (clock::now(), self.failed_users.lock());
+        let now = clock::now();
+        let mut failed = self.failed_users.lock();
         failed.retain(|_, since| now < *since + LDAP_RETRY_BACKOFF);
         if failed.len() < FAILED_USERS_MAX {
             failed.insert(user.to_lowercase(), now);

@@ -205,7 +205,8 @@ impl OidcAuthenticator {
             return Err(OidcError::Refused);
         }
         let code = back.code.ok_or(OidcError::Refused)?;
-        let (verifier, url) = (flow.pkce_verifier(key), &self.settings.redirect_url);
+        let verifier = flow.pkce_verifier(key);
+        let url = &self.settings.redirect_url;
         let tokens = self.provider.exchange_code(code, &verifier, url).await;
         let tokens = self.track_availability(tokens)?.ok_or(OidcError::Refused)?;
         let login = match &self.settings.provider {

@@ -113,14 +113,12 @@ impl<T: Tables> DatabaseReader<'_, T> {
 
     /// All rows of a table; `None` if this Nacos version has no such table.
     async fn read_table(&mut self, name: &str) -> Result<Option<Vec<Row>>> {
-        let (query, mut rows) = (
-            Query {
-                table: name,
-                columns: &["*"],
-                ids: None,
-            },
-            Vec::new(),
-        );
+        let query = Query {
+            table: name,
+            columns: &["*"],
+            ids: None,
+        };
+        let mut rows = Vec::new();
         let exists = self.tables.select(query, &mut |row| rows.push(row)).await?;
         Ok(exists.then_some(rows))
     }
@@ -129,10 +127,8 @@ impl<T: Tables> DatabaseReader<'_, T> {
         for row in self.read_table("tenant_info").await?.unwrap_or_default() {
             let id = namespace_or_empty(&string_column(&row, "tenant_id")).to_owned();
             if !id.is_empty() {
-                let (name, description) = (
-                    string_column(&row, "tenant_name"),
-                    string_column(&row, "tenant_desc"),
-                );
+                let name = string_column(&row, "tenant_name");
+                let description = string_column(&row, "tenant_desc");
                 self.emit(Item::Namespace(Namespace {
                     id,
                     name,
@@ -213,7 +209,8 @@ impl<T: Tables> DatabaseReader<'_, T> {
             }
         }
         for row in self.read_table("roles").await?.unwrap_or_default() {
-            let (role, user) = (string_column(&row, "role"), string_column(&row, "username"));
+            let role = string_column(&row, "role");
+            let user = string_column(&row, "username");
             self.emit(Item::Role(Role { role, user })).await?;
         }
         for row in self.read_table("permissions").await?.unwrap_or_default() {

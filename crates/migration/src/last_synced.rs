@@ -192,7 +192,8 @@ mod tests {
 
     #[test]
     fn last_synced_rows_round_trip() {
-        let (name, registry) = (ItemName::new("prod", "g", "名"), RegistryId(u64::MAX));
+        let name = ItemName::new("prod", "g", "名");
+        let registry = RegistryId(u64::MAX);
         let namespace = SyncKey::Namespace(NamespaceId::new("prod"));
         for key in [
             namespace,

@@ -144,7 +144,8 @@ impl ServerReader<'_> {
         for namespace in created {
             let id = item::namespace_or_empty(&namespace.id).to_owned();
             if !id.is_empty() {
-                let (name, description) = (namespace.name, namespace.description);
+                let name = namespace.name;
+                let description = namespace.description;
                 self.emit(Item::Namespace(item::Namespace {
                     id,
                     name,
@@ -168,7 +169,8 @@ impl ServerReader<'_> {
             return Ok(());
         }
         for kind in resource::Kind::ALL {
-            let (noun, id) = (kind.as_str(), item::namespace_or_public(namespace));
+            let noun = kind.as_str();
+            let id = item::namespace_or_public(namespace);
             let names = match self.client.resource_names(kind, namespace).await {
                 Ok(names) => names.unwrap_or_default(),
                 Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),

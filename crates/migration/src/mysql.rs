@@ -55,7 +55,8 @@ pub async fn read(
 
 /// The number of rows in each table except the history. It changes while a script initializes the database.
 async fn row_counts(url: &str) -> Result<Vec<(&'static str, Option<u64>)>> {
-    let (mut connection, mut counts) = (connect(url, None).await?, Vec::new());
+    let mut connection = connect(url, None).await?;
+    let mut counts = Vec::new();
     for table in TABLES.into_iter().filter(|table| *table != HISTORY_TABLE) {
         counts.push((
             table,
@@ -142,7 +143,8 @@ impl From<Error> for SourceError {
 /// The URL is invalid.
 pub async fn wait_until_initialized(url: &str, mut report: impl FnMut(String)) -> Result<()> {
     Opts::from_url(url).map_err(Error::from)?;
-    let (mut before, mut probes_left) = (Vec::new(), 0);
+    let mut before = Vec::new();
+    let mut probes_left = 0;
     loop {
         match tokio::time::timeout(PROBE_TIMEOUT, row_counts(url)).await {
             Ok(Ok(counts)) if counts == before && probes_left == 0 => return Ok(()),

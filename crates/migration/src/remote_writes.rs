@@ -128,10 +128,8 @@ pub async fn write_cluster_settings(client: &mut Client, service: &Service) -> R
 }
 
 async fn set_cluster(client: &mut Client, service: &Service, name: &str, it: &ClusterSettings) -> Result<()> {
-    let (port, metadata) = (
-        it.check_port.to_string(),
-        serde_json::json!(it.metadata).to_string(),
-    );
+    let port = it.check_port.to_string();
+    let metadata = serde_json::json!(it.metadata).to_string();
     let params = [
         ("namespaceId", service.name.public_namespace()),
         ("groupName", &service.name.group),

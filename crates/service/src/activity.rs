@@ -106,7 +106,10 @@ impl Services {
         size: usize,
     ) -> Result<ActivityPage> {
         let mut sight = ReadScope::for_caller(permissions);
-        let (mut page, mut looked_at, mut older, mut failed) = (ActivityPage::default(), 0, 0, Ok(()));
+        let mut page = ActivityPage::default();
+        let mut looked_at = 0;
+        let mut older = 0;
+        let mut failed = Ok(());
         // The audit log rows of one change are consecutive. The filter is applied once all of them have been
         // read.
         let mut open: Option<ActivityEntry> = None;
@@ -176,7 +179,10 @@ impl Services {
     ) -> Result<Option<ActivityEntry>> {
         let action = Action::from_name(&record.action).unwrap_or(Action::AuditLost);
         let subject = AuditSubject::from_audit_row(action, &record.target);
-        let (mut kind, mut name, mut version, mut shown_action) = (subject.kind, None, None, None);
+        let mut kind = subject.kind;
+        let mut name = None;
+        let mut version = None;
+        let mut shown_action = None;
         match (kind, subject.namespace, subject.item) {
             (StoredKind::Config, Some(namespace), Some((group, data_id)))
                 if StoredKind::is_ai_group(group) =>
@@ -208,14 +214,13 @@ impl Services {
         {
             return Ok(None);
         }
-        let (namespace_id, emergency) = (
-            subject.namespace.map(str::to_owned),
-            record.emergency_reason().map(str::to_owned),
-        );
+        let namespace_id = subject.namespace.map(str::to_owned);
+        let emergency = record.emergency_reason().map(str::to_owned);
         let is_draft = record
             .version_change()
             .is_some_and(|change| change.state == Some(State::Draft));
-        let (is_emergency, mut row) = (emergency.is_some(), to_audit_log_row(number, record));
+        let is_emergency = emergency.is_some();
+        let mut row = to_audit_log_row(number, record);
         row.reason = emergency.unwrap_or(row.reason);
         row.action = shown_action.map_or(row.action, str::to_owned);
         Ok(Some(ActivityEntry {
@@ -313,7 +318,8 @@ impl ReadScope<'_> {
 impl ActivityEntry {
     /// Merges the preceding audit log row into this feed entry, if both describe the same AI registry change.
     fn merge(&mut self, before: &ActivityEntry) -> bool {
-        let (own, other) = (&self.row, &before.row);
+        let own = &self.row;
+        let other = &before.row;
         let is_near = own.at_ms.abs_diff(other.at_ms) <= MERGE_WINDOW_MS;
         let is_part = match self.kind {
             StoredKind::McpServer | StoredKind::Agent => is_near && own.release == other.release,

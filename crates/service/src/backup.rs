@@ -92,7 +92,8 @@ impl Backups {
         let mut results = self.results.lock();
         match created {
             Ok((good_ms, bytes)) => {
-                (results.good_ms, results.bytes) = (good_ms, bytes);
+                results.good_ms = good_ms;
+                results.bytes = bytes;
                 results.failure.clear();
             }
             Err(failure) => {

@@ -147,10 +147,8 @@ pub struct Clients {
 impl Clients {
     /// Creates the service with no clients.
     pub fn new(shared: &SharedDependencies) -> Clients {
-        let (request_stats, counts) = (
-            Arc::new(ClientRequestStats::new(shared.node.started)),
-            Arc::default(),
-        );
+        let request_stats = Arc::new(ClientRequestStats::new(shared.node.started));
+        let counts = Arc::default();
         let admission = Arc::new(Admission::new(Arc::clone(&request_stats), Arc::clone(&counts)));
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
         Clients {

@@ -186,7 +186,8 @@ impl Configs {
         new: PublishRequest<'_>,
         caller: &Caller,
     ) -> ValidatedPublish {
-        let (version, references) = (new.version_selector(), new.references());
+        let version = new.version_selector();
+        let references = new.references();
         let PublishRequest {
             name: _,
             content,
@@ -381,9 +382,8 @@ impl Configs {
     /// # Errors
     /// See [`Error`]. All errors except `Indeterminate` mean that nothing was done.
     pub async fn publish(&self, publication: ValidatedPublish, caller: &Caller) -> Result<Option<String>> {
-        let (publish, uses_secrets) = (&publication.publish, |key| {
-            self.state.all_versions(key).uses_secrets()
-        });
+        let publish = &publication.publish;
+        let uses_secrets = |key| self.state.all_versions(key).uses_secrets();
         let has_md5 = matches!(publish.precondition, PublishPrecondition::Md5(md5) if md5 != Md5([0; 16]));
         let needs_hint = has_md5 && !publication.is_copy && uses_secrets(&publish.key);
         let warnings = match self.releases.execute(caller, publication.into()).await {
@@ -421,7 +421,9 @@ impl Configs {
                     .resolve(who, &SelectedVersion::Formal(Arc::clone(entry)))
                     .await?;
                 let entry = Arc::make_mut(entry);
-                (entry.content, entry.md5, entry.md5_hex) = (content, md5, md5.hex());
+                entry.content = content;
+                entry.md5 = md5;
+                entry.md5_hex = md5.hex();
             }
             ServedVersion::Matched(gray) | ServedVersion::Tag(gray, _) => {
                 let (content, md5) = self
@@ -430,7 +432,9 @@ impl Configs {
                     .resolve(who, &SelectedVersion::Gray(Arc::clone(gray)))
                     .await?;
                 let gray = Arc::make_mut(gray);
-                (gray.content, gray.md5, gray.md5_hex) = (content, md5, md5.hex());
+                gray.content = content;
+                gray.md5 = md5;
+                gray.md5_hex = md5.hex();
             }
         }
         Ok(served)

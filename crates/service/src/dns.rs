@@ -126,7 +126,8 @@ impl DnsResolver {
         }
         let suffix = &self.settings.suffix;
         self.with_name_index(|registry| {
-            let (length_max, qualified) = (self.prefix_length_max(), |name| format!("{name}.{suffix}"));
+            let length_max = self.prefix_length_max();
+            let qualified = |name| format!("{name}.{suffix}");
             ServiceDnsNames {
                 name: registry.dns_name(service, length_max).map(qualified),
                 full_name: registry.dns_full_name(service, length_max).map(qualified),

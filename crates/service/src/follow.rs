@@ -289,7 +289,9 @@ impl RegistrySync {
         let Some((task, mut report)) = self.task_and_report()? else {
             return Ok(None);
         };
-        let (mut lost, mut instance_conflicts, mut undecided) = (Vec::new(), Vec::new(), Vec::new());
+        let mut lost = Vec::new();
+        let mut instance_conflicts = Vec::new();
+        let mut undecided = Vec::new();
         let mut held_deletions = Vec::new();
         let read = Bases::of_task(self, &task).for_each(&[SyncKeyRange::All], |key, bases| {
             if bases.own.undecided.is_some() && task.includes_namespace(&key.namespace_id()) {

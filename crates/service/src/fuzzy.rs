@@ -193,7 +193,8 @@ impl Services {
         let Some(started) = K::watch_registry(self).begin_search(text) else {
             return Ok(());
         };
-        let (services, pattern) = (Arc::clone(self), pattern.clone());
+        let services = Arc::clone(self);
+        let pattern = pattern.clone();
         let found = tokio::task::spawn_blocking(move || K::find_matches(&services, &pattern));
         let found = found.await.map_err(|panic| Error::Internal(panic.to_string()))?;
         K::watch_registry(self).finish_search(text, started, found);
@@ -343,7 +344,8 @@ impl<K: GroupedKey> FuzzyWatch<K> {
     /// Applies changed permissions. `find` returns the names that the client may read for a pattern. Returns whether
     /// some matches may be unreadable for the client.
     pub fn recheck_permissions(&self, find: impl Fn(&str) -> VisibilityFilter) -> bool {
-        let (mut is_changed, mut is_partial) = (false, false);
+        let mut is_changed = false;
+        let mut is_partial = false;
         for (text, wanted) in &mut self.requests.lock().patterns {
             let visible = find(text);
             is_partial |= !visible.is_unrestricted();
@@ -378,7 +380,8 @@ impl<K: GroupedKey> FuzzyWatch<K> {
         };
         for (text, wanted) in &mut wanted.patterns {
             let is_changed = std::mem::take(&mut wanted.is_changed);
-            let (text, visible) = (Arc::clone(text), wanted.visible.clone());
+            let text = Arc::clone(text);
+            let visible = wanted.visible.clone();
             match wanted.request.take() {
                 Some(output) => news.requests.push((text, output, visible)),
                 None if is_changed => news.visible.push((text, visible)),

@@ -254,7 +254,8 @@ impl AppliedLocks {
     /// At most `count` expired lock entries: unrenewed leases, timed-out waits, and reservations that the
     /// next waiter did not claim.
     pub fn expired_leases_and_waits(&self, count: usize) -> Vec<(LockKey, u64)> {
-        let (now, known) = (clock::now(), self.table.lock());
+        let now = clock::now();
+        let known = self.table.lock();
         let over = known.locks.iter();
         let over = over.flat_map(|(key, tracked)| {
             tracked

@@ -167,7 +167,8 @@ fn validated_namespace(id: NamespaceId, name: &str, description: &str) -> Result
             "namespaceDesc is longer than {DESCRIPTION_LENGTH_MAX} characters"
         )));
     }
-    let (name, description) = (name.to_owned(), description.to_owned());
+    let name = name.to_owned();
+    let description = description.to_owned();
     Ok(NamespaceFields {
         id,
         name,

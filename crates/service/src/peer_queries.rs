@@ -434,7 +434,8 @@ impl PeerQuerier {
         let others = members.filter(|member| member.id != status.identity.id && are_asked(member));
         let asked: Vec<_> = others
             .map(|member| {
-                let (credentials, question) = (self.credentials.clone(), question.clone());
+                let credentials = self.credentials.clone();
+                let question = question.clone();
                 let to = member.clone();
                 let response = async move { query(credentials, &to, question).await };
                 (member.clone(), self.stopping.spawn(response))

@@ -326,7 +326,8 @@ impl Proposals {
         if let Some(wanted) = &proposal.rules {
             return self.check_rules(wanted).map(|()| false);
         }
-        let (id, copy) = (proposal.id, proposal.clone());
+        let id = proposal.id;
+        let copy = proposal.clone();
         // It is read again, because a proposal that was due at the same time may have become its base.
         if self
             .read_storage(move |state| {
@@ -373,7 +374,8 @@ impl Proposals {
     }
 
     fn check_rules(&self, wanted: &ProposedRules) -> Result<()> {
-        let (namespace, rules) = (NamespaceId::new(&wanted.namespace_id), &wanted.rules);
+        let namespace = NamespaceId::new(&wanted.namespace_id);
+        let rules = &wanted.rules;
         // Approval rules can outlive their namespace, and must be removable then.
         if self.state.namespace(&namespace).is_none()
             && self

@@ -226,7 +226,8 @@ impl Releases {
                 .clone()
                 .map(|publish| publish.content.len())
                 .sum::<usize>();
-        let (stored, limit) = (self.state.config_bytes(), self.memory_bytes / 4 * 3);
+        let stored = self.state.config_bytes();
+        let limit = self.memory_bytes / 4 * 3;
         if limit == 0 || stored + added <= limit {
             return Ok(());
         }
@@ -323,9 +324,11 @@ impl Releases {
     /// entire release and needs the permissions for all of it.
     async fn check_author(&self, caller: &Caller, id: u64) -> Result<()> {
         self.log.catch_up().await?;
-        let (state, user) = (Arc::clone(&self.state), caller.user().to_owned());
+        let state = Arc::clone(&self.state);
+        let user = caller.user().to_owned();
         let found = tokio::task::spawn_blocking(move || {
-            let (mut is_own, mut rows) = (false, 0);
+            let mut is_own = false;
+            let mut rows = 0;
             let read = state.for_each_audit_row(None, |_, record| {
                 rows += 1;
                 is_own = record.release == id && record.user == user;
@@ -433,7 +436,8 @@ struct RejectionContext {
 
 impl RejectionContext {
     fn from_release(release: &Release) -> RejectionContext {
-        let (mut steps, mut resource) = (Vec::new(), String::new());
+        let mut steps = Vec::new();
+        let mut resource = String::new();
         match &release.entry_kind {
             ReleaseEntryKind::Batch => steps.extend(release.steps.iter().map(|step| step.key().clone())),
             ReleaseEntryKind::Resource(put) => {

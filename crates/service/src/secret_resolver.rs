@@ -141,7 +141,8 @@ impl SecretResolver {
 
     /// Looks up the secret values that a config version pins, and checks that this node has their encryption keys.
     fn pinned_values(&self, version: &SelectedVersion) -> Result<PinnedValues> {
-        let (secrets, keys) = (self.state.secrets(), self.keys.get());
+        let secrets = self.state.secrets();
+        let keys = self.keys.get();
         let look_up = |(name, number)| {
             let id = SecretId::new(&version.key().namespace_id(), name);
             match secrets.get(&id).and_then(|secret| secret.version(number)) {

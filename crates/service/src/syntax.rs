@@ -166,7 +166,9 @@ impl SyntaxChecker {
     /// The attributes that the config had when it last had the published content; `None` if its history does not have
     /// it.
     pub(super) async fn attributes_in_history(&self, publish: &Publish) -> Result<Option<Arc<Attributes>>> {
-        let (state, key, md5) = (Arc::clone(&self.state), publish.key.clone(), publish.md5);
+        let state = Arc::clone(&self.state);
+        let key = publish.key.clone();
+        let md5 = publish.md5;
         let found = tokio::task::spawn_blocking(move || state.history_attributes(&key, md5)).await;
         found
             .map_err(|error| Error::Internal(error.to_string()))?

@@ -54,7 +54,8 @@ impl Services {
             .log
             .require_feature(Feature::ReleaseIds, "release IDs")?;
         self.configs.log.catch_up().await?;
-        let (services, author) = (Arc::clone(self), caller.clone());
+        let services = Arc::clone(self);
+        let author = caller.clone();
         let planned =
             tokio::task::spawn_blocking(move || services.plan_undo(&author, namespace.as_ref(), target));
         let (parts, rotations, mut undone) = planned

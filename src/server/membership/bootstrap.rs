@@ -118,13 +118,15 @@ pub(crate) async fn decide_bootstrap(
         .filter(|one| **one != settings.node_address);
     let others: Vec<&String> = others.collect();
     let is_first = settings.members.first() == Some(&settings.node_address);
-    let (mut conflicts, mut conflict_at) = (peers.watch_bootstrap_conflicts(), clock::now());
+    let mut conflicts = peers.watch_bootstrap_conflicts();
+    let mut conflict_at = clock::now();
     let started = clock::now();
     let mut next_log = started;
     startup.set_status("this node has an empty data directory and is querying the nodes in RNACOS_RAFT_MEMBERS for an existing \
          cluster");
     loop {
-        let (mut waits_for, mut responded) = (Vec::new(), vec![NodeId(settings.node_id)]);
+        let mut waits_for = Vec::new();
+        let mut responded = vec![NodeId(settings.node_id)];
         for address in &others {
             match probe_node(address, settings, token).await? {
                 NodeState::InCluster(cluster) => {
@@ -265,7 +267,8 @@ pub(crate) async fn replace_previous_incarnation(
 ) -> anyhow::Result<()> {
     let deadline = clock::now() + super::formation::JOIN_TIMEOUT;
     const LOG_INTERVAL: std::time::Duration = std::time::Duration::from_secs(30);
-    let (mut address, mut logged) = (through.to_owned(), None);
+    let mut address = through.to_owned();
+    let mut logged = None;
     loop {
         let obstacle = match remove_previous_incarnation(member, &address, cluster, settings, token).await {
             Ok(IncarnationRemovalStep::Done) => return Ok(()),

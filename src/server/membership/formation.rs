@@ -302,7 +302,8 @@ async fn is_own_address(address: &str, own: &str) -> bool {
 /// Warns if this node advertises an IPv6 address but does not listen on IPv6. This is not an error, because a proxy may
 /// forward the connections.
 pub(crate) async fn warn_if_ipv6_unreachable(settings: &settings::Settings) {
-    let (own, host) = (&settings.cluster.node_address, settings.network.host);
+    let own = &settings.cluster.node_address;
+    let host = settings.network.host;
     let found = resolve_address(own).await;
     if host.is_ipv4() && !found.is_empty() && found.iter().all(SocketAddr::is_ipv6) {
         tracing::warn!(

@@ -80,7 +80,8 @@ pub(crate) async fn watch_for_removal(
         let status = handle.status();
         if status.leader().is_some() {
             pause = CHECK_INTERVAL;
-            (sighting, was_alone) = (None, false);
+            sighting = None;
+            was_alone = false;
             continue;
         }
         if !std::mem::replace(&mut was_alone, true) {

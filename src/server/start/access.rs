@@ -175,7 +175,8 @@ async fn maintain_secrets(
         if !reader.has_feature(Feature::SecretRotation) {
             continue;
         }
-        let (directory, now_s) = (reader.access_directory(), clock::wall_ms().unsigned_abs() / 1_000);
+        let directory = reader.access_directory();
+        let now_s = clock::wall_ms().unsigned_abs() / 1_000;
         let secrets = directory.secrets();
         is_stored |= directory.generated_signing_secret().is_some() && secrets.is_up_to_date(cluster, &set);
         if !is_stored {

@@ -45,7 +45,8 @@ fn capacity_warnings(capacity: &Capacity, machine_bytes: usize) -> Vec<String> {
             memory_bytes >> 20
         ));
     }
-    let (wanted, possible) = (capacity.connections_max(), capacity.effective_connections_max());
+    let wanted = capacity.connections_max();
+    let possible = capacity.effective_connections_max();
     // With the default connection limit, warn only if the open file limit allows very few connections: a large machine
     // has memory for more connections than its operator may ever need.
     let is_chosen = memory_bytes != machine_bytes || capacity.has_configured_connection_limit();

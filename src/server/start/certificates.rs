@@ -61,7 +61,8 @@ impl Certificates {
         };
         let grpc = grpc.map(|tls| tls.with_tls_required(network.grpc_tls_required));
         let http = http.map(|tls| tls.with_tls_required(network.http_tls_required));
-        let (grpc, http) = (grpc.map(Arc::new), http.map(Arc::new));
+        let grpc = grpc.map(Arc::new);
+        let http = http.map(Arc::new);
         Ok(Certificates { grpc, http, data_dir })
     }
 
@@ -84,7 +85,8 @@ impl Certificates {
             let _done = run_blocking(move || ports.store_fallback_cert_files()).await;
         });
         for tls in self.distinct_tls_configs() {
-            let (kept, dir) = (tls.clone(), self.data_dir.clone());
+            let kept = tls.clone();
+            let dir = self.data_dir.clone();
             let keep = move || kept.save_fallback_cert_files(&dir);
             shutdown.spawn_until_shutdown(
                 tls.key_pair()

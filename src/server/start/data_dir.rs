@@ -42,7 +42,8 @@ pub(crate) async fn bootstrap_or_join(
     startup: &StartupState,
 ) -> anyhow::Result<(DataDir, Listener)> {
     let mut directory = lock_directory(settings).await?;
-    let (dir, cluster) = (&mut directory, &settings.cluster);
+    let dir = &mut directory;
+    let cluster = &settings.cluster;
     let plan = formation::plan_cluster_init(dir, cluster)?;
     formation::check_platform(plan)?;
     if plan != ClusterInitPlan::Open {
@@ -132,9 +133,11 @@ pub(crate) async fn load(
     settings: &Settings,
     level: u32,
 ) -> anyhow::Result<(OpenedStorage, State, Arc<Reader>)> {
-    let (mut opened, mut is_replaced) = (open(dir, settings, false).await?, false);
+    let mut opened = open(dir, settings, false).await?;
+    let mut is_replaced = false;
     loop {
-        let (tables, verifier) = (opened.tables.clone(), opened.tables.verifier().clone());
+        let tables = opened.tables.clone();
+        let verifier = opened.tables.verifier().clone();
         let error = match run_blocking(move || State::open_with_max_level(tables, level)).await? {
             Ok((state, reader)) => return Ok((opened, state, reader)),
             Err(domain::state::OpenError::Storage(error)) if !error.is_os_error() && !is_replaced => error,
@@ -143,7 +146,8 @@ pub(crate) async fn load(
         let VerificationReport { state: damage, .. } = run_blocking(move || verifier.verify_now()).await?;
         anyhow::ensure!(!damage.is_empty(), error);
         drop(opened);
-        (opened, is_replaced) = (open(reacquire_lock(settings).await?, settings, true).await?, true);
+        opened = open(reacquire_lock(settings).await?, settings, true).await?;
+        is_replaced = true;
     }
 }
 

@@ -31,7 +31,8 @@ pub(super) async fn import_if_pending(
     services: &Services,
     from: &ServiceBuildContext<'_>,
 ) -> anyhow::Result<()> {
-    let (settings, dir) = (from.settings, from.settings.storage.dir.clone());
+    let settings = from.settings;
+    let dir = from.settings.storage.dir.clone();
     let marker = dir.join(MARKER_FILE);
     if !marker.try_exists()? {
         if has_source(&settings.storage) {

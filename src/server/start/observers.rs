@@ -68,10 +68,8 @@ impl Observers {
         capacity: &Arc<Capacity>,
     ) -> anyhow::Result<Observers> {
         capacity.set_config_bytes(reader.config_bytes());
-        let (naming_push, udp_push) = (
-            NamingPush::new(Arc::clone(capacity)),
-            Arc::new(UdpPush::default()),
-        );
+        let naming_push = NamingPush::new(Arc::clone(capacity));
+        let udp_push = Arc::new(UdpPush::default());
         let lost_services = Arc::new(UnavailableServices::default());
         let sync_changes = Arc::new(LocalChanges::default());
         let on_events = discovery::notify_observers(
@@ -80,9 +78,11 @@ impl Observers {
             Arc::clone(&lost_services),
             Arc::clone(&sync_changes),
         );
-        let (dir, state) = (settings.storage.dir.clone(), Arc::clone(reader));
+        let dir = settings.storage.dir.clone();
+        let state = Arc::clone(reader);
         let discovery = discovery::open_registry(node, dir, state, on_events, Arc::clone(capacity)).await?;
-        let (state, switched) = (Arc::clone(reader), Arc::clone(&discovery));
+        let state = Arc::clone(reader);
+        let switched = Arc::clone(&discovery);
         let switches = run_blocking(move || SwitchStore::open(state, switched)).await??;
         let state = Arc::clone(reader);
         let locks = run_blocking(move || AppliedLocks::open(state)).await??;

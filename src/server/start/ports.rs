@@ -85,7 +85,8 @@ impl Ports {
     pub(crate) async fn serve_probes_during<T>(&self, step: impl Future<Output = T>) -> T {
         self.startup
             .set_status("this node is starting and loading its data directory");
-        let (startup, tls) = (&self.startup, self.certificates.http.as_ref());
+        let startup = &self.startup;
+        let tls = self.certificates.http.as_ref();
         let console = async {
             match &self.console {
                 Some(console) => console.serve_probes(startup, tls).await,
@@ -177,10 +178,8 @@ async fn bind_console(network: &Network) -> anyhow::Result<Option<TcpListener>> 
 }
 
 async fn load_secret_keys(settings: &Settings) -> anyhow::Result<Arc<Reloadable<KeyRing>>> {
-    let (file, data_dir) = (
-        settings.access.secrets_key_file.clone(),
-        settings.storage.dir.clone(),
-    );
+    let file = settings.access.secrets_key_file.clone();
+    let data_dir = settings.storage.dir.clone();
     let context = format!(
         "cannot use {} (RNACOS_SECRETS_KEY_FILE)",
         file.as_deref().unwrap_or_default()

@@ -120,7 +120,8 @@ fn build_configs(
     shared: &SharedDependencies,
     access: &Arc<Access>,
 ) -> (Arc<Configs>, Arc<Proposals>) {
-    let (keys, push) = (Arc::clone(&from.ports.secret_keys), &from.observers.config_push);
+    let keys = Arc::clone(&from.ports.secret_keys);
+    let push = &from.observers.config_push;
     let resolver = Arc::new(SecretResolver::new(
         shared,
         keys,
@@ -249,7 +250,8 @@ fn build_dns(
     access: &Arc<Access>,
     registry: &Arc<ServiceRegistry>,
 ) -> Option<DnsResolver> {
-    let (settings, counters) = (from.settings.dns.clone()?, from.ports.dns.as_ref()?.counters());
+    let settings = from.settings.dns.clone()?;
+    let counters = from.ports.dns.as_ref()?.counters();
     let dns = DnsResolver::new(
         shared,
         settings,
@@ -324,7 +326,8 @@ pub(crate) async fn start_service_tasks(
 ) -> anyhow::Result<watch::Receiver<bool>> {
     super::initial_data::import_if_pending(services, from).await?;
     let udp = UdpSocket::bind((from.ports.http_address.ip(), 0)).await?;
-    let (settings, stopping) = (from.settings, from.stopping);
+    let settings = from.settings;
+    let stopping = from.stopping;
     capacity::log_limits(&from.ports.capacity);
     stopping.spawn_until_shutdown(cluster_mismatch::start_watching(
         from.handle.clone(),
@@ -336,12 +339,11 @@ pub(crate) async fn start_service_tasks(
     stopping.spawn_until_shutdown(async move { cluster.notices.log_periodically().await });
     start_client_tasks(services, stopping);
     stopping.spawn_until_shutdown(Arc::clone(&services.naming.subscribers).serve_udp(udp));
-    let (subscribers, clients) = (
-        Arc::clone(&services.naming.subscribers),
-        Arc::clone(&services.clients),
-    );
+    let subscribers = Arc::clone(&services.naming.subscribers);
+    let clients = Arc::clone(&services.clients);
     stopping.spawn_until_shutdown(async move { subscribers.collect_outage_details(&clients).await });
-    let (logins, others) = (Arc::clone(&services.access), services.cluster.peers.clone());
+    let logins = Arc::clone(&services.access);
+    let others = services.cluster.peers.clone();
     stopping.spawn_until_shutdown(async move { logins.cluster_wide(&others).poll_logouts().await });
     stopping.spawn_until_shutdown(follow::leader::run(Arc::clone(
         &services.migration.sync_dependencies,
@@ -372,7 +374,9 @@ pub(crate) async fn start_service_tasks(
     stopping.spawn_until_shutdown(async move { cluster.track_outages().await });
     let cluster = Arc::clone(&services.cluster);
     stopping.spawn_until_shutdown(async move { cluster.poll_client_addresses().await });
-    let (cluster, handle, reader) = (&services.cluster, from.handle, from.reader);
+    let cluster = &services.cluster;
+    let handle = from.handle;
+    let reader = from.reader;
     stopping.spawn_until_shutdown(reclaim_space::run(
         Arc::clone(cluster),
         handle.clone(),
@@ -397,10 +401,8 @@ fn start_scheduled_tasks(services: &Services, from: &ServiceBuildContext<'_>) {
         reader,
         ..
     } = *from;
-    let (clock, proposals) = (
-        || Arc::clone(services.cluster.clock()),
-        || Arc::clone(&services.proposals),
-    );
+    let clock = || Arc::clone(services.cluster.clock());
+    let proposals = || Arc::clone(&services.proposals);
     stopping.spawn_until_shutdown(clock_watch::monitor_clock_skew(clock()));
     stopping.spawn_until_shutdown(
         RetentionTask::new(handle.clone(), Arc::clone(reader), clock(), settings).run(),
@@ -428,10 +430,8 @@ fn start_scheduled_tasks(services: &Services, from: &ServiceBuildContext<'_>) {
 fn start_client_tasks(services: &Services, stopping: &Shutdown) {
     let clients = Arc::clone(&services.clients);
     stopping.spawn_until_shutdown(async move { clients.log_busiest_clients().await });
-    let (clients, subscribers) = (
-        Arc::clone(&services.clients),
-        Arc::clone(&services.naming.subscribers),
-    );
+    let clients = Arc::clone(&services.clients);
+    let subscribers = Arc::clone(&services.naming.subscribers);
     stopping.spawn_until_shutdown(async move { clients.monitor_load(|| subscribers.backlog()).await });
     let clients = Arc::clone(&services.clients);
     stopping.spawn_until_shutdown(async move { clients.large_contents.run_eviction_loop().await });
@@ -440,10 +440,8 @@ fn start_client_tasks(services: &Services, stopping: &Shutdown) {
 }
 
 fn start_secret_tasks(services: &Services, from: &ServiceBuildContext<'_>) {
-    let (keys, resolver) = (
-        Arc::clone(&from.ports.secret_keys),
-        Arc::clone(&services.configs.releases.resolver),
-    );
+    let keys = Arc::clone(&from.ports.secret_keys);
+    let resolver = Arc::clone(&services.configs.releases.resolver);
     if !keys.files().is_empty() {
         from.stopping
             .spawn_until_shutdown(keys.watch_files("the key file for secrets", || ()));
@@ -453,7 +451,8 @@ fn start_secret_tasks(services: &Services, from: &ServiceBuildContext<'_>) {
 }
 
 fn start_webhooks(services: &Services, from: &ServiceBuildContext<'_>) {
-    let (hooks, discovery) = (&services.operation.webhooks, &from.observers.discovery);
+    let hooks = &services.operation.webhooks;
+    let discovery = &from.observers.discovery;
     let lost = Arc::clone(&from.observers.lost_services);
     let monitor = webhooks::AlertMonitor {
         webhooks: Arc::clone(hooks),

@@ -31,7 +31,8 @@ const CLOCK_TOLERANCE_MS: i64 = 60_000;
 /// Creates backups until its task is stopped.
 pub(crate) async fn run_backup_schedule(backups: Arc<Backups>, plan: Plan, wall_clock: Arc<WallClock>) {
     let every_ms = i64::try_from(plan.every.as_millis()).unwrap_or(i64::MAX);
-    let (of_node, dir) = (Arc::clone(&backups), plan.dir.clone());
+    let of_node = Arc::clone(&backups);
+    let dir = plan.dir.clone();
     if let Err(error) = crate::server::run_blocking(move || resume_schedule(&of_node, &dir)).await {
         tracing::warn!(%error, "failed to list existing backups");
     }
@@ -53,7 +54,8 @@ pub(crate) async fn run_backup_schedule(backups: Arc<Backups>, plan: Plan, wall_
         }
         let started = clock::now();
         let is_current = backups.is_node_up_to_date().await;
-        let (made_by, into) = (Arc::clone(&backups), plan.clone());
+        let made_by = Arc::clone(&backups);
+        let into = plan.clone();
         let created = tokio::task::spawn_blocking(move || create_backup(&made_by, &into, is_current)).await;
         let created = created.unwrap_or_else(|error| Err(error.to_string()));
         backups.record_result(created.clone());

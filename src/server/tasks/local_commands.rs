@@ -62,11 +62,9 @@ async fn run_next_command(access: &Access, dir: &Path) -> Result<(), String> {
 /// Records the ports of this node for commands that select it by its data directory. A full disk must not prevent
 /// startup.
 pub(crate) async fn store_listen_addresses(settings: &Settings, ports: &Ports) {
-    let (directory, http, grpc) = (
-        settings.storage.dir.clone(),
-        ports.http_address,
-        ports.grpc_address,
-    );
+    let directory = settings.storage.dir.clone();
+    let http = ports.http_address;
+    let grpc = ports.grpc_address;
     let stored = run_blocking(move || NodeAddress::store(&directory, http, grpc.port())).await;
     if let Err(error) = stored.and_then(|stored| Ok(stored?)) {
         tracing::warn!(%error, "failed to store the address of this node; CLI commands need --http-port to connect to \

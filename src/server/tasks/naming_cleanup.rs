@@ -98,7 +98,8 @@ pub(crate) async fn remove_unused_settings(
             machines.clear();
             continue;
         }
-        let (state, registry) = (Arc::clone(&reader), Arc::clone(&discovery));
+        let state = Arc::clone(&reader);
+        let registry = Arc::clone(&discovery);
         let found = reading
             .run_blocking(move || find_sweep_candidates(&state, &registry, keep_services))
             .await;
@@ -140,7 +141,8 @@ fn find_sweep_candidates(
     discovery: &Discovery,
     keep_services: bool,
 ) -> Result<SweepCandidates, ReadError> {
-    let (mut empty, mut populated) = (Vec::new(), Vec::new());
+    let mut empty = Vec::new();
+    let mut populated = Vec::new();
     let services = if keep_services {
         Vec::new()
     } else {
@@ -196,7 +198,8 @@ async fn propose_settings_cleanup(
     gone: RemovedInstanceOverrides,
     failures: &FailureLog,
 ) {
-    let (mut empty, mut gone) = (empty.into_iter().peekable(), gone.into_iter().peekable());
+    let mut empty = empty.into_iter().peekable();
+    let mut gone = gone.into_iter().peekable();
     while empty.peek().is_some() || gone.peek().is_some() {
         let overrides = gone.by_ref().take(SWEEP_BATCH_SIZE);
         let command = Command::Naming(NamingCommand::Sweep {

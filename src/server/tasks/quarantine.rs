@@ -15,7 +15,8 @@ const FILES_MAX: usize = 100_000;
 /// Total size of the files in `aside/` of this data directory. 0 if it does not exist or cannot be read.
 pub(crate) fn quarantine_size_bytes(data_dir: &Path) -> u64 {
     let mut dirs = vec![data_dir.join("aside")];
-    let (mut bytes, mut files) = (0u64, 0);
+    let mut bytes = 0u64;
+    let mut files = 0;
     while let Some(dir) = dirs.pop() {
         for entry in std::fs::read_dir(dir).into_iter().flatten().flatten() {
             files += 1;

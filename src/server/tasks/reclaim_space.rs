@@ -31,7 +31,8 @@ const INSUFFICIENT_HISTORY_RETRY_DELAY: Duration = Duration::from_secs(30);
 /// Deletes the oldest config history when disk space runs out, until its task is stopped.
 pub(crate) async fn run(cluster: Arc<Cluster>, handle: Handle, reader: Arc<Reader>) {
     // A member's disk space report only counts if it was made at or after the log index `known_index`.
-    let (mut looks, mut known_index) = (0, 1);
+    let mut looks = 0;
+    let mut known_index = 1;
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
         let status = handle.status();

@@ -63,7 +63,8 @@ impl RetentionTask {
     /// Deletes expired history and audit rows until its task is stopped.
     pub(crate) async fn run(self) {
         let failures = FailureLog::new("removing expired history and audit rows");
-        let (mut last, mut is_setting_applied) = (clock::now(), false);
+        let mut last = clock::now();
+        let mut is_setting_applied = false;
         loop {
             tokio::time::sleep(CHECK_INTERVAL.min(self.interval)).await;
             let may_trim =
@@ -92,7 +93,8 @@ impl RetentionTask {
     /// If `RNACOS_AUDIT_DAYS` was reduced, immediately removes the audit entries outside the new retention
     /// period.
     async fn apply_audit_retention(&self, now_ms: i64) -> anyhow::Result<()> {
-        let (file, days) = (self.applied_file.clone(), self.audit_days);
+        let file = self.applied_file.clone();
+        let days = self.audit_days;
         let before = run_blocking(move || read_retention_days(&file)).await??;
         if days < before {
             self.trim_audit(now_ms, before - days).await?;
@@ -106,7 +108,8 @@ impl RetentionTask {
     }
 
     async fn trim_history(&self, now_ms: i64) -> anyhow::Result<()> {
-        let (expired_ms, reader) = (now_ms - HISTORY_RETENTION_MS, Arc::clone(&self.reader));
+        let expired_ms = now_ms - HISTORY_RETENTION_MS;
+        let reader = Arc::clone(&self.reader);
         let oldest_end_ms = run_blocking(move || reader.oldest_history_day_end_ms()).await??;
         let Some(before_ms) = oldest_end_ms.filter(|end_ms| *end_ms <= expired_ms) else {
             return Ok(());
@@ -126,10 +129,8 @@ impl RetentionTask {
 
     /// Removes expired audit rows, covering at most `days_max` days from the oldest row.
     async fn trim_audit(&self, now_ms: i64, days_max: u32) -> anyhow::Result<()> {
-        let (expired_ms, reader) = (
-            now_ms - i64::from(self.audit_days) * DAY_MS,
-            Arc::clone(&self.reader),
-        );
+        let expired_ms = now_ms - i64::from(self.audit_days) * DAY_MS;
+        let reader = Arc::clone(&self.reader);
         let oldest_ms = run_blocking(move || reader.oldest_audit_time_ms()).await??;
         let Some(oldest_ms) = oldest_ms.filter(|oldest_ms| *oldest_ms < expired_ms) else {
             return Ok(());

@@ -30,7 +30,9 @@ struct DirectoryListing {
 }
 
 fn walk(dir: &Path, skips: impl Fn(&Path) -> bool) -> Result<DirectoryListing, Failure> {
-    let (mut found, mut dirs, mut count) = (DirectoryListing::default(), vec![PathBuf::new()], 0);
+    let mut found = DirectoryListing::default();
+    let mut dirs = vec![PathBuf::new()];
+    let mut count = 0;
     while let Some(directory) = dirs.pop() {
         let place = dir.join(&directory);
         for entry in fs::read_dir(&place).map_err(Failure::file_error_mapper(&place))? {
@@ -104,7 +106,8 @@ pub(super) fn read_skill_files(dir: &Path, takes_all: bool) -> Result<(Files, Ve
             is_excluded_by_default(path)
         }
     })?;
-    let (mut files, mut bytes) = (Files::new(), 0);
+    let mut files = Files::new();
+    let mut bytes = 0;
     for name in found.files {
         let path = dir.join(&name);
         let refused = |reason: &str| Failure::Failed(format!("{}: {reason}", path.display()));

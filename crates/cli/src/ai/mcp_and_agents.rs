@@ -44,7 +44,8 @@ fn check_agent_card_url(card: &JsonObject) -> Result<(), InvalidDocument> {
 
 impl McpOrAgentVersion {
     fn read(kind: AiEntryKind, file: &Path, namespace: &str) -> Result<McpOrAgentVersion, Failure> {
-        let (json, shown) = (read_text(file)?.text, file.display());
+        let json = read_text(file)?.text;
+        let shown = file.display();
         let given: JsonObject = serde_json::from_str(&json)
             .map_err(|error| Failure::Failed(format!("{shown} is not a valid JSON object: {error}")))?;
         McpOrAgentVersion::from_json_object(kind, given, namespace).map_err(
@@ -143,7 +144,8 @@ pub(super) async fn put(
     settings: &Settings,
 ) -> CommandResult {
     let mut document = McpOrAgentVersion::read(kind, file, &place.namespace)?;
-    let (mut context, route) = (place.write_context(settings).await?, way.route.release_mode());
+    let mut context = place.write_context(settings).await?;
+    let route = way.route.release_mode();
     let what = format!(
         "version {} of {} {}",
         document.version,

@@ -186,7 +186,8 @@ impl Promotion {
         message: &str,
         route: &ReleaseOptions,
     ) -> Result<Vec<String>, Failure> {
-        let (mut done, mut route) = (Vec::new(), route.clone());
+        let mut done = Vec::new();
+        let mut route = route.clone();
         for PromotedVersion {
             copy, keeps_number, ..
         } in &self.steps
@@ -252,7 +253,8 @@ pub(crate) async fn adapt_content_to_target(
         summary.0.insert(mcp::ENABLED_FIELD.to_owned(), false.into());
         return Ok(summary.to_config_content());
     }
-    let (source, target) = (NamespaceId::new(from), NamespaceId::new(namespace));
+    let source = NamespaceId::new(from);
+    let target = NamespaceId::new(namespace);
     Ok(mcp::relocate_config_content(group, &content, Some(&source), &target).unwrap_or(content))
 }
 

@@ -69,7 +69,8 @@ pub(super) fn outcome_message(
     released: &ReleaseResult,
     route: &ReleaseOptions,
 ) -> String {
-    let ([verb, done], about) = (verbs, proposal_message_suffix(released, route));
+    let [verb, done] = verbs;
+    let about = proposal_message_suffix(released, route);
     match (route.is_dry_run, route.becomes_proposal()) {
         (true, true) => format!("would propose to {verb} {what}{about}"),
         (true, false) => format!("would {verb} {what}"),

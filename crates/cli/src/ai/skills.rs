@@ -17,7 +17,9 @@ use engine::terminal::print_error;
 pub(super) async fn push(pushed: &SkillPushCommand, settings: &Settings) -> CommandResult {
     let (dirs, others) = directory::find_skill_dirs(&pushed.dir)?;
     let mut context = pushed.place.write_context(settings).await?;
-    let (mut lines, mut all, mut names) = (Vec::new(), ReleaseResult::default(), BTreeSet::new());
+    let mut lines = Vec::new();
+    let mut all = ReleaseResult::default();
+    let mut names = BTreeSet::new();
     for dir in &dirs {
         match push_skill(&mut context, dir, pushed, &mut names).await {
             Ok((output, released)) => {
@@ -120,7 +122,8 @@ pub(super) async fn get(
         .download_skill_zip("/v3/client/ai/skills", &params)
         .await?;
     let files = skill::unpack(&packed).map_err(|error| Failure::Failed(format!("skill {name}: {error}")))?;
-    let (dir, directory) = (dir.join(name), format!("{name}/"));
+    let dir = dir.join(name);
+    let directory = format!("{name}/");
     let inside = |path: String| path.strip_prefix(&directory).unwrap_or(&path).to_owned();
     let files: Files = files
         .into_iter()

@@ -212,7 +212,8 @@ fn help_output(arguments: &[&str]) -> String {
 
 #[test]
 fn short_help_lists_every_command_in_60_lines() {
-    let (short, program) = (help_output(&["-h"]), build_cli());
+    let short = help_output(&["-h"]);
+    let program = build_cli();
     assert!(short.lines().count() <= 60, "{short}");
     for command in program.get_subcommands() {
         let name = command.get_name();

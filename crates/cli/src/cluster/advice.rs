@@ -68,7 +68,8 @@ pub(super) fn no_leader_advice(base: &StatusReport, reports: &MemberReports) -> 
     }
     let best = heard().max_by_key(|report| (report.status.committed, report.status.last));
     let best = best.map_or(&base.identity, |report| &report.identity);
-    let (id, address) = (best.node_id, &best.address);
+    let id = best.node_id;
+    let address = &best.address;
     vec![
         format!(
             "quorum lost: a majority of the voters is not responding (missing: node {}), so writes and member \

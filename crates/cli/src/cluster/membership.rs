@@ -133,7 +133,8 @@ pub(super) async fn remove(operator: &ClusterAdminClient, id: u64) -> Result<Str
 /// Transfers leadership and reports the new leader.
 pub(super) async fn transfer(operator: &ClusterAdminClient, id: Option<u64>) -> Result<String, Failure> {
     let before = leader_status(operator).await?;
-    let (from, term) = (before.identity.node_id, before.status.term);
+    let from = before.identity.node_id;
+    let term = before.status.term;
     let to = id.map(NodeId);
     if to == Some(from) {
         return Ok(format!("node {from} is already the leader"));

@@ -159,7 +159,8 @@ async fn lag_warning(
         let lag = |leader: &StatusReport, member: &StatusReport| {
             leader.status.committed.0.saturating_sub(member.status.applied.0)
         };
-        let (was, is) = (lag(leader, before), lag(&end, &report));
+        let was = lag(leader, before);
+        let is = lag(&end, &report);
         return (is >= was).then(|| {
             format!(
                 "node {} is not catching up: its replication lag is {is} log entries (was {was} about {} s ago). Check \

@@ -226,7 +226,8 @@ fn majority_with_data_loss_is_reported_as_one_problem() {
     );
     // If the third node is down, it may be the one with the complete data.
     let mut base = status_report(1, RoleKind::Follower);
-    (base.status.leader, base.status.suspicion) = (None, Some(Boot(4)));
+    base.status.leader = None;
+    base.status.suspicion = Some(Boot(4));
     reports[2].1 = Err(status_error(StatusErrorKind::Unreachable, "refused"));
     let attention = build_cluster_view(&base, &base, &reports).attention;
     assert!(
@@ -284,10 +285,8 @@ fn notices_are_shown_without_affecting_health() {
 #[test]
 fn limit_usage_and_failure_headroom_are_shown() {
     use engine::capacity::LimitUsage;
-    let (mut leader, mut follower) = (
-        status_report(1, RoleKind::Leader),
-        status_report(2, RoleKind::Follower),
-    );
+    let mut leader = status_report(1, RoleKind::Leader);
+    let mut follower = status_report(2, RoleKind::Follower);
     leader.limit_usage = vec![
         LimitUsage::new(LimitUsage::MEMORY, 1, 4),
         LimitUsage::new(LimitUsage::CONNECTIONS, 70, 100),
@@ -303,10 +302,8 @@ fn limit_usage_and_failure_headroom_are_shown() {
 
 #[test]
 fn dns_line_is_shown_for_members_with_dns_port() {
-    let (leader, mut follower) = (
-        status_report(1, RoleKind::Leader),
-        status_report(2, RoleKind::Follower),
-    );
+    let leader = status_report(1, RoleKind::Leader);
+    let mut follower = status_report(2, RoleKind::Follower);
     follower.dns = Some("*.nacos at 10.0.0.2:5353, for namespace public".to_owned());
     let text =
         build_cluster_view(&leader, &leader, &successful_reports([leader.clone(), follower])).to_string();

@@ -33,7 +33,8 @@ pub(super) async fn list(
             break;
         }
         for page in 1.. {
-            let (page, size) = (page.to_string(), PAGE_SIZE.to_string());
+            let page = page.to_string();
+            let size = PAGE_SIZE.to_string();
             let params = [
                 ("namespaces", namespaces.join(",")),
                 ("name", name.to_owned()),

@@ -35,12 +35,14 @@ pub(super) async fn push(
         || ConfigDirListing::read(dir),
         |it| ConfigDirListing::read_flat(dir, it),
     );
-    let (tree, list) = (tree?, MetadataFile::read(dir)?);
+    let tree = tree?;
+    let list = MetadataFile::read(dir)?;
     if options.prune {
         check_safe_to_prune(dir, &tree)?;
     }
     check_layout(dir, &tree)?;
-    let (mut wanted, mut wrong) = (Vec::new(), Vec::new());
+    let mut wanted = Vec::new();
+    let mut wrong = Vec::new();
     let mut notes: Vec<_> = tree.misplaced.iter().map(|it| format!("! {it}\n")).collect();
     for ConfigFile { group, data_id, path } in tree.configs {
         if options.excluded.contains(&group, &data_id) {

@@ -127,7 +127,8 @@ impl PublishPlan {
         let target = NamespaceId::new(namespace);
         for mut one in wanted {
             if let Some(moved) = mcp::relocate_config_content(&one.group, &one.content, None, &target) {
-                (one.content, one.file_md5) = (moved, None);
+                one.content = moved;
+                one.file_md5 = None;
             }
             let listed = there.remove(&(one.group.clone(), one.data_id.clone()));
             if one.attributes.is_encrypted() && !keeps_keys {
@@ -383,7 +384,8 @@ async fn execute_plan(
     how: PlanOptions<'_>,
     notes: &str,
 ) -> CommandResult {
-    let (all, mut counts) = (plan.write_count(), plan.format_counts(namespace));
+    let all = plan.write_count();
+    let mut counts = plan.format_counts(namespace);
     let shown = format!("{notes}{}", plan.describe());
     // Servers accept configs in a nonexistent namespace, but do not show that namespace in the namespace list.
     let is_new = all > 0 && !namespace_exists(&mut context, namespace).await?;
@@ -401,7 +403,8 @@ async fn execute_plan(
             plan.batch_count()
         ));
     }
-    let (route, is_partial) = (how.release_options, !plan.skipped.is_empty());
+    let route = how.release_options;
+    let is_partial = !plan.skipped.is_empty();
     let done = |context: &Context, released: &ReleaseResult| {
         release_summary(context, format!("{shown}{counts}"), released, route)
             .with_failure_exit_code(is_partial)

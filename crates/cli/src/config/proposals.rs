@@ -33,7 +33,8 @@ pub(super) async fn show(mut context: Context, id: u64) -> CommandResult {
 /// Reads a proposal together with its config contents, both at the same revision.
 async fn fetch_review(context: &mut Context, id: u64) -> Result<Review, Failure> {
     let proposal = fetch_proposal(context, id).await?;
-    let (path, number) = (format!("{PROPOSALS_API_PATH}/texts"), id.to_string());
+    let path = format!("{PROPOSALS_API_PATH}/texts");
+    let number = id.to_string();
     let texts = context
         .client
         .request_extension(Method::GET, &path, &[("id", &number)])
@@ -178,7 +179,8 @@ pub(super) async fn publish(mut context: Context, id: u64, revision: Option<u64>
 /// Returns the proposal's current revision for non-interactive use. Fails if another user may have replaced the content
 /// since the current user saw it.
 fn revision_for_unattended_use(proposal: &Value) -> Result<u64, Failure> {
-    let (id, revision) = (&proposal["id"], &proposal["revision"]);
+    let id = &proposal["id"];
+    let revision = &proposal["revision"];
     let is_unchanged = revision == id || proposal["isChangedByOthers"] == false;
     // Without an approval rule, a proposal counts as approved even though no user has reviewed it.
     let is_approved = proposal["isApproved"] == true && proposal["given"].as_u64() > Some(0);

@@ -23,8 +23,10 @@ struct ReleasedConfig {
 }
 
 pub(super) async fn undo(mut context: Context, command: &UndoCommand) -> CommandResult {
-    let (namespace, route) = (command.namespace.as_deref(), command.route.release_mode());
-    let (message, ids) = (command.message.as_deref(), command.release.as_slice());
+    let namespace = command.namespace.as_deref();
+    let route = command.route.release_mode();
+    let message = command.message.as_deref();
+    let ids = command.release.as_slice();
     let wanted = message.map_or(UndoTarget::Ids(ids), UndoTarget::Reason);
     let reason = message
         .map(|message| format!("undo: {message}"))
@@ -95,11 +97,9 @@ fn describe_revert(undone: &UndoResult) -> String {
         shown.push_str(&lines.concat());
         lines.len()
     };
-    let (new, changed, deleted) = (
-        count("create", '+', ""),
-        count("change", '~', ""),
-        count("remove", '-', ""),
-    );
+    let new = count("create", '+', "");
+    let changed = count("change", '~', "");
+    let deleted = count("remove", '-', "");
     let left_out = count("keep", '!', ": skipped because it was modified after the release")
         + count(
             "final",

@@ -64,7 +64,8 @@ impl<'a> ChangeOptions<'a> {
         name: &ConfigName,
         change: ConfigChange<'_>,
     ) -> Result<Option<ReleaseResult>, Failure> {
-        let (namespace, changes) = (&name.place.namespace, [change]);
+        let namespace = &name.place.namespace;
+        let changes = [change];
         let released = context
             .client
             .publish_release(namespace, &changes, self.message, self.release_options)
@@ -131,11 +132,9 @@ struct NewContent<'a> {
 }
 
 pub(super) async fn put_file(mut context: Context, command: &PutCommand) -> CommandResult {
-    let (name, file, route) = (
-        &command.name,
-        read_config(&command.file)?,
-        command.route.release_mode(),
-    );
+    let name = &command.name;
+    let file = read_config(&command.file)?;
+    let route = command.route.release_mode();
     let how = ChangeOptions::new(command.message.as_deref().unwrap_or_default(), &route);
     let types = domain::model::ConfigType::ALL.map(domain::model::ConfigType::as_str);
     if let Some(unknown) = command
@@ -415,7 +414,8 @@ async fn unchanged_hint(
     new: &Attributes,
     there: &Config,
 ) -> Option<&'static str> {
-    let (pins, mut with_current_pins) = (&there.attributes.secret_versions, new.clone());
+    let pins = &there.attributes.secret_versions;
+    let mut with_current_pins = new.clone();
     with_current_pins.secret_versions.clone_from(pins);
     if with_current_pins != there.attributes {
         return None;

@@ -61,7 +61,8 @@ impl ExportBase {
         target.namespaces().await?;
         let there = remote_md5s(target, &stored).await?;
         let resembles = resembling_registries(&stored, |key| *there.get(key)?);
-        (base.named, base.has_any) = (NamedRegistry::new(address, how, &resembles), !stored.is_empty());
+        base.named = NamedRegistry::new(address, how, &resembles);
+        base.has_any = !stored.is_empty();
         let selected = match base.named.select_base(own, !how.dry_run, true).await {
             Ok(selected) => selected,
             Err(error) => {

@@ -79,15 +79,14 @@ impl RemoteOnlyScan<'_> {
     ) -> Result<(), Failure> {
         let (sender, mut receiver) = mpsc::channel(READ_AHEAD_ITEMS);
         // Only names are needed, so ciphertexts are not requested.
-        let (mut reader, kind, wanted) = (
-            self.clients.target.clone(),
-            self.kind,
-            wanted.clone().with_decryption(true),
-        );
+        let mut reader = self.clients.target.clone();
+        let kind = self.kind;
+        let wanted = wanted.clone().with_decryption(true);
         let reading = async move { live_server::read_live_server(&mut reader, kind, &wanted, &sender).await };
         // Deletions are deferred to the end, because they would shift the pages of the lists.
         let collecting = async {
-            let (mut surplus, mut unread) = (Vec::new(), Vec::new());
+            let mut surplus = Vec::new();
+            let mut unread = Vec::new();
             while let Some(found) = receiver.recv().await {
                 match found {
                     SourceEvent::Item(item) if !ours.contains(&item) => {
@@ -170,7 +169,8 @@ impl RemoteOnlyScan<'_> {
 
     /// Deletes an item from the target if only this cluster has deleted it, and still does not have it.
     async fn prune(&mut self, key: &SyncKey) -> client::Result<Finding> {
-        let (Clients { source, target }, pass) = (&mut self.clients, self.pass);
+        let Clients { source, target } = &mut self.clients;
+        let pass = self.pass;
         let mut item = pass.compare(target, key, None).await?;
         let is_gray = matches!(key, SyncKey::Gray(..));
         let uses_history = match key {

@@ -34,7 +34,8 @@ impl SecretFilter {
             Item::Variant(gray) => (&mut gray.config, gray.variant.as_str()),
             _ => return Ok(Some(item)),
         };
-        let (what, history_len) = (config.name.to_string(), config.history.len());
+        let what = config.name.to_string();
+        let history_len = config.history.len();
         if !config.attributes.secret_versions.is_empty() {
             let resolved = match self.args.resolve_secrets {
                 true => {

@@ -246,7 +246,8 @@ impl SyncedExport<'_> {
             return Ok(ItemImportResult::new(Outcome::Kept, reason));
         }
         if !self.dry_run {
-            let (config, tag) = (&it.config, GrayReleaseTarget::Tag(&it.rule.expression));
+            let config = &it.config;
+            let tag = GrayReleaseTarget::Tag(&it.rule.expression);
             target
                 .publish_gray_version(config.name.key(), tag, &config.content, &config.attributes)
                 .await?;

@@ -33,8 +33,9 @@ impl TargetRegistry {
         let client = &mut clients.target;
         // Fails early if the target is not a registry, or rejects the login.
         client.namespaces().await?;
-        let (mut product, mut info, mut accounts) =
-            (Product::RNacos, ServerInfo::default(), Accounts::default());
+        let mut product = Product::RNacos;
+        let mut info = ServerInfo::default();
+        let mut accounts = Accounts::default();
         if kind == SourceProduct::Nacos {
             (product, info) = client.detect_product().await?;
             accounts = Accounts::read(client, info.clone()).await;
@@ -91,7 +92,8 @@ impl TargetRegistry {
         uses_secrets: bool,
         report: &mut Report,
     ) -> Result<(), Failure> {
-        let (label, client) = (item.label(), &mut self.clients.target);
+        let label = item.label();
+        let client = &mut self.clients.target;
         let done = match (sync_key(&item), item) {
             (Some(key), item @ Item::Instance(_)) => {
                 self.instances.push((key, item));
@@ -119,10 +121,8 @@ impl TargetRegistry {
         pass: &SyncedExport<'_>,
         report: &mut Report,
     ) -> Result<(), Failure> {
-        let (groups, mut lanes) = (
-            group_by_address(self.instances.drain(..)),
-            vec![self.clients.clone(); INSTANCE_CONCURRENCY],
-        );
+        let groups = group_by_address(self.instances.drain(..));
+        let mut lanes = vec![self.clients.clone(); INSTANCE_CONCURRENCY];
         for wave in groups.chunks(INSTANCE_CONCURRENCY) {
             let exports = wave.iter().zip(&mut lanes).map(async |(group, clients)| {
                 let mut results = Vec::new();

@@ -221,8 +221,9 @@ impl ImportOrigin {
                 read_blocking(out, move |each| read_data_dir(&path, each)).await
             }
             ImportOrigin::Zip { file, namespace } => {
-                let (file, namespace, decrypts) =
-                    (file.clone(), namespace.clone(), wanted.imports_plaintext());
+                let file = file.clone();
+                let namespace = namespace.clone();
+                let decrypts = wanted.imports_plaintext();
                 read_blocking(out, move |each| read_archive(&file, &namespace, decrypts, each)).await
             }
         };
@@ -234,7 +235,8 @@ impl ImportOrigin {
     }
 
     fn failure(&self, error: SourceError) -> Failure {
-        let (place, reason) = (self.to_string(), error.to_string());
+        let place = self.to_string();
+        let reason = error.to_string();
         // File errors already start with the file name.
         let reason = reason.strip_prefix(&format!("{place}: ")).unwrap_or(&reason);
         let hint = match error {

@@ -34,10 +34,8 @@ pub(super) async fn execute(
     if let Some(missing) = check_existence(command, &mut context.client).await? {
         return Ok(LocalResponse::Refused(missing));
     }
-    let (done, warning) = (
-        command.success_message(),
-        warning(command, &mut context.client).await?,
-    );
+    let done = command.success_message();
+    let warning = warning(command, &mut context.client).await?;
     context.confirm_write(&format!("Result of this command: {done}"))?;
     match context.client.request_extension(method, path, &params).await {
         Ok(_) => Ok(LocalResponse::Done([done].into_iter().chain(warning).collect())),
@@ -196,7 +194,8 @@ async fn read_all_pages<const N: usize>(
     path: &str,
     fields: [&str; N],
 ) -> client::Result<Vec<[String; N]>> {
-    let (path, mut rows) = (format!("{path}/list"), Vec::new());
+    let path = format!("{path}/list");
+    let mut rows = Vec::new();
     for number in 1_u64.. {
         let params = [("pageNo", &*number.to_string()), ("pageSize", PAGE_SIZE)];
         let page = client.request_extension(Method::GET, &path, &params).await?;

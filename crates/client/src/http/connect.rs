@@ -34,7 +34,8 @@ pub(crate) async fn open_http2_stream(
     use tokio_util::either::Either;
 
     let opening = async {
-        let (socket, url) = (open_tcp_stream(route).await?, &route.url);
+        let socket = open_tcp_stream(route).await?;
+        let url = &route.url;
         let Some(tls) = route.tls.as_ref().filter(|_| url.is_tls) else {
             return Ok(Either::Left(socket));
         };
@@ -283,7 +284,8 @@ mod tests {
         let silent = (1..40).map(|number| format!("[fd00::{number}]:80"));
         let all = silent.chain(["10.0.0.1:80".to_owned(), "10.0.0.2:80".to_owned()]);
         let all: Vec<SocketAddr> = all.map(|text| text.parse().expect("an address")).collect();
-        let (well, begin) = (all[40], tokio::time::Instant::now());
+        let well = all[40];
+        let begin = tokio::time::Instant::now();
         let connect = |address| async move {
             if address != well {
                 std::future::pending::<()>().await;

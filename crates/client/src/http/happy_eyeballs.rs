@@ -16,7 +16,8 @@ pub async fn first_successful_attempt<T, E>(
     attempts: Vec<impl Future<Output = Result<T, E>>>,
     head_start: Duration,
 ) -> Result<T, Vec<E>> {
-    let (mut waiting, mut running) = (attempts.into_iter(), FuturesUnordered::new());
+    let mut waiting = attempts.into_iter();
+    let mut running = FuturesUnordered::new();
     let mut errors = Vec::new();
     loop {
         running.extend(waiting.next());

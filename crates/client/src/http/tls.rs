@@ -70,7 +70,8 @@ impl Tls {
         let config = match files.client_cert_paths()? {
             None => config.with_no_client_auth(),
             Some((certificate, key)) => {
-                let (certificates, key_read) = (read_certificates(certificate)?, read_private_key(key)?);
+                let certificates = read_certificates(certificate)?;
+                let key_read = read_private_key(key)?;
                 let config = config.with_client_auth_cert(certificates, key_read);
                 config.map_err(|error| {
                     let reason = format!(

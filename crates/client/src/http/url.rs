@@ -135,7 +135,8 @@ fn split_ipv6_zone(text: &str) -> (String, &str) {
     let host = server.rfind('@').map_or(0, |at| at + 1);
     match (server[host..].find('%'), server[host..].find(']')) {
         (Some(start), Some(end)) if start < end => {
-            let (start, end) = (host + start, host + end);
+            let start = host + start;
+            let end = host + end;
             ([&text[..start], &text[end..]].concat(), &text[start..end])
         }
         _ => (text.to_owned(), ""),

@@ -78,7 +78,8 @@ mod tests {
 
     #[test]
     fn tokens_are_unique_and_recognised_by_prefix() {
-        let (one, other) = (new_token(), new_token());
+        let one = new_token();
+        let other = new_token();
         assert_eq!(one.len(), API_TOKEN_PREFIX.len() + 43);
         assert_ne!(TokenHash::from_token(&one), TokenHash::from_token(&other));
         assert_eq!(TokenHash::from_token(&one), TokenHash::from_token(&one.clone()));

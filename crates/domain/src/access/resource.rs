@@ -175,7 +175,8 @@ impl Resource<'_> {
             "" => NamespaceId::PUBLIC,
             namespace => namespace,
         };
-        let (group, name) = (self.group.unwrap_or("*"), self.name.unwrap_or("*"));
+        let group = self.group.unwrap_or("*");
+        let name = self.name.unwrap_or("*");
         [namespace, ":", group, ":", self.kind.as_str(), "/", name]
     }
 }

@@ -130,7 +130,8 @@ impl TokenSecrets {
 /// Redacts the signing secrets.
 impl std::fmt::Debug for TokenSecrets {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let (set, former) = (self.configured.len(), self.former.len());
+        let set = self.configured.len();
+        let former = self.former.len();
         write!(
             f,
             "{set} configured and {former} previous secrets of cluster {}",

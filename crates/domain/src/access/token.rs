@@ -205,7 +205,8 @@ impl SigningKey {
 
     /// Verifies the signature in constant time.
     fn verify_signature(&self, token: &Jwt<'_>) -> bool {
-        let (text, signature) = (token.signed, &token.signature);
+        let text = token.signed;
+        let signature = &token.signature;
         let verified = match self {
             SigningKey::Sha256(mac) => mac.clone().chain_update(text).verify_slice(signature),
             SigningKey::Sha384(mac) => mac.clone().chain_update(text).verify_slice(signature),
@@ -289,10 +290,8 @@ mod tests {
 
     #[test]
     fn first_secret_signs_and_all_verify() {
-        let (old, new) = (
-            TokenKeys::parse(SECRET_32_BYTES).unwrap(),
-            TokenKeys::parse(SECRET_64_BYTES).unwrap(),
-        );
+        let old = TokenKeys::parse(SECRET_32_BYTES).unwrap();
+        let new = TokenKeys::parse(SECRET_64_BYTES).unwrap();
         let both = TokenKeys::parse(&format!("{SECRET_64_BYTES}, {SECRET_32_BYTES}")).unwrap();
         assert_eq!(both.verify_token(&old.sign(&claims()), 0), Ok(claims()));
         assert_eq!(new.verify_token(&both.sign(&claims()), 0), Ok(claims()));

@@ -86,7 +86,8 @@ impl VisibilityFilter {
 fn pattern_may_match_namespace(pattern: &str, kind: Kind, namespace: Option<&str>) -> bool {
     let mut parts = pattern.splitn(3, ':');
     let first = parts.next().unwrap_or_default();
-    let (_group, last) = (parts.next(), parts.next());
+    let _group = parts.next();
+    let last = parts.next();
     // A pattern with fewer than three colon-separated segments can match only through a `*` wildcard.
     let Some(last) = last else {
         return pattern.contains('*');

@@ -143,7 +143,8 @@ impl ExportedAiVersion {
 impl std::fmt::Display for ExportedAiVersion {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let namespace = crate::model::NamespaceId::new(&self.namespace);
-        let (kind, namespace) = (self.kind.as_str(), namespace.as_public_str());
+        let kind = self.kind.as_str();
+        let namespace = namespace.as_public_str();
         write!(f, "{kind} {namespace}/{} {}", self.name, self.version)
     }
 }
@@ -189,8 +190,10 @@ impl Resource {
         }
         if overwrites || self.revision == 0 {
             let settings = copy.settings.clone();
-            (self.description, self.tags) = (settings.description, settings.tags);
-            (self.is_public, self.is_disabled) = (settings.is_public, settings.is_disabled);
+            self.description = settings.description;
+            self.tags = settings.tags;
+            self.is_public = settings.is_public;
+            self.is_disabled = settings.is_disabled;
         }
         let place = self.versions.iter().position(|stored| stored.version == version);
         self.versions.retain(|stored| stored.version != version);
@@ -244,10 +247,8 @@ mod tests {
 
     #[test]
     fn copy_changes_settings_and_labels_only_with_overwrite() {
-        let (first, mut second) = (
-            exported_version("1.0.0", State::Online),
-            exported_version("2.0.0", State::Offline),
-        );
+        let first = exported_version("1.0.0", State::Online);
+        let mut second = exported_version("2.0.0", State::Offline);
         second.settings.is_disabled = true;
         let mut resource = Resource::default();
         assert_eq!(resource.differing_properties(&first, None), None);

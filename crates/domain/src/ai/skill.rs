@@ -167,7 +167,8 @@ pub fn unpack(packed: &[u8]) -> Result<Files, InvalidSkill> {
     }
     let no_zip = |error: &dyn std::fmt::Display| InvalidSkill::InvalidZip(error.to_string());
     let mut zip = ZipArchive::new(Cursor::new(packed)).map_err(|error| no_zip(&error))?;
-    let (mut files, mut rest) = (Files::new(), UNPACKED_BYTES_MAX as u64);
+    let mut files = Files::new();
+    let mut rest = UNPACKED_BYTES_MAX as u64;
     for place in 0..zip.len() {
         let entry = zip.by_index(place).map_err(|error| no_zip(&error))?;
         let name = entry.name().map_err(|error| no_zip(&error))?;

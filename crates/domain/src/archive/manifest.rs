@@ -81,7 +81,8 @@ impl ManifestFormat {
             secret_versions,
         } = &about.attributes;
         let given = |text: &'_ str| !text.is_empty();
-        let (tags, secret_versions) = (tags.join(","), secret_versions.to_string());
+        let tags = tags.join(",");
+        let secret_versions = secret_versions.to_string();
         match self {
             ManifestFormat::V1 if app_name.is_empty() => {}
             ManifestFormat::V1 => {
@@ -258,8 +259,10 @@ fn parse_manifest_rows(
     text: &str,
     original: &ReplacedCharacters,
 ) -> Result<BTreeMap<String, ConfigDescriptor>, String> {
-    let (mut rows, mut depth) = (BTreeMap::new(), 0);
-    let (mut row, mut name) = (BTreeMap::new(), None::<String>);
+    let mut rows = BTreeMap::new();
+    let mut depth = 0;
+    let mut row = BTreeMap::new();
+    let mut name = None::<String>;
     // Line of the most recent YAML key, starting at 1. A block scalar starts on the next line.
     let mut line = 0;
     for event in Parser::new_from_str(text) {
@@ -267,7 +270,8 @@ fn parse_manifest_rows(
         match event {
             Event::MappingStart(..) | Event::SequenceStart(..) => {
                 depth += 1;
-                (row, name) = (BTreeMap::new(), None);
+                row = BTreeMap::new();
+                name = None;
                 if depth > 3 {
                     return Err("a config in the manifest has a field that is not a string".to_owned());
                 }
@@ -320,7 +324,8 @@ fn decode_binary_scalar(value: &str) -> Option<String> {
 fn parse_row(mut row: BTreeMap<String, String>) -> Option<(String, ConfigDescriptor)> {
     let mut text = |name: &str| row.remove(name).map(String::into_boxed_str);
     let named = |text: Option<Box<str>>| text.filter(|text| !text.trim().is_empty()).map(String::from);
-    let (group, data_id) = (named(text("group"))?, named(text("dataId"))?);
+    let group = named(text("group"))?;
+    let data_id = named(text("dataId"))?;
     let path = text("file").map_or_else(|| paths::standard_entry_path(&group, &data_id), String::from);
     let attributes = Attributes {
         kind: parse_config_type(&text("type").unwrap_or_default(), &data_id),

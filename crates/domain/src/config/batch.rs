@@ -150,9 +150,8 @@ impl BatchStep {
         secrets: Vec<PinRequest>,
         authorship: Authorship,
     ) -> BatchStep {
-        let (attributes, text) = (stored.attributes(), |it: &Option<Box<str>>| {
-            it.as_deref().map(str::to_owned)
-        });
+        let attributes = stored.attributes();
+        let text = |it: &Option<Box<str>>| it.as_deref().map(str::to_owned);
         let publish = Publish {
             key: stored.key().clone(),
             content: stored.content().clone(),

@@ -247,7 +247,8 @@ mod tests {
                 random % below
             };
             let hasher = RandomSeedHashBuilder::default();
-            let (mut index, mut model) = (Index::default(), BTreeMap::new());
+            let mut index = Index::default();
+            let mut model = BTreeMap::new();
             for step in 0..20_000u64 {
                 // The index first grows, then shrinks.
                 let grows = next(4) != 0;
@@ -287,7 +288,8 @@ mod tests {
 
     #[test]
     fn sequential_inserts_fill_chunks() {
-        let (mut index, hasher) = (Index::default(), RandomSeedHashBuilder::default());
+        let mut index = Index::default();
+        let hasher = RandomSeedHashBuilder::default();
         for id in 0..10 * CHUNK_LEN_MAX as u64 {
             index.insert(ConfigId(id), key(id), &hasher);
         }

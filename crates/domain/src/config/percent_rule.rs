@@ -140,7 +140,8 @@ mod tests {
             let mut random = StdRng::seed_from_u64(seed);
             let everyone =
                 Vec::from_iter((0..[3, 10, 200][seed as usize % 3]).map(|it| format!("10.0.{seed}.{it}")));
-            let (mut stored, mut percent) = (String::new(), 0);
+            let mut stored = String::new();
+            let mut percent = 0;
             while percent < 100 {
                 percent = random.random_range(percent.max(1)..=100.min(percent + 40));
                 let listeners = everyone

@@ -48,10 +48,8 @@ impl Rotation {
                 .secrets
                 .iter()
                 .filter(|it| it.version != PinnedVersion::Current);
-            let (request, keeps_content) = (
-                pinned.next()?,
-                step.expected == BatchStepPrecondition::Content(publish.md5),
-            );
+            let request = pinned.next()?;
+            let keeps_content = step.expected == BatchStepPrecondition::Content(publish.md5);
             let version = request
                 .version
                 .number()

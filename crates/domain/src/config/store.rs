@@ -255,7 +255,8 @@ impl Store {
             let (total, items) = self.search_page_by_name(query, visible, wanted);
             return Page::new(request, total, items);
         }
-        let (mut total, mut items) = (0, Vec::new());
+        let mut total = 0;
+        let mut items = Vec::new();
         self.for_each(query, visible, |entry| {
             if wanted.contains(&total) {
                 items.push(entry);
@@ -353,9 +354,11 @@ impl Store {
         if let Some(total) = known.filter(|total| wanted.start >= *total) {
             return (total, Vec::new());
         }
-        let (mut count, mut from) = (0, Some(ConfigId(0)));
+        let mut count = 0;
+        let mut from = Some(ConfigId(0));
         if all_are_visible && query.data_id == Pattern::Any && query.group == Pattern::Any {
-            (count, from) = (wanted.start, self.id_at_position(&query.namespace, wanted.start));
+            count = wanted.start;
+            from = self.id_at_position(&query.namespace, wanted.start);
         }
         let mut items = Vec::new();
         while let Some(id) = from {
@@ -521,7 +524,8 @@ mod tests {
     #[test]
     fn memory_usage_is_tracked() {
         let store = Store::default();
-        let (long, short) = (entry("dev", "a", "a long text", 1), entry("dev", "a", "short", 1));
+        let long = entry("dev", "a", "a long text", 1);
+        let short = entry("dev", "a", "short", 1);
         let key = long.key.clone();
         for (entry, bytes) in [
             (Some(long), CONFIG_OVERHEAD_BYTES + 11),

@@ -424,7 +424,8 @@ impl Distro {
                 self.send_digests(now_ms, registry, *peer, false);
             }
         }
-        let (mut room, mut created) = (RECORDS_PER_POLL, Vec::new());
+        let mut room = RECORDS_PER_POLL;
+        let mut created = Vec::new();
         for peer in peers {
             self.send_changes(now_ms, registry, peer, &mut created);
             self.request_buckets(now_ms, registry, peer);

@@ -34,7 +34,8 @@ pub fn describe_difference(
             (None, _) => format!("{endpoint} is served only by the local cluster"),
             _ if may_differ(endpoint) => return None,
             (Some(there), Some(here)) if there.instance.weight != here.instance.weight => {
-                let (there, here) = (there.instance.weight, here.instance.weight);
+                let there = there.instance.weight;
+                let here = here.instance.weight;
                 format!(
                     "{endpoint} has weight {there} in the remote registry and {here} in the local cluster"
                 )

@@ -35,7 +35,8 @@ mod tests {
             "order,pay,shop"
         );
         assert_eq!(merge_application_lists("", "shop"), "shop");
-        let (one, other) = ("b,a", "c,a");
+        let one = "b,a";
+        let other = "c,a";
         assert_eq!(
             merge_application_lists(one, other),
             merge_application_lists(other, one)

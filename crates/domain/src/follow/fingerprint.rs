@@ -132,7 +132,8 @@ impl Fingerprint {
     /// The fingerprint of a persistent instance. r-nacos stores the weight with 32 bits.
     pub fn of_instance(it: &Instance) -> Fingerprint {
         let md5 = instance_md5(it.weight, it.enabled, it.metadata.iter());
-        let (weight, enabled) = ((it.weight as f32).to_string(), it.enabled.to_string());
+        let weight = (it.weight as f32).to_string();
+        let enabled = it.enabled.to_string();
         let mut print = Fingerprint::new(md5, &[(Field::WEIGHT, &weight), (Field::ENABLED, &enabled)]);
         let entries = it.metadata.iter();
         print

@@ -183,7 +183,8 @@ impl InstanceMergeState {
                 WriteAttempt::First
             }
         };
-        (self.sent_ms, self.is_repeated) = (now_ms, attempt == WriteAttempt::Retry);
+        self.sent_ms = now_ms;
+        self.is_repeated = attempt == WriteAttempt::Retry;
         Some(attempt)
     }
 
@@ -273,15 +274,14 @@ mod tests {
 
     #[test]
     fn registration_missing_from_remote_list_is_retried() {
-        let (mut link, off, on) = (
-            synced_state(),
-            test_instance(1.0, false),
-            test_instance(1.0, true),
-        );
+        let mut link = synced_state();
+        let off = test_instance(1.0, false);
+        let on = test_instance(1.0, true);
         let attempts =
             [1, 1_000, 2_001, 9_000, 12_001].map(|now_ms| run_comparison(&mut link, now_ms, &off, &on));
         assert!(attempts.iter().all(|(merged, _)| *merged == off));
-        let (first, again) = (Some(WriteAttempt::First), Some(WriteAttempt::Retry));
+        let first = Some(WriteAttempt::First);
+        let again = Some(WriteAttempt::Retry);
         assert_eq!(
             attempts.map(|(_, attempt)| attempt),
             [first, None, again, None, again]
@@ -290,11 +290,9 @@ mod tests {
 
     #[test]
     fn stale_echo_of_own_write_is_not_remote_change() {
-        let (mut link, off, on) = (
-            synced_state(),
-            test_instance(1.0, false),
-            test_instance(1.0, true),
-        );
+        let mut link = synced_state();
+        let off = test_instance(1.0, false);
+        let on = test_instance(1.0, true);
         run_comparison(&mut link, 1, &off, &on);
         assert_eq!(
             run_comparison(&mut link, 100, &on, &on).1,
@@ -324,11 +322,9 @@ mod tests {
 
     #[test]
     fn change_can_be_reverted_after_remote_registry_lists_it() {
-        let (mut link, off, on) = (
-            synced_state(),
-            test_instance(1.0, false),
-            test_instance(1.0, true),
-        );
+        let mut link = synced_state();
+        let off = test_instance(1.0, false);
+        let on = test_instance(1.0, true);
         run_comparison(&mut link, 1, &off, &on);
         run_comparison(&mut link, 500, &off, &off);
         assert_eq!(run_comparison(&mut link, 1_000, &off, &on), (on, None));

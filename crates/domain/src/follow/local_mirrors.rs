@@ -38,7 +38,8 @@ impl LocalInstanceMirrors {
         let ours: HashSet<Address<'_>> = here.clients.keys().map(address).collect();
         let is_elsewhere =
             |endpoint: &Endpoint| ours.contains(&address(endpoint)) && !here.clients.contains_key(endpoint);
-        let (mut edited, held) = (std::mem::take(&mut self.edited), std::mem::take(&mut self.held));
+        let mut edited = std::mem::take(&mut self.edited);
+        let held = std::mem::take(&mut self.held);
         for (&endpoint, &listed) in &sorted.applications {
             if is_elsewhere(endpoint) {
                 continue;

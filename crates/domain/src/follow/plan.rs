@@ -138,7 +138,8 @@ pub struct SyncPlan {
 impl SyncPlan {
     /// Whether the plan contains no sync actions.
     pub fn has_no_actions(&self) -> bool {
-        let (skip_reason, applications) = (self.skip_reason, self.applications);
+        let skip_reason = self.skip_reason;
+        let applications = self.applications;
         *self
             == SyncPlan {
                 skip_reason,

@@ -21,7 +21,8 @@ mod tests {
     #[test]
     fn time_spent_syncing_shortens_poll_interval() {
         let of = |listing, copying| {
-            let (listing, copying) = (Duration::from_secs(listing), Duration::from_secs(copying));
+            let listing = Duration::from_secs(listing);
+            let copying = Duration::from_secs(copying);
             pause_after_comparison(listing, copying, 9, Duration::from_secs(60)).as_millis()
         };
         assert_eq!(of(0, 0), 500);

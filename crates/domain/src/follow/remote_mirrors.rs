@@ -100,7 +100,8 @@ impl RemoteInstanceMirrors {
     ) -> InstancesByRegistrant<'a> {
         let mut sorted = InstancesByRegistrant::default();
         for listed in &sides.remote.ephemeral {
-            let (endpoint, registered) = (&listed.endpoint, &listed.registered);
+            let endpoint = &listed.endpoint;
+            let registered = &listed.registered;
             let known = self.0.get(endpoint);
             let has_just_ended = |copy: &MirroredInstance| {
                 copy.deregistered_ms

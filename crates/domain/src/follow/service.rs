@@ -32,7 +32,8 @@ impl ServiceSyncState {
     /// Compares both registries. The returned plan is assumed to be attempted; actions that have no visible
     /// effect are planned again after a delay.
     pub fn plan_sync(&mut self, sides: ServiceSyncSnapshot<'_>) -> SyncPlan {
-        let (there, here) = (sides.remote, sides.local);
+        let there = sides.remote;
+        let here = sides.local;
         let mut plan = SyncPlan::default();
         let is_mixed = (!there.ephemeral.is_empty() && !here.persistent.is_empty())
             || (!there.persistent.is_empty() && !here.clients.is_empty());

@@ -42,7 +42,8 @@ fn sync_task_update_cannot_change_remote_registry() {
 
 #[test]
 fn sync_covers_all_or_listed_namespaces() {
-    let (dev, shop) = (NamespaceId::new("dev"), NamespaceId::new("shop"));
+    let dev = NamespaceId::new("dev");
+    let shop = NamespaceId::new("shop");
     let mut task = SyncTask::default();
     assert!(task.includes_namespace(&dev) && task.includes_namespace(&NamespaceId::default()));
     task.namespaces.push(shop.clone());
@@ -135,11 +136,9 @@ fn synced_instance_replaces_stale_one_and_omits_heartbeat_settings() {
 
 #[test]
 fn remote_health_change_of_persistent_instance_is_copied() {
-    let (mut there, mut here, mut memory) = (
-        RemoteService::default(),
-        LocalInstances::default(),
-        ServiceSyncState::default(),
-    );
+    let mut there = RemoteService::default();
+    let mut here = LocalInstances::default();
+    let mut memory = ServiceSyncState::default();
     let mut stored = |theirs, ours| {
         there
             .persistent

@@ -192,8 +192,10 @@ fn merge_existence(side: SyncSide, print: &Fingerprint, base: &ItemBase, rules: 
 
 fn merge_fields(now: Sides<&Fingerprint>, base: &ItemBase, rules: MergeRules) -> Decision {
     let before = base_fields(now, &base.synced, rules.mode);
-    let (mut decision, mut common) = (Decision::default(), now.map(|print| (*print).clone()));
-    let (mut fields, mut content_target) = (Sides::<Vec<Field>>::default(), None);
+    let mut decision = Decision::default();
+    let mut common = now.map(|print| (*print).clone());
+    let mut fields = Sides::<Vec<Field>>::default();
+    let mut content_target = None;
     for field in now.local.differences(now.remote) {
         common.local.copy_field(field, &before.local);
         common.remote.copy_field(field, &before.remote);
@@ -247,7 +249,8 @@ fn merge_fields(now: Sides<&Fingerprint>, base: &ItemBase, rules: MergeRules) ->
     decision.writes = fields.map(|fields| (!fields.is_empty()).then(|| ItemWrite::Update(fields.clone())));
     let has_writes = decision.writes != Sides::default();
     if has_writes && now.local.is_instance() {
-        (common.local.md5, common.remote.md5) = (before.local.md5, before.remote.md5);
+        common.local.md5 = before.local.md5;
+        common.remote.md5 = before.remote.md5;
     }
     decision.base = ItemBase {
         is_chosen: base.is_chosen && has_writes,

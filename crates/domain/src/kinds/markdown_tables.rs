@@ -31,7 +31,8 @@ pub fn object_kinds_markdown() -> String {
             .into_iter()
             .filter(|copier| kind.copy_policy(*copier) == CopyPolicy::Copied);
         let copiers = copiers.map(CopyOperation::name).collect::<Vec<_>>().join(", ");
-        let (name, place) = (kind.name(), format_storage_location(kind.storage_location()));
+        let name = kind.name();
+        let place = format_storage_location(kind.storage_location());
         text += &format!("| {name} | {place} | {writer} | {backups} | {secret} | {copiers} |\n");
     }
     text

@@ -122,7 +122,8 @@ fn invariants_hold_under_random_operations() {
         (random >> 33) % end
     };
     for kind in [Kind::Plain, Kind::Reentrant, Kind::NonReentrant] {
-        let (mut lock, mut newest) = (Lock::default(), 0);
+        let mut lock = Lock::default();
+        let mut newest = 0;
         for index in 1..20_000 {
             let owner = ["a", "b", "c", "d", "e"][next(5) as usize];
             let first = lock.waiters.first().map(|waiter| waiter.owner.clone());

@@ -61,7 +61,8 @@ pub fn canonical_host(host: &str) -> String {
 
 /// Like [`same_host`], for two `host:port` strings.
 pub fn same_host_and_port(one: &str, other: &str) -> bool {
-    let ((one, port), (other, other_port)) = (split_host_port(one), split_host_port(other));
+    let (one, port) = split_host_port(one);
+    let (other, other_port) = split_host_port(other);
     port == other_port && same_host(one, other)
 }
 

@@ -46,7 +46,9 @@ impl ConfigKey {
     pub fn from_bytes(bytes: &[u8]) -> Option<ConfigKey> {
         let text = std::str::from_utf8(bytes).ok()?;
         let mut parts = text.split(ConfigKey::SEPARATOR);
-        let (namespace, group, _data_id) = (parts.next()?, parts.next()?, parts.next()?);
+        let namespace = parts.next()?;
+        let group = parts.next()?;
+        let _data_id = parts.next()?;
         if parts.next().is_some() {
             return None;
         }

@@ -73,7 +73,8 @@ impl GroupedKey for ConfigKey {
         let mut parts = text
             .split('+')
             .map(|part| part.replace("%2B", "+").replace("%25", "%"));
-        let (data_id, group) = (parts.next()?, parts.next()?);
+        let data_id = parts.next()?;
+        let group = parts.next()?;
         let namespace = parts.next().unwrap_or_default();
         let key = ConfigKey::new(&NamespaceId::new(&namespace), &group, &data_id);
         (parts.next().is_none() && key.is_storable()).then_some(key)

@@ -23,9 +23,11 @@ impl Md5 {
         if digits.len() != 32 {
             return None;
         }
-        let (mut digest, mut all) = ([0; 16], 0);
+        let mut digest = [0; 16];
+        let mut all = 0;
         for (byte, pair) in digest.iter_mut().zip(digits.chunks_exact(2)) {
-            let (high, low) = (HEX_DIGITS[usize::from(pair[0])], HEX_DIGITS[usize::from(pair[1])]);
+            let high = HEX_DIGITS[usize::from(pair[0])];
+            let low = HEX_DIGITS[usize::from(pair[1])];
             *byte = (high << 4) | (low & 15);
             all |= high | low;
         }

@@ -73,7 +73,8 @@ impl Checker {
             "NONE" => Ok(Checker::None),
             "MYSQL" => Ok(Checker::Mysql),
             "HTTP" => {
-                let (path, headers) = (text("path").trim(), text("headers"));
+                let path = text("path").trim();
+                let headers = text("headers");
                 if path.len() + headers.len() > PATH_AND_HEADERS_BYTES_MAX {
                     return Err(InvalidChecker::Part("length"));
                 }
@@ -124,7 +125,8 @@ fn parse_http_headers(headers: &str) -> Result<Headers, InvalidChecker> {
     let mut read = Vec::new();
     for header in headers.split('|').filter(|header| !header.trim().is_empty()) {
         let (name, value) = header.split_once(':').ok_or_else(|| wrong.clone())?;
-        let (name, value) = (name.trim(), value.trim());
+        let name = name.trim();
+        let value = value.trim();
         let token = |byte: u8| byte.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`~".contains(&byte);
         let possible = !name.is_empty()
             && name.bytes().all(token)

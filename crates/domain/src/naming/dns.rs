@@ -109,11 +109,13 @@ impl Registry {
     }
 
     fn resolve_literal_name(&mut self, name: &str) -> DnsLookupResult {
-        let (services, index) = (&self.services, self.index.dns.as_deref_mut());
+        let services = &self.services;
+        let index = self.index.dns.as_deref_mut();
         let Some(index) = index.filter(|_| dns::strip_address_suffix(name).is_none()) else {
             return DnsLookupResult::Missing;
         };
-        let (mut is_above, mut is_disputed) = (false, false);
+        let mut is_above = false;
+        let mut is_disputed = false;
         for form in DnsNameFormat::ALL {
             let (meaning, has_below) = index.resolve(name, form, services);
             is_above |= has_below;

@@ -164,7 +164,8 @@ impl Registry {
                 return self.remove_local_record(now_ms, &service, &endpoint, &Owner::Heartbeats);
             }
             ExpiryAction::Unhealthy => {
-                let (mut stamp, body) = (record.stamp, record.body.clone());
+                let mut stamp = record.stamp;
+                let body = record.body.clone();
                 if is_bug_enabled(Bug::TimerDrawsStamp) {
                     stamp = self.clocks.records.now(now_ms);
                 }

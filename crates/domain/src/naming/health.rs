@@ -102,7 +102,8 @@ mod tests {
 
     #[test]
     fn only_receiving_node_knows_last_heartbeat() {
-        let (mut here, mut there) = (registry(1), registry(2));
+        let mut here = registry(1);
+        let mut there = registry(2);
         let taken = here.register(
             10,
             &Owner::Heartbeats,

@@ -123,8 +123,10 @@ mod tests {
 
     #[test]
     fn id_resolves_to_key_until_removed() {
-        let (mut keys, mut random) = (LocalRecordKeys::default(), StdRng::seed_from_u64(1));
-        let (mut expected, mut ids) = (BTreeMap::new(), Vec::new());
+        let mut keys = LocalRecordKeys::default();
+        let mut random = StdRng::seed_from_u64(1);
+        let mut expected = BTreeMap::new();
+        let mut ids = Vec::new();
         for share_added in [0.9, 0.3, 0.7, 0.0] {
             for port in 0..20_000 {
                 if random.random_bool(share_added) {

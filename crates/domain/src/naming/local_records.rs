@@ -84,7 +84,8 @@ impl Registry {
         body: RecordBody,
     ) {
         let me = self.local_origin;
-        let (key, started) = (service, self.clocks.lists.now(now_ms));
+        let key = service;
+        let started = self.clocks.lists.now(now_ms);
         let new = || Service::new(key.clone(), now_ms, started);
         let service = self.services.get_or_insert(key, new);
         let known = service.entries.get_key_value(endpoint);

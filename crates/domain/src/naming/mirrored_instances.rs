@@ -83,7 +83,8 @@ impl Registry {
             if let Some(RecordBody::Live { instance, healthy }) =
                 entry.winning_record().map(|record| &record.body)
             {
-                let (instance, healthy) = (Arc::clone(instance), *healthy);
+                let instance = Arc::clone(instance);
+                let healthy = *healthy;
                 sides
                     .clients
                     .insert(endpoint.clone(), StoredInstance { instance, healthy });

@@ -269,7 +269,9 @@ impl Registry {
                 connect_count,
             };
         }
-        let (mut bucket, mut seen, mut found) = (scan.bucket, 0, Vec::new());
+        let mut bucket = scan.bucket;
+        let mut seen = 0;
+        let mut found = Vec::new();
         while bucket < BUCKET_COUNT && seen < SCAN_BATCH_SIZE && found.len() < ADOPTION_BATCH_SIZE {
             for service in self.services.services_in_bucket(bucket) {
                 seen += service.entries.len();

@@ -247,7 +247,8 @@ impl Registry {
     fn replicated_keys(&self, bucket: usize) -> HashSet<ReplicatedKey> {
         let mut places = HashSet::new();
         for service in self.services.services_in_bucket(bucket) {
-            let (key, overlay) = (&service.key, &service.overlay);
+            let key = &service.key;
+            let overlay = &service.overlay;
             if overlay.service.is_some() {
                 places.insert(ReplicatedKey::Service(key.clone()));
             }

@@ -219,7 +219,8 @@ impl Service {
                     entry.share_settings_with(first_entry);
                     self.had_several_clusters |= first.cluster != endpoint.cluster;
                 }
-                (stood, stands) = (false, entry.persistent.is_some());
+                stood = false;
+                stands = entry.persistent.is_some();
                 let after = build_instance_view(overlay, endpoint, &entry);
                 entry.record_health_change(now_ms, None, after.as_ref());
                 if !entry.is_empty() {

@@ -169,7 +169,8 @@ fn take_last_instance_deregistered_flags(registry: &mut Registry) -> Vec<bool> {
 
 #[test]
 fn every_node_knows_if_last_instance_was_deregistered() {
-    let (mut one, mut other) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
+    let mut one = registry(LOCAL_ORIGIN);
+    let mut other = registry(PEER_ORIGIN);
     let mut both = |now_ms, change: &mut dyn FnMut(&mut Registry)| {
         change(&mut one);
         replicate_changes(now_ms, &one, &mut other);
@@ -179,7 +180,9 @@ fn every_node_knows_if_last_instance_was_deregistered() {
         ]
     };
     let on_both = |events: &[bool]| [events.to_vec(), events.to_vec()];
-    let (none, reported, lost) = (on_both(&[]), on_both(&[true]), on_both(&[false]));
+    let none = on_both(&[]);
+    let reported = on_both(&[true]);
+    let lost = on_both(&[false]);
     let id: Arc<str> = "c".into();
     let connected = connection("c");
 
@@ -230,7 +233,8 @@ fn service_timestamp_increases_with_every_change() {
 
 #[test]
 fn receiver_of_change_has_higher_timestamp_than_sender() {
-    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
+    let mut a = registry(LOCAL_ORIGIN);
+    let mut b = registry(PEER_ORIGIN);
     register(&mut b, 0, &Owner::Heartbeats, "s", 2);
     register(&mut a, 9, &Owner::Heartbeats, "s", 1);
     replicate_changes(9, &a, &mut b);
@@ -291,7 +295,8 @@ fn expired_heartbeats_do_not_degrade_provider_connected_to_any_node() {
 
 #[test]
 fn delayed_record_does_not_restore_grpc_deregistered_instance() {
-    let (mut other, mut registry) = (registry(PEER_ORIGIN), registry(LOCAL_ORIGIN));
+    let mut other = registry(PEER_ORIGIN);
+    let mut registry = registry(LOCAL_ORIGIN);
     register(&mut other, 0, &connection("old"), "s", 1);
     register(&mut registry, 10, &connection("new"), "s", 1);
     registry.deregister_via_grpc(20, &Arc::from("new"), &service("s"), &endpoint_with_port(1));
@@ -330,7 +335,8 @@ fn grpc_deregistration_affects_own_connection_and_probes_others() {
 
 #[test]
 fn grpc_deregistration_hides_only_older_remote_connections() {
-    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
+    let mut a = registry(LOCAL_ORIGIN);
+    let mut b = registry(PEER_ORIGIN);
     register(&mut a, 0, &connection("first"), "s", 1);
     replicate_changes(1, &a, &mut b);
     register(&mut b, 2, &connection("second"), "s", 1);
@@ -354,7 +360,8 @@ fn grpc_deregistration_hides_only_older_remote_connections() {
 
 #[test]
 fn new_connection_can_deregister_instance_of_lost_connection() {
-    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
+    let mut a = registry(LOCAL_ORIGIN);
+    let mut b = registry(PEER_ORIGIN);
     register(&mut a, 0, &connection("lost"), "s", 1);
     replicate_changes(1, &a, &mut b);
     b.deregister_via_grpc(2, &"fresh".into(), &service("s"), &endpoint_with_port(1));
@@ -457,7 +464,8 @@ fn timers_do_not_accumulate() {
 
 #[test]
 fn nodes_converge_and_latest_operation_wins() {
-    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
+    let mut a = registry(LOCAL_ORIGIN);
+    let mut b = registry(PEER_ORIGIN);
     register(&mut a, 0, &Owner::Heartbeats, "s", 1);
     replicate_changes(1, &a, &mut b);
     assert_eq!(visible_instances(&b, "s"), [(1, true)]);
@@ -491,7 +499,8 @@ fn nodes_converge_and_latest_operation_wins() {
 
 #[test]
 fn late_messages_do_not_restore_removed_records() {
-    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
+    let mut a = registry(LOCAL_ORIGIN);
+    let mut b = registry(PEER_ORIGIN);
     register(&mut a, 0, &connection("c"), "s", 1);
     let late = a.change_batch(Revision(0), 10).unwrap();
     let late_bucket = a.bucket_page(LOCAL_ORIGIN, bucket_index(&service("s")), None);
@@ -506,7 +515,8 @@ fn late_messages_do_not_restore_removed_records() {
 
 #[test]
 fn gap_is_rejected_and_bucket_sync_repairs_pruned_removals() {
-    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
+    let mut a = registry(LOCAL_ORIGIN);
+    let mut b = registry(PEER_ORIGIN);
     for port in 1..=3 {
         register(&mut a, 0, &connection("c"), "s", port);
     }
@@ -539,7 +549,8 @@ fn gap_is_rejected_and_bucket_sync_repairs_pruned_removals() {
 
 #[test]
 fn live_connection_overrides_remote_tombstone() {
-    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
+    let mut a = registry(LOCAL_ORIGIN);
+    let mut b = registry(PEER_ORIGIN);
     register(&mut a, 0, &connection("c"), "s", 1);
     replicate_changes(1, &a, &mut b);
     b.deregister(2, &service("s"), &endpoint_with_port(1));
@@ -559,7 +570,8 @@ fn live_connection_overrides_remote_tombstone() {
 
 #[test]
 fn dropping_records_of_peer_leaves_no_state() {
-    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
+    let mut a = registry(LOCAL_ORIGIN);
+    let mut b = registry(PEER_ORIGIN);
     register(&mut a, 0, &connection("c"), "s", 1);
     register(&mut b, 0, &connection("d"), "s", 2);
     replicate_changes(1, &a, &mut b);
@@ -678,7 +690,8 @@ fn service_accepts_one_instance_kind() {
 /// concurrently.
 #[test]
 fn service_with_both_kinds_is_persistent_and_keeps_all_instances() {
-    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
+    let mut a = registry(LOCAL_ORIGIN);
+    let mut b = registry(PEER_ORIGIN);
     let persistent = StoredInstance {
         instance: Arc::new(instance(1.0)),
         healthy: true,
@@ -757,7 +770,8 @@ fn isolated_node_postpones_heartbeat_timeouts_for_one_minute() {
     let listed_at = |second: u64, has_peer_returned| {
         let mut registry = registry(LOCAL_ORIGIN);
         register(&mut registry, 0, &Owner::Heartbeats, "s", 1);
-        (registry.is_isolated, registry.majority_ms) = (true, 1_000);
+        registry.is_isolated = true;
+        registry.majority_ms = 1_000;
         for now_ms in (0..=second * 1_000).step_by(100) {
             registry.tick(now_ms);
         }
@@ -778,8 +792,10 @@ fn isolated_node_postpones_heartbeat_timeouts_for_one_minute() {
 
 #[test]
 fn only_identical_instance_settings_are_shared() {
-    let (mut here, mut there) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
-    let (name, owner) = (service("s"), Owner::Heartbeats);
+    let mut here = registry(LOCAL_ORIGIN);
+    let mut there = registry(PEER_ORIGIN);
+    let name = service("s");
+    let owner = Owner::Heartbeats;
     let in_zone = Instance {
         metadata: [("zone", "a")].into_iter().collect(),
         ..instance(0.0)
@@ -810,7 +826,8 @@ fn address_is_found_in_other_clusters_after_any_changes() {
     use rand::{RngExt as _, SeedableRng as _};
     for seed in 0..200 {
         let mut random = rand::rngs::StdRng::seed_from_u64(seed);
-        let (mut registry, name) = (registry(LOCAL_ORIGIN), service("s"));
+        let mut registry = registry(LOCAL_ORIGIN);
+        let name = service("s");
         let mut model = std::collections::BTreeSet::<Endpoint>::new();
         for _ in 0..12 {
             let here = Endpoint::new(

@@ -122,7 +122,8 @@ impl FairShareThrottle {
             return None;
         }
         let rates = || self.usage.values().map(|account| account.used / self.seconds);
-        let (quietest, busiest) = (rates().fold(f64::MAX, f64::min), rates().fold(0.0, f64::max));
+        let quietest = rates().fold(f64::MAX, f64::min);
+        let busiest = rates().fold(0.0, f64::max);
         let mean = rates().sum::<f64>() / self.usage.len() as f64;
         let lowest = mean.max(2.0 * quietest).max(QUOTA_MIN);
         let share = match (strain, self.quota) {

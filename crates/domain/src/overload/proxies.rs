@@ -56,7 +56,8 @@ impl ProxyFailureDetector {
         let Some(connection) = lost else { return };
         proxy.close_times.push_back(self.now);
         proxy.recently_closed.push_back((self.now, connection));
-        let (ended, open) = (proxy.close_times.len(), proxy.open);
+        let ended = proxy.close_times.len();
+        let open = proxy.open;
         if (ended >= CLOSED_CONNECTIONS_MIN && ended > open) || (ended > 1 && open == 0) {
             proxy.retained.append(&mut proxy.recently_closed);
         }
@@ -80,7 +81,8 @@ impl ProxyFailureDetector {
     /// Advances the time. Returns the connections whose instances must be removed now.
     pub fn advance_time(&mut self, passed: Duration) -> Vec<Arc<str>> {
         self.now += passed.min(CLOCK_STEP_MAX);
-        let (now, mut over) = (self.now, Vec::new());
+        let now = self.now;
+        let mut over = Vec::new();
         self.proxies.retain(|_, proxy| {
             let old = proxy
                 .close_times

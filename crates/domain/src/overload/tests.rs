@@ -52,7 +52,8 @@ fn simulate_clients(
     rates: &[u32],
     strain: impl Fn(u32) -> LoadLevel,
 ) -> (Vec<u32>, u32) {
-    let (mut delayed, mut starts) = (vec![0; rates.len()], HashMap::<u128, u32>::new());
+    let mut delayed = vec![0; rates.len()];
+    let mut starts = HashMap::<u128, u32>::new();
     for tick in from_s * 20..to_s * 20 {
         let now = ms(tick * 50);
         for (number, rate) in (0..).zip(rates) {
@@ -110,7 +111,10 @@ fn queue_drains_and_stays_short_during_flood() {
     const REQUEST_SERVICE_TIME: Duration = Duration::from_micros(66);
     let mut gate = AdmissionController::default();
     let mut ready: BinaryHeap<_> = (0..2_000).map(|_| Reverse((ms(0), false))).collect();
-    let (mut now, mut due, mut worked, mut served) = (ms(0), TICK, ms(0), 0);
+    let mut now = ms(0);
+    let mut due = TICK;
+    let mut worked = ms(0);
+    let mut served = 0;
     while let Some(Reverse((since, has_waited))) = ready.pop().filter(|_| now < ms(30_000)) {
         now = now.max(since);
         let queued = now - since;
@@ -127,14 +131,16 @@ fn queue_drains_and_stays_short_during_flood() {
                 gate.admit_request(&read_request(2), now),
                 AdmissionDecision::Admit
             );
-            (due, worked) = (now + TICK, ms(0));
+            due = now + TICK;
+            worked = ms(0);
         }
         let takes = if has_waited {
             REQUEST_SERVICE_TIME / 2
         } else {
             REQUEST_SERVICE_TIME
         };
-        (now, worked) = (now + takes, worked + takes);
+        now = now + takes;
+        worked = worked + takes;
         let verdict = (!has_waited).then(|| gate.admit_request(&read_request(1), now));
         ready.push(Reverse(match verdict {
             Some(AdmissionDecision::Wait(wait, _)) => (now + wait, true),
@@ -175,7 +181,9 @@ fn process_pause_does_not_start_throttling() {
 /// A gateway subscribes sequentially on a permanently overloaded node that also has a low-traffic client.
 #[test]
 fn gateway_completes_ten_thousand_subscriptions() {
-    let (mut gate, mut now, mut ticked) = (AdmissionController::default(), Duration::ZERO, Duration::ZERO);
+    let mut gate = AdmissionController::default();
+    let mut now = Duration::ZERO;
+    let mut ticked = Duration::ZERO;
     for _ in 0..10_000 {
         now += Duration::from_micros(200);
         match gate.admit_request(&read_request(1), now) {
@@ -320,7 +328,8 @@ fn no_client_starves() {
         });
         let pauses: Vec<u64> = (0..8).map(|_| 1 << rng.random_range(1..9)).collect();
         let mut next: BinaryHeap<_> = (0..64_u32).map(|sender| Reverse((ms(0), sender % 8))).collect();
-        let (mut ticked, mut served) = (Duration::ZERO, [Duration::ZERO; 8]);
+        let mut ticked = Duration::ZERO;
+        let mut served = [Duration::ZERO; 8];
         while let Some(Reverse((now, number))) = next.pop().filter(|Reverse((now, _))| *now < ms(15_000)) {
             if now >= ticked + TICK {
                 ticked = now;
@@ -365,7 +374,8 @@ fn no_client_starves() {
 /// Creates a detector for a proxy with `open` connections, of which `lost` close without deregistering and `left` close
 /// after deregistering.
 fn detector_after_disconnects(open: usize, lost: usize, left: usize) -> ProxyFailureDetector {
-    let (mut proxies, address) = (ProxyFailureDetector::default(), read_request(1).client.address);
+    let mut proxies = ProxyFailureDetector::default();
+    let address = read_request(1).client.address;
     (0..open).for_each(|_| proxies.on_connection_opened(address));
     (0..lost).for_each(|number| proxies.on_connection_closed(address, Some(number.to_string().into())));
     (0..left).for_each(|_| proxies.on_connection_closed(address, None));

@@ -160,7 +160,8 @@ mod tests {
 
     #[test]
     fn one_author_cannot_exhaust_shared_limits() {
-        let (mut open, mut ended) = (ProposalIndex::default(), ProposalIndex::default());
+        let mut open = ProposalIndex::default();
+        let mut ended = ProposalIndex::default();
         record_proposal(&mut ended, 0, "ann", ProposalStatus::Rejected, 0);
         for id in 1..=1_000 {
             record_proposal(&mut open, id, "job", ProposalStatus::Open, 0);

@@ -99,7 +99,8 @@ impl RulesPreview {
             };
             let found =
                 users(&|user| directory.permits_action(directory.user_roles(user), &target, Action::Write));
-            let (count, needed) = (found.len(), rule.approvals as usize + 1);
+            let count = found.len();
+            let needed = rule.approvals as usize + 1;
             if rule.approvals > 0 && count < needed {
                 let text = format!(
                     "too few users can approve changes to {group}/{name}: the rule requires {needed} users with \
@@ -118,7 +119,8 @@ impl RulesPreview {
             outlook.approvers.push(found);
         }
         let strictest = rules.iter().map(|rule| rule.approvals).max().unwrap_or_default();
-        let (count, needed) = (outlook.administrators.len(), strictest as usize + 1);
+        let count = outlook.administrators.len();
+        let needed = strictest as usize + 1;
         if strictest > 0 && count < needed {
             let text = format!(
                 "relaxing these rules later requires {needed} administrators, and the cluster has {count}. To add one, \

@@ -155,7 +155,9 @@ mod tests {
         let values = [("a", "${rnacos.secret.b.1}"), ("b.1", "p\"w\n"), ("C_-", "")];
         for seed in 0..2_000 {
             let mut random = StdRng::seed_from_u64(seed);
-            let (mut content, mut expected, mut used) = (String::new(), String::new(), BTreeSet::new());
+            let mut content = String::new();
+            let mut expected = String::new();
+            let mut used = BTreeSet::new();
             for _ in 0..random.random_range(0..12) {
                 if random.random_bool(0.4) {
                     let (name, value) = values.choose(&mut random).unwrap();

@@ -191,7 +191,8 @@ fn attach_history_ranges(
     configs: &mut [Arc<Entry>],
     heads: impl Iterator<Item = Result<(Bytes, HistoryRowRange), OpenError>>,
 ) -> Result<OrphanedHistories, OpenError> {
-    let (mut configs, mut orphans) = (configs.iter_mut().peekable(), OrphanedHistories::default());
+    let mut configs = configs.iter_mut().peekable();
+    let mut orphans = OrphanedHistories::default();
     for head in heads {
         let (name, head) = head?;
         while let Some(config) = configs.next_if(|config| config.key.as_bytes() < &name[..]) {

@@ -123,7 +123,8 @@ fn events_report_visible_changes_in_log_order() {
         before,
         after,
     };
-    let (one, two) = (versions(Some("one"), none()), versions(Some("two"), none()));
+    let one = versions(Some("one"), none());
+    let two = versions(Some("two"), none());
     let both = versions(Some("two"), beta.clone());
     let expected = vec![
         event(0, versions(None, none()), one.clone()),

@@ -90,7 +90,10 @@ fn delimited_places(format: Format, content: &str, references: &[reference::Refe
         Format::Xml => (XML, ("<a>", "</a>")),
         Format::Properties | Format::Yaml => (&[][..], ("k=", "")),
     };
-    let (mut places, mut at, mut open, mut is_in_tag) = (Places::new(), 0, None::<&Delimited>, false);
+    let mut places = Places::new();
+    let mut at = 0;
+    let mut open = None::<&Delimited>;
+    let mut is_in_tag = false;
     for (number, reference) in references.iter().enumerate() {
         while let Some(rest @ [first, ..]) = content.as_bytes().get(at..reference.range.start) {
             at += match open {
@@ -118,14 +121,17 @@ fn delimited_places(format: Format, content: &str, references: &[reference::Refe
 }
 
 fn yaml_places(content: &str, references: &[reference::Reference<'_>]) -> Places {
-    let (mut marked, mut copied) = (String::new(), 0);
+    let mut marked = String::new();
+    let mut copied = 0;
     for (number, it) in references.iter().enumerate() {
         marked += &content[copied..it.range.start].replace(MARKER, "x");
         marked += &format!("{MARKER}{number}{MARKER}");
         copied = it.range.end;
     }
     marked += &content[copied..].replace(MARKER, "x");
-    let (chars, mut places, mut flow_depth) = (Vec::from_iter(marked.chars()), Places::new(), 0_usize);
+    let chars = Vec::from_iter(marked.chars());
+    let mut places = Places::new();
+    let mut flow_depth = 0_usize;
     for event in Parser::new_from_str(&marked) {
         match event {
             Ok((Event::SequenceStart(..) | Event::MappingStart(..), span)) => {
@@ -140,9 +146,10 @@ fn yaml_places(content: &str, references: &[reference::Reference<'_>]) -> Places
                     ScalarStyle::DoubleQuoted => ("k: \"", "\""),
                     ScalarStyle::Literal | ScalarStyle::Folded => ("k: |-\n  ", "\n"),
                 };
-                let (parts, pad) = (Vec::from_iter(text.split(MARKER)), |it: &str| {
+                let parts = Vec::from_iter(text.split(MARKER));
+                let pad = |it: &str| {
                     if it.is_empty() { "" } else { "z" }
-                });
+                };
                 let found = parts.windows(3).step_by(2);
                 places.extend(
                     found.filter_map(|it| Some((it[1].parse().ok()?, (template, (pad(it[0]), pad(it[2])))))),
@@ -169,13 +176,13 @@ fn yaml_places(content: &str, references: &[reference::Reference<'_>]) -> Places
 impl Place {
     /// Judges a value in this place.
     pub fn judge(self, format: Format, value: &str) -> Fidelity {
-        let (mut written, (open, close), (before, after)) = (Vec::new(), self.template, self.padding);
+        let mut written = Vec::new();
+        let (open, close) = self.template;
+        let (before, after) = self.padding;
         self.escape.append(value.as_bytes(), &mut written);
         let written = String::from_utf8_lossy(&written);
-        let (document, expected) = (
-            [open, before, &written, after, close].concat(),
-            [before, value, after].concat(),
-        );
+        let document = [open, before, &written, after, close].concat();
+        let expected = [before, value, after].concat();
         if syntax::check(format, &document).is_err() {
             return Fidelity::Invalid;
         }

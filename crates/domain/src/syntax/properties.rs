@@ -15,7 +15,8 @@ pub(super) fn check(text: &str) -> Result<(), PositionedError> {
         |at| PositionedError::at_byte_offset(text, at, "\\u must be followed by four hexadecimal digits");
     let mut bytes = text.bytes().enumerate().peekable();
     // Whether leading whitespace is being skipped, and whether the line continues the previous one.
-    let (mut skips_blanks, mut continues) = (true, false);
+    let mut skips_blanks = true;
+    let mut continues = false;
     // Whether the line has any content so far, apart from a trailing backslash.
     let mut has_text = false;
     let mut is_escaped = false;
@@ -26,7 +27,8 @@ pub(super) fn check(text: &str) -> Result<(), PositionedError> {
             if matches!(byte, b' ' | b'\t' | 0x0c) || (is_line_end(byte) && !continues) {
                 continue;
             }
-            (skips_blanks, continues) = (false, false);
+            skips_blanks = false;
+            continues = false;
         }
         if !has_text && !is_escaped && matches!(byte, b'#' | b'!') {
             while bytes.next_if(|&(_, byte)| !is_line_end(byte)).is_some() {}
@@ -35,7 +37,9 @@ pub(super) fn check(text: &str) -> Result<(), PositionedError> {
         }
         match (is_line_end(byte), is_escaped, escape) {
             (true, true, _) => {
-                (is_escaped, skips_blanks, continues) = (false, true, true);
+                is_escaped = false;
+                skips_blanks = true;
+                continues = true;
                 if byte == b'\r' {
                     bytes.next_if(|&(_, byte)| byte == b'\n');
                 }
@@ -45,7 +49,8 @@ pub(super) fn check(text: &str) -> Result<(), PositionedError> {
             }
             (true, false, None) => (has_text, skips_blanks) = (false, true),
             (false, true, None) => {
-                (is_escaped, has_text) = (false, true);
+                is_escaped = false;
+                has_text = true;
                 escape = (byte == b'u').then_some((at - 1, UNICODE_ESCAPE_DIGITS));
             }
             (false, false, _) if byte == b'\\' => is_escaped = true,

@@ -44,7 +44,8 @@ fn blank_out_xml_declarations(text: &str) -> Cow<'_, str> {
     if ranges.is_empty() {
         return Cow::Borrowed(text);
     }
-    let (mut simple, mut end) = (String::with_capacity(text.len()), 0);
+    let mut simple = String::with_capacity(text.len());
+    let mut end = 0;
     for range in ranges {
         simple.push_str(text.get(end..range.start).unwrap_or_default());
         let blank = |found| if found == '\n' { found } else { ' ' };
@@ -123,7 +124,8 @@ impl<'a> Prolog<'a> {
 
     /// Advances past the next unquoted `end`. Returns the skipped range.
     fn consume_through_delimiter(&mut self, end: &str) -> Option<Range<usize>> {
-        let (begin, rest) = (self.at, self.rest());
+        let begin = self.at;
+        let rest = self.rest();
         let length =
             unquoted_positions(rest).find(|at| rest.get(*at..).is_some_and(|rest| rest.starts_with(end)))?;
         self.at += length + end.len();

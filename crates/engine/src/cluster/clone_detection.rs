@@ -210,7 +210,9 @@ impl KnownBoots {
 /// Returns the operator warning for a peer that was rejected for running on a copy of a data directory; `None` for
 /// other rejections.
 pub fn boot_conflict_warning(caller: &PeerIdentity, rejected: &HandshakeRejection) -> Option<String> {
-    let (node, boot, from) = (caller.identity.node_id, caller.identity.boot, caller.remote.ip());
+    let node = caller.identity.node_id;
+    let boot = caller.identity.boot;
+    let from = caller.remote.ip();
     match rejected {
         HandshakeRejection::DuplicateProcess {
             boot: kept,

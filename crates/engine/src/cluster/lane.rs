@@ -160,7 +160,8 @@ impl Lane {
                 () = peer.wait_until_removed() => return,
             }
             let started = clock::now();
-            let (renewal, calls) = (peer.watch_reconnects(), peer.watch_inbound_connections());
+            let renewal = peer.watch_reconnects();
+            let calls = peer.watch_inbound_connections();
             match dial(
                 &peer.address(),
                 peer.credentials(),

@@ -119,7 +119,8 @@ impl Peer {
             credentials,
             service,
         } = parts;
-        let ((reconnects, _), (inbound_connections, _)) = (watch::channel(0), watch::channel(0));
+        let (reconnects, _) = watch::channel(0);
+        let (inbound_connections, _) = watch::channel(0);
         let peer = Arc::new(Peer {
             id,
             incarnation,
@@ -138,7 +139,9 @@ impl Peer {
             failed_dials: AtomicU64::new(0),
         });
         for lane in &peer.lanes {
-            let (lane, peer, stop) = (lane.clone(), peer.clone(), shutdown.wait_for_signal());
+            let lane = lane.clone();
+            let peer = peer.clone();
+            let stop = shutdown.wait_for_signal();
             drop(shutdown.spawn(run_with_priority(async move {
                 tokio::select! {
                     () = Box::pin(lane.run(peer)) => {}

@@ -154,7 +154,9 @@ pub enum HandshakeRejection {
 impl HandshakeRejection {
     /// Creates the handshake rejection for a member of a different cluster. `caller` is that member's cluster ID.
     pub(super) fn for_cluster_mismatch(caller: Option<ClusterId>, server: &Identity) -> HandshakeRejection {
-        let (ours, theirs, node) = (caller, server.cluster_id, server.node_id);
+        let ours = caller;
+        let theirs = server.cluster_id;
+        let node = server.node_id;
         if ours.is_some() && ours == server.former_cluster_id {
             let address = server.address.clone();
             return HandshakeRejection::LeftBehind {
@@ -263,7 +265,8 @@ impl HandshakeRejection {
     ) -> HandshakeRejection {
         let server = rejected.door.clone().and_then(Identity::from_proto);
         let server = server.unwrap_or_else(Identity::for_cli_command);
-        let (node, incarnation) = (server.node_id, server.incarnation);
+        let node = server.node_id;
+        let incarnation = server.incarnation;
         match rejected.reason {
             16 => HandshakeRejection::Version {
                 min: rejected.version_min,

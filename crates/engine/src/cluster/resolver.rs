@@ -45,7 +45,8 @@ impl KnownAddresses {
 impl PeerResolver {
     /// Starts a lookup, unless one is running.
     pub(super) fn resolve(&self, address: &str) -> watch::Receiver<KnownAddresses> {
-        let (known, address) = (self.entry(address), address.to_owned());
+        let known = self.entry(address);
+        let address = address.to_owned();
         let receiver = known.subscribe();
         if known.send_if_modified(|known| !std::mem::replace(&mut known.is_resolving, true)) {
             tokio::task::spawn_blocking(move || {

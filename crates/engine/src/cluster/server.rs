@@ -323,7 +323,8 @@ impl InboundConnection {
             .await?;
             return Ok(None);
         }
-        let (channel, is_remote) = (self.channel.get(), !(self.server.is_local)(self.remote.ip()));
+        let channel = self.channel.get();
+        let is_remote = !(self.server.is_local)(self.remote.ip());
         let needs_tls = self
             .server
             .token
@@ -425,8 +426,10 @@ impl InboundConnection {
         self.server.counts.refused.fetch_add(1, Ordering::Relaxed);
         let who = (self.remote.ip(), peer.identity.node_id);
         if let Some(silent) = self.server.rejected_callers.record(who, clock::now()) {
-            let (node, address) = (peer.identity.node_id.0, &peer.identity.address);
-            let (kind, remote) = (peer.kind, self.remote);
+            let node = peer.identity.node_id.0;
+            let address = &peer.identity.address;
+            let kind = peer.kind;
+            let remote = self.remote;
             if rejected.needs_operator_action() {
                 warn!(
                     node,
@@ -588,7 +591,8 @@ impl Drop for InboundConnection {
 /// Returns whether the sender named in a raft message is the authenticated peer: the same node, incarnation and restart
 /// counter.
 fn is_sent_by_peer(peer: &PeerIdentity, message: &raft::Message) -> bool {
-    let (identity, sender) = (&peer.identity, &message.sender);
+    let identity = &peer.identity;
+    let sender = &message.sender;
     sender.id == identity.node_id
         && sender.incarnation == identity.incarnation
         && sender.boot == identity.boot

@@ -313,10 +313,8 @@ mod tests {
         assert!(!token.verify_server_proof(&nonce, b"hello", b"", &proof));
         assert!(!is_proof(&ClusterToken::new("another"), &nonce, b"hello", &proof));
         assert!(!is_proof(&ClusterToken::unset(), &nonce, b"hello", &proof));
-        let (here, there) = (
-            token.bound_to_tls_session(Some(&[1; 32])),
-            token.bound_to_tls_session(Some(&[2; 32])),
-        );
+        let here = token.bound_to_tls_session(Some(&[1; 32]));
+        let there = token.bound_to_tls_session(Some(&[2; 32]));
         let bound = here.caller_proof(&nonce, b"hello");
         assert!(is_proof(&here, &nonce, b"hello", &bound));
         assert!(!is_proof(&there, &nonce, b"hello", &bound), "of another channel");

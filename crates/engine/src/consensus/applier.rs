@@ -217,7 +217,8 @@ impl ApplierWorker {
     fn allow_log_compaction(&mut self) {
         let durable = self.parts.state.tables().durable_position().id.index;
         if durable > self.compacted {
-            (self.compacted, self.bytes_since_compaction) = (durable, 0);
+            self.compacted = durable;
+            self.bytes_since_compaction = 0;
             self.send_event(NodeEvent::Compact(durable));
         } else if self.bytes_since_compaction >= self.parts.compact_every_bytes {
             self.sync_for_compaction();

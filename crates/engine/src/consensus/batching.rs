@@ -107,7 +107,8 @@ mod tests {
 
     #[test]
     fn small_batch_waits_only_for_commit_with_timeout() {
-        let (mut rounds, at) = (WriteBatcher::default(), test_clock());
+        let mut rounds = WriteBatcher::default();
+        let at = test_clock();
         assert!(rounds.should_flush(1, false, at(0)));
         assert!(!rounds.should_flush(1, true, at(1)));
         assert!(
@@ -123,7 +124,8 @@ mod tests {
 
     #[test]
     fn clients_of_large_batch_are_batched_together_again() {
-        let (mut rounds, at) = (WriteBatcher::default(), test_clock());
+        let mut rounds = WriteBatcher::default();
+        let at = test_clock();
         assert!(rounds.should_flush(12, false, at(0)));
         assert!(
             !rounds.should_flush(10, false, at(2)),
@@ -136,7 +138,8 @@ mod tests {
     #[test]
     fn clients_that_stop_writing_delay_next_batch_only_briefly() {
         for (committed, end) in [(1, 3), (100, 108)] {
-            let (mut rounds, at) = (WriteBatcher::default(), test_clock());
+            let mut rounds = WriteBatcher::default();
+            let at = test_clock();
             assert!(rounds.should_flush(20, false, at(0)));
             assert!(!rounds.should_flush(0, false, at(committed)));
             assert_eq!(rounds.next_deadline(), None, "an idle leader needs no timer");

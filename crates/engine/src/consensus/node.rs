@@ -534,7 +534,8 @@ impl Node {
         if is_news {
             self.refused_snapshot = Some(meta.clone());
         }
-        let (index, leader) = (meta.last.index.0, self.role.leader.map(|leader| leader.0));
+        let index = meta.last.index.0;
+        let leader = self.role.leader.map(|leader| leader.0);
         match reason {
             SnapshotRejection::Damaged(reason) => {
                 self.counts.snapshots_refused += 1;
@@ -725,7 +726,8 @@ impl Node {
     }
 
     fn publish_status(&mut self) {
-        (self.published_at, self.is_published) = (clock::now(), true);
+        self.published_at = clock::now();
+        self.is_published = true;
         // Requests whose callers have stopped waiting are removed here.
         self.reads.retain(|_, response| !response.is_closed());
         self.control.retain(|_, control| !control.is_closed());

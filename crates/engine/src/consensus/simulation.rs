@@ -43,11 +43,13 @@ impl SimulatedLog {
     pub fn start(parts: NodeParams) -> anyhow::Result<(SimulatedLog, Handle, LogRequests)> {
         let identity = parts.identity;
         let mut status = NodeStatus::of(identity);
-        (status.raft.role, status.raft.leader) = (RoleKind::Leader, Some(identity.id));
+        status.raft.role = RoleKind::Leader;
+        status.raft.leader = Some(identity.id);
         let members = parts.recovered.configurations.last();
         status.raft.configuration = members.map(|(_, members)| members.clone()).unwrap_or_default();
         let members = status.raft.configuration.encode();
-        let (status, applied) = (watch::Sender::new(Arc::new(status)), watch::Sender::new(Index(0)));
+        let status = watch::Sender::new(Arc::new(status));
+        let applied = watch::Sender::new(Index(0));
         let (requests, queue) = mpsc::channel(QUEUED_REQUESTS_MAX);
         let pending = Arc::new(PendingOperations::new(&identity));
         let shared = Arc::new(HandleState {
@@ -108,7 +110,8 @@ impl SimulatedLog {
     /// # Errors
     /// The state machine fails.
     pub fn execute(&mut self, command: &Command) -> anyhow::Result<Outcome> {
-        let (shared, mut payload) = (&self.handle.shared, Bytes::new());
+        let shared = &self.handle.shared;
+        let mut payload = Bytes::new();
         let (_, mut outcome) = shared.pending.register(true, |counter, watermark| {
             payload = command.encode(
                 OperationId {

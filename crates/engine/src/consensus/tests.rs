@@ -49,7 +49,8 @@ impl RunningNode {
         let dir = tempfile::tempdir().unwrap();
         let opened = open_storage(dir.path(), voters);
         let (state, _) = State::open(opened.tables.clone()).unwrap();
-        let (stub, shutdown) = (Arc::new(StubTransport::default()), Shutdown::new());
+        let stub = Arc::new(StubTransport::default());
+        let shutdown = Shutdown::new();
         let (node, handle, inbox) = Node::start(NodeParams {
             config: raft::Config::default(),
             identity: opened.identity,

@@ -400,16 +400,15 @@ impl Discovery {
             .iter()
             .any(|place| registry.highest_timestamp(&operation.service, place) > received_timestamp);
         if old || (beaten && !matches!(operation.kind, OperationKind::Beat { .. })) {
-            let (result, record) = (OperationResult::NotExecuted, None);
+            let result = OperationResult::NotExecuted;
+            let record = None;
             return Some(Reply { id, result, record });
         }
         // The response can carry only one instance record. The rare operations that change several, such as a move to
         // another cluster, return the new record; the other records arrive by replication.
         let place = places.into_iter().next();
-        let (service, endpoint) = (
-            operation.service.clone(),
-            place.unwrap_or_else(|| operation.endpoint.clone()),
-        );
+        let service = operation.service.clone();
+        let endpoint = place.unwrap_or_else(|| operation.endpoint.clone());
         // Most heartbeats change nothing, so no instance record has to be returned.
         let known = match operation.kind {
             OperationKind::Beat { .. } => Some(registry.newest_revision()),
@@ -453,7 +452,8 @@ impl Discovery {
     /// Executes an operation if this node is responsible for it.
     pub(super) fn execute_or_route(&self, operation: InstanceOperation) -> Routing {
         let mut shared = self.lock();
-        let (to, now_ms) = (shared.responsible_node(&operation.service), self.now_ms());
+        let to = shared.responsible_node(&operation.service);
+        let now_ms = self.now_ms();
         if to == self.node {
             return Routing::Executed(self.execute_at_time(
                 &mut shared,
@@ -573,7 +573,8 @@ impl Discovery {
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
     pub async fn run(self: Arc<Self>) {
-        let (mut turned, mut reads) = (clock::now(), NamingDataLoader::default());
+        let mut turned = clock::now();
+        let mut reads = NamingDataLoader::default();
         let mut writing: Option<JoinHandle<()>> = None;
         loop {
             tokio::select! {

@@ -86,7 +86,8 @@ mod tests {
             assert_eq!(done, Ok(()));
             registry.service_timestamps(&service).expect("a service").0
         };
-        let (mut wide, content) = (OversizedServices::default(), register(&mut registry, 1));
+        let mut wide = OversizedServices::default();
+        let content = register(&mut registry, 1);
         wide.record(&service, content, OVERSIZED_LIST_BYTES, true);
         wide.record(&service, content, 100, false);
         (0..300).for_each(|_| wide.sweep(&registry));

@@ -121,11 +121,13 @@ impl CacheBuckets {
     ) -> Option<(Timestamp, SharedJson)> {
         let mut bucket = self.bucket_for_service(service);
         let shown = bucket.get_mut(service)?;
-        let (content_timestamp, stamp) = (shown.content_timestamp, shown.stamp);
+        let content_timestamp = shown.content_timestamp;
+        let stamp = shown.stamp;
         let ready = shown
             .find_cached(filter, format)
             .filter(|ready| ready.stamp == stamp)?;
-        (ready.idle, ready.last_read) = (0, self.read_sequence.load(Relaxed));
+        ready.idle = 0;
+        ready.last_read = self.read_sequence.load(Relaxed);
         Some((content_timestamp, ready.json.clone()))
     }
 
@@ -319,7 +321,8 @@ impl ResponseCache {
         }
         let mut before = None;
         if let Some(ready) = shown.as_mut().and_then(|shown| shown.find_cached(filter, format)) {
-            (ready.idle, ready.last_read) = (0, given);
+            ready.idle = 0;
+            ready.last_read = given;
             if ready.stamp == stamp {
                 return ResponseLookup::Ready(ready.json.clone());
             }
@@ -491,7 +494,8 @@ impl ResponseCache {
     /// Evicts everything, because the registry was restarted.
     pub(super) fn clear(&mut self) {
         (0..BUCKET_COUNT).for_each(|bucket| self.by_service.bucket(bucket).clear());
-        (self.bytes, self.oversized) = (0, OversizedServices::default());
+        self.bytes = 0;
+        self.oversized = OversizedServices::default();
     }
 
     /// Total size of the cache, in bytes.
@@ -687,7 +691,8 @@ mod tests {
 
     #[test]
     fn stale_response_is_not_cached() {
-        let (mut responses, mut registry) = (ResponseCache::default(), test_registry(2));
+        let mut responses = ResponseCache::default();
+        let mut registry = test_registry(2);
         let old = render_job(&mut responses, &registry, "").expect("nothing is ready");
         let bytes = old.render_response();
         register(&mut registry, 3);
@@ -701,7 +706,8 @@ mod tests {
 
     #[test]
     fn lower_timestamp_does_not_replace_cached_response() {
-        let (mut responses, mut registry) = (ResponseCache::default(), test_registry(1));
+        let mut responses = ResponseCache::default();
+        let mut registry = test_registry(1);
         assert!(!is_cached(&mut responses, &registry, ""));
         registry.raise_timestamp(0, &service_key());
         let lower = render_job(&mut responses, &registry, "").expect("another stamp");
@@ -715,7 +721,8 @@ mod tests {
 
     #[test]
     fn concurrently_rendered_response_is_reused() {
-        let (mut responses, mut registry) = (ResponseCache::default(), test_registry(1));
+        let mut responses = ResponseCache::default();
+        let mut registry = test_registry(1);
         let waits = render_job(&mut responses, &registry, "").expect("nothing is ready");
         assert!(responses.find_concurrently_rendered(&waits).is_none());
         assert!(!is_cached(&mut responses, &registry, ""));
@@ -730,7 +737,8 @@ mod tests {
 
     #[test]
     fn large_list_with_new_timestamp_shares_instance_bytes() {
-        let (mut responses, mut registry) = (ResponseCache::default(), test_registry(200));
+        let mut responses = ResponseCache::default();
+        let mut registry = test_registry(200);
         let mut answer = |registry: &Registry| {
             let ResponseLookup::Job(job) = responses.find(
                 registry,
@@ -756,7 +764,8 @@ mod tests {
 
     #[test]
     fn rare_filters_do_not_evict_popular_response() {
-        let (mut responses, registry) = (ResponseCache::default(), test_registry(1));
+        let mut responses = ResponseCache::default();
+        let registry = test_registry(1);
         assert!(!is_cached(&mut responses, &registry, ""));
         for odd in 0..10 * RESPONSES_PER_SERVICE_MAX {
             assert!(!is_cached(&mut responses, &registry, &format!("odd-{odd}")));
@@ -772,7 +781,8 @@ mod tests {
 
     #[test]
     fn least_recently_read_responses_are_evicted_first() {
-        let (mut responses, mut registry) = (ResponseCache::default(), test_registry(0));
+        let mut responses = ResponseCache::default();
+        let mut registry = test_registry(0);
         let services = ["a", "b", "c", "d"].map(|name| ServiceKey::new(&NamespaceId::default(), "g", name));
         let place = Endpoint::new("10.0.0.1", 1, "");
         for service in &services {
@@ -801,7 +811,8 @@ mod tests {
 
     #[test]
     fn eviction_scans_only_part_of_large_cache() {
-        let (mut responses, count) = (ResponseCache::default(), 4 * EVICTION_SCAN_SERVICES);
+        let mut responses = ResponseCache::default();
+        let count = 4 * EVICTION_SCAN_SERVICES;
         for given in 0..count {
             let service = ServiceKey::new(&NamespaceId::default(), "g", &format!("s{given}"));
             let response = CachedResponse {
@@ -829,10 +840,8 @@ mod tests {
 
     #[test]
     fn filters_of_large_service_share_one_registry_read() {
-        let (mut responses, mut registry) = (
-            ResponseCache::default(),
-            test_registry(LARGE_SERVICE_INSTANCES_MIN as u16),
-        );
+        let mut responses = ResponseCache::default();
+        let mut registry = test_registry(LARGE_SERVICE_INSTANCES_MIN as u16);
         let looked = |job: Option<Box<RenderJob>>| match job.map(|job| job.from) {
             Some(RenderSource::Snapshot(whole)) => whole,
             other => panic!("{other:?}"),

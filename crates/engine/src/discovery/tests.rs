@@ -163,7 +163,8 @@ async fn unused_responses_are_evicted() {
             done.expect("the first kind");
         });
     }
-    let (one, other) = (asked("s").len(), asked("t").len());
+    let one = asked("s").len();
+    let other = asked("t").len();
     for _ in 0..10 {
         assert!(node.stats().response_cache_bytes >= one);
         tokio::time::sleep(Duration::from_secs(10)).await;
@@ -728,8 +729,10 @@ async fn heartbeat_does_not_confirm_saved_record_after_cluster_restart() {
 #[tokio::test(start_paused = true)]
 async fn restarted_registry_serves_only_after_loading_replicated_state() {
     let dir = tempfile::tempdir().unwrap();
-    let (reads, fails) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicBool::new(false)));
-    let (count, broken) = (Arc::clone(&reads), Arc::clone(&fails));
+    let reads = Arc::new(AtomicUsize::new(0));
+    let fails = Arc::new(AtomicBool::new(false));
+    let count = Arc::clone(&reads);
+    let broken = Arc::clone(&fails);
     let rows = move || {
         count.fetch_add(1, Relaxed);
         match broken.load(Relaxed) {

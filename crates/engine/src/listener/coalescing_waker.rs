@@ -117,7 +117,8 @@ mod tests {
     fn running_task_polls_again_without_rescheduling() {
         let woken = Arc::new(WakeCounter::default());
         let times = || woken.0.load(Ordering::Relaxed);
-        let (own, task) = (CoalescingWaker::new(), Waker::from(woken.clone()));
+        let own = CoalescingWaker::new();
+        let task = Waker::from(woken.clone());
         let waker = Waker::from(own.clone());
         own.begin_poll(&task);
         waker.wake_by_ref();
@@ -156,10 +157,12 @@ mod tests {
     #[test]
     fn no_event_is_missed() {
         const WAKEUP_EVENT_COUNT: usize = 200_000;
-        let (own, events) = (CoalescingWaker::new(), Arc::new(AtomicUsize::new(0)));
+        let own = CoalescingWaker::new();
+        let events = Arc::new(AtomicUsize::new(0));
         let task = Waker::from(Arc::new(UnparkWaker(std::thread::current())));
         let sender = std::thread::spawn({
-            let (waker, events) = (Waker::from(own.clone()), events.clone());
+            let waker = Waker::from(own.clone());
+            let events = events.clone();
             move || {
                 for _ in 0..WAKEUP_EVENT_COUNT {
                     events.fetch_add(1, Ordering::Relaxed);

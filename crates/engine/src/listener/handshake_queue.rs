@@ -50,7 +50,8 @@ mod tests {
     /// For one minute, twice as many clients arrive as the node can serve.
     #[test]
     fn connection_storm_serves_newest_first_and_expires_oldest() {
-        let (mut arrivals, start) = (HandshakeQueue::new(), crate::clock::now());
+        let mut arrivals = HandshakeQueue::new();
+        let start = crate::clock::now();
         let mut closed = 0;
         for turn in 0..600 {
             let now = start + Duration::from_millis(100) * turn;

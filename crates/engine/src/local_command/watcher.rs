@@ -75,7 +75,8 @@ mod tests {
     async fn renamed_file_is_detected_immediately() {
         let dir = tempfile::tempdir().unwrap();
         let arrivals = DirectoryWatcher::new(dir.path()).unwrap();
-        let (draft, file) = (dir.path().join("errand.tmp"), dir.path().join("errand"));
+        let draft = dir.path().join("errand.tmp");
+        let file = dir.path().join("errand");
         for _ in 0..3 {
             fs::write(&draft, "x").unwrap();
             fs::rename(&draft, &file).unwrap();

@@ -172,7 +172,9 @@ impl GrpcMetrics {
             page.add_histogram(&names::GRPC_DURATION, &labels, &request.duration.read());
         }
         page.add_integer(&names::GRPC_IN_FLIGHT, &[], load(&self.in_flight));
-        let (open, registered, peers) = (load(&self.open), load(&self.registered), load(&self.peers));
+        let open = load(&self.open);
+        let registered = load(&self.registered);
+        let peers = load(&self.peers);
         let other = open.saturating_sub(registered + peers);
         for (kind, count) in [("client", registered), ("peer", peers), ("unregistered", other)] {
             page.add_integer(&names::GRPC_CONNECTIONS, &[("kind", kind)], count);

@@ -81,7 +81,8 @@ pub struct ResourceUsage {
 
 /// Resource usage of this process; `None` if the kernel does not report it.
 pub fn process_resource_usage() -> Option<ResourceUsage> {
-    let (stat, (page_bytes, ticks)) = (ProcessStat::read()?, platform::page_size_and_clock_ticks()?);
+    let stat = ProcessStat::read()?;
+    let (page_bytes, ticks) = platform::page_size_and_clock_ticks()?;
     Some(ResourceUsage {
         cpu_s: stat.cpu_ticks as f64 / ticks as f64,
         memory_bytes: stat.rss_pages * page_bytes,
@@ -134,7 +135,8 @@ fn memory_utilization(meminfo: &str) -> Option<f64> {
         let line = meminfo.lines().find_map(|line| line.strip_prefix(name))?;
         line.split_whitespace().next()?.parse::<f64>().ok()
     };
-    let (total, available) = (field("MemTotal:")?, field("MemAvailable:")?);
+    let total = field("MemTotal:")?;
+    let available = field("MemAvailable:")?;
     (total > 0.0).then(|| (1.0 - available / total).clamp(0.0, 1.0))
 }
 

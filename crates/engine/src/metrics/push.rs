@@ -77,11 +77,9 @@ impl NamingPushMetrics {
             true => count.swap(0, Relaxed),
             false => count.load(Relaxed),
         };
-        let (count, sum_us, longest_us) = (
-            read(&self.cost_count),
-            read(&self.cost_us),
-            read(&self.cost_max_us),
-        );
+        let count = read(&self.cost_count);
+        let sum_us = read(&self.cost_us);
+        let longest_us = read(&self.cost_max_us);
         let succeeded = self.succeeded.load(Relaxed);
         PushStatistics {
             total: succeeded + self.failed.load(Relaxed),

@@ -204,7 +204,8 @@ pub fn discard_pending_input() -> io::Result<bool> {
 
     const PASTE_BYTES_MAX: u64 = 16 << 20;
 
-    let (terminal, mut rest) = (io::stdin(), Vec::new());
+    let terminal = io::stdin();
+    let mut rest = Vec::new();
     let original = termios::tcgetattr(&terminal)?;
     let mut polling = original.clone();
     polling.local_modes -= termios::LocalModes::ICANON | termios::LocalModes::ECHO;

@@ -146,7 +146,8 @@ impl ProbeRunner {
 
     /// The latest health checks that this node ran for these instances, each with its age.
     pub fn last_checks(&self, places: &[InstanceKey]) -> Vec<Option<(Duration, LastCheck)>> {
-        let (now_ms, plan) = (self.now_ms(), self.schedule.lock());
+        let now_ms = self.now_ms();
+        let plan = self.schedule.lock();
         let last = places.iter().map(|place| {
             let last = plan.last_check(place)?;
             Some((Duration::from_millis(now_ms.saturating_sub(last.at_ms)), last))

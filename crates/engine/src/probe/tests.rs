@@ -133,7 +133,8 @@ async fn open_port_is_healthy_and_closed_port_is_not() {
 #[tokio::test(start_paused = true)]
 async fn http_status_is_checked_and_redirects_are_not_followed() {
     let shutdown = Shutdown::new();
-    let (status, asked) = (Arc::new(AtomicU16::new(204)), Arc::default());
+    let status = Arc::new(AtomicU16::new(204));
+    let asked = Arc::default();
     let port = http_server(Arc::clone(&status), Arc::clone(&asked), &shutdown).await;
     let (probes, mut reported) = start_probes(AllowedChecks::All, &["127.0.0.1"], &shutdown);
     probes.apply_change(&cluster_change(

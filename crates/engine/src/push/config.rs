@@ -309,7 +309,8 @@ impl ConfigPush {
     /// Number of clients that listen to a config, and the addresses of those that match a gray rule.
     pub fn listeners_matching_gray_rule(&self, key: &ConfigKey, rule: &GrayRule) -> (usize, Vec<String>) {
         let shared = self.lock();
-        let (mut all, mut matching) = (0, Vec::new());
+        let mut all = 0;
+        let mut matching = Vec::new();
         for (watcher, ..) in shared.listeners.watches_of_key(key) {
             all += 1;
             if watcher.with_client_properties(|client| rule.matches(client)) {
@@ -447,10 +448,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn change_wakes_only_its_watchers() {
         let push = ConfigPush::new(Arc::default());
-        let (a, b) = (
-            watch_configs(&push, "1", &["x", "y"]),
-            watch_configs(&push, "2", &["y", "z"]),
-        );
+        let a = watch_configs(&push, "1", &["x", "y"]);
+        let b = watch_configs(&push, "2", &["y", "z"]);
         push.on_change(vec![
             config_changed_event("x"),
             config_changed_event("none"),

@@ -37,7 +37,8 @@ impl<K: Unpin> InFlightPushes<K> {
     /// Nothing is lost if the future is dropped.
     pub async fn next_completed(&mut self) -> Vec<(K, bool)> {
         poll_fn(|cx| {
-            let (mut ended, mut at) = (Vec::new(), 0);
+            let mut ended = Vec::new();
+            let mut at = 0;
             while let Some((_, push)) = self.0.get_mut(at) {
                 match push.as_mut().poll(cx) {
                     Poll::Pending => at += 1,

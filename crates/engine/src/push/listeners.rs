@@ -199,7 +199,8 @@ impl<K: WatchedName, S, T> WatchIndex<K, S, T> {
         let Some(watch) = watches.and_then(|watches| watches.try_remove(slot.0)) else {
             return;
         };
-        let (at, position) = (watch.key as usize, watch.position as usize);
+        let at = watch.key as usize;
+        let position = watch.position as usize;
         let key = &mut self.keys[at];
         let back = key.watches.swap_remove(position);
         assert!(
@@ -250,7 +251,8 @@ impl<K: WatchedName, S, T> WatchIndex<K, S, T> {
     }
 
     fn resolve_back_ref(&self, back: WatchBackRef) -> (&T, Slot, &S) {
-        let (watcher, slot) = (&self.watchers[back.watcher as usize], back.slot as usize);
+        let watcher = &self.watchers[back.watcher as usize];
+        let slot = back.slot as usize;
         (&watcher.owner, Slot(slot), &watcher.watches[slot].seen)
     }
 
@@ -367,7 +369,8 @@ mod tests {
     #[test]
     fn watch_ids_start_at_zero_and_keys_share_memory() {
         let mut listeners = WatchIndex::default();
-        let (a, b) = (listeners.add_watcher("a"), listeners.add_watcher("b"));
+        let a = listeners.add_watcher("a");
+        let b = listeners.add_watcher("b");
         let (slot, name) = listeners.watch(a, &config_key(1), ClientConfigVersion::Absent);
         let (other, shared) = listeners.watch(b, &config_key(1), ClientConfigVersion::Other);
         assert_eq!((slot, other), (Slot(0), Slot(0)));
@@ -424,7 +427,8 @@ mod tests {
                     .wrapping_add(1_442_695_040_888_963_407);
                 (random >> 33) % below
             };
-            let (mut listeners, mut model) = (WatchIndex::default(), ReferenceModel::default());
+            let mut listeners = WatchIndex::default();
+            let mut model = ReferenceModel::default();
             let mut alive: Vec<(WatcherId, u64)> = Vec::new();
             for step in 0..300 {
                 let chosen = (!alive.is_empty()).then(|| next(alive.len() as u64) as usize);
@@ -475,7 +479,8 @@ mod tests {
                     .collect();
                 found.sort_unstable();
                 assert_eq!(found, model.watches_of_key(&name), "seed {seed} {name}");
-                let (mut walked, mut below) = (Vec::new(), usize::MAX);
+                let mut walked = Vec::new();
+                let mut below = usize::MAX;
                 while below > 0 {
                     let (step, next) = listeners.watches_before_position(&name, below, 2);
                     walked.extend(step.map(|(owner, slot, _)| (*owner, slot.0)));

@@ -197,7 +197,8 @@ impl NamingPush {
         };
         let mut marked = 0;
         for (service, since) in due {
-            let (mut rendered, mut bytes) = (Vec::<(Arc<Filter>, Box<str>)>::new(), 0);
+            let mut rendered = Vec::<(Arc<Filter>, Box<str>)>::new();
+            let mut bytes = 0;
             let render = |filter: Arc<Filter>, agent: &str| {
                 if rendered.len() < PRERENDERED_LISTS_MAX
                     && !rendered.iter().any(|it| it.0 == filter && *it.1 == *agent)
@@ -234,7 +235,8 @@ impl NamingPush {
         marked: &mut usize,
         mut render: impl FnMut(Arc<Filter>, &str),
     ) -> usize {
-        let (mut below, mut subscribers) = (usize::MAX, 0);
+        let mut below = usize::MAX;
+        let mut subscribers = 0;
         while below > 0 {
             let step: Vec<_> = {
                 let shared = self.lock();

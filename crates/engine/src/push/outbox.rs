@@ -289,7 +289,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn one_push_per_key_is_in_flight_and_last_change_is_sent() {
-        let (mut outbox, now) = (Outbox::default(), clock::now());
+        let mut outbox = Outbox::default();
+        let now = clock::now();
         let later = now + Duration::from_secs(1);
         outbox.enqueue(1, now);
         outbox.enqueue(1, later);
@@ -308,7 +309,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn retries_back_off_and_stop() {
-        let (mut outbox, mut now) = (Outbox::default(), clock::now());
+        let mut outbox = Outbox::default();
+        let mut now = clock::now();
         outbox.enqueue(1, now);
         for failure in 1..=PushRetryPolicy::LINEAR_BACKOFF.max {
             assert_eq!(drain(&mut outbox), [1]);
@@ -332,7 +334,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn fixed_interval_retries_never_stop() {
-        let (mut outbox, mut now) = (Outbox::new(PushRetryPolicy::FIXED_INTERVAL), clock::now());
+        let mut outbox = Outbox::new(PushRetryPolicy::FIXED_INTERVAL);
+        let mut now = clock::now();
         outbox.enqueue(1, now);
         for _ in 0..1_000 {
             assert_eq!(drain(&mut outbox), [1]);
@@ -345,7 +348,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn deferred_push_does_not_block_other_pushes() {
-        let (mut outbox, now) = (Outbox::default(), clock::now());
+        let mut outbox = Outbox::default();
+        let now = clock::now();
         let later = now + Duration::from_millis(20);
         outbox.enqueue_delayed(1, now, later);
         outbox.enqueue_delayed(1, now, later + Duration::from_secs(1));
@@ -366,7 +370,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn ack_resets_failure_count() {
-        let (mut outbox, now) = (Outbox::default(), clock::now());
+        let mut outbox = Outbox::default();
+        let now = clock::now();
         outbox.enqueue(1, now);
         for _ in 0..3 {
             assert_eq!(drain(&mut outbox), [1]);
@@ -383,7 +388,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn outstanding_pushes_are_bounded_and_none_is_lost() {
-        let (mut outbox, now) = (Outbox::default(), clock::now());
+        let mut outbox = Outbox::default();
+        let now = clock::now();
         let all = UNACKED_PUSHES_MAX as u32 + 10;
         (0..all).for_each(|subject| outbox.enqueue(subject, now));
         assert_eq!(drain(&mut outbox).len(), UNACKED_PUSHES_MAX);
@@ -394,7 +400,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn cancelled_push_is_not_retried_and_can_be_queued_again() {
-        let (mut outbox, now) = (Outbox::default(), clock::now());
+        let mut outbox = Outbox::default();
+        let now = clock::now();
         outbox.enqueue(1, now);
         assert_eq!(drain(&mut outbox), [1]);
         outbox.enqueue(1, now);

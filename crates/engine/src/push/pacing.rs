@@ -38,7 +38,8 @@ const CPU_BUDGET_DIVISOR: u64 = 10;
 
 /// Returns how long later changes of a service are coalesced after a push of `bytes` to each of `subscribers` clients.
 pub fn coalescing_window(subscribers: usize, bytes: usize) -> Duration {
-    let (subscribers, bytes) = (subscribers as u64, bytes as u64);
+    let subscribers = subscribers as u64;
+    let bytes = bytes as u64;
     let each_ns = bytes
         .saturating_mul(COST_PER_BYTE_NS)
         .saturating_add(COST_PER_SUBSCRIBER_NS);
@@ -142,7 +143,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn first_change_is_sent_immediately_and_last_at_window_end() {
-        let (mut pacing, now) = (PushPacer::default(), clock::now());
+        let mut pacing = PushPacer::default();
+        let now = clock::now();
         pacing.record_change("s", now, Duration::ZERO);
         assert_eq!(pacing.take_due(now), [("s", now)]);
         pacing.record_sent("s", now + 100 * MS);
@@ -159,7 +161,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn change_during_push_is_sent_afterwards() {
-        let (mut pacing, now) = (PushPacer::default(), clock::now());
+        let mut pacing = PushPacer::default();
+        let now = clock::now();
         pacing.record_change("s", now, Duration::ZERO);
         assert_eq!(pacing.take_due(now), [("s", now)]);
         pacing.record_change("s", now + MS, Duration::ZERO);
@@ -170,7 +173,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn services_do_not_wait_for_each_other() {
-        let (mut pacing, now) = (PushPacer::default(), clock::now());
+        let mut pacing = PushPacer::default();
+        let now = clock::now();
         pacing.record_change("loud", now, Duration::ZERO);
         pacing.take_due(now);
         pacing.record_sent("loud", now + 500 * MS);

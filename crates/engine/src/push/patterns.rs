@@ -78,7 +78,9 @@ impl FuzzyPattern {
             return None;
         }
         let mut parts = text.split(SEPARATOR);
-        let (namespace, group, item) = (parts.next()?, parts.next()?, parts.next()?);
+        let namespace = parts.next()?;
+        let group = parts.next()?;
+        let item = parts.next()?;
         if parts.next().is_some() || group.trim().is_empty() || item.trim().is_empty() {
             return None;
         }
@@ -454,7 +456,8 @@ mod tests {
         let mut index = FuzzyIndex::default();
         let text = "public>>g>>*";
         assert!(watch(&mut index, text, 1) && watch(&mut index, text, 2));
-        let (fast, slow) = (index.begin_search(text), index.begin_search(text));
+        let fast = index.begin_search(text);
+        let slow = index.begin_search(text);
         let seen = vec![config_key("", "g", "a")];
         index.finish_search(text, fast.expect("a search"), seen.clone());
         index.record_change(&config_key("", "g", "b"), true);

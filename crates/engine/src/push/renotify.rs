@@ -120,7 +120,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn repeated_notifications_back_off_and_stop() {
-        let (mut reminders, mut now) = (RenotifySchedule::default(), clock::now());
+        let mut reminders = RenotifySchedule::default();
+        let mut now = clock::now();
         reminders.on_ack(&1, now);
         for times in 0..RENOTIFY_ATTEMPTS_MAX {
             let due = now + FIRST_RENOTIFY_DELAY * 2_u32.pow(times);
@@ -138,7 +139,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn new_change_resets_repeat_count() {
-        let (mut reminders, now) = (RenotifySchedule::default(), clock::now());
+        let mut reminders = RenotifySchedule::default();
+        let now = clock::now();
         for _ in 0..10 {
             reminders.on_ack(&1, now);
             assert_eq!(reminders.take_due(now + FIRST_RENOTIFY_DELAY), Some(1));
@@ -156,7 +158,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn repeated_notifications_are_sent_one_at_a_time() {
-        let (mut reminders, now) = (RenotifySchedule::default(), clock::now());
+        let mut reminders = RenotifySchedule::default();
+        let now = clock::now();
         for subject in 0..3 {
             reminders.on_ack(&subject, now);
         }
@@ -171,7 +174,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn pending_repeated_notifications_are_bounded() {
-        let (mut reminders, now) = (RenotifySchedule::default(), clock::now());
+        let mut reminders = RenotifySchedule::default();
+        let now = clock::now();
         for subject in 0..RENOTIFIED_CONFIGS_MAX + 10 {
             reminders.on_ack(&subject, now);
         }

@@ -73,7 +73,8 @@ mod tests {
 
     #[test]
     fn burst_followed_by_steady_rate_is_not_subscription_storm() {
-        let (detector, start) = (SubscriptionStormDetector::default(), clock::now());
+        let detector = SubscriptionStormDetector::default();
+        let start = clock::now();
         for intervals in std::iter::repeat_n(0, 1_000).chain(1..10_000) {
             let now = start + DRAIN_INTERVAL * intervals;
             detector.record_subscription(now);
@@ -83,7 +84,8 @@ mod tests {
 
     #[test]
     fn storm_of_any_size_ends_soon_after_its_last_subscription() {
-        let (detector, now) = (SubscriptionStormDetector::default(), clock::now());
+        let detector = SubscriptionStormDetector::default();
+        let now = clock::now();
         for _ in 0..100_000 {
             detector.record_subscription(now);
         }

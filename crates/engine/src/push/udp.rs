@@ -248,7 +248,8 @@ impl Subscribers {
     }
 
     fn take_due(&mut self, now: Instant, limit: usize) -> (Vec<UdpNotification>, u64) {
-        let (mut taken, mut given_up) = (Vec::new(), 0);
+        let mut taken = Vec::new();
+        let mut given_up = 0;
         while taken.len() < limit {
             match self.due.first() {
                 Some((at, _)) if *at <= now => {}

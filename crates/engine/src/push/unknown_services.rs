@@ -83,7 +83,8 @@ mod tests {
     #[test]
     fn services_and_pushes_are_limited_until_they_are_cancelled() {
         let key = |number: usize| ServiceKey::new(&NamespaceId::default(), "g", &number.to_string());
-        let (mut postponed, now) = (PostponedPushes::default(), clock::now());
+        let mut postponed = PostponedPushes::default();
+        let now = clock::now();
         let added = (0..).take_while(|number| postponed.add(&key(*number), (), now));
         assert_eq!(added.count(), SERVICES_MAX);
         postponed.cancel(&key(0));

@@ -138,7 +138,8 @@ fn parse_group_roles(text: &str) -> value::ParseResult<GroupRoles> {
     let mut roles = GroupRoles::default();
     for entry in text.split(';').map(str::trim).filter(|entry| !entry.is_empty()) {
         let (role, group) = entry.split_once('=').ok_or_else(expected)?;
-        let (role, group) = (role.trim(), group.trim());
+        let role = role.trim();
+        let group = group.trim();
         let is_name = !role.is_empty() && role.len() <= NAME_BYTES_MAX && !role.contains(char::is_control);
         if !is_name || group.is_empty() {
             return Err(expected());

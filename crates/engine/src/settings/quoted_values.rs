@@ -42,7 +42,8 @@ impl ExistingData {
             return stored;
         };
         stored.has_data = true;
-        let (from, to) = (shell_quote(&quoted), shell_quote(&dir));
+        let from = shell_quote(&quoted);
+        let to = shell_quote(&dir);
         stored.warnings.push(if is_used {
             format!(
                 "an earlier version treated the quotes in {name}={quoted} as part of the path, and left data in \

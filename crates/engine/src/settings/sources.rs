@@ -339,7 +339,8 @@ impl Sources {
     /// value may still be in the shell's environment.
     fn overridden_secret_warnings(&self) -> impl Iterator<Item = String> {
         SETTINGS.iter().filter(|setting| setting.secret).filter_map(|setting| {
-            let (name, path) = (setting.name, self.path.display());
+            let name = setting.name;
+            let path = self.path.display();
             let in_file = self.file.get(name)?;
             let (value, source) = self.look_up(name)?;
             if value == *in_file || self.quoted_value(name).as_ref() == Some(in_file) {

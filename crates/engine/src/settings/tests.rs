@@ -22,7 +22,8 @@ fn load_settings(arguments: &[&str], pairs: &[(&str, &str)], file: &str) -> Resu
     let mut flags = BTreeMap::new();
     let mut named = None;
     for pair in arguments.chunks(2) {
-        let (flag, value) = (pair[0], pair[1]);
+        let flag = pair[0];
+        let value = pair[1];
         match SETTINGS
             .iter()
             .find(|setting| flag == format!("--{}", setting.flag))

@@ -129,7 +129,8 @@ mod tests {
 
     #[tokio::test]
     async fn concurrent_readers_share_one_encoding() {
-        let (texts, long) = (JsonStringCache::default(), string_of_size(1 << 20));
+        let texts = JsonStringCache::default();
+        let long = string_of_size(1 << 20);
         let (first, second) = tokio::join!(encoded_bytes(&texts, &long), encoded_bytes(&texts, &long));
         assert_eq!(first.as_ptr(), second.as_ptr());
         let read: String = serde_json::from_slice(&first).expect("a JSON string");
@@ -145,11 +146,9 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn string_stays_cached_while_in_use() {
-        let (texts, slow, quick) = (
-            JsonStringCache::default(),
-            string_of_size(SHARED_JSON_BYTES_MIN),
-            string_of_size(SHARED_JSON_BYTES_MIN),
-        );
+        let texts = JsonStringCache::default();
+        let slow = string_of_size(SHARED_JSON_BYTES_MIN);
+        let quick = string_of_size(SHARED_JSON_BYTES_MIN);
         let in_flight = encoded_bytes(&texts, &slow).await;
         drop(encoded_bytes(&texts, &quick).await);
         let kept_after_sweeps = async |sweeps: u32| {

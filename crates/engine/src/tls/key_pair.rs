@@ -75,9 +75,10 @@ impl Certificate {
                 validity: None,
             };
         };
-        let (tbs, ms) = (decoded.tbs_certificate(), |time: x509_cert::time::Time| {
+        let tbs = decoded.tbs_certificate();
+        let ms = |time: x509_cert::time::Time| {
             i64::try_from(time.to_unix_duration().as_millis()).unwrap_or(i64::MAX)
-        });
+        };
         Certificate {
             subject: tbs.subject().to_string(),
             validity: Some(Validity {

@@ -185,7 +185,9 @@ impl<'a> Reply<'a> {
     pub(super) fn drop_records(&mut self) {
         self.bytes.truncate(self.records_at);
         let counts = &mut self.header.counts;
-        (counts.answers, counts.authorities, counts.additionals) = (0, 0, 0);
+        counts.answers = 0;
+        counts.authorities = 0;
+        counts.additionals = 0;
         self.mark_truncated();
     }
 

@@ -73,7 +73,9 @@ impl SrvSelectionBuffers {
     ) -> usize {
         self.chosen.clear();
         self.addresses.clear();
-        let (mut room_bytes, mut end, mut near) = (reply.remaining_bytes(), reply.offset(), 0);
+        let mut room_bytes = reply.remaining_bytes();
+        let mut end = reply.offset();
+        let mut near = 0;
         for target_index in ring_indexes_for_client(requester, targets) {
             let Some(target) = targets.get(target_index) else {
                 break;

@@ -58,7 +58,8 @@ impl TestZone {
     }
 
     fn send(&mut self, message: &[u8], requester: IpAddr, is_udp: bool) -> Option<Message> {
-        let (budgets, now_ms) = (&mut self.budgets, self.now_ms);
+        let budgets = &mut self.budgets;
+        let now_ms = self.now_ms;
         let transport = if is_udp {
             Transport::Udp { budgets, now_ms }
         } else {
@@ -120,7 +121,8 @@ fn each_kind_of_dns_name_has_expected_records() {
     let mut site = TestZone::with_instances(hosts.map(|(host, port)| (host.to_owned(), port)));
     let soa = "nacos. 1 IN SOA nacos. hostmaster.nacos. 1 3600 600 86400 1";
     let v6 = "00000000000000000000000000000001.addr.nacos.";
-    let (empty, unknown) = (format!("NoError:  | {soa} | "), format!("NXDomain:  | {soa} | "));
+    let empty = format!("NoError:  | {soa} | ");
+    let unknown = format!("NXDomain:  | {soa} | ");
     let srv = format!(
         "NoError: s.nacos. 5 IN SRV 1 100 80 10-0-0-7.addr.nacos., s.nacos. 5 IN SRV 1 100 81 10-0-0-7.addr.nacos., \
          s.nacos. 5 IN SRV 1 100 82 {v6}, s.nacos. 5 IN SRV 1 100 83 db.example. |  | \
@@ -166,7 +168,9 @@ fn each_kind_of_dns_name_has_expected_records() {
 fn unsupported_opcodes_classes_and_versions_are_rejected() {
     let mut site = TestZone::with_instance_count(1);
     let plain = question("s.nacos.", RecordType::A, Some(1_232));
-    let (mut update, mut chaos, mut newer) = (plain.clone(), plain.clone(), plain);
+    let mut update = plain.clone();
+    let mut chaos = plain.clone();
+    let mut newer = plain;
     update.metadata.op_code = OpCode::Update;
     chaos.queries[0].set_query_class(DNSClass::CH);
     newer.edns.as_mut().unwrap().set_version(1);
@@ -209,7 +213,8 @@ fn large_service_subset_is_random_only_for_udp_address_queries() {
         (RecordType::SRV, false, None, 950..=1_050, false, true),
     ] {
         let question = question("s.nacos.", kind, bytes_max);
-        let (first, second) = (site.query(&question, is_udp), site.query(&question, is_udp));
+        let first = site.query(&question, is_udp);
+        let second = site.query(&question, is_udp);
         let case = format!("{kind}, UDP: {is_udp}, {} records", first.answers.len());
         assert!(counts.contains(&first.answers.len()), "{case}");
         assert_eq!(first.truncation, is_marked, "{case}");
@@ -326,7 +331,8 @@ fn every_response_fits_and_echoes_question() {
                 .choose(random)
                 .unwrap();
             let offered = random.random::<bool>().then(|| random.random_range(512..5_000));
-            let (asked, is_udp) = (question(name, kind, offered), random.random_bool(0.8));
+            let asked = question(name, kind, offered);
+            let is_udp = random.random_bool(0.8);
             let answer = site.query(&asked, is_udp);
             let bytes_max = if is_udp { offered.unwrap_or(512) } else { u16::MAX };
             assert!(

@@ -83,10 +83,8 @@ async fn query_mcp<'a>(
 ) -> Result<QueryMcpServerResponse<'a>, Failure> {
     ensure_ready_to_read(call).await?;
     let namespace = ai::parse_namespace(Some(&request.namespace))?;
-    let (name, version) = (
-        require_non_blank("mcpName", &request.name)?,
-        non_blank_value(&request.version),
-    );
+    let name = require_non_blank("mcpName", &request.name)?;
+    let version = non_blank_value(&request.version);
     let servers = &call.services().ai.mcp;
     let found = servers.server_json(
         &namespace,
@@ -142,7 +140,8 @@ async fn release_mcp<'a>(
     } else {
         McpReleaseMode::Version
     };
-    let (servers, caller) = (&call.services().ai.mcp, call.caller_with_denial_log());
+    let servers = &call.services().ai.mcp;
+    let caller = call.caller_with_denial_log();
     let (stored, _) = Box::pin(servers.release(&release, how, &caller)).await?;
     Ok(ReleaseMcpServerResponse {
         id: string_field(&stored, "id").map(|id| id.to_owned().into()),
@@ -176,10 +175,8 @@ async fn handle_mcp_endpoint<'a>(
     call.services().ai.wait_until_ready().await?;
     let wish = EndpointOperation::parse(&request.kind)?;
     let namespace = ai::parse_namespace(Some(&request.namespace))?;
-    let (name, version) = (
-        require_non_blank("mcpName", &request.name)?,
-        non_blank_value(&request.version),
-    );
+    let name = require_non_blank("mcpName", &request.name)?;
+    let version = non_blank_value(&request.version);
     let metadata = version.map(|version| (mcp::INSTANCE_VERSION_KEY.to_owned(), version.to_owned()));
     let instance = endpoint_to_instance(
         call,

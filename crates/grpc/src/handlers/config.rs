@@ -77,7 +77,8 @@ async fn response_with_content(
     reading: &ServedVersion,
     request: &ConfigQueryRequest<'_>,
 ) -> EncodedResponse {
-    let (response, id) = (response_without_content(reading), request.request_id.clone());
+    let response = response_without_content(reading);
+    let id = request.request_id.clone();
     if non_blank_value(request.local_md5.as_ref()).is_some_and(|known| response.md5.as_deref() == Some(known))
     {
         return EncodedResponse::from_result(Ok(not_modified_response(response)), id);
@@ -141,10 +142,8 @@ async fn resolve_secrets(
     key: &ConfigKey,
     stored: ServedVersion,
 ) -> Result<ServedVersion, Error> {
-    let (configs, who) = (
-        &call.services().configs,
-        call.identity.get().unwrap_or(&Identity::Anonymous),
-    );
+    let configs = &call.services().configs;
+    let who = call.identity.get().unwrap_or(&Identity::Anonymous);
     let resolved = configs.resolve_secrets(who, stored).await;
     if matches!(resolved, Err(Error::Unavailable(_)))
         && !call.client.is_asked_to_move()

@@ -181,7 +181,8 @@ impl<K: FuzzyMessages> FuzzyWatchState<K> {
             let watch = Arc::new(call.services().open_fuzzy_watch::<K>());
             let (alive, gone) = oneshot::channel::<Infallible>();
             let pusher = FuzzyStreamPusher(Arc::clone(client), PhantomData::<fn() -> K>);
-            let (services, watched) = (Arc::clone(call.services()), Arc::clone(&watch));
+            let services = Arc::clone(call.services());
+            let watched = Arc::clone(&watch);
             call.shutdown_signal().spawn_until_shutdown(async move {
                 tokio::select! {
                     _ = gone => {}

@@ -169,7 +169,8 @@ pub(super) fn keep_locks_after_close(client: &Client) {
 
 impl Drop for ConnectionLocks {
     fn drop(&mut self) {
-        let (id, services) = (Arc::clone(&self.id), Arc::clone(&self.services));
+        let id = Arc::clone(&self.id);
+        let services = Arc::clone(&self.services);
         let was_asked_to_move = *self.was_asked_to_move.get_mut();
         self.tasks.spawn_until_shutdown(async move {
             services.locks.release_connection(&id, was_asked_to_move).await

@@ -156,7 +156,8 @@ async fn handle_persistent_instance_request<'a>(
     request: PersistentInstanceRequest<'a>,
 ) -> Result<InstanceResponse<'a>, Failure> {
     let service = parse_service_key(&request.namespace, &request.group_name, &request.service_name)?;
-    let (kind, services) = (request.kind, call.services());
+    let kind = request.kind;
+    let services = call.services();
     match &*kind {
         "registerInstance" => {
             let (endpoint, instance, healthy) =

@@ -46,7 +46,8 @@ impl TestGrpcServer {
 
     /// Starts a test server that behaves like a node that has not loaded its data yet.
     pub(super) fn start_unready() -> TestGrpcServer {
-        let (clients, network) = (Shutdown::new(), Shutdown::new());
+        let clients = Shutdown::new();
+        let network = Shutdown::new();
         let metrics = Arc::new(GrpcMetrics::new(HANDLERS.iter().map(|row| row.name)));
         let gateway = Gateway::from_parts(
             None,
@@ -96,7 +97,8 @@ impl TestGrpcServer {
         static NEXT_CLIENT_PORT: AtomicU64 = AtomicU64::new(1);
         let port = 10_000 + (NEXT_CLIENT_PORT.fetch_add(1, Ordering::Relaxed) % 50_000) as u16;
         let (ours, theirs) = tokio::io::duplex(SOCKET_BUFFER_BYTES);
-        let (remote, local) = (([10, 0, 0, 9], port).into(), ([127, 0, 0, 1], 9848).into());
+        let remote = ([10, 0, 0, 9], port).into();
+        let local = ([127, 0, 0, 1], 9848).into();
         self.server
             .spawn_connection(remote, local, ConnectionStreamKind::Memory(ours));
         theirs

@@ -25,7 +25,8 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
 };
 
 fn search(call: Call<'_>) -> Result<HandlerOutput> {
-    let (wanted, (below, size)) = (audit_filter(&call.params)?, parse_page_params(&call.params)?);
+    let wanted = audit_filter(&call.params)?;
+    let (below, size) = parse_page_params(&call.params)?;
     call.reply_expensive_read(move |services| services.access.search_audit_log(&wanted, below, size))
 }
 
@@ -37,13 +38,15 @@ fn parse_page_params(params: &Params<'_>) -> Result<(Option<u64>, usize)> {
 }
 
 fn search_activity(call: Call<'_>) -> Result<HandlerOutput> {
-    let (wanted, (below, size)) = (activity_filter(&call.params)?, parse_page_params(&call.params)?);
+    let wanted = activity_filter(&call.params)?;
+    let (below, size) = parse_page_params(&call.params)?;
     let permissions = call.permissions();
     call.reply_expensive_read(move |services| services.activity_feed(&permissions, &wanted, below, size))
 }
 
 fn export_activity(call: Call<'_>) -> Result<HandlerOutput> {
-    let (wanted, permissions) = (activity_filter(&call.params)?, call.permissions());
+    let wanted = activity_filter(&call.params)?;
+    let permissions = call.permissions();
     let services = Arc::clone(call.services);
     call.reply_export(move || {
         reply::json_lines(move |writer| services.export_activity(&permissions, &wanted, writer))

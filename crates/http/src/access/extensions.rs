@@ -96,7 +96,8 @@ fn set_auth_required(call: Call<'_>) -> Result<HandlerOutput> {
                 .to_owned(),
         ));
     }
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     call.reply_async(async move {
         if wanted && !force {
             let observed = services
@@ -147,15 +148,14 @@ pub(super) struct CreatedApiTokenJson {
 
 /// Creates a token. Its value is returned only in this response and cannot be retrieved later.
 fn create_token(call: Call<'_>) -> Result<HandlerOutput> {
-    let (name, role) = (
-        call.params.required("name")?.to_owned(),
-        call.params.required("role")?.to_owned(),
-    );
+    let name = call.params.required("name")?.to_owned();
+    let role = call.params.required("role")?.to_owned();
     let days = call
         .params
         .number("days", "int")?
         .unwrap_or(DEFAULT_TOKEN_VALIDITY_DAYS);
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     call.reply_async(async move {
         let token = services
             .access

@@ -73,7 +73,8 @@ fn oidc_callback(call: Call<'_>) -> Result<HandlerOutput> {
     let cookie = cookie::sso_state(call.services, call.request).map(str::to_owned);
     let given = |name: &str| call.params.get(name).map(str::to_owned);
     let [state, code, error, issuer] = ["state", "code", "error", "iss"].map(given);
-    let (services, from) = (Arc::clone(call.services), guard::trusted_client_ip(call.request));
+    let services = Arc::clone(call.services);
+    let from = guard::trusted_client_ip(call.request);
     Ok(HandlerOutput::deferred(async move {
         let back = CallbackParams {
             cookie: cookie.as_deref(),

@@ -43,7 +43,8 @@ fn list_users(call: Call<'_>) -> Result<HandlerOutput> {
 /// Assigns the role `ROLE_ADMIN` to the user `username`.
 fn grant_admin_role(call: Call<'_>) -> Result<HandlerOutput> {
     let user = call.params.required("username")?.to_owned();
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     call.await_and_reply_success(
         async move { services.access.accounts.grant_administrator(&user, &caller).await },
         true,

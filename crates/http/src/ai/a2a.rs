@@ -37,11 +37,10 @@ fn get(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
-    let (namespace, page) = (requested_namespace(&call)?, parse_page_v3(&call.params)?);
-    let (pattern, visible) = (
-        name_pattern(&call.params, "agentName")?,
-        visibility_filter(&call, &namespace)?,
-    );
+    let namespace = requested_namespace(&call)?;
+    let page = parse_page_v3(&call.params)?;
+    let pattern = name_pattern(&call.params, "agentName")?;
+    let visible = visibility_filter(&call, &namespace)?;
     call.reply_with_list(move |services, list| {
         let found = services.ai.agents.list(&namespace, &pattern, &visible, page);
         list.reply(PageJson::from(found))

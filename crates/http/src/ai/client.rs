@@ -43,10 +43,8 @@ fn capabilities(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// The prompt or skill version that a client requests.
 fn requested_version(call: &Call<'_>, key: &Key) -> Result<StoredVersion> {
-    let (version, label) = (
-        non_blank_param(&call.params, "version"),
-        non_blank_param(&call.params, "label"),
-    );
+    let version = non_blank_param(&call.params, "version");
+    let label = non_blank_param(&call.params, "label");
     call.services
         .ai
         .resources
@@ -135,10 +133,8 @@ fn heartbeat_timing() -> Value {
 }
 
 fn parse_registration(call: &Call<'_>) -> Result<McpEndpointRegistration> {
-    let (namespace, server) = (
-        requested_namespace(call)?,
-        required_param(&call.params, "mcpName")?,
-    );
+    let namespace = requested_namespace(call)?;
+    let server = required_param(&call.params, "mcpName")?;
     let port = required_param(&call.params, "port")?;
     Ok(McpEndpointRegistration {
         namespace,
@@ -153,11 +149,9 @@ fn parse_registration(call: &Call<'_>) -> Result<McpEndpointRegistration> {
 }
 
 fn register_endpoint(call: Call<'_>) -> Result<HandlerOutput> {
-    let (registration, services, caller) = (
-        parse_registration(&call)?,
-        Arc::clone(call.services),
-        call.caller(),
-    );
+    let registration = parse_registration(&call)?;
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     let version = non_blank_param(&call.params, "version").map(|version| version.trim().to_owned());
     call.reply_async(async move {
         let servers = &services.ai.mcp;
@@ -169,17 +163,17 @@ fn register_endpoint(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn deregister_endpoint(call: Call<'_>) -> Result<HandlerOutput> {
-    let (registration, services, caller) = (
-        parse_registration(&call)?,
-        Arc::clone(call.services),
-        call.caller(),
-    );
+    let registration = parse_registration(&call)?;
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     let stopped = async move { services.ai.mcp.deregister_endpoint(&registration, &caller).await };
     call.await_and_reply_success(stopped, OK)
 }
 
 fn heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
-    let (program, services, caller) = (client_id(&call)?, Arc::clone(call.services), call.caller());
+    let program = client_id(&call)?;
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     call.reply_async(async move {
         services.ai.mcp.heartbeat(&program, &caller).await?;
         Ok(heartbeat_timing())

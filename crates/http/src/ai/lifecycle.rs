@@ -165,7 +165,8 @@ fn force_publish(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// Always fails: only a version under review can return to draft, and the AI registry has no review state.
 fn revert_to_draft(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, version) = (requested_resource_key(&call)?, version_param(&call)?);
+    let key = requested_resource_key(&call)?;
+    let version = version_param(&call)?;
     let resource = call.services.ai.resources.get(&key, &call.caller())?;
     let state = resource.version(&version).map(|stored| stored.state.as_str());
     Err(Error::Invalid(format!(

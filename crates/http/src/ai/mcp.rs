@@ -62,10 +62,12 @@ fn get_server_for_operators(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn get_for_client_kind(call: &Call<'_>, audience: McpClientKind) -> Result<HandlerOutput> {
-    let ((namespace, name), version) = (requested_server(call)?, non_blank_param(&call.params, "version"));
+    let (namespace, name) = requested_server(call)?;
+    let version = non_blank_param(&call.params, "version");
     let servers = &call.services.ai.mcp;
     let found = servers.server_json(&namespace, &name, version, audience, &call.caller())?;
-    let (dialect, large_bytes) = (call.route.dialect, found.size_if_large());
+    let dialect = call.route.dialect;
+    let large_bytes = found.size_if_large();
     let render = move || Ok(dialect.reply_json(found.render()?.into()));
     match large_bytes {
         Some(bytes) => call.run_with_read_permit(bytes, HandlerOutput::blocking(call.services, |_| render())),
@@ -74,11 +76,10 @@ fn get_for_client_kind(call: &Call<'_>, audience: McpClientKind) -> Result<Handl
 }
 
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
-    let (namespace, page) = (requested_namespace(&call)?, parse_page_v3(&call.params)?);
-    let (pattern, visible) = (
-        name_pattern(&call.params, "mcpName")?,
-        visibility_filter(&call, &namespace)?,
-    );
+    let namespace = requested_namespace(&call)?;
+    let page = parse_page_v3(&call.params)?;
+    let pattern = name_pattern(&call.params, "mcpName")?;
+    let visible = visibility_filter(&call, &namespace)?;
     call.reply_with_list(move |services, list| {
         let found = services.ai.mcp.list(&namespace, &pattern, &visible, page);
         list.reply(PageJson::from(found))

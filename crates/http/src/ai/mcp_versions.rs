@@ -49,7 +49,8 @@ fn version_json(summary: &McpServerSummary, version: &str, state: State) -> Valu
 }
 
 fn list_versions(call: Call<'_>) -> Result<HandlerOutput> {
-    let ((namespace, name), page) = (requested_server(&call)?, parse_page_v3(&call.params)?);
+    let (namespace, name) = requested_server(&call)?;
+    let page = parse_page_v3(&call.params)?;
     let summary =
         call.services
             .ai
@@ -94,10 +95,8 @@ fn put_draft(call: &Call<'_>, must_exist: bool) -> Result<HandlerOutput> {
         let (stored, released) = servers
             .release(&new, McpReleaseMode::Draft { must_exist }, &caller)
             .await?;
-        let (name, version) = (
-            string_field(&stored, "name").unwrap_or_default(),
-            specification_version(&stored),
-        );
+        let name = string_field(&stored, "name").unwrap_or_default();
+        let version = specification_version(&stored);
         // Tools and endpoints are omitted if the caller has only write permission, or if the draft is only proposed.
         let found = servers
             .server_json(&new.namespace, name, version, McpClientKind::Operators, &caller)
@@ -187,7 +186,8 @@ fn take_offline(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// Always fails: only a version under review can return to draft, and the AI registry has no review state.
 fn revert_to_draft(call: Call<'_>) -> Result<HandlerOutput> {
-    let ((_, name), version) = (requested_server(&call)?, required_param(&call.params, "version")?);
+    let (_, name) = requested_server(&call)?;
+    let version = required_param(&call.params, "version")?;
     Err(Error::Invalid(format!(
         "version {version} of MCP server {name} is not under review: this server does not support reviews"
     )))

@@ -74,11 +74,10 @@ pub(super) fn version_json(name_field: &str, name: &str, stored: &StoredVersion)
 }
 
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
-    let (namespace, page) = (requested_namespace(&call)?, parse_page_v3(&call.params)?);
-    let (pattern, visible) = (
-        name_pattern(&call.params, "promptKey")?,
-        visibility_filter(&call, &namespace)?,
-    );
+    let namespace = requested_namespace(&call)?;
+    let page = parse_page_v3(&call.params)?;
+    let pattern = name_pattern(&call.params, "promptKey")?;
+    let visible = visibility_filter(&call, &namespace)?;
     let tag = non_blank_param(&call.params, "bizTags").map(str::to_owned);
     call.reply_with_list(move |services, list| {
         let mut found = services.ai.resources.list(Kind::Prompt, &namespace);
@@ -114,7 +113,8 @@ fn get_governance_details(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn list_versions(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, page) = (requested_resource_key(&call)?, parse_page_v3(&call.params)?);
+    let key = requested_resource_key(&call)?;
+    let page = parse_page_v3(&call.params)?;
     let resource = call.services.ai.resources.get(&key, &call.caller())?;
     let versions = resource.versions.iter().rev();
     let versions: Vec<_> = versions
@@ -256,7 +256,8 @@ fn parse_prompt_body(call: &Call<'_>) -> Result<VersionContent> {
 fn create_and_publish(call: Call<'_>) -> Result<HandlerOutput> {
     let key = requested_resource_key(&call)?;
     required_param(&call.params, "version")?;
-    let (body, mut new) = (parse_prompt_body(&call)?, parse_new_version(&call, "version")?);
+    let body = parse_prompt_body(&call)?;
+    let mut new = parse_new_version(&call, "version")?;
     new.publishes = true;
     apply_change(&call, |services, caller| async move {
         Ok((
@@ -280,7 +281,8 @@ fn create_draft(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn update_draft(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, body) = (requested_resource_key(&call)?, parse_prompt_body(&call)?);
+    let key = requested_resource_key(&call)?;
+    let body = parse_prompt_body(&call)?;
     let message = call.params.get("commitMsg").unwrap_or_default().to_owned();
     apply_change(&call, |services, caller| async move {
         Ok((

@@ -188,11 +188,10 @@ impl ServerListFilter {
 /// Lists one version of each MCP server, sorted by name.
 fn list_servers(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = requested_namespace(&call)?;
-    let (cursor, limit) = (Cursor::from_request(&call)?, parse_page_limit(&call)?);
-    let (wanted, pattern) = (
-        ServerListFilter::from_request(&call, &cursor)?,
-        Pattern::contains(""),
-    );
+    let cursor = Cursor::from_request(&call)?;
+    let limit = parse_page_limit(&call)?;
+    let wanted = ServerListFilter::from_request(&call, &cursor)?;
+    let pattern = Pattern::contains("");
     reply_on_blocking_thread(&call, LIST_RESERVATION_BYTES, move |reader| {
         let whole = domain::model::PageRequest {
             number: 1,
@@ -213,7 +212,8 @@ fn list_servers(call: Call<'_>) -> Result<HandlerOutput> {
                     .mcp
                     .is_listed_in_mcp_registry(&namespace, server, &reader.caller)
         });
-        let (mut shown, mut last) = (Vec::new(), None);
+        let mut shown = Vec::new();
+        let mut last = None;
         for server in rest.by_ref().take(limit) {
             let name = string_field(server, "name").unwrap_or_default();
             // Skip a server that was deleted concurrently or is unreadable after an edit, so that the others are still
@@ -238,7 +238,8 @@ fn list_servers(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn list_versions(call: Call<'_>) -> Result<HandlerOutput> {
-    let (namespace, name) = (requested_namespace(&call)?, call.request.segment_from_end(1)?);
+    let namespace = requested_namespace(&call)?;
+    let name = call.request.segment_from_end(1)?;
     let reader = AiRegistryView::from_request(&call);
     let summary = call
         .services
@@ -255,11 +256,9 @@ fn list_versions(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn get_version(call: Call<'_>) -> Result<HandlerOutput> {
-    let (namespace, name, version) = (
-        requested_namespace(&call)?,
-        call.request.segment_from_end(2)?,
-        call.request.segment_from_end(0)?,
-    );
+    let namespace = requested_namespace(&call)?;
+    let name = call.request.segment_from_end(2)?;
+    let version = call.request.segment_from_end(0)?;
     let version = (version != "latest").then_some(version.as_str());
     json_reply(&AiRegistryView::from_request(&call).server_json(&namespace, &name, version)?)
 }
@@ -459,10 +458,8 @@ fn latest_skill_files(reader: &AiRegistryView, namespace: &NamespaceId, name: &s
 
 /// Serves a skill as `NAME.zip`, with `SKILL.md` at its root.
 fn skill_archive(call: Call<'_>) -> Result<HandlerOutput> {
-    let (namespace, file) = (
-        ai::parse_namespace(Some(&call.request.segment_from_end(3)?))?,
-        call.request.segment_from_end(0)?,
-    );
+    let namespace = ai::parse_namespace(Some(&call.request.segment_from_end(3)?))?;
+    let file = call.request.segment_from_end(0)?;
     let name = file.strip_suffix(".zip").map(str::to_owned);
     let name = name.ok_or_else(|| Error::NotFound(format!("file {file} not found")))?;
     reply_on_blocking_thread(&call, SKILL_RESERVATION_BYTES, move |reader| {
@@ -477,10 +474,8 @@ fn skill_archive(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn skill_markdown(call: Call<'_>) -> Result<HandlerOutput> {
-    let (namespace, name) = (
-        ai::parse_namespace(Some(&call.request.segment_from_end(4)?))?,
-        call.request.segment_from_end(1)?,
-    );
+    let namespace = ai::parse_namespace(Some(&call.request.segment_from_end(4)?))?;
+    let name = call.request.segment_from_end(1)?;
     reply_on_blocking_thread(&call, SKILL_RESERVATION_BYTES, move |reader| {
         let main = latest_skill_files(reader, &namespace, &name)?
             .remove(skill::SKILL_MD_FILE_NAME)

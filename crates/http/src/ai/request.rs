@@ -96,7 +96,8 @@ where
     T: Serialize,
     F: Future<Output = Result<(T, ReleaseResult)>> + Send + 'static,
 {
-    let (caller, dialect) = (call.caller_with_release_options()?, call.route.dialect);
+    let caller = call.caller_with_release_options()?;
+    let dialect = call.route.dialect;
     let is_plain = caller.release_options.is_immediate() && !call.includes_release_id()?;
     let changed = Box::pin(change(Arc::clone(call.services), caller));
     Ok(HandlerOutput::deferred(async move {

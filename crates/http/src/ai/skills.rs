@@ -58,13 +58,13 @@ fn summary_json(namespace: &NamespaceId, name: &str, resource: &Resource) -> Val
 }
 
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
-    let (namespace, page) = (requested_namespace(&call)?, parse_page_v3(&call.params)?);
-    let (pattern, visible) = (
-        name_pattern(&call.params, "skillName")?,
-        visibility_filter(&call, &namespace)?,
-    );
+    let namespace = requested_namespace(&call)?;
+    let page = parse_page_v3(&call.params)?;
+    let pattern = name_pattern(&call.params, "skillName")?;
+    let visible = visibility_filter(&call, &namespace)?;
     let text = |name| non_blank_param(&call.params, name).map(str::to_owned);
-    let (owner, tag) = (text("owner"), text("bizTag"));
+    let owner = text("owner");
+    let tag = text("bizTag");
     let scope = text("scope").map(|scope| is_public_scope(&scope)).transpose()?;
     call.reply_with_list(move |services, list| {
         let mut found = services.ai.resources.list(Kind::Skill, &namespace);
@@ -137,11 +137,9 @@ fn new_version(call: &Call<'_>) -> Result<NewVersion> {
 /// Creates a draft from a zip file with one skill, and responds with its name. As in Nacos, `targetVersion` applies
 /// only if the files specify no version. `version` always applies.
 fn upload(call: Call<'_>) -> Result<HandlerOutput> {
-    let (namespace, file, mut new) = (
-        requested_namespace(&call)?,
-        uploaded_file(&call)?,
-        new_version(&call)?,
-    );
+    let namespace = requested_namespace(&call)?;
+    let file = uploaded_file(&call)?;
+    let mut new = new_version(&call)?;
     let version = non_blank_param(&call.params, "version").map(str::to_owned);
     apply_change(&call, |services, caller| async move {
         let resources = &services.ai.resources;
@@ -149,12 +147,11 @@ fn upload(call: Call<'_>) -> Result<HandlerOutput> {
         let outside = skill::paths_outside_skills(&files);
         let mut skill = Skill::from_files(files).map_err(|error| Error::Invalid(error.to_string()))?;
         if version.is_some() {
-            (skill.version, new.version) = (Ok(None), version);
+            skill.version = Ok(None);
+            new.version = version;
         }
-        let (key, body) = (
-            resource_key(Kind::Skill, &namespace, &skill.name)?,
-            VersionContent::Skill(Arc::new(skill)),
-        );
+        let key = resource_key(Kind::Skill, &namespace, &skill.name)?;
+        let body = VersionContent::Skill(Arc::new(skill));
         let (created, mut released) = resources.add_version(&key, &body, &new, &caller).await?;
         if !outside.is_empty() {
             let sentence = format!(
@@ -176,11 +173,9 @@ fn upload(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// Like [`upload`], for a file with any number of skills. Valid ones are stored, and the rest are reported as failed.
 fn upload_batch(call: Call<'_>) -> Result<HandlerOutput> {
-    let (namespace, file, new) = (
-        requested_namespace(&call)?,
-        uploaded_file(&call)?,
-        new_version(&call)?,
-    );
+    let namespace = requested_namespace(&call)?;
+    let file = uploaded_file(&call)?;
+    let new = new_version(&call)?;
     apply_change(&call, |services, caller| async move {
         let resources = &services.ai.resources;
         let (skills, failed) = Skill::all_from_files(resources.unpack_skill(file).await?);
@@ -189,12 +184,11 @@ fn upload_batch(call: Call<'_>) -> Result<HandlerOutput> {
             .iter()
             .map(|(dir, why)| failure(dir, why.to_string()))
             .collect();
-        let (mut succeeded, mut all) = (Vec::new(), ReleaseResult::default());
+        let mut succeeded = Vec::new();
+        let mut all = ReleaseResult::default();
         for skill in skills {
-            let (key, body) = (
-                resource_key(Kind::Skill, &namespace, &skill.name)?,
-                VersionContent::Skill(Arc::new(skill)),
-            );
+            let key = resource_key(Kind::Skill, &namespace, &skill.name)?;
+            let body = VersionContent::Skill(Arc::new(skill));
             match resources.add_version(&key, &body, &new, &caller).await {
                 Ok((_, released)) => {
                     succeeded.push(key.name);
@@ -226,16 +220,15 @@ fn create_draft(call: Call<'_>) -> Result<HandlerOutput> {
     if non_blank_param(&call.params, "basedOnVersion").is_some() {
         return add_version(&call, requested_resource_key(&call)?, None, new);
     }
-    let (namespace, skill) = (requested_namespace(&call)?, parse_skill_card(&call)?);
+    let namespace = requested_namespace(&call)?;
+    let skill = parse_skill_card(&call)?;
     let key = resource_key(Kind::Skill, &namespace, &skill.name)?;
     add_version(&call, key, Some(VersionContent::Skill(Arc::new(skill))), new)
 }
 
 fn update_draft(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, body) = (
-        requested_resource_key(&call)?,
-        VersionContent::Skill(Arc::new(parse_skill_card(&call)?)),
-    );
+    let key = requested_resource_key(&call)?;
+    let body = VersionContent::Skill(Arc::new(parse_skill_card(&call)?));
     apply_change(&call, |services, caller| async move {
         Ok((
             OK,

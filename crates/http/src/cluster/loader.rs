@@ -81,7 +81,8 @@ fn local_clients_json(services: &Services) -> Map<String, Value> {
 
 /// GET `/cluster`: the number of clients of each node.
 fn get_cluster_load(call: Call<'_>) -> Result<HandlerOutput> {
-    let (services, is_v3) = (Arc::clone(call.services), call.route.dialect == Dialect::V3);
+    let services = Arc::clone(call.services);
+    let is_v3 = call.route.dialect == Dialect::V3;
     call.reply_async(async move {
         let mut shown = cluster_load(
             &services.cluster.nodes().await,
@@ -124,7 +125,8 @@ fn cluster_load(nodes: &[Node], one: impl Fn(&Node, &NodeLoad) -> Value) -> Map<
     let loads = || nodes.iter().filter_map(|node| Some((node, node.load.as_ref()?)));
     let detail: Vec<_> = loads().map(|(node, load)| one(node, load)).collect();
     let counts = || loads().map(|(_, load)| load.clients);
-    let (answered, total) = (detail.len(), counts().sum::<usize>());
+    let answered = detail.len();
+    let total = counts().sum::<usize>();
     let fields = [
         ("detail", json!(detail)),
         ("memberCount", json!(nodes.len())),

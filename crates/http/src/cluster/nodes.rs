@@ -66,7 +66,8 @@ fn state_name(node: &Node) -> &'static str {
 }
 
 async fn all_nodes_and_local_node(services: &Services) -> Result<(Vec<Node>, Node)> {
-    let (nodes, address) = (services.cluster.nodes().await, services.node.address());
+    let nodes = services.cluster.nodes().await;
+    let address = services.node.address();
     let own = nodes
         .iter()
         .find(|node| address::same_host_and_port(&node.address, &address))

@@ -111,7 +111,8 @@ impl ChangeJson {
         namespace: Option<&str>,
         caller: &Caller,
     ) -> Result<()> {
-        let (expected, gray) = (self.md5_precondition()?, self.gray_version()?);
+        let expected = self.md5_precondition()?;
+        let gray = self.gray_version()?;
         let Some(content) = &self.content else {
             if let Some(name) = self.unknown.keys().find(|name| is_misspelled_content_field(name)) {
                 return Err(Error::Invalid(format!(
@@ -164,7 +165,8 @@ fn change_atomically(mut call: Call<'_>) -> Result<HandlerOutput> {
     let changes = call.params.take("changes").filter(|text| !text.trim().is_empty());
     let changes: Vec<ChangeJson> = serde_json::from_str(&changes.ok_or(Error::missing_parameter("changes"))?)
         .map_err(|error| Error::Invalid(format!("changes must be a JSON array of changes: {error}")))?;
-    let (mut caller, configs) = (call.caller_for_immediate_publish()?, &call.services.configs);
+    let mut caller = call.caller_for_immediate_publish()?;
+    let configs = &call.services.configs;
     let namespace = names::raw_config_name(&call.params).namespace;
     let message = call
         .params

@@ -132,7 +132,8 @@ fn set_v1(call: Call<'_>) -> Result<HandlerOutput> {
     if wanted == QuotaChange::default() {
         return refused(MISSING_VALUE_MESSAGE);
     }
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     Ok(HandlerOutput::deferred(async move {
         services.configs.quotas.set(&caller, &scope, wanted).await?;
         let (kind, name) = match &scope {
@@ -156,7 +157,8 @@ fn set_v3(call: Call<'_>) -> Result<HandlerOutput> {
             MISSING_VALUE_MESSAGE,
         )));
     }
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     let set = async move { services.configs.quotas.set(&caller, &scope, wanted).await };
     call.await_and_reply_success(set, true)
 }

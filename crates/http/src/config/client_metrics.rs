@@ -25,7 +25,8 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
 
 /// Returns the cached config state that the clients of this node report.
 fn node_client_metrics(call: Call<'_>) -> Result<HandlerOutput> {
-    let (metered, dialect) = (parse_and_authorize(&call)?, call.route.dialect);
+    let metered = parse_and_authorize(&call)?;
+    let dialect = call.route.dialect;
     let services = Arc::clone(call.services);
     Ok(HandlerOutput::deferred(async move {
         Ok(client_metrics_reply(
@@ -38,7 +39,8 @@ fn node_client_metrics(call: Call<'_>) -> Result<HandlerOutput> {
 /// Returns the cached config state that the clients of all nodes report. In API v3, `complete` is true if all
 /// nodes have responded.
 fn cluster_client_metrics(call: Call<'_>) -> Result<HandlerOutput> {
-    let (metered, dialect) = (parse_and_authorize(&call)?, call.route.dialect);
+    let metered = parse_and_authorize(&call)?;
+    let dialect = call.route.dialect;
     let services = Arc::clone(call.services);
     Ok(HandlerOutput::deferred(async move {
         let (mut reports, is_complete) = services.clients.metrics(metered).await;

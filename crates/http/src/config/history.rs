@@ -61,8 +61,10 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// Returns the history row with the ID `nid`.
 fn get_history_row(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, id) = (call.config_key()?, HistoryId(number_param(&call.params, "nid")?));
-    let (dialect, spelling) = (call.route.dialect, call.params.default_namespace_id());
+    let key = call.config_key()?;
+    let id = HistoryId(number_param(&call.params, "nid")?);
+    let dialect = call.route.dialect;
+    let spelling = call.params.default_namespace_id();
     Ok(HandlerOutput::blocking(call.services, move |services| {
         Ok(row_with_content_reply(
             dialect,
@@ -74,8 +76,10 @@ fn get_history_row(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// GET `/previous`: the newest history row of a config.
 fn get_previous_row(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, id) = (call.config_key()?, ConfigId(number_param(&call.params, "id")?));
-    let (dialect, spelling) = (call.route.dialect, call.params.default_namespace_id());
+    let key = call.config_key()?;
+    let id = ConfigId(number_param(&call.params, "id")?);
+    let dialect = call.route.dialect;
+    let spelling = call.params.default_namespace_id();
     Ok(HandlerOutput::blocking(call.services, move |services| {
         Ok(row_with_content_reply(
             dialect,

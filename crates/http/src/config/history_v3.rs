@@ -58,7 +58,8 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// GET: the history row with the ID `nid`.
 fn get_history_row(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, id) = (call.config_key()?, HistoryId(number_param(&call.params, "nid")?));
+    let key = call.config_key()?;
+    let id = HistoryId(number_param(&call.params, "nid")?);
     Ok(HandlerOutput::blocking(
         call.services,
         move |services| match services.configs.history.row(&key, id)? {
@@ -71,7 +72,8 @@ fn get_history_row(call: Call<'_>) -> Result<HandlerOutput> {
 /// GET `/previous`: the newest history row of the config with this ID. Tools also send the ID of a history
 /// row, in which case the preceding row is returned.
 fn get_previous_row(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, id) = (call.config_key()?, ConfigId(number_param(&call.params, "id")?));
+    let key = call.config_key()?;
+    let id = ConfigId(number_param(&call.params, "id")?);
     Ok(HandlerOutput::blocking(call.services, move |services| {
         let newest = match services.configs.history.newest_row(&key, id)? {
             None => services.configs.history.previous_row(&key, HistoryId(id.0))?,

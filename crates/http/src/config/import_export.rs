@@ -215,10 +215,8 @@ fn add_unrecognized_files(data: &mut Value, names: &[String]) {
 
 /// Imports the configs of a file. With `dryRun=true`, only reports what would happen.
 pub(super) fn import(call: Call<'_>) -> Result<HandlerOutput> {
-    let (target, dialect) = (
-        parse_import_target(&call, requested_namespace(&call)?)?,
-        call.route.dialect,
-    );
+    let target = parse_import_target(&call, requested_namespace(&call)?)?;
+    let dialect = call.route.dialect;
     let large = call.request.upload.clone().filter(|upload| !upload.is_empty());
     let source: Box<dyn Source> = match (large, call.request.file()?) {
         (Some(upload), _) => Box::new(upload),
@@ -231,7 +229,8 @@ pub(super) fn import(call: Call<'_>) -> Result<HandlerOutput> {
             )));
         }
     };
-    let (services, with_release) = (Arc::clone(call.services), call.includes_release_id()?);
+    let services = Arc::clone(call.services);
+    let with_release = call.includes_release_id()?;
     Ok(HandlerOutput::deferred(async move {
         let opened = tokio::task::spawn_blocking(move || Archive::open(source)).await;
         let none = |why, reason: String| {
@@ -312,7 +311,8 @@ fn clone_target_and_source<'a>(
     params: &'a Params<'_>,
     dialect: Dialect,
 ) -> (Option<&'a str>, Option<&'a str>) {
-    let (named, target) = (params.namespace(), params.get("targetNamespaceId"));
+    let named = params.namespace();
+    let target = params.get("targetNamespaceId");
     match (dialect, target) {
         (Dialect::V3, Some(_)) => (params.get("sourceNamespaceId").or(named), target),
         (Dialect::V3, None) => (params.get("sourceNamespaceId"), named),
@@ -329,7 +329,8 @@ pub(super) fn clone_configs(call: Call<'_>) -> Result<HandlerOutput> {
     };
     let (source, into) = clone_target_and_source(&call.params, call.route.dialect);
     let into = validate_namespace(Some(into.ok_or(Error::missing_parameter(name))?))?;
-    let (target, dialect) = (parse_import_target(&call, into)?, call.route.dialect);
+    let target = parse_import_target(&call, into)?;
+    let dialect = call.route.dialect;
     let chosen: Vec<ClonedConfigJson> = serde_json::from_slice(&call.request.body).map_err(|error| {
         Error::Invalid(format!(
             "the request body must be a JSON array of configs to clone: {error}"
@@ -355,7 +356,8 @@ pub(super) fn clone_configs(call: Call<'_>) -> Result<HandlerOutput> {
     if known.is_empty() && call.services.namespaces.exists(target.namespace.as_public_str()) {
         return Ok(HandlerOutput::Ready(none(EmptyImportReason::Empty)));
     }
-    let (services, with_release) = (Arc::clone(call.services), call.includes_release_id()?);
+    let services = Arc::clone(call.services);
+    let with_release = call.includes_release_id()?;
     Ok(HandlerOutput::deferred(async move {
         match services.configs.clone_configs(&chosen, &target).await {
             Ok(transferred) => Ok(import_or_clone_reply(

@@ -56,7 +56,8 @@ const PROBE_RESPONSE_NEW_HEADER: HeaderName = HeaderName::from_static("probe-mod
 
 /// POST: returns the configs whose MD5 differs from the client's, or waits until one of them changes.
 fn long_poll(mut call: Call<'_>) -> Result<HandlerOutput> {
-    let (permissions, request) = (call.permissions(), call.request);
+    let permissions = call.permissions();
+    let request = call.request;
     let text = call.params.take("Listening-Configs").unwrap_or_default();
     if text.trim().is_empty() {
         return Err(invalid_listen_request_error());
@@ -269,8 +270,10 @@ fn listeners_reply(dialect: Dialect, kind: &'static str, found: BTreeMap<String,
 
 /// Addresses that listen to a config, with the MD5s that they have. Covers all nodes unless `aggregation=false`.
 fn listeners_of_config(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, dialect) = (call.config_key()?, call.route.dialect);
-    let (services, here) = (Arc::clone(call.services), is_local_only(&call.params));
+    let key = call.config_key()?;
+    let dialect = call.route.dialect;
+    let services = Arc::clone(call.services);
+    let here = is_local_only(&call.params);
     Ok(HandlerOutput::deferred(async move {
         let found = match here {
             true => services.configs.listeners.local_listeners(&key),
@@ -307,11 +310,14 @@ fn is_local_only(params: &Params<'_>) -> bool {
 /// Configs that a client address listens to, on all nodes unless `aggregation=false`. If no namespace is given, lists
 /// only the default namespace, or all namespaces with `all=true`.
 fn configs_of_listener(call: Call<'_>) -> Result<HandlerOutput> {
-    let (permissions, params, dialect) = (call.permissions(), &call.params, call.route.dialect);
+    let permissions = call.permissions();
+    let params = &call.params;
+    let dialect = call.route.dialect;
     let namespace = NamespaceId::from(params.namespace());
     let all = namespace.is_default() && params.get("all") == Some("true");
     let ip = ip_param(params)?.to_owned();
-    let (services, here) = (Arc::clone(call.services), is_local_only(params));
+    let services = Arc::clone(call.services);
+    let here = is_local_only(params);
     Ok(HandlerOutput::deferred(async move {
         let found = match here {
             true => services.configs.listeners.local_listened_configs(&ip),

@@ -14,13 +14,15 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
 
 /// Changes `desc` and `configTags`. A missing parameter keeps the stored value.
 fn update_config_metadata(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, caller) = (call.config_key()?, call.caller_for_immediate_publish()?);
+    let key = call.config_key()?;
+    let caller = call.caller_for_immediate_publish()?;
     let description = call.params.get("desc").map(str::to_owned);
     let tags = call.params.joined_values(&["configTags", "config_tags"]);
     let tags = tags.map(Cow::into_owned);
     let services = Arc::clone(call.services);
     let changed = async move {
-        let (reader, wanted) = (Arc::clone(&services), key.clone());
+        let reader = Arc::clone(&services);
+        let wanted = key.clone();
         let known = tokio::task::spawn_blocking(move || reader.configs.detail(&wanted)).await;
         let known = known.map_err(|error| Error::Internal(error.to_string()))??;
         let known = known

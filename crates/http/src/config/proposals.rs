@@ -57,14 +57,16 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let id = id
         .map(|text| form::parse_numeric_param(text, "long"))
         .transpose()?;
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     call.reply_async(async move { services.proposals.list(&caller, id).await })
 }
 
 /// The contents of a proposal, together with the currently published contents.
 fn proposal_contents(call: Call<'_>) -> Result<HandlerOutput> {
     let id = form::parse_numeric_param(call.params.required("id")?, "long")?;
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     call.reply_async(async move { services.proposals.proposed_contents(&caller, id).await })
 }
 
@@ -84,7 +86,8 @@ fn save_proposal(call: Call<'_>) -> Result<HandlerOutput> {
             "the request body must be a JSON object with a `changes` field: {error}"
         ))
     })?;
-    let (services, mut caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let mut caller = call.caller();
     caller.release_options.is_dry_run = body.dry_run || call.params.flag("dryRun")?.unwrap_or(false);
     if body.changes.is_empty() == body.rules.is_none() {
         return Err(Error::Invalid(
@@ -97,7 +100,9 @@ fn save_proposal(call: Call<'_>) -> Result<HandlerOutput> {
                 "the approval rules in a proposal cannot be edited: open a new proposal".to_owned(),
             ));
         }
-        let (reason, rules, time) = (body.reason, body.rules, body.at_ms.map(scheduled_time));
+        let reason = body.reason;
+        let rules = body.rules;
+        let time = body.at_ms.map(scheduled_time);
         let edit = Edit::Open {
             reason,
             rules,
@@ -140,7 +145,8 @@ fn apply_proposal_action(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn apply_proposal_edit(call: &Call<'_>, edit: Edit) -> Result<HandlerOutput> {
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     call.await_and_reply_success(
         async move { services.proposals.edit(&caller, edit.into()).await.map(drop) },
         true,
@@ -149,10 +155,8 @@ fn apply_proposal_edit(call: &Call<'_>, edit: Edit) -> Result<HandlerOutput> {
 
 fn parse_proposal_action(call: &Call<'_>) -> Result<Edit> {
     let params = &call.params;
-    let (id, action) = (
-        form::parse_numeric_param(params.required("id")?, "long")?,
-        params.required("action")?,
-    );
+    let id = form::parse_numeric_param(params.required("id")?, "long")?;
+    let action = params.required("action")?;
     let revision = || form::parse_numeric_param(params.required("revision")?, "long");
     let text = || params.get("text").unwrap_or_default().to_owned();
     Ok(match action {
@@ -200,7 +204,8 @@ fn get_approval_rules(call: Call<'_>) -> Result<HandlerOutput> {
         .get("rules")
         .map(|_| parse_approval_rules(&call))
         .transpose()?;
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     call.reply_async(async move { services.proposals.rules(&caller, namespace, wanted).await })
 }
 

@@ -14,7 +14,9 @@ use rnacos_service::config::{NewGrayVersion, PublishRequest};
 /// Publishes a config. Some parameters have different names in v1 and later versions; all are accepted everywhere.
 pub(super) fn publish(mut call: Call<'_>) -> Result<HandlerOutput> {
     let content = call.params.take("content");
-    let (caller, request, params) = (call.caller_for_immediate_publish()?, call.request, &call.params);
+    let caller = call.caller_for_immediate_publish()?;
+    let request = call.request;
+    let params = &call.params;
     // Nacos reads these values only from headers. They are also accepted as parameters, which are easier to send and
     // which r-nacos clients use.
     let header_or = |name: &str| {
@@ -46,7 +48,8 @@ pub(super) fn publish(mut call: Call<'_>) -> Result<HandlerOutput> {
         requires_secrets: params.get("requireSecrets") == Some("true"),
     };
     let publication = call.services.configs.prepare_publish(new, &caller)?;
-    let (services, dialect) = (Arc::clone(call.services), call.route.dialect);
+    let services = Arc::clone(call.services);
+    let dialect = call.route.dialect;
     Ok(HandlerOutput::deferred(async move {
         let warning = services.configs.publish(publication, &caller).await?;
         let mut reply = dialect.success_reply(true);

@@ -44,7 +44,8 @@ impl ConfigRenderer {
     ) -> Result<HandlerOutput> {
         match (self, reading) {
             (_, Some(stored)) if stored.uses_secrets() => {
-                let (configs, who) = (Arc::clone(&services.configs), who.clone());
+                let configs = Arc::clone(&services.configs);
+                let who = who.clone();
                 Ok(HandlerOutput::deferred(async move {
                     let resolved = Some(configs.resolve_secrets(&who, stored).await?);
                     match self {
@@ -81,7 +82,8 @@ pub(super) fn read(call: &Call<'_>, key: ConfigKey, show: ConfigRenderer) -> Res
         );
     }
     let services = Arc::clone(call.services);
-    let (tag, who) = (tag.map(str::to_owned), call.identity.clone());
+    let tag = tag.map(str::to_owned);
+    let who = call.identity.clone();
     Ok(HandlerOutput::deferred(async move {
         services.configs.catch_up().await?;
         match show.render(

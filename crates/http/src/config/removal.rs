@@ -37,7 +37,8 @@ fn remove_v1(call: Call<'_>) -> Result<HandlerOutput> {
     if params.get("beta") != Some("true") {
         return remove(call);
     }
-    let (caller, services) = (call.caller_for_immediate_publish()?, Arc::clone(call.services));
+    let caller = call.caller_for_immediate_publish()?;
+    let services = Arc::clone(call.services);
     let stopped = RestResult {
         code: 200,
         message: Some("stop beta ok"),
@@ -65,7 +66,8 @@ fn stop_beta(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 pub(super) fn remove_gray_version(call: &Call<'_>, variant: VersionSelector) -> Result<HandlerOutput> {
-    let (key, caller) = (call.config_key()?, call.caller_for_immediate_publish()?);
+    let key = call.config_key()?;
+    let caller = call.caller_for_immediate_publish()?;
     let services = Arc::clone(call.services);
     call.await_and_reply_success(
         async move { services.configs.remove(key, variant, &caller).await },
@@ -85,7 +87,8 @@ fn remove_by_ids(call: &Call<'_>, done: impl Serialize + Send + 'static) -> Resu
         kind: "List",
     })?)?;
     let ids = selected_ids(call, &ids, Action::Write)?;
-    let (caller, services) = (call.caller_for_immediate_publish()?, Arc::clone(call.services));
+    let caller = call.caller_for_immediate_publish()?;
+    let services = Arc::clone(call.services);
     call.await_and_reply_success(
         async move { services.configs.remove_by_ids(&ids, &caller).await },
         done,

@@ -66,7 +66,8 @@ fn secret_id(call: &Call<'_>) -> Result<SecretId> {
 }
 
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
-    let (caller, namespace) = (call.caller(), parse_namespace(call.params.get("namespaceId"))?);
+    let caller = call.caller();
+    let namespace = parse_namespace(call.params.get("namespaceId"))?;
     call.reply_blocking(move |services| services.configs.secrets().list(&caller, &namespace))
 }
 
@@ -78,24 +79,24 @@ fn set(call: Call<'_>) -> Result<HandlerOutput> {
                 .to_owned(),
         )
     })?;
-    let (caller, value) = (call.caller_with_release_options()?, Zeroizing::new(body.value));
+    let caller = call.caller_with_release_options()?;
+    let value = Zeroizing::new(body.value);
     let id = SecretId::new(&parse_namespace(Some(&body.namespace_id))?, &body.name);
     let converted = body.convert.as_ref().map(|config| RawConfigName {
         namespace: Some(&body.namespace_id),
         group: Some(&config.group_name),
         data_id: Some(&config.data_id),
     });
-    let (converted, configs) = (
-        converted.map(|name| name.key()).transpose()?,
-        Arc::clone(&call.services.configs),
-    );
+    let converted = converted.map(|name| name.key()).transpose()?;
+    let configs = Arc::clone(&call.services.configs);
     call.reply_async(async move {
         Box::pin(configs.secrets().set(&caller, &id, &value, converted.as_ref())).await
     })
 }
 
 fn remove(call: Call<'_>) -> Result<HandlerOutput> {
-    let (caller, id) = (call.caller_with_release_options()?, secret_id(&call)?);
+    let caller = call.caller_with_release_options()?;
+    let id = secret_id(&call)?;
     let configs = Arc::clone(&call.services.configs);
     call.await_and_reply_success(async move { configs.secrets().remove(&caller, &id).await }, true)
 }
@@ -106,11 +107,9 @@ fn ciphertext(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn export(call: Call<'_>) -> Result<HandlerOutput> {
-    let (caller, key, configs) = (
-        call.caller(),
-        call.config_key()?,
-        Arc::clone(&call.services.configs),
-    );
+    let caller = call.caller();
+    let key = call.config_key()?;
+    let configs = Arc::clone(&call.services.configs);
     let gray_name = call.params.get("grayName").unwrap_or_default().to_owned();
     call.reply_async(async move { configs.secrets().export(&caller, &key, &gray_name).await })
 }

@@ -43,7 +43,8 @@ fn set(call: Call<'_>) -> Result<HandlerOutput> {
         patterns: serde_json::from_str(patterns.unwrap_or("[]"))
             .map_err(|error| Error::Invalid(format!("patterns must be a JSON array: {error}")))?,
     };
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     call.await_and_reply_success(
         async move {
             services

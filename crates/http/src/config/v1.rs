@@ -119,7 +119,8 @@ fn search(call: &Call<'_>, mode: &str) -> Result<HandlerOutput> {
     };
     // The returned fields depend on the search mode, because the Java server uses four SQL statements that select
     // different columns.
-    let (accurate, by_tags) = (mode == "accurate", !query.tags.is_empty());
+    let accurate = mode == "accurate";
+    let by_tags = !query.tags.is_empty();
     let columns = OptionalColumns {
         key: !accurate && !by_tags,
         kind: !(accurate && by_tags),
@@ -138,11 +139,9 @@ fn search(call: &Call<'_>, mode: &str) -> Result<HandlerOutput> {
 }
 
 fn get_config_details(call: &Call<'_>) -> Result<HandlerOutput> {
-    let (key, dialect, spelling) = (
-        call.config_key()?,
-        call.route.dialect,
-        call.params.default_namespace_id(),
-    );
+    let key = call.config_key()?;
+    let dialect = call.route.dialect;
+    let spelling = call.params.default_namespace_id();
     Ok(HandlerOutput::blocking(call.services, move |services| {
         Ok(match super::reading::read_config_details(services, &key)? {
             None => reply::reply(StatusCode::OK, None, ""),
@@ -153,7 +152,8 @@ fn get_config_details(call: &Call<'_>) -> Result<HandlerOutput> {
 
 /// GET `/catalog`: all details of a config except its content.
 fn get_config_catalog(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, dialect) = (call.config_key()?, call.route.dialect);
+    let key = call.config_key()?;
+    let dialect = call.route.dialect;
     Ok(HandlerOutput::blocking(call.services, move |services| {
         let detail = super::reading::read_config_details(services, &key)?;
         let data = detail.as_ref().map(ConfigAdvanceInfoJson::from);

@@ -101,7 +101,8 @@ fn config_detail_json(detail: &EntryWithAuthor) -> Value {
 
 /// GET: a config. If it does not exist, consoles get an empty response instead of an error.
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, console) = (call.config_key()?, call.is_for_console());
+    let key = call.config_key()?;
+    let console = call.is_for_console();
     call.reply_blocking(
         move |services| match super::reading::read_config_details(services, &key)? {
             Some(found) => Ok(config_detail_json(&found)),
@@ -139,7 +140,8 @@ pub(super) fn publish(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// GET `/beta`: the beta version. Consoles also get the type of the stable version.
 fn get_beta(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, console) = (call.config_key()?, call.is_for_console());
+    let key = call.config_key()?;
+    let console = call.is_for_console();
     call.reply_blocking(move |services| {
         let Some(gray) = services.configs.beta_version(&key) else {
             return match console {
@@ -227,7 +229,8 @@ pub(super) fn gray_version_json(gray: &GrayVersion, kind: Option<ConfigType>) ->
 
 /// GET `/list`: configs by name, where `*` is a wildcard, and by content.
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
-    let (query, page) = (parse_search_query(&call.params)?, parse_page_v3(&call.params)?);
+    let query = parse_search_query(&call.params)?;
+    let page = parse_page_v3(&call.params)?;
     let visible = call.visibility_filter(Kind::Config, Some(&query.namespace))?;
     call.reply_with_list(move |services, list| {
         let found = services.configs.search(&query, page, &visible);
@@ -243,11 +246,13 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
 fn list_names(call: Call<'_>) -> Result<HandlerOutput> {
     let mut query = parse_search_query(&call.params)?;
     let name = names::raw_config_name(&call.params);
-    let (mut group, mut data_id) = (SearchPattern::default(), SearchPattern::default());
+    let mut group = SearchPattern::default();
+    let mut data_id = SearchPattern::default();
     if call.params.flag("ignoreCase")?.unwrap_or(false) {
         group = SearchPattern::exact(name.group.unwrap_or_default())?;
         data_id = SearchPattern::exact(name.data_id.unwrap_or_default())?;
-        (query.group, query.data_id) = (Pattern::Any, Pattern::Any);
+        query.group = Pattern::Any;
+        query.data_id = Pattern::Any;
     }
     let with_attributes = call.params.get("attributes") == Some("true");
     let visible = call.visibility_filter(Kind::Config, Some(&query.namespace))?;
@@ -387,7 +392,8 @@ impl<'a> From<&'a ServedVersion> for ConfigQueryJson<'a> {
         };
         match reading {
             ServedVersion::Formal(entry) => {
-                let (key, md5) = (&*entry.attributes.encrypted_data_key, entry.md5_hex.as_str());
+                let key = &*entry.attributes.encrypted_data_key;
+                let md5 = entry.md5_hex.as_str();
                 read(key, entry.attributes.kind, md5, entry.modified_ms)
             }
             ServedVersion::Matched(gray) => ConfigQueryJson {

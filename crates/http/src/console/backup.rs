@@ -39,7 +39,8 @@ fn backup(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn download(call: &Call<'_>, scope: BackupScope) -> HandlerOutput {
-    let (user, from) = (call.identity.name(), guard::trusted_client_ip(call.request));
+    let user = call.identity.name();
+    let from = guard::trusted_client_ip(call.request);
     tracing::info!(target: "rnacos::audit", user, %from, secrets = scope.secrets, "backup download started");
     let services = Arc::clone(call.services);
     HandlerOutput::deferred(async move { Ok(backup_file_reply(services, scope).await) })

@@ -30,12 +30,14 @@ fn node_id_param(params: &Params<'_>) -> Result<u64> {
 }
 
 fn remove_member(call: Call<'_>) -> Result<HandlerOutput> {
-    let (node, services) = (node_id_param(&call.params)?, Arc::clone(call.services));
+    let node = node_id_param(&call.params)?;
+    let services = Arc::clone(call.services);
     call.await_and_reply_success(async move { services.cluster.remove_member(node).await }, true)
 }
 
 fn transfer_leadership(call: Call<'_>) -> Result<HandlerOutput> {
-    let (node, services) = (node_id_param(&call.params)?, Arc::clone(call.services));
+    let node = node_id_param(&call.params)?;
+    let services = Arc::clone(call.services);
     call.await_and_reply_success(
         async move { services.cluster.transfer_leadership(node).await },
         true,
@@ -76,7 +78,8 @@ pub(super) struct ConnectionJson {
 /// that substring.
 fn list_clients(call: Call<'_>) -> Result<HandlerOutput> {
     let part = call.params.get("part").map(str::trim).unwrap_or_default();
-    let (part, services) = (part.to_owned(), Arc::clone(call.services));
+    let part = part.to_owned();
+    let services = Arc::clone(call.services);
     call.reply_async(async move {
         let (clients, silent) = services.clients.cluster_clients(&part).await;
         let clients = clients

@@ -136,7 +136,9 @@ fn list_processes(call: Call<'_>) -> Result<HandlerOutput> {
             .unwrap_or_default()
             .to_owned()
     };
-    let (part, id, page) = (text("part"), text("id"), parse_page_v3(&call.params)?);
+    let part = text("part");
+    let id = text("id");
+    let page = parse_page_v3(&call.params)?;
     let services = Arc::clone(call.services);
     call.reply_async(async move {
         let (mut all, silent) = services.clients.processes(&part).await;

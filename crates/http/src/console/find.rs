@@ -73,7 +73,8 @@ pub(super) fn namespaces_to_search(services: &Services, one: Option<NamespaceId>
 /// Searches configs. `withText=true` adds the full content of each config that matches `content`, because the console
 /// cannot tell from a single line whether it must mask a password.
 fn search_configs(call: Call<'_>) -> Result<HandlerOutput> {
-    let (params, page) = (&call.params, parse_page_v3(&call.params)?);
+    let params = &call.params;
+    let page = parse_page_v3(&call.params)?;
     let one = optional_namespace(params);
     let visible = call.visibility_filter(Kind::Config, one.as_ref())?;
     let with_text = params.flag("withText")?.unwrap_or(false);
@@ -131,7 +132,8 @@ pub(super) struct FoundConfigJson<'a> {
 
 /// Renders one search hit as JSON. `room` is the remaining budget for contents, in bytes.
 fn config_hit_json<'a>(hit: &'a ConfigSearchHit, room: &Cell<usize>) -> FoundConfigJson<'a> {
-    let (entry, key) = (&hit.entry, &hit.entry.key);
+    let entry = &hit.entry;
+    let key = &hit.entry.key;
     let fits = hit.line.is_some() && entry.content.len() <= room.get().min(HIT_CONTENT_BYTES_MAX);
     let content = fits.then(|| {
         room.set(room.get() - entry.content.len());
@@ -156,11 +158,10 @@ fn config_hit_json<'a>(hit: &'a ConfigSearchHit, room: &Cell<usize>) -> FoundCon
 
 /// MCP servers, agents, prompts and skills whose names contain `name`. `kind` selects one of the four.
 fn search_ai_resources(call: Call<'_>) -> Result<HandlerOutput> {
-    let (params, page) = (&call.params, parse_page_v3(&call.params)?);
-    let (one, name) = (
-        optional_namespace(params),
-        SearchPattern::substring(&trimmed_param(params, "name"))?,
-    );
+    let params = &call.params;
+    let page = parse_page_v3(&call.params)?;
+    let one = optional_namespace(params);
+    let name = SearchPattern::substring(&trimmed_param(params, "name"))?;
     let kinds = match &*trimmed_param(params, "kind") {
         "" => vec![
             StoredKind::McpServer,
@@ -188,7 +189,8 @@ fn search_ai_resources(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn search_services(call: Call<'_>) -> Result<HandlerOutput> {
-    let (params, page) = (&call.params, parse_page_v3(&call.params)?);
+    let params = &call.params;
+    let page = parse_page_v3(&call.params)?;
     let one = optional_namespace(params);
     let visible = call.visibility_filter(Kind::Naming, one.as_ref())?;
     let configs = call.permissions().visibility_filter_or_empty(Kind::Config);
@@ -206,7 +208,9 @@ fn search_services(call: Call<'_>) -> Result<HandlerOutput> {
                 .naming
                 .registry
                 .search_services(&namespaces, &wanted, page_range(page), &visible);
-        let (troubled, instances, out) = (found.unhealthy, found.instances, found.offline);
+        let troubled = found.unhealthy;
+        let instances = found.instances;
+        let out = found.offline;
         let found = Page::new(page, found.count, found.listed);
         let empty =
             services

@@ -69,7 +69,8 @@ fn import(call: Call<'_>) -> Result<HandlerOutput> {
             return Err(Error::Invalid(reason));
         }
         let results = services.migration.importer.import(items, &options).await?;
-        let (importer, follow) = (&services.migration.importer, &services.migration.follow);
+        let importer = &services.migration.importer;
+        let follow = &services.migration.follow;
         Ok(ImportResultsJson {
             results,
             met: importer.suppressed_warning_topics(),

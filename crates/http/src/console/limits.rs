@@ -63,7 +63,9 @@ fn add(call: Call<'_>) -> Result<HandlerOutput> {
         observes: (call.params.flag("observe")?.or(call.params.flag("observes")?)).unwrap_or(false),
         until_ms: seconds.map(|seconds| clock::wall_ms() + i64::from(seconds) * 1_000),
     };
-    let (services, caller, dialect) = (Arc::clone(call.services), call.caller(), call.route.dialect);
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
+    let dialect = call.route.dialect;
     Ok(HandlerOutput::deferred(async move {
         let limits = &services.clients.limits;
         let warning = limits.user_warning(&limit);
@@ -78,7 +80,8 @@ fn add(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn remove(call: Call<'_>) -> Result<HandlerOutput> {
     let number = form::parse_numeric_param(call.params.required("number")?, "int")?;
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     call.await_and_reply_success(
         async move { services.clients.limits.remove(number, &caller).await },
         true,

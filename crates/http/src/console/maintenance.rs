@@ -82,7 +82,8 @@ fn set_instances_enabled(call: Call<'_>) -> Result<HandlerOutput> {
         Ok((service, Endpoint::new(&one.ip, one.port, &one.cluster_name)))
     });
     let chosen: Vec<_> = chosen.collect::<Result<_>>()?;
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     call.reply_async(async move {
         let until_ms = seconds.map(|seconds| clock::wall_ms() + seconds * 1_000);
         let count = services

@@ -41,7 +41,8 @@ fn update_namespace_settings(call: Call<'_>) -> Result<HandlerOutput> {
     {
         return Err(Error::missing_parameter("colour, allow or forbid"));
     }
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     let changed = async move {
         services
             .change_namespace_settings(&caller, &namespace, &change)

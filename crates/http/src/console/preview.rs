@@ -44,10 +44,8 @@ fn compare_namespaces(call: Call<'_>) -> Result<HandlerOutput> {
     let page = parse_page_v3(&call.params)?;
     let from = NamespaceId::from(Some(required_param(&call.params, "from")?));
     let to = NamespaceId::from(Some(required_param(&call.params, "to")?));
-    let (seen_from, seen_to) = (
-        call.visibility_filter(Kind::Config, Some(&from))?,
-        call.visibility_filter(Kind::Config, Some(&to))?,
-    );
+    let seen_from = call.visibility_filter(Kind::Config, Some(&from))?;
+    let seen_to = call.visibility_filter(Kind::Config, Some(&to))?;
     call.reply_with_list(move |services, list| {
         let (all, equal) = services
             .configs
@@ -103,11 +101,10 @@ fn diff_json(found: &ConfigDifference) -> ConfigDifferenceJson<'_> {
 }
 
 fn list_deleted_configs(call: Call<'_>) -> Result<HandlerOutput> {
-    let (page, one) = (parse_page_v3(&call.params)?, optional_namespace(&call.params));
-    let (visible, without_ai) = (
-        call.visibility_filter(Kind::Config, one.as_ref())?,
-        excludes_ai_configs(&call.params)?,
-    );
+    let page = parse_page_v3(&call.params)?;
+    let one = optional_namespace(&call.params);
+    let visible = call.visibility_filter(Kind::Config, one.as_ref())?;
+    let without_ai = excludes_ai_configs(&call.params)?;
     call.reply_with_list(move |services, list| {
         let mut all = services
             .configs
@@ -249,7 +246,8 @@ fn list_gray_releases(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn plan_gray_release(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, services) = (call.config_key()?, Arc::clone(call.services));
+    let key = call.config_key()?;
+    let services = Arc::clone(call.services);
     let name = required_param(&call.params, "grayName")?.to_owned();
     let percent = call
         .params

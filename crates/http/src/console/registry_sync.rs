@@ -69,7 +69,8 @@ fn store_last_synced_state(call: Call<'_>) -> Result<HandlerOutput> {
     let entries = rows
         .iter()
         .map(|row| row.parse().map_err(|reason| invalid(&reason)));
-    let (entries, services) = (entries.collect::<Result<_>>()?, Arc::clone(call.services));
+    let entries = entries.collect::<Result<_>>()?;
+    let services = Arc::clone(call.services);
     call.await_and_reply_success(
         async move { services.migration.follow.store_last_synced_state(entries).await },
         true,
@@ -128,10 +129,8 @@ fn select_base(call: Call<'_>) -> Result<HandlerOutput> {
             .get("source")
             .ok_or(Error::missing_parameter("source"))?,
     )?;
-    let (opens, with_items) = (
-        call.request.method == http::Method::PUT,
-        call.params.flag("items")?.unwrap_or(false),
-    );
+    let opens = call.request.method == http::Method::PUT;
+    let with_items = call.params.flag("items")?.unwrap_or(false);
     let follow = Arc::clone(&call.services.migration.follow);
     call.reply_async(follow.describe_base(named, opens, with_items))
 }
@@ -149,10 +148,8 @@ fn update_base(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn list_undecided(call: Call<'_>) -> Result<HandlerOutput> {
-    let (follow, registry) = (
-        Arc::clone(&call.services.migration.follow),
-        parse_address(&call, "registry"),
-    );
+    let follow = Arc::clone(&call.services.migration.follow);
+    let registry = parse_address(&call, "registry");
     call.reply_async(async move { follow.undecided_items(registry).await })
 }
 
@@ -181,10 +178,8 @@ fn resolve_undecided(call: Call<'_>) -> Result<HandlerOutput> {
     if !call.params.flag("all")?.unwrap_or(false) && item.is_none() {
         return Err(Error::missing_parameter("item"));
     }
-    let (follow, registry) = (
-        Arc::clone(&call.services.migration.follow),
-        parse_address(&call, "registry"),
-    );
+    let follow = Arc::clone(&call.services.migration.follow);
+    let registry = parse_address(&call, "registry");
     call.reply_async(async move { follow.resolve(registry, item.as_deref(), kept).await })
 }
 
@@ -197,10 +192,8 @@ fn preview_sync(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn start_sync(call: Call<'_>) -> Result<HandlerOutput> {
     let (task, options) = parse_sync_task(&call)?;
-    let (parts, caller) = (
-        Arc::clone(&call.services.migration.sync_dependencies),
-        call.caller(),
-    );
+    let parts = Arc::clone(&call.services.migration.sync_dependencies);
+    let caller = call.caller();
     call.await_and_reply_success(
         async move { parts.start_sync(task, options, &caller).await },
         true,
@@ -263,7 +256,8 @@ fn apply_sync_action(call: Call<'_>) -> Result<HandlerOutput> {
         .get("action")
         .ok_or(Error::missing_parameter("action"))?;
     let action = action.trim().to_owned();
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     call.await_and_reply_success(
         async move {
             let follow = &services.migration.follow;
@@ -306,7 +300,8 @@ pub(super) struct FinishSyncResultJson {
 /// differ, or the remote registry does not respond.
 fn finish_sync(call: Call<'_>) -> Result<HandlerOutput> {
     let force = call.params.flag("force")?.unwrap_or(false);
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     call.reply_async(async move {
         let remaining = match force {
             true => Vec::new(),

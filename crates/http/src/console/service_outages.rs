@@ -125,7 +125,8 @@ fn service_outage_json(loss: &ServiceOutage, configs: &VisibilityFilter) -> Serv
 
 /// Dismisses the alert for a service that has lost all its instances.
 fn dismiss_outage_alert(call: Call<'_>) -> Result<HandlerOutput> {
-    let (service, services) = (call.service_key()?, Arc::clone(call.services));
+    let service = call.service_key()?;
+    let services = Arc::clone(call.services);
     let dismissed = async move {
         services.naming.subscribers.dismiss_service_outage(&service).await;
         Ok(())

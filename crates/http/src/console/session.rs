@@ -57,7 +57,8 @@ pub(super) struct SessionJson<'a> {
 /// `active=true`, the user was recently active, and the session is renewed once half of its lifetime has passed.
 fn get_session(call: Call<'_>) -> Result<HandlerOutput> {
     let token = cookie::session_token(call.services, call.request).map(str::to_owned);
-    let (services, from) = (Arc::clone(call.services), guard::trusted_client_ip(call.request));
+    let services = Arc::clone(call.services);
+    let from = guard::trusted_client_ip(call.request);
     let is_used = call.params.flag("active")?.unwrap_or(false);
     let dialect = call.route.dialect;
     Ok(HandlerOutput::deferred(async move {
@@ -116,7 +117,8 @@ fn get_session(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn logout(call: Call<'_>) -> Result<HandlerOutput> {
     let token = cookie::session_token(call.services, call.request).map(str::to_owned);
-    let (services, dialect) = (Arc::clone(call.services), call.route.dialect);
+    let services = Arc::clone(call.services);
+    let dialect = call.route.dialect;
     Ok(HandlerOutput::deferred(async move {
         if let Some(token) = token {
             services

@@ -26,7 +26,8 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn list_deliveries(call: Call<'_>) -> Result<HandlerOutput> {
-    let (number, services) = (webhook_id_param(&call.params)?, Arc::clone(call.services));
+    let number = webhook_id_param(&call.params)?;
+    let services = Arc::clone(call.services);
     call.reply_async(async move { services.operation.webhooks.deliveries(number).await })
 }
 
@@ -76,7 +77,8 @@ pub(super) struct CreatedWebhookJson {
 /// Adds a webhook. Only this response contains the secret.
 fn add(call: Call<'_>) -> Result<HandlerOutput> {
     let change = parse_webhook_settings(&call.params)?;
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     call.reply_async(async move {
         let (number, secret) = services.operation.webhooks.add(change, &caller).await?;
         Ok(CreatedWebhookJson { number, secret })
@@ -84,11 +86,10 @@ fn add(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn update_webhook(call: Call<'_>) -> Result<HandlerOutput> {
-    let (number, change) = (
-        webhook_id_param(&call.params)?,
-        parse_webhook_settings(&call.params)?,
-    );
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let number = webhook_id_param(&call.params)?;
+    let change = parse_webhook_settings(&call.params)?;
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     call.await_and_reply_success(
         async move { services.operation.webhooks.update(number, change, &caller).await },
         true,
@@ -97,7 +98,8 @@ fn update_webhook(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn remove(call: Call<'_>) -> Result<HandlerOutput> {
     let number = webhook_id_param(&call.params)?;
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     call.await_and_reply_success(
         async move { services.operation.webhooks.remove(number, &caller).await },
         true,
@@ -109,7 +111,8 @@ fn remove(call: Call<'_>) -> Result<HandlerOutput> {
 fn resume(call: Call<'_>) -> Result<HandlerOutput> {
     let number = webhook_id_param(&call.params)?;
     let skips = call.params.flag("skip")?.unwrap_or(false);
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     call.await_and_reply_success(
         async move { services.operation.webhooks.resume(number, skips, &caller).await },
         true,

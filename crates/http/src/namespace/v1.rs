@@ -74,7 +74,8 @@ pub(super) fn check_id(id: Option<&str>) -> Result<()> {
 
 /// GET: the list of namespaces, a single one (`show=all`), or whether an ID is taken (`checkNamespaceIdExist=true`).
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
-    let (services, params) = (call.services, &call.params);
+    let services = call.services;
+    let params = &call.params;
     check_id(params.first_present(&["namespaceId", "customNamespaceId"]))?;
     if params.get("show") == Some("all") {
         let namespace = services.namespaces.get(params.required("namespaceId")?)?;
@@ -94,12 +95,14 @@ fn get(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// POST: creates a namespace. Responds with `false` if the ID or the name is invalid or the ID is taken.
 fn create(call: Call<'_>) -> Result<HandlerOutput> {
-    let (services, params) = (call.services, &call.params);
+    let services = call.services;
+    let params = &call.params;
     check_id(params.get("customNamespaceId"))?;
     let id = params.required("customNamespaceId")?.to_owned();
     let name = params.required("namespaceName")?.to_owned();
     let description = params.get("namespaceDesc").unwrap_or_default().to_owned();
-    let (services, caller) = (Arc::clone(services), call.caller());
+    let services = Arc::clone(services);
+    let caller = call.caller();
     Ok(HandlerOutput::deferred(async move {
         result_to_boolean_reply(
             services
@@ -112,11 +115,13 @@ fn create(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// PUT: updates the name and description of a namespace.
 fn update(call: Call<'_>) -> Result<HandlerOutput> {
-    let (services, params) = (call.services, &call.params);
+    let services = call.services;
+    let params = &call.params;
     let id = params.required("namespace")?.to_owned();
     let name = params.required("namespaceShowName")?.to_owned();
     let description = params.get("namespaceDesc").unwrap_or_default().to_owned();
-    let (services, caller) = (Arc::clone(services), call.caller());
+    let services = Arc::clone(services);
+    let caller = call.caller();
     Ok(HandlerOutput::deferred(async move {
         result_to_boolean_reply(
             services
@@ -129,10 +134,12 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// DELETE: deletes a namespace.
 fn delete(call: Call<'_>) -> Result<HandlerOutput> {
-    let (services, params) = (call.services, &call.params);
+    let services = call.services;
+    let params = &call.params;
     check_id(params.get("namespaceId"))?;
     let id = params.required("namespaceId")?.to_owned();
-    let (services, caller) = (Arc::clone(services), call.caller());
+    let services = Arc::clone(services);
+    let caller = call.caller();
     Ok(HandlerOutput::deferred(async move {
         result_to_boolean_reply(services.namespaces.delete(&id, &caller).await)
     }))

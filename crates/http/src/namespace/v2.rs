@@ -32,7 +32,8 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
 /// POST: creates a namespace.
 fn create(call: Call<'_>) -> Result<HandlerOutput> {
     let form = NamespaceForm::read(&call)?;
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     let created = async move {
         services
             .namespaces
@@ -45,7 +46,8 @@ fn create(call: Call<'_>) -> Result<HandlerOutput> {
 /// PUT: updates the name and description of a namespace.
 fn update(call: Call<'_>) -> Result<HandlerOutput> {
     let form = NamespaceForm::read(&call)?;
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     let updated = async move {
         services
             .namespaces
@@ -58,7 +60,8 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
 /// DELETE: deletes a namespace.
 fn delete(call: Call<'_>) -> Result<HandlerOutput> {
     let id = namespace_id_param(&call)?.to_owned();
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     call.await_and_reply_success(
         async move { services.namespaces.delete(&id, &caller).await },
         true,

@@ -79,10 +79,8 @@ fn create(call: Call<'_>) -> Result<HandlerOutput> {
             kind: "",
         });
     }
-    let (id, (name, description)) = (
-        id.unwrap_or_default().to_owned(),
-        parse_name_and_description(&call)?,
-    );
+    let id = id.unwrap_or_default().to_owned();
+    let (name, description) = parse_name_and_description(&call)?;
     let is_too_long = id.chars().count() > validate::NAMESPACE_ID_MAX;
     if call.is_for_console() {
         // On this route, Nacos validates the namespace in a different layer, which returns a different error
@@ -95,7 +93,8 @@ fn create(call: Call<'_>) -> Result<HandlerOutput> {
             "too long namespaceId, over {max}"
         )));
     }
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     let created = async move {
         services
             .namespaces
@@ -107,8 +106,10 @@ fn create(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// PUT: updates the name and description of a namespace.
 fn update(call: Call<'_>) -> Result<HandlerOutput> {
-    let (id, (name, description)) = (namespace_id_param(&call)?, parse_name_and_description(&call)?);
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let id = namespace_id_param(&call)?;
+    let (name, description) = parse_name_and_description(&call)?;
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     let updated = async move {
         services
             .namespaces
@@ -121,7 +122,8 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
 /// DELETE: deletes a namespace.
 fn delete(call: Call<'_>) -> Result<HandlerOutput> {
     let id = namespace_id_param(&call)?;
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     call.await_and_reply_success(
         async move { services.namespaces.delete(&id, &caller).await },
         true,

@@ -47,7 +47,8 @@ fn patch_metadata(
     let given = metadata::parse(Some(required_param(&call.params, "metadata")?))?;
     check_metadata(&given, call.services.naming.registry.metadata_length_max())?;
     let chosen = selected_instances(&call.params)?;
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     call.reply_async(async move {
         let changed = services
             .naming

@@ -95,7 +95,8 @@ pub(super) fn required_page_range(params: &Params<'_>) -> Result<ListRange> {
         None => Err(Error::Missing { name, kind: "int" }),
         Some(text) => parse_integer(text),
     };
-    let (page, size) = (number("pageNo")?, number("pageSize")?);
+    let page = number("pageNo")?;
+    let size = number("pageSize")?;
     Ok(ListRange::from_page(page, size))
 }
 

@@ -66,7 +66,8 @@ fn client_json(client: &NamingClientView) -> Value {
         // and port.
         Some(None) => {
             let mut parts = id.split('_').skip(1);
-            let (ip, port) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
+            let ip = parts.next().unwrap_or_default();
+            let port = parts.next().unwrap_or_default();
             json!({"clientType": "connection", "connectType": "GRPC", "clientIp": ip, "clientPort": port})
         }
         Some(Some(who)) => json!({

@@ -42,7 +42,8 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
         metadata: metadata::parse(params.get("metadata"))?,
     };
     check_metadata(&set.metadata, call.services.naming.registry.metadata_length_max())?;
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     let updated = async move {
         services
             .naming

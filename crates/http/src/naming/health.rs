@@ -29,7 +29,8 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
         name: "healthy",
         kind: "",
     })?;
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     let updated = async move {
         services
             .naming
@@ -54,10 +55,8 @@ fn list_checkers(call: Call<'_>) -> Result<HandlerOutput> {
 /// GET `/server`: a text message about the state of the server.
 fn server_status(call: Call<'_>) -> Result<HandlerOutput> {
     let services = call.services;
-    let (count, port) = (
-        services.naming.registry.service_count(),
-        services.node.http_port(),
-    );
+    let count = services.naming.registry.service_count();
+    let port = services.node.http_port();
     let text = format!("Naming server is UP with {count} services on port {port}.");
     call.reply(json!({ "msg": text }))
 }

@@ -36,7 +36,8 @@ const UNKNOWN_INSTANCE_CODE: &str = "20404";
 /// Handles a full heartbeat, which includes the instance's details, or a light one, which does not. The response is the
 /// same in all API versions.
 fn handle_heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
-    let (services, params) = (call.services, &call.params);
+    let services = call.services;
+    let params = &call.params;
     let service = call.service_key()?;
     let (endpoint, full) = parse_heartbeat(params)?;
     check_no_forwarding_loop(services, call.request, &service)?;
@@ -46,7 +47,8 @@ fn handle_heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
         .registry
         .is_persistent_heartbeat(&service, claimed_kind)
     {
-        let (services, allows_failover) = (Arc::clone(services), allows_failover(&call));
+        let services = Arc::clone(services);
+        let allows_failover = allows_failover(&call);
         return Ok(HandlerOutput::deferred(async move {
             if allows_failover {
                 services.cluster.check_current(false).await?;
@@ -56,10 +58,8 @@ fn handle_heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
             Ok(heartbeat_reply(&services, Some(interval_ms)))
         }));
     }
-    let (counted, services) = (
-        count_heartbeat(&call, service, endpoint, full),
-        Arc::clone(services),
-    );
+    let counted = count_heartbeat(&call, service, endpoint, full);
+    let services = Arc::clone(services);
     Ok(HandlerOutput::deferred(async move {
         Ok(heartbeat_reply(&services, counted.await?))
     }))
@@ -75,7 +75,8 @@ pub(super) fn count_heartbeat(
     endpoint: Endpoint,
     full: Option<Instance>,
 ) -> impl Future<Output = Result<Option<u64>>> + Send + use<> {
-    let (services, allows_failover) = (Arc::clone(call.services), allows_failover(call));
+    let services = Arc::clone(call.services);
+    let allows_failover = allows_failover(call);
     // This SDK sends each heartbeat to a random node, and to the next one after an error.
     let should_pass_on = services.cluster.is_registry_isolated()
         && call

@@ -55,7 +55,9 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
         _ => "clusterName",
     };
     let service = call.service_key()?;
-    let (services, request, params) = (call.services, call.request, &call.params);
+    let services = call.services;
+    let request = call.request;
+    let params = &call.params;
     let healthy_only = flag_with_aliases(params, &["healthyOnly"]).unwrap_or(false);
     let filter = naming::parse_cluster_filter(params.get(clusters).unwrap_or_default(), healthy_only)?;
     if services.cluster.readiness.is_lagging() {
@@ -140,7 +142,8 @@ pub(super) fn deregister(call: Call<'_>) -> Result<HandlerOutput> {
         kind: flag_with_aliases(&call.params, &["ephemeral"]).map(InstanceKind::from_ephemeral),
     };
     check_no_forwarding_loop(call.services, call.request, &service)?;
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     call.await_and_reply_success(
         async move {
             services
@@ -158,7 +161,8 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service_key()?;
     let (endpoint, instance) =
         new_instance(&call.params)?.validate(call.services.naming.registry.metadata_length_max())?;
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     let updated = async move {
         services
             .naming
@@ -172,7 +176,8 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
 /// PATCH: like PUT, but changes only the given parameters. `healthy` is accepted but has no effect, as in Nacos 2. As
 /// in Nacos, API v2 requires the weight and responds in the v1 format.
 fn patch(call: Call<'_>) -> Result<HandlerOutput> {
-    let (params, dialect) = (&call.params, call.route.dialect);
+    let params = &call.params;
+    let dialect = call.route.dialect;
     if dialect == Dialect::V2 && params.get("weight").is_none() {
         return Err(Error::Missing {
             name: "weight",
@@ -192,7 +197,8 @@ fn patch(call: Call<'_>) -> Result<HandlerOutput> {
         metadata: metadata.map_or(MetadataPatch::Keep, MetadataPatch::Set),
         ..OverridePatch::default()
     };
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     let patched = async move {
         services
             .naming

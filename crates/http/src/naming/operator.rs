@@ -56,10 +56,13 @@ fn get_switches(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// PUT `/switches`: sets a switch on all nodes, or only on this one (`debug=true`).
 fn set_switch(call: Call<'_>) -> Result<HandlerOutput> {
-    let (entry, value) = (call.params.required("entry")?, call.params.required("value")?);
-    let (entry, value) = (entry.to_owned(), value.to_owned());
+    let entry = call.params.required("entry")?;
+    let value = call.params.required("value")?;
+    let entry = entry.to_owned();
+    let value = value.to_owned();
     let here = flag_with_aliases(&call.params, &["debug"]).unwrap_or(false);
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     call.await_and_reply_success(
         async move {
             services
@@ -161,10 +164,8 @@ fn server_json(node: &Node, now_ms: i64) -> Value {
 
 /// PUT `/log`: sets the level of a logger. An unknown logger is ignored, as in Nacos.
 fn set_log_level(call: Call<'_>) -> Result<HandlerOutput> {
-    let (name, level) = (
-        call.params.required("logName")?,
-        call.params.required("logLevel")?,
-    );
+    let name = call.params.required("logName")?;
+    let level = call.params.required("logLevel")?;
     if let Err(reason) = engine::telemetry::set_level(name, level) {
         tracing::warn!(reason, "failed to change the log level");
     }

@@ -75,7 +75,8 @@ fn list_names(call: Call<'_>) -> Result<HandlerOutput> {
     let visible = call.visibility_filter(Kind::Naming, namespace.as_ref())?;
     let part = call.params.get("expr").unwrap_or_default().to_owned();
     call.reply_expensive_read(move |services| {
-        let (mut count, mut all) = (0, Map::new());
+        let mut count = 0;
+        let mut all = Map::new();
         for (namespace, names) in
             services
                 .naming
@@ -95,7 +96,8 @@ fn create(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service_key_with_spring_errors()?;
     let threshold = call.params.number("protectThreshold", "float")?;
     let set = parse_service_settings(call.services, &call.params, threshold.unwrap_or(0.0))?;
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     call.await_and_reply_success(
         async move {
             services
@@ -113,7 +115,8 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service_key()?;
     let threshold = parse_number(required_param(&call.params, "protectThreshold")?)?;
     let set = parse_service_settings(call.services, &call.params, threshold)?;
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     call.await_and_reply_success(
         async move {
             services
@@ -129,7 +132,8 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
 /// DELETE: deletes a service without instances.
 fn delete(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service_key_with_spring_errors()?;
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     call.await_and_reply_success(
         async move { services.naming.registry.delete_service(service, &caller).await },
         "ok",

@@ -59,7 +59,8 @@ fn create_service(call: Call<'_>) -> Result<HandlerOutput> {
     let mut set =
         service::parse_service_settings(call.services, &call.params, protect_threshold(&call.params)?)?;
     set.ephemeral = flag_with_aliases(&call.params, &["ephemeral"]).unwrap_or(false);
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     call.await_and_reply_success(
         async move {
             services
@@ -75,7 +76,8 @@ fn create_service(call: Call<'_>) -> Result<HandlerOutput> {
 fn update_service(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service_key()?;
     let set = service::parse_service_settings(call.services, &call.params, protect_threshold(&call.params)?)?;
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let services = Arc::clone(call.services);
+    let caller = call.caller();
     call.await_and_reply_success(
         async move {
             services
@@ -135,7 +137,8 @@ fn list_services(call: Call<'_>) -> Result<HandlerOutput> {
     };
     let size = number_or("pageSize", PAGE_SIZE)?.min(PAGE_SIZE_MAX);
     let window = ListRange::from_page(number_or("pageNo", 1)?, size);
-    let (namespace, group) = (call.naming_namespace()?, call.naming_group()?);
+    let namespace = call.naming_namespace()?;
+    let group = call.naming_group()?;
     let visible = call.visibility_filter(Kind::Naming, Some(&namespace))?;
     let (count, names) = call
         .services
@@ -153,7 +156,8 @@ fn list_instances(call: Call<'_>) -> Result<HandlerOutput> {
     let window = catalog::required_page_range(params)?;
     let cluster = params.get("clusterName").filter(|name| !name.trim().is_empty());
     let flag = |name| flag_with_aliases(params, &[name]).unwrap_or(false);
-    let (healthy_only, enabled_only) = (flag("healthyOnly"), flag("enabledOnly"));
+    let healthy_only = flag("healthyOnly");
+    let enabled_only = flag("enabledOnly");
     let everything = ListRange {
         skip: 0,
         take: usize::MAX,

@@ -58,10 +58,8 @@ fn register_or_heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
     }
     let service = call.service_key()?;
     let endpoint = instance_address(&call.params)?.endpoint()?;
-    let (counted, dialect) = (
-        count_heartbeat(&call, service, endpoint, None),
-        call.route.dialect,
-    );
+    let counted = count_heartbeat(&call, service, endpoint, None);
+    let dialect = call.route.dialect;
     Ok(HandlerOutput::deferred(async move {
         Ok(match counted.await? {
             Some(_) => dialect.success_reply("ok"),
@@ -174,10 +172,8 @@ fn list_instances_page(call: Call<'_>) -> Result<HandlerOutput> {
                     .iter()
                     .map(|(endpoint, _)| (service.clone(), endpoint.clone()))
                     .collect();
-                let (health, now_ms) = (
-                    services.naming.health.cluster_reports(&keys).await,
-                    clock::wall_ms(),
-                );
+                let health = services.naming.health.cluster_reports(&keys).await;
+                let now_ms = clock::wall_ms();
                 let site = services.migration.follow.remote_address();
                 let places: Vec<_> = items.iter().map(|(endpoint, _)| endpoint).collect();
                 let until = services.naming.registry.reenable_times(&service, &places);
@@ -276,7 +272,8 @@ impl<'a> From<&'a ListedService> for ServiceViewJson<'a> {
 /// GET `/service/list`: services by name substring. With `ignoreCase=true`, which Nacos does not have, matching is
 /// case-insensitive.
 fn list_services(call: Call<'_>) -> Result<HandlerOutput> {
-    let (namespace, page) = (call.naming_namespace()?, parse_page_v3(&call.params)?);
+    let namespace = call.naming_namespace()?;
+    let page = parse_page_v3(&call.params)?;
     let visible = call.visibility_filter(Kind::Naming, Some(&namespace))?;
     let params = &call.params;
     let text = |name: &str| params.get(name).map(str::trim).unwrap_or_default().to_owned();
@@ -354,10 +351,8 @@ fn service_with_hosts_json(services: &Services, service: &ServiceKey) -> Value {
 
 /// GET `/service/subscribers`: subscribers of a service, on all nodes or (`aggregation=false`) on this one.
 fn list_subscribers(call: Call<'_>) -> Result<HandlerOutput> {
-    let (service, page) = (
-        call.service_key_with_spring_errors()?,
-        parse_page_v3(&call.params)?,
-    );
+    let service = call.service_key_with_spring_errors()?;
+    let page = parse_page_v3(&call.params)?;
     let everywhere = flag_with_aliases(&call.params, &["aggregation"]).unwrap_or(true);
     let services = Arc::clone(call.services);
     call.reply_async(async move {

@@ -23,7 +23,8 @@ pub(super) async fn wait_for_admission(
     slot: &ConnectionSlot,
     counter_key: ClientCounterKey,
 ) -> Result<Duration, Box<Reply>> {
-    let (access, admission) = (&call.services.access, &call.services.clients.admission);
+    let access = &call.services.access;
+    let admission = &call.services.clients.admission;
     // An exempt request only waits for earlier ones on its connection, and HTTP/1 has none.
     if classify_exempt_request(call).is_some_and(|exemption| admission.try_exempt(slot, exemption)) {
         return Ok(Duration::ZERO);

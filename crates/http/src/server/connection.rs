@@ -60,7 +60,8 @@ pub(crate) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
     let exchange = Arc::new(HttpConnectionState::new(clock::now()));
     let io = TokioIo::new(HttpSocketAdapter::new(socket, Arc::clone(&exchange)));
     let service = service_fn(move |request| {
-        let (services, exchange) = (Arc::clone(&services), Arc::clone(&exchange));
+        let services = Arc::clone(&services);
+        let exchange = Arc::clone(&exchange);
         async move {
             Ok::<_, Infallible>(handle_one_request(&services, &exchange, slot, peer, port, request).await)
         }
@@ -283,10 +284,8 @@ async fn admit_and_handle(
         RouteMatch::MethodNotAllowed(route) => return wrong_method_reply(route, &request),
         RouteMatch::NotFound => return not_found_reply(&request),
     };
-    let (tally, client) = (
-        count_client_request(services, route, &request),
-        admission::admission_client_key(&request),
-    );
+    let tally = count_client_request(services, route, &request);
+    let client = admission::admission_client_key(&request);
     if matches!(route.required_data, RequiredData::Log | RequiredData::Leader)
         && let Err(not_yet) = services.cluster.readiness.wait_until_state_readable().await
     {
@@ -369,7 +368,9 @@ fn finish_request(
     head_only: bool,
 ) -> Reply {
     if let Some((who, from)) = audited {
-        let (user, method, status) = (who.name(), route.method.as_str(), reply.status().as_u16());
+        let user = who.name();
+        let method = route.method.as_str();
+        let status = reply.status().as_u16();
         tracing::info!(target: "rnacos::audit", user, %from, method, path = route.path, status, "administration");
     }
     let admission = &services.clients.admission;
@@ -449,7 +450,8 @@ fn not_found_reply(request: &Request) -> Reply {
     let route_path = request.local_path();
     let path = request.uri.path();
     if route_path.starts_with("/v1/ns/") {
-        let (method, path) = (request.method.as_str(), truncate_input(path));
+        let method = request.method.as_str();
+        let path = truncate_input(path);
         let text = format!("no such api:{}:{path}", truncate_input(method));
         return reply::reply(StatusCode::NOT_IMPLEMENTED, Some(TEXT_PLAIN_UTF8), text);
     }

@@ -53,7 +53,8 @@ pub async fn serve(
     services: Arc<Services>,
     shutdown: Shutdown,
 ) {
-    let (mut failures, mut refusals) = (RejectionLogLimiter::default(), RejectionLogLimiter::default());
+    let mut failures = RejectionLogLimiter::default();
+    let mut refusals = RejectionLogLimiter::default();
     let port = listener.port;
     let mut stop = std::pin::pin!(shutdown.wait_for_signal());
     for turn in (0..ACCEPTS_PER_YIELD).rev().cycle() {
@@ -96,7 +97,8 @@ pub async fn serve(
         if socket.set_nodelay(true).is_err() {
             continue;
         }
-        let (services, ending) = (Arc::clone(&services), shutdown.clone());
+        let services = Arc::clone(&services);
+        let ending = shutdown.clone();
         let Some(tls) = tls.clone() else {
             drop(shutdown.spawn(async move {
                 connection::serve(socket, peer, port, &open.admission_slot, services, ending).await;
@@ -113,7 +115,8 @@ pub async fn serve(
 
 /// Serves a connection without a socket, for simulators. Returns the client's end.
 pub fn connect_in_memory(services: Arc<Services>, shutdown: Shutdown) -> tokio::io::DuplexStream {
-    let ((client, socket), peer) = (tokio::io::duplex(1 << 16), SocketAddr::from(([127, 0, 0, 1], 1)));
+    let (client, socket) = tokio::io::duplex(1 << 16);
+    let peer = SocketAddr::from(([127, 0, 0, 1], 1));
     drop(shutdown.clone().spawn(async move {
         let slot = services.clients.admission.connection_slot(peer.ip());
         connection::serve(socket, peer, Port::Main, &slot, services, shutdown).await;
@@ -259,7 +262,8 @@ mod tests {
 
     #[test]
     fn rejections_are_logged_once_per_minute() {
-        let (mut complaints, now) = (RejectionLogLimiter::default(), clock::now());
+        let mut complaints = RejectionLogLimiter::default();
+        let now = clock::now();
         assert_eq!(complaints.record_rejection(now), Some(None));
         assert_eq!(complaints.record_rejection(now), None);
         assert_eq!(

@@ -70,7 +70,8 @@ pub(super) async fn receive_upload(
         .map(|kind| kind.as_bytes())
         .unwrap_or_default();
     let mut cutter = FileExtractor::new(kind).map_err(|_| unreadable())?;
-    let (mut bytes, mut waiting) = (0, Vec::new());
+    let mut bytes = 0;
+    let mut waiting = Vec::new();
     loop {
         let Some(frame) = next_frame(&mut body).await? else {
             break;

@@ -39,7 +39,8 @@ pub(super) struct Entry(pub(super) SearchEntry);
 impl Connection {
     pub(super) async fn open(url: &LdapUrl, starttls: bool, tls: Option<&Tls>) -> LdapCallResult<Connection> {
         let host = url.host.trim_matches(['[', ']']);
-        let (mut settings, mut named) = (LdapConnSettings::new().set_starttls(starttls), url.clone());
+        let mut settings = LdapConnSettings::new().set_starttls(starttls);
+        let mut named = url.clone();
         match (tls, host.parse::<Ipv6Addr>()) {
             // The LDAP library would treat IPv6 brackets as part of the TLS server name, so pass it a placeholder host,
             // to which it never connects.

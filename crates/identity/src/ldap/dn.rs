@@ -49,7 +49,9 @@ pub(super) fn domain_components(text: &str) -> Option<String> {
 
 /// Splits a string at each unescaped occurrence of a character.
 fn split_unescaped(text: &str, at: char) -> Vec<&str> {
-    let (mut parts, mut begin, mut is_escaped) = (Vec::new(), 0, false);
+    let mut parts = Vec::new();
+    let mut begin = 0;
+    let mut is_escaped = false;
     for (place, sign) in text.char_indices() {
         if is_escaped {
             is_escaped = false;
@@ -77,7 +79,8 @@ fn parse_attribute_value(text: &str) -> Option<AttributeValuePair> {
 
 /// Unescapes a value. Trailing spaces are kept only if they are escaped.
 fn unescape_value(text: &str) -> String {
-    let (mut bytes, mut kept) = (Vec::new(), 0);
+    let mut bytes = Vec::new();
+    let mut kept = 0;
     let mut rest = text.as_bytes();
     while let Some((byte, after)) = rest.split_first() {
         rest = after;

@@ -160,7 +160,8 @@ impl ConfiguredGroups {
         entry: &Entry,
         search: Option<(&str, &str)>,
     ) -> LdapCallResult<HashSet<Dn>> {
-        let (mut known, mut next) = (HashSet::new(), vec![entry.0.dn.clone()]);
+        let mut known = HashSet::new();
+        let mut next = vec![entry.0.dn.clone()];
         for level in 0..=GROUP_NESTING_DEPTH_MAX {
             let found = match search {
                 Some((base, filter)) => {

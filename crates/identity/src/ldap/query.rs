@@ -134,7 +134,8 @@ impl LdapClient {
             id: id.map(str::to_owned),
             has_reached_entry: AtomicBool::new(false),
         });
-        let (here, asked) = (Arc::clone(self), Arc::clone(&question));
+        let here = Arc::clone(self);
+        let asked = Arc::clone(&question);
         // The LDAP library panics on some malformed responses. That must abort only this query.
         let query = AbortOnDropHandle::new(tokio::task::spawn(async move {
             let _permit = permit;
@@ -209,10 +210,8 @@ impl LdapClient {
         question: &LoginQuery,
     ) -> LdapCallResult<LdapQueryResult> {
         self.bind_service_account(connection).await?;
-        let (named, attributes) = (
-            filter.replace("%s", &ldap_escape(&*question.user)),
-            name_attributes(filter),
-        );
+        let named = filter.replace("%s", &ldap_escape(&*question.user));
+        let attributes = name_attributes(filter);
         let found = find_user_entry(
             connection,
             &self.settings.user_base,
@@ -251,10 +250,8 @@ impl LdapClient {
         let filter = filter.replace("%s", &ldap_escape(&*question.user));
         let mut rejected = LdapQueryResult::Refused;
         for pattern in patterns {
-            let (dn, attributes) = (
-                pattern.replace("%s", &dn_escape(&*question.user)),
-                name_attributes(pattern),
-            );
+            let dn = pattern.replace("%s", &dn_escape(&*question.user));
+            let attributes = name_attributes(pattern);
             match bind(connection, &dn, question).await? {
                 Some(LdapQueryResult::Refused) => continue,
                 Some(gone) => {
@@ -344,7 +341,8 @@ impl LdapClient {
                 .find_map(|name| entry.string_values(name).into_iter().next())
         };
         let lacks = |names: &[&str]| {
-            let (dn, names) = (&entry.0.dn, names.join(" or "));
+            let dn = &entry.0.dn;
+            let names = names.join(" or ");
             tracing::warn!("rejected login: attribute {names} of {dn} is missing or not readable");
             LdapQueryResult::Refused
         };

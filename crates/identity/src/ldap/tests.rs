@@ -237,7 +237,8 @@ async fn concurrent_queries_are_limited() {
     for id in 0..100 {
         let logins = Arc::clone(&logins);
         all.spawn(async move {
-            let (user, password) = (format!("u{id}"), format!("password of {id}"));
+            let user = format!("u{id}");
+            let password = format!("password of {id}");
             try_login(&logins, &user, &password).await.0 == LdapOutcome::Authenticated(id.to_string().into())
         });
     }
@@ -397,10 +398,8 @@ async fn failing_entry_does_not_block_other_logins() {
 #[tokio::test]
 async fn hanging_server_is_skipped_and_not_tried_first() {
     let people = [user_entry("ann", "1", &[]), user_entry("bob", "2", &[])];
-    let (hung, well) = (
-        MockLdapServer::start_with_entries(&people).await,
-        MockLdapServer::start_with_entries(&people).await,
-    );
+    let hung = MockLdapServer::start_with_entries(&people).await;
+    let well = MockLdapServer::start_with_entries(&people).await;
     hung.set_unresponsive(true);
     let urls = format!("ldap://{},ldap://{}", hung.address, well.address);
     let logins = test_authenticator(&well, &[("RNACOS_LDAP_URL", &urls)]);
@@ -411,10 +410,8 @@ async fn hanging_server_is_skipped_and_not_tried_first() {
 
 #[tokio::test]
 async fn configured_groups_are_found_outside_group_base_dn() {
-    let (ann, outside) = (
-        format!("uid=1,ou=people,{BASE_DN}"),
-        format!("cn=it,ou=other,{BASE_DN}"),
-    );
+    let ann = format!("uid=1,ou=people,{BASE_DN}");
+    let outside = format!("cn=it,ou=other,{BASE_DN}");
     let directory = MockLdapServer::start_with_entries(&[
         user_entry("ann", "1", &["inner"]),
         group_entry("inner", "member", &[&ann]),

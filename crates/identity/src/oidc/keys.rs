@@ -162,7 +162,8 @@ impl SigningKey {
 
 impl PublicKey {
     fn verify_signature(&self, token: &Jwt<'_>) -> bool {
-        let (algorithm, text) = (&token.header.alg, token.signed);
+        let algorithm = &token.header.alg;
+        let text = token.signed;
         let result = match (self, SignatureScheme::from_algorithm(algorithm)) {
             (
                 PublicKey::Rsa {

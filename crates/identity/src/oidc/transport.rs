@@ -58,9 +58,11 @@ impl Transport {
                 .header(USER_AGENT, "rnacos")
                 .body(body);
             let request = request.map_err(|error| format!("{url}: {error}"))?;
-            let (mut failures, mut doubtful) = (Vec::new(), None);
+            let mut failures = Vec::new();
+            let mut doubtful = None;
             for route in self.routes(url)? {
-                let (is_direct, is_tls) = (route.proxy.is_none(), route.url.is_tls);
+                let is_direct = route.proxy.is_none();
+                let is_tls = route.url.is_tls;
                 match send_on_route(route, request.clone()).await {
                     // Without a CONNECT tunnel, these status codes may come from the proxy itself.
                     Ok(response @ (403 | 407 | 500.., _)) if !is_direct && !is_tls => {

@@ -99,7 +99,8 @@ impl<T: Tables> DatabaseReader<'_, T> {
 
     /// Locates the rows of each config, without duplicates.
     async fn locate_configs(&mut self) -> Result<BTreeMap<ItemName, ConfigRows>> {
-        let (mut found, mut is_migrated) = (BTreeMap::<ItemName, ConfigRows>::new(), false);
+        let mut found = BTreeMap::<ItemName, ConfigRows>::new();
+        let mut is_migrated = false;
         let list = |table, columns| Query {
             table,
             columns,
@@ -118,10 +119,8 @@ impl<T: Tables> DatabaseReader<'_, T> {
         );
         let mut add_config = |row: Row| {
             is_migrated |= row.get("src_user") == Some(MIGRATION_USER);
-            let (id, bytes) = (
-                number_column(&row, "id"),
-                number_column(&row, CONTENT_BYTES_COLUMN) as usize,
-            );
+            let id = number_column(&row, "id");
+            let bytes = number_column(&row, CONTENT_BYTES_COLUMN) as usize;
             let known = found.entry(item_name_from_row(&row)).or_insert(ConfigRows {
                 id,
                 bytes,
@@ -167,7 +166,9 @@ impl<T: Tables> DatabaseReader<'_, T> {
         let ids: Vec<u64> = places.values().map(|place| place.id).collect();
         let rows = self.read_rows(CONFIG_TABLE, &["*"], ids).await?;
         let sizes = self.read_history_row_sizes(&places).await?;
-        let (mut waiting, mut wanted, mut bytes) = (Vec::new(), Vec::new(), 0);
+        let mut waiting = Vec::new();
+        let mut wanted = Vec::new();
+        let mut bytes = 0;
         for row in rows {
             let name = item_name_from_row(&row);
             let content = match config_content(&row) {
@@ -206,14 +207,12 @@ impl<T: Tables> DatabaseReader<'_, T> {
 
     async fn read_rows(&mut self, table: &str, columns: &[&str], mut ids: Vec<u64>) -> Result<Vec<Row>> {
         ids.sort_unstable();
-        let (query, mut rows) = (
-            Query {
-                table,
-                columns,
-                ids: Some(&ids),
-            },
-            Vec::new(),
-        );
+        let query = Query {
+            table,
+            columns,
+            ids: Some(&ids),
+        };
+        let mut rows = Vec::new();
         self.tables.select(query, &mut |row| rows.push(row)).await?;
         Ok(rows)
     }

@@ -34,7 +34,8 @@ pub async fn fetch_backup<Out: Write + Send + 'static>(
             return Err(ClientError::Refused(reason.into()));
         }
     };
-    let (mut bytes, mut waiting) = (0, Vec::new());
+    let mut bytes = 0;
+    let mut waiting = Vec::new();
     while let Some(part) = streamed.next_chunk().await? {
         bytes += part.len();
         if bytes > bytes_max {

@@ -131,7 +131,9 @@ fn convert_config(key: &[u8], row: Config, each: ItemCallback<'_>) -> Result<()>
     let key = String::from_utf8_lossy(key);
     let mut parts = key.split(SEPARATOR);
     let mut next = || parts.next().unwrap_or_default();
-    let (data_id, group, namespace) = (next(), next(), next());
+    let data_id = next();
+    let group = next();
+    let namespace = next();
     let name = ItemName::new(namespace, group, data_id);
     let attributes = Attributes {
         kind: row.kind.unwrap_or_default(),

@@ -160,10 +160,8 @@ impl Expression {
                 find_truth(
                     true,
                     others.iter().map(|right| {
-                        let (pair, collation) = (
-                            value.as_ref().zip(right.evaluate(row)?),
-                            left.collation().max(right.collation()),
-                        );
+                        let pair = value.as_ref().zip(right.evaluate(row)?);
+                        let collation = left.collation().max(right.collation());
                         pair.map(|(left, right)| compare(operator, collation, left, &right))
                             .transpose()
                     }),
@@ -209,7 +207,8 @@ fn compare(operator: Operator, collation: Collation, left: &str, right: &str) ->
 }
 
 fn call_function(function: Operator, operands: &[Expression], row: &[Value]) -> Parsed<Value> {
-    let (mut values, mut bytes) = (Vec::new(), 0);
+    let mut values = Vec::new();
+    let mut bytes = 0;
     for operand in operands {
         let Some(value) = operand.evaluate(row)? else {
             return Ok(None);
@@ -251,7 +250,8 @@ struct Parser<'a, 'input> {
 
 impl Parser<'_, '_> {
     fn junction(&mut self, operator: Operator, depth: usize) -> Parsed<Expression> {
-        let (mut operands, is_or) = (Vec::new(), operator == Operator::Or);
+        let mut operands = Vec::new();
+        let is_or = operator == Operator::Or;
         while operands.is_empty() || self.lexer.accept(if is_or { "or" } else { "and" })? {
             operands.push(if is_or {
                 self.junction(Operator::And, depth)

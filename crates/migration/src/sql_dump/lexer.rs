@@ -107,7 +107,8 @@ impl Lexer<'_> {
     pub(super) fn accept_any(&mut self, words: &[&str]) -> Parsed<bool> {
         let mut is_found = false;
         while matches!(self.peek()?, Token::Word(word) if words.contains(&word.as_str())) {
-            (self.peeked, is_found) = (None, true);
+            self.peeked = None;
+            is_found = true;
         }
         Ok(is_found)
     }
@@ -166,7 +167,8 @@ impl Lexer<'_> {
             self.input.advance(self.delimiter.len());
             return Ok(Token::End);
         }
-        let (first, delimiter) = (self.read_byte()?, self.delimiter.first().copied());
+        let first = self.read_byte()?;
+        let delimiter = self.delimiter.first().copied();
         let is_in_word = |byte: u8| {
             (byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'$' | b'@' | 0x80..))
                 && Some(byte) != delimiter

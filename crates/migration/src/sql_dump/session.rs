@@ -116,7 +116,8 @@ impl<'a> Session<'a> {
         ]
         .contains(&verb.as_str())
         {
-            (self.is_in_transaction, self.uncommitted_line) = (verb == "begin" || verb == "start", None);
+            self.is_in_transaction = verb == "begin" || verb == "start";
+            self.uncommitted_line = None;
         }
         match verb.as_str() {
             "use" => {

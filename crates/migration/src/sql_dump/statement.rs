@@ -91,7 +91,8 @@ impl TableStatement<'_, '_> {
 
     fn define_column(&mut self) -> Parsed<Option<usize>> {
         self.lexer.accept("column")?;
-        let (name, kind) = (self.lexer.name()?, self.lexer.name()?);
+        let name = self.lexer.name()?;
+        let kind = self.lexer.name()?;
         if name == "if" || name == "like" || self.table.position(&name).is_some() {
             return Err(Token::Name(name).unsupported());
         }
@@ -99,7 +100,8 @@ impl TableStatement<'_, '_> {
             "datetime" | "timestamp" => Some(Collation::Time),
             _ => (kind.contains("int") || kind.starts_with("bool")).then_some(Collation::Numeric),
         };
-        let (mut default, mut is_unique) = (None, false);
+        let mut default = None;
+        let mut is_unique = false;
         self.lexer.finish_element(|lexer, token| {
             match &token {
                 Token::Word(word) if word == "default" => {

@@ -287,7 +287,8 @@ impl Table {
     pub(super) fn truncate(&mut self) {
         self.indexes.clear();
         self.keys.iter_mut().for_each(|key| key.ids.clear());
-        (self.rows, self.last_id) = (BTreeMap::new(), 0);
+        self.rows = BTreeMap::new();
+        self.last_id = 0;
     }
 }
 

@@ -169,12 +169,11 @@ async fn random_statements_match_a_model_and_truncation_is_detected() {
         ("配😀", "配😀"),
     ];
     for seed in 0..100 {
-        let (mut random, mut model) = (StdRng::seed_from_u64(seed), BTreeMap::<String, String>::new());
+        let mut random = StdRng::seed_from_u64(seed);
+        let mut model = BTreeMap::<String, String>::new();
         // The padding puts the end of the first buffer among the statements.
-        let (mut file, mut last) = (
-            format!("#{}\n{SCHEMA}", " ".repeat(random.random_range(64_000..65_500))),
-            0,
-        );
+        let mut file = format!("#{}\n{SCHEMA}", " ".repeat(random.random_range(64_000..65_500)));
+        let mut last = 0;
         for _ in 0..20 {
             let name = random.random_range(0..5).to_string();
             let (sql, text): (String, String) = (0..8)

@@ -33,10 +33,8 @@ impl InstanceLists {
         if let Some((_, list)) = latest.as_ref().filter(|(at, _)| *at >= since) {
             return Ok(Arc::clone(list));
         }
-        let (read_at, name) = (
-            Instant::now(),
-            ItemName::new(service.namespace_id().as_str(), service.group(), service.name()),
-        );
+        let read_at = Instant::now();
+        let name = ItemName::new(service.namespace_id().as_str(), service.group(), service.name());
         let listed = client.all_service_instances(name.key(), product).await?;
         let was_persistent = latest.as_ref().is_some_and(|(_, list)| !list.is_empty());
         let is_ephemeral = match listed.iter().find(|it| it.ephemeral.is_none() && !was_persistent) {

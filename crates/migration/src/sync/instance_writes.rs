@@ -46,7 +46,8 @@ impl RemoteRegistry {
         write: &PendingWrite,
         is_edit: bool,
     ) -> Result<()> {
-        let (old, sent_at) = (&item.items.remote, Instant::now());
+        let old = &item.items.remote;
+        let sent_at = Instant::now();
         let Some(Snapshot {
             item: Item::Instance(it),
             ..
@@ -54,7 +55,8 @@ impl RemoteRegistry {
         else {
             return Ok(());
         };
-        let (namespace, mut request) = (it.name.public_namespace(), to_request(it));
+        let namespace = it.name.public_namespace();
+        let mut request = to_request(it);
         let overrides = is_edit && value.is_some() && old.is_some() && self.product.has_operator_overrides();
         let keeps_metadata = write
             .fields
@@ -143,7 +145,8 @@ impl RemoteRegistry {
         mut seen_at: Instant,
         timeout: Duration,
     ) -> Result<Listing> {
-        let (mut since, mut is_observed) = (Instant::now(), true);
+        let mut since = Instant::now();
+        let mut is_observed = true;
         let deadline = since + timeout;
         loop {
             let listed = self.read_since(client, key, since).await;

@@ -133,7 +133,8 @@ impl RemoteRegistry {
         if response.tenants_differ {
             return Err(ClientError::Refused(TENANTS_DIFFER_REASON.into()));
         }
-        let (content, attributes) = (response.content.clone(), response.attributes.clone());
+        let content = response.content.clone();
+        let attributes = response.attributes.clone();
         let mut found = Snapshot::from(Item::Config(Box::new(Config {
             name,
             content,
@@ -185,7 +186,8 @@ impl Snapshot {
         let stored = client
             .fetch_encrypted_config(it.name.key(), response.clone())
             .await?;
-        (it.content, it.attributes) = (stored.content, stored.attributes);
+        it.content = stored.content;
+        it.attributes = stored.attributes;
         Ok(())
     }
 }

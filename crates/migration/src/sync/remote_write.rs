@@ -159,7 +159,8 @@ impl RemoteRegistry {
         write: &PendingWrite,
         is_edit: bool,
     ) -> client::Result<()> {
-        let (name, old) = (item_name(&item.key), item.items.remote.as_ref());
+        let name = item_name(&item.key);
+        let old = item.items.remote.as_ref();
         match (value.as_ref().map(|it| &it.item), &item.key) {
             (_, SyncKey::Persistent(..)) => self.write_instance(client, item, value, write, is_edit).await,
             (Some(Item::Config(it)), _) => {

@@ -285,7 +285,8 @@ impl Accounts {
             }
             self.require_external_accounts_feature()?;
         }
-        let (role, resource) = (role.into(), resource.into());
+        let role = role.into();
+        let resource = resource.into();
         let edit = match there {
             true => DirectoryEdit::Grant {
                 role,
@@ -391,7 +392,8 @@ impl Accounts {
         if !self.state.has_feature(Feature::AccountStatus) {
             return;
         }
-        let (log, account) = (self.log.clone(), account.clone());
+        let log = self.log.clone();
+        let account = account.clone();
         let command = Command::Access(Box::new(DirectoryEdit::AccountStatus { account, login_ms }));
         self.stopping.spawn_until_shutdown(async move {
             let deadline = clock::now() + log.write_timeout();
@@ -418,7 +420,8 @@ pub(crate) fn check_name(what: &'static str, name: &str) -> Result<()> {
 }
 
 fn paginate<T>(page: PageRequest, all: impl Iterator<Item = T>) -> Page<T> {
-    let (mut total, mut items) = (0, Vec::new());
+    let mut total = 0;
+    let mut items = Vec::new();
     for one in all {
         if total >= page.offset() && items.len() < page.size {
             items.push(one);

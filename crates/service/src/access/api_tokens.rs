@@ -109,7 +109,8 @@ impl Accounts {
 
     /// All API tokens, sorted by name.
     pub fn api_tokens(&self) -> Vec<ListedApiToken> {
-        let (directory, now_ms) = (self.state.access_directory(), clock::wall_ms());
+        let directory = self.state.access_directory();
+        let now_ms = clock::wall_ms();
         let listed = |(name, token): (&str, &ApiToken)| ListedApiToken {
             name: name.to_owned(),
             role: token.role.to_string(),

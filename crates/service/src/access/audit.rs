@@ -96,7 +96,8 @@ impl Access {
         below: Option<u64>,
         size: usize,
     ) -> Result<AuditPage> {
-        let (mut page, mut looked_at) = (AuditPage::default(), 0);
+        let mut page = AuditPage::default();
+        let mut looked_at = 0;
         let read = self.state.for_each_audit_row(below, |number, record| {
             if page.items.len() == size || looked_at == SCANNED_ROWS_MAX {
                 page.next = Some(number + 1);

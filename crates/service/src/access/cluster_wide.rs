@@ -56,7 +56,8 @@ impl Access {
 impl ClusterAccess<'_> {
     /// Requests on all nodes that would be rejected if logins were required.
     pub async fn cluster_unauthorized_requests(&self) -> ClusterUnauthorizedRequests {
-        let (mut requests, mut silent) = (self.access.unauthorized_requests.recent_summaries(), Vec::new());
+        let mut requests = self.access.unauthorized_requests.recent_summaries();
+        let mut silent = Vec::new();
         for (member, seen) in self
             .peers
             .query::<Vec<UnauthorizedRequestSummary>>(&PeerQuery::Observed {})

@@ -214,7 +214,8 @@ impl Access {
     ) -> std::result::Result<Arc<str>, AccessDenied> {
         let directory = self.user_directory();
         let account = &login.external.account;
-        let (source, id) = (Arc::clone(&account.source), Arc::clone(&account.id));
+        let source = Arc::clone(&account.source);
+        let id = Arc::clone(&account.id);
         if let Some(name) = directory.user_for_external_account(&source, &id) {
             let user = directory.user(name);
             if user.is_some_and(|user| user.locked) {

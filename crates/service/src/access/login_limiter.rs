@@ -76,7 +76,8 @@ impl LoginFailureLimiter {
 
     /// True if this attempt must be rejected without checking the password.
     pub(super) fn is_blocked(&self, from: IpAddr, user: &str, password: &PasswordFingerprint) -> bool {
-        let (now, from) = (clock::now(), rate_limit_address(from));
+        let now = clock::now();
+        let from = rate_limit_address(from);
         let counted = self.counters.lock();
         let current = |key| {
             counted
@@ -94,7 +95,8 @@ impl LoginFailureLimiter {
 
     /// Counts a wrong password.
     pub(super) fn record_failure(&self, from: IpAddr, user: &str, password: PasswordFingerprint) {
-        let (now, from) = (clock::now(), rate_limit_address(from));
+        let now = clock::now();
+        let from = rate_limit_address(from);
         let mut counted = self.counters.lock();
         if counted.len() >= COUNTERS_MAX {
             self.evict(&mut counted, now);
@@ -157,7 +159,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn user_and_address_limits_last_one_minute() {
         let failures = LoginFailureLimiter::new(2);
-        let (here, there) = (IpAddr::from([10, 0, 0, 1]), IpAddr::from([10, 0, 0, 2]));
+        let here = IpAddr::from([10, 0, 0, 1]);
+        let there = IpAddr::from([10, 0, 0, 2]);
         failures.record_failure(here, "ann", password_fingerprint(1));
         assert!(!blocks_new_password(&failures, here, "ann"));
         failures.record_failure(here, "ann", password_fingerprint(2));

@@ -70,7 +70,8 @@ impl LoginHistory {
     }
 
     pub(super) fn record(&self, event: LoginResult, user: &str, from: IpAddr) {
-        let (now_ms, address) = (clock::wall_ms(), from.to_string());
+        let now_ms = clock::wall_ms();
+        let address = from.to_string();
         let user = user.get(..user.floor_char_boundary(128)).unwrap_or_default();
         let mut rows = self.lock_records(event);
         let equal = rows.iter_mut().rev().take(SCANNED_ROWS_MAX).find(|row| {

@@ -65,7 +65,8 @@ impl PasswordVerifier {
         }
         let exists = hash.is_some();
         let hash = hash.unwrap_or_else(|| PasswordHash::from_stored_hash(DUMMY_HASH));
-        let (of, text) = (hash.clone(), password.to_owned());
+        let of = hash.clone();
+        let text = password.to_owned();
         let matches = tokio::task::spawn_blocking(move || of.verify(&text))
             .await
             .unwrap_or(false);

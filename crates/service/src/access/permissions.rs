@@ -77,7 +77,8 @@ impl CallerPermissions {
         resources: impl Iterator<Item = Resource<'r>>,
         action: Action,
     ) -> Result<()> {
-        let (mut is_some_permitted, mut rejected) = (false, None);
+        let mut is_some_permitted = false;
+        let mut rejected = None;
         for resource in resources {
             match self.check_permission(&resource, action) {
                 Ok(()) => is_some_permitted = true,

@@ -31,10 +31,8 @@ impl SecretAccess<'_> {
 
     /// Whether a client has the permission to read one secret.
     pub(crate) fn may_read(self, who: &Identity, id: &SecretId) -> bool {
-        let (directory, secret) = (
-            self.0.state.access_directory(),
-            Resource::secret(id.namespace.as_str(), &id.name),
-        );
+        let directory = self.0.state.access_directory();
+        let secret = Resource::secret(id.namespace.as_str(), &id.name);
         directory.permits_action(who.roles(&directory), &secret, Action::Read)
     }
 

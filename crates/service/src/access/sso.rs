@@ -53,7 +53,8 @@ impl SsoLoginError {
 impl Access {
     /// Returns the login methods that the login page offers.
     pub fn login_methods(&self) -> LoginMethods {
-        let (settings, oidc) = (&self.settings.company, self.external_auth.oidc.as_ref());
+        let settings = &self.settings.company;
+        let oidc = self.external_auth.oidc.as_ref();
         LoginMethods {
             with_form: settings.with_passwords || settings.ldap.is_some(),
             with_provider: oidc.is_some(),

@@ -185,7 +185,8 @@ impl Access {
     pub fn renew_token(&self, token: &str) -> Option<(String, u32)> {
         // Validate the token fully, not just its signature: a restore from backup may have revoked it.
         self.token_user(token).ok()?;
-        let (keys, now_s) = (self.current_token_keys()?, self.now_s());
+        let keys = self.current_token_keys()?;
+        let now_s = self.now_s();
         let claims = keys.verify_token(token, now_s).ok()?;
         if claims
             .console
@@ -249,7 +250,8 @@ impl Access {
 /// Derives this node's token keys. The first configured secret is used for signing once the other nodes know
 /// it. Until then, or if none is configured, the cluster secret is used.
 fn derive_token_keys(own: Option<&TokenKeys>, directory: &Directory) -> Option<TokenKeys> {
-    let (created, secrets) = (directory.generated_signing_secret(), directory.secrets());
+    let created = directory.generated_signing_secret();
+    let secrets = directory.secrets();
     let own = own.map(TokenKeys::secrets).unwrap_or_default();
     let is_known =
         |secret: &str| secrets.cluster.is_empty() || secrets.configured.iter().any(|set| **set == *secret);

@@ -71,7 +71,8 @@ impl McpServers {
         version: Option<&str>,
         caller: &Caller,
     ) -> Result<()> {
-        let (server, client) = (&*registration.server, &*registration.client_id);
+        let server = &*registration.server;
+        let client = &*registration.client_id;
         let service = self.registration_service(&registration.namespace, server, version, caller)?;
         let times = [
             (preserved::HEARTBEAT_TIMEOUT_KEY, UNHEALTHY_TIMEOUT_MS.to_string()),

@@ -111,10 +111,8 @@ impl McpServers {
         summary: &JsonObject,
         caller: &Caller,
     ) -> bool {
-        let (name, is_public) = (
-            string_field(summary, "name"),
-            string_field(summary, "scope") == Some("PUBLIC"),
-        );
+        let name = string_field(summary, "name");
+        let is_public = string_field(summary, "scope") == Some("PUBLIC");
         summary.get(mcp::ENABLED_FIELD) != Some(&Value::Bool(false))
             && self
                 .store
@@ -155,7 +153,8 @@ impl McpServers {
         caller: &Caller,
     ) -> Result<McpServerJson> {
         let known = self.visible_server(namespace, name, audience, caller)?;
-        let (id, summary) = (known.id(), &known.summary);
+        let id = known.id();
+        let summary = &known.summary;
         let version = version.map(str::trim).filter(|version| !version.is_empty());
         let draft = summary.draft().filter(|_| audience == McpClientKind::Operators);
         let version = version.or(summary.latest_version()).or(draft).unwrap_or("latest");

@@ -95,8 +95,9 @@ impl McpServers {
         how: McpReleaseMode,
         caller: &Caller,
     ) -> Result<(JsonObject, Release)> {
-        let (namespace, now_ms, given_id) =
-            (&new.namespace, clock::wall_ms(), string_field(&new.server, "id"));
+        let namespace = &new.namespace;
+        let now_ms = clock::wall_ms();
+        let given_id = string_field(&new.server, "id");
         let known = self.find_release_target(namespace, name, given_id, how, caller)?;
         let id = match &known {
             Some(known) => known.id().to_owned(),
@@ -106,7 +107,8 @@ impl McpServers {
             BatchStepPrecondition::Absent,
             IndexedMcpServer::write_precondition,
         );
-        let (known, mut given) = (known.map(|known| known.summary), new.server.clone());
+        let known = known.map(|known| known.summary);
+        let mut given = new.server.clone();
         if matches!(how, McpReleaseMode::Draft { .. }) && mcp::specification_version(&given).is_none() {
             given.insert(
                 "version".to_owned(),
@@ -195,10 +197,8 @@ impl McpServers {
             [&new.tools, &new.resources].map(|part| part.as_ref().map(|it| it.get().to_owned()));
         let contents = [tools, resources, Some(Value::Object(server.clone()).to_string())];
         for ((group, data_id), content) in mcp::version_config_keys(id, version).into_iter().zip(contents) {
-            let (key, expected) = (
-                ConfigKey::new(namespace, group, &data_id),
-                BatchStepPrecondition::Any,
-            );
+            let key = ConfigKey::new(namespace, group, &data_id);
+            let expected = BatchStepPrecondition::Any;
             let Some(content) = content else {
                 // Remove the config in case an earlier release of the same version created it.
                 self.store.add_removal_step(&mut release, key, expected, caller);
@@ -229,7 +229,8 @@ impl McpServers {
         let allow = |service: &_, action| self.store.check_service_permission(caller, service, action);
         for reference in mcp::service_references(server) {
             let service = referenced_service_key(&reference).map_err(|reason| {
-                let (group, name) = (&reference.group, &reference.service);
+                let group = &reference.group;
+                let name = &reference.service;
                 Error::Invalid(format!(
                     "the MCP server references {group}@@{name} for its endpoints, which is not a valid service name: \
                      {reason}"
@@ -277,10 +278,8 @@ impl McpServers {
         let chosen = &chosen;
         let (versions, released) = retry_on_conflict(|| async move {
             let known = self.require_server(namespace, name)?;
-            let (mut release, mut summary) = (
-                Release::for_mcp_server_or_agent(namespace, name),
-                known.summary.clone(),
-            );
+            let mut release = Release::for_mcp_server_or_agent(namespace, name);
+            let mut summary = known.summary.clone();
             let versions = chosen(&summary)?;
             for version in &versions {
                 summary
@@ -294,7 +293,8 @@ impl McpServers {
                         .add_removal_step(&mut release, key, BatchStepPrecondition::Any, caller);
                 }
             }
-            let (key, expected) = (known.entry.key.clone(), known.write_precondition());
+            let key = known.entry.key.clone();
+            let expected = known.write_precondition();
             if summary.version_states().next().is_none() {
                 self.store.add_removal_step(&mut release, key, expected, caller);
             } else {
@@ -329,10 +329,8 @@ impl McpServers {
         let change = &change;
         retry_on_conflict(|| async move {
             let known = self.require_server(namespace, name)?;
-            let (mut release, mut summary) = (
-                Release::for_mcp_server_or_agent(namespace, name),
-                known.summary.clone(),
-            );
+            let mut release = Release::for_mcp_server_or_agent(namespace, name);
+            let mut summary = known.summary.clone();
             let value = change(&mut summary, known.id())?;
             if summary != known.summary {
                 let document =

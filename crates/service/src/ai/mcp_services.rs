@@ -48,7 +48,8 @@ impl McpServers {
                 continue;
             }
             let servers = Arc::clone(&self);
-            let (caller, mut done) = (Caller::default(), Ok(()));
+            let caller = Caller::default();
+            let mut done = Ok(());
             let missing = run_blocking(move || servers.missing_endpoints())
                 .await
                 .unwrap_or_else(|error| {
@@ -108,7 +109,8 @@ impl McpServers {
         let Some((ip, port)) = mcp::direct_address(server) else {
             return Ok(None);
         };
-        let (name, version) = (string_field(server, "name"), mcp::specification_version(server));
+        let name = string_field(server, "name");
+        let version = mcp::specification_version(server);
         let service =
             auto_created_service_key(namespace, name.unwrap_or_default(), version.unwrap_or_default())?;
         if self.store.registry.service_kind(&service) == Some(InstanceKind::Ephemeral) {
@@ -193,7 +195,8 @@ impl McpServers {
         registry
             .update_cluster(service.clone(), &endpoint.cluster, unchecked, caller)
             .await?;
-        let (given, before) = (endpoint.to_string(), self.service_addresses(&service)?);
+        let given = endpoint.to_string();
+        let before = self.service_addresses(&service)?;
         // Do not re-register an existing instance, so that it keeps the settings made by operators.
         if !before.contains(&endpoint) {
             registry

@@ -235,7 +235,8 @@ impl AiResources {
             .select_version(key.kind, version, label)
             .cloned()
             .ok_or_else(|| {
-                let (kind, wanted) = (key.kind.as_str(), version.or(label).unwrap_or("latest"));
+                let kind = key.kind.as_str();
+                let wanted = version.or(label).unwrap_or("latest");
                 Error::NotFound(format!(
                     "{kind} {} has no version {wanted} that is available to clients",
                     key.name
@@ -273,7 +274,9 @@ impl AiResources {
             let before = self.require_resource(key)?;
             let mut after = Resource::clone(&before);
             let (value, contents) = change(&mut after).map_err(rejection_error)?;
-            let (applied, named, old) = (Arc::clone(&self.applied), key.clone(), Arc::clone(&before));
+            let applied = Arc::clone(&self.applied);
+            let named = key.clone();
+            let old = Arc::clone(&before);
             let after = run_blocking(move || applied.with_current_description(&named, &old, after)).await?;
             Ok((
                 value,
@@ -309,7 +312,8 @@ impl AiResources {
         contents: VersionContentChanges,
         caller: &Caller,
     ) -> Result<ReleaseResult> {
-        let (expected, releases) = (before.revision, &self.store.releases);
+        let expected = before.revision;
+        let releases = &self.store.releases;
         if contents.is_empty() && after.as_ref().map_or(expected == 0, |after| after == before) {
             return releases.execute(caller, Release::default()).await;
         }

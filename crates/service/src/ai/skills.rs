@@ -210,8 +210,10 @@ impl AiResources {
         let VersionContent::Skill(skill) = body else {
             return Ok(false);
         };
-        let (applied, skill) = (Arc::clone(&self.applied), Arc::clone(skill));
-        let (key, version) = (key.clone(), version.to_owned());
+        let applied = Arc::clone(&self.applied);
+        let skill = Arc::clone(skill);
+        let key = key.clone();
+        let version = version.to_owned();
         // An unreadable stored version counts as different, so that a new version can repair the skill.
         run_blocking(move || {
             applied
@@ -262,7 +264,9 @@ impl AiResources {
     ) -> Result<VersionContent> {
         self.store
             .check_write_permission(caller, &key.namespace, &key.name)?;
-        let (resources, key, version) = (Arc::clone(self), key.clone(), version.to_owned());
+        let resources = Arc::clone(self);
+        let key = key.clone();
+        let version = version.to_owned();
         let read = move || match key.kind {
             Kind::Prompt => resources.read_prompt(&key, &version).map(VersionContent::Prompt),
             Kind::Skill => {

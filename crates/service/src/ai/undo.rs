@@ -119,7 +119,8 @@ fn resource_key_from_record(record: &Record) -> Option<Key> {
 /// Reverts these changes, newest first, and returns the resulting prompt or skill, or the reason why it is left
 /// unchanged.
 fn revert(now: &Resource, changes: &[Record]) -> std::result::Result<Resource, UndoEffect> {
-    let (mut back, now_ms) = (now.clone(), clock::wall_ms());
+    let mut back = now.clone();
+    let now_ms = clock::wall_ms();
     for change in changes {
         let Some(VersionChange {
             version,

@@ -91,7 +91,8 @@ impl ReadIndexBatcher {
             if now.done >= moment.round {
                 return Ok(());
             }
-            let (is_late, succeed) = (clock::now() >= deadline, now.is_leader_responding());
+            let is_late = clock::now() >= deadline;
+            let succeed = now.is_leader_responding();
             if is_late && !succeed {
                 return Err(now.failed.unwrap_or(ReadError::NoLeader));
             }
@@ -187,7 +188,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn round_serves_only_callers_that_arrived_before_it() {
-        let (freshness, rounds) = (ReadIndexBatcher::default(), Cell::new(0));
+        let freshness = ReadIndexBatcher::default();
+        let rounds = Cell::new(0);
         let round = |_ends| async {
             rounds.set(rounds.get() + 1);
             tokio::task::yield_now().await;
@@ -253,7 +255,8 @@ mod tests {
     /// Simulates heavy load: each ReadIndex round takes longer than the callers' timeouts.
     #[tokio::test(start_paused = true)]
     async fn waiters_do_not_time_out_while_rounds_succeed() {
-        let (freshness, rounds) = (ReadIndexBatcher::default(), Cell::new(0));
+        let freshness = ReadIndexBatcher::default();
+        let rounds = Cell::new(0);
         let slow = |ends: Instant| {
             rounds.set(rounds.get() + 1);
             async move {
@@ -265,7 +268,8 @@ mod tests {
             freshness.wait_for_read_index(freshness.read_point(), clock::now() + 3 * short_timeout(), slow);
         assert_eq!(first.await, Ok(()));
         let all = (0..1_000).map(|number| {
-            let (freshness, slow) = (&freshness, &slow);
+            let freshness = &freshness;
+            let slow = &slow;
             async move {
                 tokio::time::sleep(Duration::from_millis(number)).await;
                 freshness

@@ -252,7 +252,8 @@ impl Readiness {
     /// Nothing is lost if the future is dropped.
     pub async fn run(&self, consensus: &Handle, read_timeout: Duration, committed: Index) {
         let started = clock::now();
-        let (mut applied, mut moved) = (consensus.applied(), started);
+        let mut applied = consensus.applied();
+        let mut moved = started;
         loop {
             // An empty node must not accept clients early: it may be about to join a cluster that has data.
             if consensus.applied().0 > 0 {
@@ -266,7 +267,8 @@ impl Readiness {
                 return self.set_up_to_date();
             }
             if consensus.applied() > applied {
-                (applied, moved) = (consensus.applied(), clock::now());
+                applied = consensus.applied();
+                moved = clock::now();
             }
             let leader = consensus.status().raft.leader;
             let until = match leader {

@@ -148,7 +148,8 @@ impl WallClock {
         let mut history = self.history.lock();
         let now = ClockReading::local();
         if seeded::is_enabled(Bug::ClockTrusted) {
-            let (verdict, trusted_ms) = (ClockStatus::Confirmed, Some(now.wall_ms));
+            let verdict = ClockStatus::Confirmed;
+            let trusted_ms = Some(now.wall_ms);
             return ClockCheck {
                 status: verdict,
                 trusted_ms,
@@ -207,7 +208,8 @@ impl ClockHistory {
             std::mem::replace(&mut self.last, now).extrapolate_ms(now.at),
             now.wall_ms,
         ) {
-            (self.jumped, self.undecided) = (Some(now.at), None);
+            self.jumped = Some(now.at);
+            self.undecided = None;
         }
         self.members
             .retain(|_, reading| now.at < reading.at + CLOCK_READING_AGE_MAX);

@@ -164,7 +164,8 @@ impl Admission {
         if !self.limits_connections.load(Relaxed) {
             return Ok(());
         }
-        let (address, place) = (slot.counted.address(), slot.counted.rank());
+        let address = slot.counted.address();
+        let place = slot.counted.rank();
         let verdict = self.controller.lock().admit_connection(address, place);
         if verdict != AdmissionDecision::Admit {
             self.record_decision(verdict, tally());
@@ -263,7 +264,8 @@ impl Admission {
         if cost == 0 {
             return;
         }
-        let (cost, now) = (u32::try_from(cost).unwrap_or(u32::MAX), clock::now());
+        let cost = u32::try_from(cost).unwrap_or(u32::MAX);
+        let now = clock::now();
         self.request_stats.add_request_cost(tally, cost, now);
         if self.is_overloaded() {
             self.controller

@@ -109,7 +109,8 @@ impl ExpensiveReadLimiter {
             .next_queued_position(&state)
             .and_then(|at| state.waiting.remove(at))
         {
-            let (limiter, amount) = (Arc::clone(self), ReadUsage { slots: 1, bytes });
+            let limiter = Arc::clone(self);
+            let amount = ReadUsage { slots: 1, bytes };
             state.replace_usage(address, ReadUsage::default(), amount);
             granted.push((
                 grant,
@@ -165,7 +166,8 @@ impl ExpensiveReadPermit {
     /// Releases the concurrency slot and keeps only `bytes` of memory. Call this once the response is built,
     /// or when it is streamed.
     pub fn shrink_to(&mut self, bytes: usize) {
-        let (address, new) = (self.address, ReadUsage { slots: 0, bytes });
+        let address = self.address;
+        let new = ReadUsage { slots: 0, bytes };
         let old = std::mem::replace(&mut self.amount, new);
         self.limiter
             .update_state(|state| state.replace_usage(address, old, new));
@@ -205,10 +207,8 @@ mod tests {
             std::iter::from_fn(|| try_acquire(&expensive, 1, LIST_RESERVATION_BYTES)).collect();
         assert_eq!(greedy.len(), 2);
         let _other = try_acquire(&expensive, 2, LIST_RESERVATION_BYTES).expect("a place is left for others");
-        let (mut earlier, mut later) = (
-            pin!(expensive.acquire(address(1), LIST_RESERVATION_BYTES)),
-            pin!(expensive.acquire(address(3), LIST_RESERVATION_BYTES)),
-        );
+        let mut earlier = pin!(expensive.acquire(address(1), LIST_RESERVATION_BYTES));
+        let mut later = pin!(expensive.acquire(address(3), LIST_RESERVATION_BYTES));
         assert!(earlier.as_mut().now_or_never().is_none() && later.as_mut().now_or_never().is_none());
         greedy.pop();
         let _later = later.await.expect("a place");

@@ -104,7 +104,8 @@ impl ClientRateLimits {
         if Arc::ptr_eq(&enforced.0, &documents) && enforced.1.contains(&clock::wall_ms()) {
             return;
         }
-        let (now_ms, all) = (clock::wall_ms(), self.all());
+        let now_ms = clock::wall_ms();
+        let all = self.all();
         let first_end_ms = all.iter().filter_map(|(_, limit)| limit.until_ms).min();
         *enforced = (documents, now_ms..first_end_ms.unwrap_or(i64::MAX));
         self.admission.set_limits(all);

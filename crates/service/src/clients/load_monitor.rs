@@ -82,7 +82,9 @@ impl LoadSample {
 impl Clients {
     /// Samples the load of this node, and applies changes to the client rate limits. Runs until its task is cancelled.
     pub async fn monitor_load(&self, backlog: impl Fn() -> Backlog) {
-        let (mut measured, mut worked, mut busy) = (clock::now(), busy_time_per_worker(), 0.0);
+        let mut measured = clock::now();
+        let mut worked = busy_time_per_worker();
+        let mut busy = 0.0;
         loop {
             let had_pressure = self.admission.is_overloaded();
             let due = measured
@@ -92,11 +94,13 @@ impl Clients {
                     NORMAL_SAMPLE_INTERVAL
                 };
             sleep_until(due).await;
-            let (now, worked_now) = (clock::now(), busy_time_per_worker());
+            let now = clock::now();
+            let worked_now = busy_time_per_worker();
             // Smooth the utilization: workers report their busy time in bursts, so a single interval is noisy.
             let part = worked_now.saturating_sub(worked).div_duration_f64(now - measured);
             busy = 0.6 * busy + 0.4 * part.min(2.0);
-            (measured, worked) = (now, worked_now);
+            measured = now;
+            worked = worked_now;
             let runtime = Handle::current().metrics();
             let sample = LoadSample {
                 timer_lag: now.saturating_duration_since(due),

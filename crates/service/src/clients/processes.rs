@@ -185,7 +185,8 @@ fn group_by_application(
 
 /// The application name that all of these connections share, if any.
 fn common_application(named: &[ConnectionWithAppName]) -> Option<&str> {
-    let (first, last) = (named.first()?, named.last()?);
+    let first = named.first()?;
+    let last = named.last()?;
     (first.run == last.run).then_some(&first.application)
 }
 

@@ -263,7 +263,8 @@ impl ClientRequestStats {
             is_write,
         } = *request;
         let cost = if is_write { WRITE_COST } else { 1 };
-        let (client, application) = (truncate(client), truncate(application));
+        let client = truncate(client);
+        let application = truncate(application);
         let key = self.hasher.hash_one((from, client, application));
         let minute = self.minute_index(now);
         let mut rows = self.lock_shard_for_key(key);
@@ -438,7 +439,8 @@ fn merge(lists: impl Iterator<Item = Vec<BusyClient>>) -> Vec<BusyClient> {
         if client.mostly == sum.mostly {
             sum.of_these += client.of_these;
         } else if client.of_these > sum.of_these {
-            (sum.mostly, sum.of_these) = (client.mostly, client.of_these);
+            sum.mostly = client.mostly;
+            sum.of_these = client.of_these;
         }
     }
     let mut all: Vec<_> = all.into_values().collect();
@@ -485,7 +487,8 @@ impl Clients {
 
     /// The clients that caused the most load during the last few minutes, across all nodes.
     pub async fn cluster_busiest_clients(&self) -> ClusterBusiestClients {
-        let (mut lists, mut silent) = (vec![self.local_busiest_clients()], Vec::new());
+        let mut lists = vec![self.local_busiest_clients()];
+        let mut silent = Vec::new();
         for (member, clients) in self.peers.query(&PeerQuery::Busiest {}).await {
             match clients {
                 Some(clients) => lists.push(clients),

@@ -22,7 +22,8 @@ pub struct CapacityGauges {
 impl CapacityGauges {
     /// The current usage of each capacity limit.
     pub fn usage(&self) -> Vec<LimitUsage> {
-        let (capacity, figures) = (&self.capacity, self.discovery.stats());
+        let capacity = &self.capacity;
+        let figures = self.discovery.stats();
         let usage = process::process_resource_usage().filter(|_| capacity.memory_bytes() > 0);
         let memory = usage.map(|usage| {
             LimitUsage::new(

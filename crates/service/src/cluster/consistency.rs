@@ -120,11 +120,13 @@ impl Cluster {
         let mut comparison = StateComparison::default();
         let mut lines = MemberConnections::new();
         let mut stood = BTreeSet::new();
-        let (mut clocks, mut replica) = (ClockSkewTracker::default(), ReplicaMonitor::new(clock::now()));
+        let mut clocks = ClockSkewTracker::default();
+        let mut replica = ReplicaMonitor::new(clock::now());
         loop {
             tokio::time::sleep(COMPARISON_INTERVAL).await;
             let status = self.log.consensus().status();
-            let (here, members) = (&status.identity, &status.raft.configuration);
+            let here = &status.identity;
+            let members = &status.raft.configuration;
             let at = self.indexes_to_query(&stood);
             let others = members.members.values().filter(|member| member.id != here.id);
             let responses = query_all_members(&self.peers.credentials, others, &mut lines, &at).await;
@@ -339,7 +341,8 @@ async fn query_all_members(
     let mut asking = JoinSet::new();
     for member in others.cloned() {
         let line = kept.remove(&member.id).filter(|(known, _)| *known == member);
-        let (credentials, question) = (credentials.clone(), question.clone());
+        let credentials = credentials.clone();
+        let question = question.clone();
         asking.spawn(async move {
             let line = match line {
                 Some((_, line)) => Some(line),

@@ -102,7 +102,8 @@ impl Cluster {
     /// Raft metrics in the format of r-nacos.
     pub fn raft_metrics(&self) -> RaftMetrics {
         let status = self.log.consensus().status();
-        let (raft, applied) = (&status.raft, self.log.consensus().applied());
+        let raft = &status.raft;
+        let applied = self.log.consensus().applied();
         let ids =
             |set: &std::collections::BTreeSet<raft::NodeId>| set.iter().map(|id| id.0).collect::<Vec<_>>();
         let configuration = &raft.configuration;

@@ -196,7 +196,8 @@ mod tests {
                 ..LoadSample::default()
             });
         }
-        let (hour, day) = (trends.points(false), trends.points(true));
+        let hour = trends.points(false);
+        let day = trends.points(true);
         assert_eq!(
             (hour.len(), hour[0].at_ms),
             (POINTS_PER_HOUR, DOWNSAMPLE_FACTOR as i64)

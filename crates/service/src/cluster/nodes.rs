@@ -177,10 +177,8 @@ fn plan_client_redirects(nodes: &[Node], factor: f64) -> Vec<RedirectInstruction
     loads.sort_by_key(|(clients, node)| (*clients, node.id));
     let total: usize = loads.iter().map(|(clients, _)| clients).sum();
     let average = total.checked_div(loads.len()).unwrap_or_default() as f64;
-    let (max, least) = (
-        (average * (1.0 + factor)) as usize,
-        (average * (1.0 - factor)) as usize,
-    );
+    let max = (average * (1.0 + factor)) as usize;
+    let least = (average * (1.0 - factor)) as usize;
     let full = loads.iter().rev().filter(|(clients, _)| *clients > max);
     let empty = loads.iter().filter(|(clients, _)| *clients < least);
     full.zip(empty)

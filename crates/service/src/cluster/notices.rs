@@ -123,7 +123,8 @@ impl Notices {
     pub async fn log_periodically(&self) {
         let mut logged: BTreeMap<Notice, i64> = BTreeMap::new();
         loop {
-            let (notices, now_ms) = (self.all(), clock::wall_ms());
+            let notices = self.all();
+            let now_ms = clock::wall_ms();
             logged.retain(|notice, _| notices.contains(notice));
             for notice in notices {
                 let is_due = logged
@@ -309,7 +310,8 @@ impl Notices {
 
 fn certificate_notice(one: &ActiveCertificate, has_authority: bool, now_ms: i64) -> Option<Notice> {
     let (ends, has_ended) = describe_expiry(one.certificate.validity?, now_ms)?;
-    let (file, subject) = (one.file.display(), &one.certificate.subject);
+    let file = one.file.display();
+    let subject = &one.certificate.subject;
     let next_step = match (one.is_authority, has_ended) {
         (false, false) => "renew the certificate; the new files are loaded without a restart",
         (false, true) => {

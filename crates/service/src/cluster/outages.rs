@@ -85,7 +85,8 @@ mod tests {
 
     #[test]
     fn outage_is_recorded_with_start_and_end_unless_short() {
-        let (silences, members) = (MemberOutages::default(), BTreeSet::from([2, 3]));
+        let silences = MemberOutages::default();
+        let members = BTreeSet::from([2, 3]);
         let check = |now_ms, connected: &[u64]| {
             silences.record(&members, &connected.iter().copied().collect(), now_ms);
         };

@@ -71,8 +71,11 @@ impl Cluster {
     ) {
         let best_peer = peers.iter().max_by_key(|peer| peer.applied).copied();
         self.update_replica_state(monitor, best_peer);
-        let (consensus, now, is_lagging) = (self.log.consensus(), clock::now(), self.readiness.is_lagging());
-        let (status, applied) = (consensus.status(), consensus.applied());
+        let consensus = self.log.consensus();
+        let now = clock::now();
+        let is_lagging = self.readiness.is_lagging();
+        let status = consensus.status();
+        let applied = consensus.applied();
         self.readiness
             .has_slow_disk
             .store(monitor.observe_disk(&status.raft, now), Relaxed);
@@ -88,7 +91,8 @@ impl Cluster {
         if !is_lagging || monitor.progress.0 != applied {
             monitor.progress = (applied, now);
         }
-        let (clock_status, mut condition) = (self.clock().status(), LeaderCondition::default());
+        let clock_status = self.clock().status();
+        let mut condition = LeaderCondition::default();
         condition.stalled_for = is_lagging.then(|| now - monitor.progress.1);
         match &clock_status {
             ClockStatus::Wrong(right) => condition.wrong_clock = Some((now - monitor.right_clock_at, right)),
@@ -125,7 +129,8 @@ impl Cluster {
         if seeded::is_enabled(Bug::NeverLagging) {
             return;
         }
-        let (status, applied) = (self.log.consensus().status(), self.log.consensus().applied());
+        let status = self.log.consensus().status();
+        let applied = self.log.consensus().applied();
         let has_leader = status.raft.leader.is_some();
         let seen = PeerObservation {
             applied,

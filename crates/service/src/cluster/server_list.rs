@@ -87,7 +87,8 @@ impl Cluster {
         if self.server_list.local_address.is_none() {
             return Ok(None);
         }
-        let (known, status) = (self.client_addresses(), self.log.consensus().status());
+        let known = self.client_addresses();
+        let status = self.log.consensus().status();
         let members = &status.raft.configuration.members;
         let address_of = |member| {
             known
@@ -123,8 +124,10 @@ impl Cluster {
         if self.server_list.local_address.is_none() {
             return;
         }
-        let (mut connected, mut waited_for) = (BTreeSet::new(), BTreeSet::new());
-        let (mut changed_at, mut asks_all_at) = (clock::now(), clock::now());
+        let mut connected = BTreeSet::new();
+        let mut waited_for = BTreeSet::new();
+        let mut changed_at = clock::now();
+        let mut asks_all_at = clock::now();
         loop {
             let status = self.log.consensus().status();
             let members = status.raft.configuration.members.values();
@@ -136,10 +139,13 @@ impl Cluster {
             living.retain(|id| others.iter().any(|member| member.id.0 == *id));
             let now = clock::now();
             if living != connected {
-                (connected, changed_at, asks_all_at) = (living, now, now);
+                connected = living;
+                changed_at = now;
+                asks_all_at = now;
             }
             if asks_all_at <= now {
-                (waited_for, asks_all_at) = (connected.clone(), now + QUERY_INTERVAL);
+                waited_for = connected.clone();
+                asks_all_at = now + QUERY_INTERVAL;
             } else if changed_at + RETRY_PERIOD <= now {
                 waited_for.clear();
             }

@@ -21,7 +21,9 @@ pub(super) fn inject_publish_bug(new: &mut PublishRequest<'_>) {
         new.cas_md5 = None;
     }
     if is_enabled(Bug::GrayIsFormal) {
-        (new.gray, new.beta_ips, new.tag) = (None, None, None);
+        new.gray = None;
+        new.beta_ips = None;
+        new.tag = None;
     }
     if is_enabled(Bug::ContentChanged) {
         let mut content = new.content.take().unwrap_or_default().replace('\r', "");

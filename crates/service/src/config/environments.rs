@@ -122,7 +122,11 @@ impl Configs {
         all.sort_unstable_by(|(stage, one), (other_stage, other)| {
             compare_by_name(one, other).then(stage.cmp(other_stage))
         });
-        let (mut same, mut differing, mut missing, mut unequal, mut unknown) = (0, 0, 0, 0, 0);
+        let mut same = 0;
+        let mut differing = 0;
+        let mut missing = 0;
+        let mut unequal = 0;
+        let mut unknown = 0;
         let mut shown = Vec::new();
         for places in all.chunk_by(|(_, one), (_, other)| compare_by_name(one, other).is_eq()) {
             let row = build_environment_row(places, namespaces);
@@ -160,7 +164,8 @@ fn build_environment_row(
     places: &[(usize, Arc<Entry>)],
     namespaces: &[(NamespaceId, VisibilityFilter)],
 ) -> EnvironmentRow {
-    let (mut cells, mut unreadable) = (Vec::with_capacity(namespaces.len()), Vec::new());
+    let mut cells = Vec::with_capacity(namespaces.len());
+    let mut unreadable = Vec::new();
     for (stage, (namespace, visible)) in namespaces.iter().enumerate() {
         let found = places.iter().find(|(place, _)| *place == stage);
         let is_hidden = |(_, entry): &(usize, Arc<Entry>)| {

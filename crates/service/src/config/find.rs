@@ -106,7 +106,8 @@ impl Configs {
     ) -> Result<Page<ConfigSearchHit>> {
         let order = |one: &Arc<Entry>, other: &Arc<Entry>| search.order.compare(one, other);
         let wanted = page.offset().saturating_add(page.size);
-        let (mut found, mut total) = (Vec::new(), 0);
+        let mut found = Vec::new();
+        let mut total = 0;
         for namespace in namespaces {
             let query = Query {
                 kinds: search.kinds.clone(),
@@ -149,10 +150,8 @@ fn first_matching_line(content: &[u8], looked_for: &SearchPattern) -> Option<Lin
     let found = looked_for.find_first_match(&content)?.start;
     let before = content.get(..found)?;
     let begin = before.rfind('\n').map_or(0, |end| end + 1);
-    let (number, line) = (
-        before.matches('\n').count(),
-        content.get(begin..)?.lines().next()?,
-    );
+    let number = before.matches('\n').count();
+    let line = content.get(begin..)?.lines().next()?;
     // For a long line, only the part around the match is shown.
     let at = found - begin;
     let from = line.floor_char_boundary(at.saturating_sub(SNIPPET_LENGTH_MAX / 2));

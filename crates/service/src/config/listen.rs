@@ -113,7 +113,8 @@ impl ListenedConfig {
     pub fn collect_valid(
         entries: impl IntoIterator<Item = Result<ListenedConfig>>,
     ) -> Result<Vec<ListenedConfig>> {
-        let (mut valid, mut first_error) = (Vec::new(), None);
+        let mut valid = Vec::new();
+        let mut first_error = None;
         for entry in entries {
             match entry {
                 Ok(entry) => valid.push(entry),
@@ -270,7 +271,9 @@ async fn wait_for_changes(
     }
     let stop = stopping.wait_for_signal();
     tokio::pin!(stop);
-    let (mut which, mut since, mut is_fresh) = (ItemSelection::All, None, false);
+    let mut which = ItemSelection::All;
+    let mut since = None;
+    let mut is_fresh = false;
     // Changed configs that the client may not read.
     let mut withheld = BTreeSet::new();
     loop {

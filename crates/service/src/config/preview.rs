@@ -57,7 +57,8 @@ impl Configs {
                 });
             found
         };
-        let (from, mut to) = (all(from, seen_from), all(to, seen_to));
+        let from = all(from, seen_from);
+        let mut to = all(to, seen_to);
         let mut equal = 0;
         let mut differences = BTreeMap::new();
         for (name, one) in from {

@@ -93,7 +93,8 @@ impl SecretStore<'_> {
         value: &str,
         converted: Option<&ConfigKey>,
     ) -> Result<SecretRelease> {
-        let (configs, mut warnings) = (self.0, Vec::new());
+        let configs = self.0;
+        let mut warnings = Vec::new();
         self.check_request(caller, id, value)?;
         let users = configs.state.versions_using_secret(id);
         if let Some(key) = converted {
@@ -200,10 +201,8 @@ impl SecretStore<'_> {
             pinned.map_or(value.len(), |version| version.value.plaintext_len())
         })?;
         let releases = &self.0.releases;
-        let (step, config) = (
-            Rotation::new(id, 0, None, 0).step(user, &self.0.authorship(caller)),
-            releases.visible_name(caller, user.key()),
-        );
+        let step = Rotation::new(id, 0, None, 0).step(user, &self.0.authorship(caller));
+        let config = releases.visible_name(caller, user.key());
         if let BatchStepOperation::Publish(publish) = step.change
             && let Some(warning) = releases
                 .syntax
@@ -219,7 +218,8 @@ impl SecretStore<'_> {
     /// the secret as literal text.
     async fn unused_secret_warnings(self, caller: &Caller, id: &SecretId) -> Result<Vec<String>> {
         let visible = self.permissions(caller).visibility_filter_or_empty(Kind::Config);
-        let (state, secret) = (Arc::clone(&self.0.state), id.clone());
+        let state = Arc::clone(&self.0.state);
+        let secret = id.clone();
         let literal = tokio::task::spawn_blocking(move || {
             let mut names = Vec::new();
             state.for_each(&Query::all(secret.namespace), &visible, |entry| {
@@ -248,7 +248,8 @@ impl SecretStore<'_> {
 
     /// Releases a new version of a secret to all configs that use it.
     async fn release_version(self, caller: &Caller, id: &SecretId, number: u64) -> Result<ReleaseResult> {
-        let (state, authorship) = (&self.0.state, self.0.authorship(caller));
+        let state = &self.0.state;
+        let authorship = self.0.authorship(caller);
         let rotation = Rotation::new(id, number, None, authorship.history_max);
         let mut nothing = ReleaseResult {
             is_dry_run: caller.release_options.is_dry_run,
@@ -283,7 +284,8 @@ impl SecretStore<'_> {
         if !caller.release_options.is_dry_run {
             return self.propose(caller, id, SecretEdit::Remove).await.map(drop);
         }
-        let (state, secret) = (Arc::clone(&self.0.state), id.clone());
+        let state = Arc::clone(&self.0.state);
+        let secret = id.clone();
         let is_in_use = tokio::task::spawn_blocking(move || state.is_secret_in_use(&secret)).await;
         match is_in_use
             .map_err(|error| Error::Internal(error.to_string()))?
@@ -352,10 +354,12 @@ impl SecretStore<'_> {
     /// # Errors
     /// The namespace does not exist, or the caller has no permission for any of its secrets.
     pub fn list(self, caller: &Caller, namespace: &NamespaceId) -> Result<SecretList> {
-        let (permissions, state) = (self.permissions(caller), &self.0.state);
+        let permissions = self.permissions(caller);
+        let state = &self.0.state;
         let visible = permissions.visibility_filter(Kind::Secret, Some(namespace))?;
         let visible_configs = permissions.visibility_filter_or_empty(Kind::Config);
-        let (secrets, versions) = (state.secrets(), state.versions_with_secrets());
+        let secrets = state.secrets();
+        let versions = state.versions_with_secrets();
         let mut users = BTreeMap::<&str, (Vec<_>, BTreeSet<_>)>::new();
         let mut open = state.proposals().map_err(table_read_error)?;
         open.retain(|it| {
@@ -409,7 +413,8 @@ impl SecretStore<'_> {
     }
 
     fn operator_warnings(self, listed: &NamespaceId) -> Vec<String> {
-        let (secrets, mut warnings) = (self.0.state.secrets(), self.0.releases.resolver.problems());
+        let secrets = self.0.state.secrets();
+        let mut warnings = self.0.releases.resolver.problems();
         let unlisted = secrets
             .namespaces()
             .into_iter()

@@ -25,7 +25,8 @@ impl Configs {
             .map_or(Ok(()), validate::namespace_id)
             .map_err(|invalid| Error::Illegal(invalid.to_string()))?;
         let namespace = namespace.map(NamespaceId::new);
-        let (mut kept, mut found) = (Vec::with_capacity(ids.len()), false);
+        let mut kept = Vec::with_capacity(ids.len());
+        let mut found = false;
         for id in ids {
             let key = self.keys_by_id(&[*id]).pop();
             let is_elsewhere = |namespace: &NamespaceId| {

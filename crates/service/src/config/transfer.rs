@@ -215,7 +215,8 @@ impl Configs {
         target: &ImportTarget,
     ) -> Result<TransferResult> {
         self.namespaces.get(target.namespace.as_public_str())?;
-        let (mut items, mut sources) = (Vec::new(), BTreeSet::new());
+        let mut items = Vec::new();
+        let mut sources = BTreeSet::new();
         for (id, group, data_id) in wanted {
             let Some(entry) = self.state.config_by_id(*id) else {
                 continue;
@@ -276,7 +277,8 @@ impl Configs {
         mut result: TransferResult,
         target: &ImportTarget,
     ) -> Result<TransferResult> {
-        let (caller, proposed) = (&target.caller, std::mem::take(&mut result.proposed));
+        let caller = &target.caller;
+        let proposed = std::mem::take(&mut result.proposed);
         result.released = self.releases.execute(caller, proposed).await?;
         Ok(result)
     }

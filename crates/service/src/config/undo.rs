@@ -177,7 +177,8 @@ impl Configs {
         let created = all
             .iter()
             .filter(|((key, name), it)| name.is_empty() && is_creation(it) && self.state.get(key).is_some());
-        let (created, mut kept) = (Vec::from_iter(created.map(|(it, _)| it.clone())), Vec::new());
+        let created = Vec::from_iter(created.map(|(it, _)| it.clone()));
+        let mut kept = Vec::new();
         for stable in created
             .into_iter()
             .filter(|_| self.state.has_feature(Feature::GrayRemoval))
@@ -210,10 +211,8 @@ impl Configs {
     ) -> Option<(NamespaceId, String)> {
         let mut subjects = BTreeSet::new();
         for change in changes {
-            let (key, name) = (
-                &change.key,
-                ai_config_owner(change.key.group(), &change.attributes)?,
-            );
+            let key = &change.key;
+            let name = ai_config_owner(change.key.group(), &change.attributes)?;
             let is_other = |now: Arc<Entry>| ai_config_owner(key.group(), &now.attributes) != Some(name);
             if self.state.get(key).is_some_and(is_other)
                 || !self.has_reference_permissions(caller, change, name)
@@ -264,7 +263,8 @@ impl Configs {
         reason: &str,
         mut times: ReleasesByLogIndex,
     ) -> Result<BTreeSet<u64>> {
-        let (mut of_others, mut newer) = (ReleasesByLogIndex::new(), Vec::<ConfigHistoryRow>::new());
+        let mut of_others = ReleasesByLogIndex::new();
+        let mut newer = Vec::<ConfigHistoryRow>::new();
         // For each config, select only the latest edit (`None`) and the latest rotation of each secret.
         let mut matched = BTreeSet::new();
         let read = self.state.for_each_history_row(namespace, |row| {
@@ -302,7 +302,8 @@ impl Configs {
         if times.is_empty() {
             times = of_others;
         }
-        let (mut ids, mut later_ms) = (BTreeSet::new(), None);
+        let mut ids = BTreeSet::new();
+        let mut later_ms = None;
         let author = times.last_key_value().map(|(_, (.., user))| user.clone());
         for (release, at_ms, _) in times
             .into_values()
@@ -324,8 +325,10 @@ impl Configs {
         namespace: Option<&NamespaceId>,
         ids: &BTreeSet<u64>,
     ) -> Result<(ChangesByVersion, RotatedSecrets)> {
-        let (mut results, mut rotated) = (BTreeMap::new(), RotatedSecrets::new());
-        let (mut found, mut newest) = (BTreeMap::new(), BTreeMap::new());
+        let mut results = BTreeMap::new();
+        let mut rotated = RotatedSecrets::new();
+        let mut found = BTreeMap::new();
+        let mut newest = BTreeMap::new();
         let read = self.state.for_each_history_row(namespace, |row| {
             if ids.first().is_none_or(|oldest| row.id.log_index() < *oldest) {
                 return ControlFlow::Break(());
@@ -403,7 +406,8 @@ impl Configs {
                 .collect(),
             ..it.clone()
         };
-        let (key, before) = (&change.key, (change.md5, unpinned(&change.attributes)));
+        let key = &change.key;
+        let before = (change.md5, unpinned(&change.attributes));
         let is_same = match &change.version {
             VersionSelector::Formal => self
                 .state

@@ -366,7 +366,8 @@ impl ConfigWatchState {
         entries: &mut [ListenedConfig],
         asked: ReadPoint,
     ) -> std::result::Result<(), TooManyWatches> {
-        let (watcher, mut updated) = (Arc::clone(self.watch.watcher()), Vec::new());
+        let watcher = Arc::clone(self.watch.watcher());
+        let mut updated = Vec::new();
         let mut batch = self.watch.batch();
         let result = entries.iter_mut().try_for_each(|entry| {
             self.withheld.remove(&entry.key);
@@ -552,7 +553,8 @@ async fn deliver_notifications(
     metrics: &metrics::ConfigPushMetrics,
     pushes: &metrics::PushOutcomeCounters,
 ) -> ClientUnresponsive {
-    let (mut outbox, mut in_flight) = (Outbox::default(), InFlightPushes::default());
+    let mut outbox = Outbox::default();
+    let mut in_flight = InFlightPushes::default();
     let mut reminders = RenotifySchedule::default();
     let mut guesses = watch
         .unreported
@@ -572,7 +574,8 @@ async fn deliver_notifications(
             }
         }
         pushes.retried.fetch_add(outbox.take_retry_count(), Relaxed);
-        let (rest_ends, reminds_at) = (outbox.next_deadline(), reminders.next_deadline());
+        let rest_ends = outbox.next_deadline();
+        let reminds_at = reminders.next_deadline();
         tokio::select! {
             due = watch.watcher.wait_for_changes() => {
                 watch.wait_for_listen_requests().await;
@@ -662,7 +665,8 @@ async fn enqueue_changes(
             }
         }
         ItemSelection::All => {
-            let (mut from, mut end) = (0, 1);
+            let mut from = 0;
+            let mut end = 1;
             while from < end {
                 {
                     let mut inner = watch.inner.lock();

@@ -23,10 +23,8 @@ impl SyncWorker {
     /// Compares prompts and skills between the two registries once.
     pub(super) async fn compare_all_resources(&self, client: &mut Client, product: Product) -> Result<()> {
         let namespaces = self.lock_sync_state().namespaces.clone();
-        let (mut failures, mut left) = (
-            Vec::new(),
-            vec![skipped_data::skipped_cluster_data(CopyOperation::Follow)],
-        );
+        let mut failures = Vec::new();
+        let mut left = vec![skipped_data::skipped_cluster_data(CopyOperation::Follow)];
         let mut with_secrets = Vec::new();
         for namespace in &namespaces {
             with_secrets.extend(self.sync_secrets(client, namespace).await?);
@@ -118,7 +116,8 @@ impl SyncWorker {
     /// labels and settings of an existing version. Existing content is never replaced, because prompts and skills have
     /// no history to preserve it.
     async fn copy_version(&self, client: &mut Client, mut copy: ExportedAiVersion) -> Result<()> {
-        let (resources, overwrites) = (&self.services.resources, self.task.is_read_only);
+        let resources = &self.services.resources;
+        let overwrites = self.task.is_read_only;
         match resources.differing_fields(&copy, copy.md5)? {
             Some(differences) if differences.is_empty() => return Ok(()),
             Some(differences) if !overwrites || differences.contains(&"content") => {

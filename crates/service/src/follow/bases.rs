@@ -124,7 +124,8 @@ impl Bases {
     }
 
     pub(crate) async fn load(self: &Arc<Self>, ranges: Vec<SyncKeyRange>) -> Result<BasesByItem> {
-        let (bases, mut found) = (Arc::clone(self), BTreeMap::new());
+        let bases = Arc::clone(self);
+        let mut found = BTreeMap::new();
         self.follow
             .read_tables(move |_| {
                 bases
@@ -144,7 +145,8 @@ impl Bases {
 
     /// Stores the bases that still have the expected revision. Returns their new revision if all do.
     pub(crate) async fn store(&self, updates: Vec<(SyncKey, ItemBase)>) -> Result<Option<u64>> {
-        let (follow, registry) = (&self.follow, self.registry().id);
+        let follow = &self.follow;
+        let registry = self.registry().id;
         if follow.has_registry_bases() || updates.is_empty() {
             return follow
                 .put_bases(

@@ -77,7 +77,9 @@ impl SyncedKind for RemoteConfigs {
     }
 
     async fn poll(&mut self, context: &mut SyncContext<ConfigKey>) -> Result<PollResult<ConfigKey>> {
-        let (client, mut changed, mut wants_list) = (context.pool.primary_client()?, Vec::new(), false);
+        let client = context.pool.primary_client()?;
+        let mut changed = Vec::new();
+        let mut wants_list = false;
         for namespace in &context.namespaces {
             let total = client.config_count(namespace.as_public_str()).await?;
             match self.compare_count(namespace, total) {
@@ -154,7 +156,8 @@ impl SyncedKind for RemoteConfigs {
             .sync_listed(&mut context.pool, backlog, listed, confirmed)
             .await;
         let mut report = follower.lock_report();
-        (report.configs, report.config_removals) = (backlog.equal.len() as u64, backlog.held);
+        report.configs = backlog.equal.len() as u64;
+        report.config_removals = backlog.held;
         drop(report);
         let remote = synced?
             .into_iter()

@@ -62,7 +62,9 @@ struct CheckState {
 impl SyncWorker {
     /// Runs the periodic verification of the registry sync until the future is dropped.
     pub(super) async fn run_consistency_checks(&self) {
-        let (mut check, mut next, mut rounds) = (CheckState::default(), clock::now(), 0);
+        let mut check = CheckState::default();
+        let mut next = clock::now();
+        let mut rounds = 0;
         loop {
             sleep(RECHECK_INTERVAL).await;
             let report = self.current_report();
@@ -119,7 +121,9 @@ impl SyncWorker {
                     .map(CheckTarget::Config),
             );
         }
-        let (all, product, mut asked) = (Vec::from_iter(all), check.pool.product, Vec::new());
+        let all = Vec::from_iter(all);
+        let product = check.pool.product;
+        let mut asked = Vec::new();
         for (client, part) in check.pool.distribute_work(&all, REMOTE_CHECK_CONCURRENCY) {
             asked.push(self.check_batch(client, product, part));
         }
@@ -217,7 +221,8 @@ impl SyncWorker {
             .hosts
             .into_iter();
         let ours = ours.map(|(endpoint, seen)| {
-            let (instance, healthy) = (seen.instance, seen.healthy);
+            let instance = seen.instance;
+            let healthy = seen.healthy;
             (endpoint, Registered { instance, healthy })
         });
         let mut ours: Vec<_> = ours.collect();

@@ -23,7 +23,8 @@ const RECHECKED_ITEMS_MAX: usize = 1_000;
 /// Returns `item: reason` for each item that has not been equal on both sides since this call.
 pub(super) async fn differences(parts: &Arc<SyncDependencies>, task: &SyncTask) -> Result<Vec<String>> {
     let mut context = SyncContext::new(open_worker(parts, task, None).await?);
-    let (worker, mut lines) = (Arc::clone(&context.worker), Vec::new());
+    let worker = Arc::clone(&context.worker);
+    let mut lines = Vec::new();
     list_namespaces(parts, task, &mut context, &mut lines).await?;
     if !task.is_read_only
         && let Some(reason) = worker

@@ -149,9 +149,11 @@ impl RegistrySync {
 /// All clients that are registered in the remote registry, subscribe to one of its services, or are otherwise connected
 /// to it.
 async fn remote_clients(follow: &RegistrySync, task: &SyncTask) -> Result<Vec<RemainingClient>> {
-    let (mut pool, noted) = (RemoteClientPool::default(), follow.stored_sync_records().await?);
+    let mut pool = RemoteClientPool::default();
+    let noted = follow.stored_sync_records().await?;
     pool.connect(task).await?;
-    let (product, client) = (pool.product, pool.primary_client()?);
+    let product = pool.product;
+    let client = pool.primary_client()?;
     let mut namespaces = BTreeSet::from_iter(task.namespaces.iter().cloned());
     if namespaces.is_empty() {
         let created = client.namespaces().await?;
@@ -159,7 +161,8 @@ async fn remote_clients(follow: &RegistrySync, task: &SyncTask) -> Result<Vec<Re
         let ids = created.into_iter().map(|one| one.id).chain(uncreated);
         namespaces.extend(ids.map(|id| NamespaceId::new(&id)));
     }
-    let (mut users, mut services) = (BTreeSet::new(), BTreeSet::new());
+    let mut users = BTreeSet::new();
+    let mut services = BTreeSet::new();
     for id in namespaces {
         let mut instances = client.all_services(id.as_public_str(), product).await?.instances;
         instances.retain(|one| {
@@ -336,7 +339,8 @@ impl SyncWorker {
             .instances_synced_to_remote()
             .map(|(service, _)| service)
             .collect();
-        let (services, product) = (Vec::from_iter(services), pool.product);
+        let services = Vec::from_iter(services);
+        let product = pool.product;
         let listed = self
             .read_remote_services(pool.primary_client()?, product, &services)
             .await?;

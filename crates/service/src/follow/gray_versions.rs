@@ -69,7 +69,8 @@ impl SyncWorker {
 
     /// Stops the local gray versions that were stopped remotely, and reports those that differ.
     pub(super) async fn compare_gray_versions(&self, pool: &mut RemoteClientPool) -> Result<()> {
-        let (state, mut failures) = (&self.services.configs.state, Vec::new());
+        let state = &self.services.configs.state;
+        let mut failures = Vec::new();
         for key in state.keys_with_gray_versions() {
             if !self.task.includes_namespace(&key.namespace_id()) {
                 continue;

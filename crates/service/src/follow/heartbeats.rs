@@ -53,10 +53,8 @@ impl SyncWorker {
         let product = pool.product;
         self.send_heartbeat_batch(pool.primary_client()?, product, first)
             .await?;
-        let (workers, mut sent) = (
-            others.len().div_ceil(HEARTBEATS_PER_CONNECTION).min(WORKERS_MAX),
-            Vec::new(),
-        );
+        let workers = others.len().div_ceil(HEARTBEATS_PER_CONNECTION).min(WORKERS_MAX);
+        let mut sent = Vec::new();
         for (client, part) in pool.distribute_work(others, workers) {
             sent.push(self.send_heartbeat_batch(client, product, part));
         }
@@ -114,10 +112,8 @@ impl SyncWorker {
             ),
             healthy: seen.healthy,
         };
-        let (id, mut copy) = (
-            service.namespace_id(),
-            to_full_instance(service, endpoint, &content),
-        );
+        let id = service.namespace_id();
+        let mut copy = to_full_instance(service, endpoint, &content);
         self.add_sync_marker(&mut copy);
         // Send no heartbeat for an unhealthy mirrored instance: it would become healthy again.
         if !(content.healthy && client.send_heartbeat(id.as_public_str(), &copy, product).await?) {

@@ -54,10 +54,8 @@ impl SyncedKind for RemoteServices {
 
     async fn list(context: &mut SyncContext<ServiceKey>) -> Result<RemoteServices> {
         let product = context.pool.product;
-        let (contact, client) = (
-            context.watch.connection_epoch(product),
-            context.pool.primary_client()?,
-        );
+        let contact = context.watch.connection_epoch(product);
+        let client = context.pool.primary_client()?;
         let mut theirs = RemoteServices::default();
         for id in &context.namespaces {
             // Read the service count before listing, so that the next count reveals services added during the
@@ -97,7 +95,8 @@ impl SyncedKind for RemoteServices {
     }
 
     async fn poll(&mut self, context: &mut SyncContext<ServiceKey>) -> Result<PollResult<ServiceKey>> {
-        let (client, mut changed) = (context.pool.primary_client()?, Vec::new());
+        let client = context.pool.primary_client()?;
+        let mut changed = Vec::new();
         for id in &context.namespaces {
             let count = client.service_count(id.as_public_str()).await?;
             if self.counts.insert(id.clone(), count) == Some(count) {
@@ -107,7 +106,8 @@ impl SyncedKind for RemoteServices {
             let names = listed.map(|one| ServiceKey::new(id, &one.group, &one.name));
             changed.extend(names.filter(|name| !self.services.contains_key(name)));
         }
-        let (now_ms, memory) = (context.worker.now_ms(), context.worker.lock_sync_state());
+        let now_ms = context.worker.now_ms();
+        let memory = context.worker.lock_sync_state();
         let expects_news = |name: &&ServiceKey| {
             memory
                 .services
@@ -128,7 +128,8 @@ impl SyncedKind for RemoteServices {
 
     async fn read(&mut self, context: &mut SyncContext<ServiceKey>, names: &[ServiceKey]) -> Result<()> {
         let product = context.pool.product;
-        let (session_id, mut asked) = (context.watch.connection_epoch(product), Vec::new());
+        let session_id = context.watch.connection_epoch(product);
+        let mut asked = Vec::new();
         for (client, part) in context.pool.distribute_work(names, WORKERS) {
             asked.push(context.worker.read_remote_services(client, product, part));
         }
@@ -214,7 +215,9 @@ impl RemoteServices {
     ) -> Vec<(ServiceKey, SyncPlan)> {
         let follower = &context.worker;
         let rules = follower.sync_rules(context.pool.product);
-        let (now_ms, nothing, mut plans) = (follower.now_ms(), RemoteService::default(), Vec::new());
+        let now_ms = follower.now_ms();
+        let nothing = RemoteService::default();
+        let mut plans = Vec::new();
         let mut memory = follower.lock_sync_state();
         memory.persistent.confirmed = memory.persistent.confirmed.max(confirmed);
         follower.has_persistent_lists.notify_one();
@@ -259,7 +262,8 @@ impl SyncWorker {
     pub(super) fn report_instance_removals(&self, update: impl FnOnce(&mut SyncState)) {
         let mut state = self.lock_sync_state();
         update(&mut state);
-        let (mirrors, persistent) = (state.mirror_removals, state.persistent_removals);
+        let mirrors = state.mirror_removals;
+        let persistent = state.persistent_removals;
         self.lock_report().instance_removals = PendingRemovals {
             waiting: mirrors.waiting + persistent.waiting,
             unconfirmed: mirrors.unconfirmed + persistent.unconfirmed,

@@ -118,15 +118,14 @@ impl SyncWorker {
             Some((SyncKey::Persistent(..), _)) => (SyncLoopKind::Persistent, INSTANCE_WORKERS),
             _ => (SyncLoopKind::Configs, WORKERS),
         };
-        let (groups, remote, is_stopped) = (
-            group_by_address(work),
-            &pool.remote_registry(),
-            &AtomicBool::new(false),
-        );
+        let groups = group_by_address(work);
+        let remote = &pool.remote_registry();
+        let is_stopped = &AtomicBool::new(false);
         let mut lanes = Vec::new();
         for (client, part) in pool.distribute_work(&groups, workers) {
             lanes.push(async move {
-                let (mut unstored, mut outage) = (Vec::new(), Ok(()));
+                let mut unstored = Vec::new();
+                let mut outage = Ok(());
                 for (key, (bases, permit)) in part.iter().flatten() {
                     if is_stopped.load(Ordering::Relaxed) {
                         break;
@@ -165,7 +164,8 @@ impl SyncWorker {
         key: &SyncKey,
         permit: Permit,
     ) -> Result<Attempt> {
-        let (bases, remote) = (self.bases.load_one(key).await?, pool.remote_registry());
+        let bases = self.bases.load_one(key).await?;
+        let remote = pool.remote_registry();
         let mut done = Box::pin(self.attempt(pool.primary_client()?, &remote, key, &bases, permit)).await?;
         self.bases
             .store(Vec::from_iter(done.base.take().map(|base| (key.clone(), base))))

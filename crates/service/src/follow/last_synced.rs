@@ -108,7 +108,8 @@ impl RegistrySync {
             named.ids.extend(aliases);
             return self.open_base(&named, |_| false).await.map(drop);
         }
-        let (mut base, id) = (self.load_last_synced_state().await?, named.id());
+        let mut base = self.load_last_synced_state().await?;
+        let id = named.id();
         base.retain(|entry| entry.registry != id && aliases.contains(&entry.registry));
         if base.is_empty() {
             return Ok(());
@@ -143,7 +144,8 @@ impl RegistrySync {
             {
                 return Err(Error::Invalid(report.halt_reason));
             }
-            let (revision, bases) = (self.state.applied_index().0, Bases::new(&self, named, None));
+            let revision = self.state.applied_index().0;
+            let bases = Bases::new(&self, named, None);
             let items = self.read_tables(move |_| {
                 let mut items = Vec::new();
                 bases.for_each(with_items.then_some(SyncKeyRange::All).as_slice(), |key, it| {

@@ -149,7 +149,8 @@ impl SyncWorker {
                 ));
                 let persistent = Arc::clone(&self);
                 tasks.spawn(async move { persistent.run_persistent_sync().await });
-                let (checking, seldom) = (Arc::clone(&self), Arc::clone(&self));
+                let checking = Arc::clone(&self);
+                let seldom = Arc::clone(&self);
                 tasks.spawn(async move { checking.run_consistency_checks().await });
                 tasks.spawn(async move { seldom.run_periodic_sync().await });
                 tokio::select! {

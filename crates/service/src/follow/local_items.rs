@@ -110,7 +110,9 @@ impl SyncDependencies {
     /// Saves remote content in the local history, by publishing it as a gray version that matches no client and
     /// removing it again.
     pub(super) async fn save_overwritten(&self, it: Config, address: &str) -> engine::error::Result<()> {
-        let (key, caller, configs) = (it.name.config_key(), Caller::registry_sync(), &self.configs);
+        let key = it.name.config_key();
+        let caller = Caller::registry_sync();
+        let configs = &self.configs;
         let attributes = it.attributes.to_stored_attributes(key.data_id());
         let message = format!("{CONFLICT_MESSAGE_PREFIX}{address}");
         let new = PublishRequest {
@@ -186,13 +188,16 @@ impl SyncWorker {
         value: Option<Item>,
         guard: SyncGuard,
     ) -> Result<bool> {
-        let (key, expected) = (guard.key.clone(), guard.expected.clone());
+        let key = guard.key.clone();
+        let expected = guard.expected.clone();
         let (caller, unstored) = self.bases.guarded(&Caller::registry_sync(), guard);
         if unstored.is_some() && self.services.local_print(&key) != expected {
             return Ok(false);
         }
-        let (configs, registry) = (&self.services.configs, &self.services.registry);
-        let (namespaces, md5) = (&self.services.namespaces, expected.map(|it| it.md5));
+        let configs = &self.services.configs;
+        let registry = &self.services.registry;
+        let namespaces = &self.services.namespaces;
+        let md5 = expected.map(|it| it.md5);
         let done = match (key, value) {
             (SyncKey::Config(key), Some(Item::Config(it))) => {
                 let publication = self

@@ -23,7 +23,8 @@ const PASS_DELAY_FACTOR: u32 = 9;
 impl SyncWorker {
     /// Periodically syncs the data that has no change notifications, until the future is dropped.
     pub(super) async fn run_periodic_sync(&self) {
-        let (mut pool, mut last_verified) = (RemoteClientPool::default(), None);
+        let mut pool = RemoteClientPool::default();
+        let mut last_verified = None;
         loop {
             let started = clock::now();
             let pause = match self.run_periodic_sync_pass(&mut pool, &mut last_verified).await {
@@ -59,7 +60,8 @@ impl SyncWorker {
             self.lock_sync_state()
                 .set_failures(FailureCategory::GrayVersions, vec![failure]);
         }
-        let (product, client) = (pool.product, pool.primary_client()?);
+        let product = pool.product;
+        let client = pool.primary_client()?;
         if self.task.is_read_only {
             self.copy_attributes(client).await?;
         } else if self.services.follow.has_registry_bases() {

@@ -108,10 +108,8 @@ impl SyncWorker {
             sync.pool.connect(&self.task).await?;
         }
         // A list from before the last write would show its instance as deleted, which counts towards a mass deletion.
-        let (remote, held) = (
-            sync.pool.remote_registry(),
-            BTreeSet::from_iter(sync.backlog.removals()),
-        );
+        let remote = sync.pool.remote_registry();
+        let held = BTreeSet::from_iter(sync.backlog.removals());
         for it in &mut listed {
             if it.prints.remote.is_none()
                 && it.bases.own.synced.is_some()

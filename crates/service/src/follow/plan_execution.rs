@@ -99,7 +99,8 @@ impl SyncWorker {
     }
 
     async fn apply_local_changes(&self, service: &ServiceKey, plan: &SyncPlan) -> Result<()> {
-        let (registry, caller) = (&self.services.registry, Caller::registry_sync());
+        let registry = &self.services.registry;
+        let caller = Caller::registry_sync();
         if !plan.health.is_empty() {
             let health = Vec::from_iter(
                 plan.health
@@ -129,7 +130,8 @@ impl SyncWorker {
             // Wait for heartbeats in flight, which would register the removed instance again.
             drop(self.locks.heartbeats.write().await);
         }
-        let (product, mut asked) = (pool.product, Vec::new());
+        let product = pool.product;
+        let mut asked = Vec::new();
         for (client, part) in pool.distribute_work(&plans, WORKERS) {
             asked.push(self.send_remote_writes(client, product, part));
         }
@@ -145,7 +147,8 @@ impl SyncWorker {
     ) -> Result<Vec<InstanceSyncRecordChange>> {
         let mut ended = Vec::new();
         for (service, plan) in plans {
-            let (mut failure, mut staying) = (None, Vec::new());
+            let mut failure = None;
+            let mut staying = Vec::new();
             for write in &plan.writes {
                 let result = self.send_remote_write(client, product, service, write).await;
                 if let Err(error) = isolate_item_failure(result)? {

@@ -126,10 +126,8 @@ pub(super) async fn preview(
             .extend(context.namespaces.iter().cloned());
     }
     let worker = Arc::clone(&context.worker);
-    let (namespaces, configs) = (
-        worker.namespace_bases().await?,
-        worker.list_configs(&theirs, None).await?,
-    );
+    let namespaces = worker.namespace_bases().await?;
+    let configs = worker.list_configs(&theirs, None).await?;
     let (instances, copies_there) = list_all_instances(&mut context.for_other_resource_kind()).await?;
     worker.preview_namespaces(&created_there, &namespaces, &mut preview);
     preview.has_base = namespaces.values().any(|it| it.synced.is_some());
@@ -192,18 +190,18 @@ async fn select_bases(
 pub(super) async fn list_all_instances(
     context: &mut SyncContext<ServiceKey>,
 ) -> Result<(Vec<Listed>, usize)> {
-    let (theirs, worker) = (RemoteServices::list(context).await?, &context.worker);
+    let theirs = RemoteServices::list(context).await?;
+    let worker = &context.worker;
     let mut ours = worker.list_local_services();
     ours.retain(|name, _| worker.task.includes_namespace(&name.namespace_id()));
     for name in theirs.services.keys() {
         ours.entry(name.clone()).or_default();
     }
-    let (rules, now_ms, nothing) = (
-        worker.sync_rules(context.pool.product),
-        worker.now_ms(),
-        RemoteService::default(),
-    );
-    let (mut lists, mut mirrors) = (PersistentLists::default(), 0);
+    let rules = worker.sync_rules(context.pool.product);
+    let now_ms = worker.now_ms();
+    let nothing = RemoteService::default();
+    let mut lists = PersistentLists::default();
+    let mut mirrors = 0;
     lists.confirmed = Some(0);
     for (name, local) in &ours {
         let remote = theirs.services.get(name).unwrap_or(&nothing);
@@ -304,7 +302,8 @@ impl SyncWorker {
     }
 
     fn preview_item(&self, it: &Listed, preview: &mut Preview) {
-        let (decision, item) = (self.predict(it), it.key.to_string());
+        let decision = self.predict(it);
+        let item = it.key.to_string();
         let is_merged = self.is_mapping_conflict(&it.key, it.prints.map(Option::as_ref), &decision);
         if decision.base.undecided.is_some() {
             preview

@@ -119,7 +119,8 @@ impl RemoteConfigs {
             let Some(newer) = newer.lists.get(id) else {
                 continue;
             };
-            (list.unlisted_count, list.unexplained) = (newer.unlisted_count, 0);
+            list.unlisted_count = newer.unlisted_count;
+            list.unexplained = 0;
             let changed = newer
                 .md5s
                 .iter()

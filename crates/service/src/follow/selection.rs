@@ -199,7 +199,9 @@ impl SyncWorker {
         confirmed: Option<u64>,
         product: Product,
     ) -> Result<Vec<Work>> {
-        let (mut work, mut missing, mut held) = (Vec::new(), Sides::<Vec<_>>::default(), BTreeMap::new());
+        let mut work = Vec::new();
+        let mut missing = Sides::<Vec<_>>::default();
+        let mut held = BTreeMap::new();
         let mut settled_bases = BTreeMap::new();
         let kept = backlog.equal.len()
             + changed

@@ -64,7 +64,8 @@ impl SyncDependencies {
                     remote_configs: configs,
                     distrusted,
                 } = Box::pin(preview(&self, &mut task, options)).await?;
-                let (url, writes) = (task.redacted_url(), planned.there.len());
+                let url = task.redacted_url();
+                let writes = planned.there.len();
                 tracing::info!(
                     url,
                     writes,

@@ -146,7 +146,8 @@ async fn run_sync_round<S: SyncedKind>(context: &mut SyncContext<S::Key>, confir
     let client = context.pool.connect(&worker.task).await?;
     worker.verify_sync_ownership(client).await?;
     context.namespaces = worker.sync_namespaces(&mut context.pool).await?;
-    let (started, began_ms) = (clock::now(), clock::wall_ms());
+    let started = clock::now();
+    let began_ms = clock::wall_ms();
     let mut subject = S::list(context).await?;
     let took = started.elapsed();
     subject.watch_all(&context.watch);
@@ -161,7 +162,8 @@ async fn run_sync_round<S: SyncedKind>(context: &mut SyncContext<S::Key>, confir
         watch: Arc::clone(&context.watch),
         namespaces: context.namespaces.clone(),
     };
-    let (relisting, (lists, newer)) = (RelistSchedule::default(), mpsc::channel(1));
+    let relisting = RelistSchedule::default();
+    let (lists, newer) = mpsc::channel(1);
     tokio::select! {
         ended = Box::pin(sync_incrementally(&mut subject, context, newer, &relisting)) => ended,
         ended = Box::pin(relist_periodically::<S>(for_lists, lists, took, &relisting)) => ended.map(|never| match never {}),
@@ -195,9 +197,11 @@ async fn sync_incrementally<S: SyncedKind>(
     mut lists: Receiver<Result<S>>,
     relisting: &RelistSchedule,
 ) -> Result<()> {
-    let (follower, watch) = (Arc::clone(&context.worker), Arc::clone(&context.watch));
+    let follower = Arc::clone(&context.worker);
+    let watch = Arc::clone(&context.watch);
     let here = S::local_changes(&follower.services.follow.changes);
-    let (mut listed, mut next_poll) = (clock::now(), clock::now() + POLL_INTERVAL);
+    let mut listed = clock::now();
+    let mut next_poll = clock::now() + POLL_INTERVAL;
     loop {
         let newer = tokio::select! {
             Some(newer) = lists.recv() => Some(newer?),
@@ -216,7 +220,8 @@ async fn sync_incrementally<S: SyncedKind>(
         };
         if let Some(newer) = newer {
             changed.extend(subject.differences(newer));
-            (scope, listed) = (ComparisonScope::Listed(0), clock::now());
+            scope = ComparisonScope::Listed(0);
+            listed = clock::now();
         }
         let mut due = Vec::new();
         if clock::now() >= next_poll {
@@ -230,7 +235,8 @@ async fn sync_incrementally<S: SyncedKind>(
                 relisting.request();
             }
             changed.extend(polled.changed);
-            (due, next_poll) = (polled.due, clock::now() + POLL_INTERVAL);
+            due = polled.due;
+            next_poll = clock::now() + POLL_INTERVAL;
         }
         changed.sort_unstable();
         changed.dedup();

@@ -185,7 +185,8 @@ impl SyncWorker {
             // Copy nothing until the remote cluster ID is stored, so that the next leader can verify it.
             let _reporting = self.locks.reporting.lock().await;
             let mut report = self.current_report();
-            (report.kept.site, report.kept.restored) = (id, None);
+            report.kept.site = id;
+            report.kept.restored = None;
             self.store_report(&report).await?;
             self.lock_report().kept = report.kept;
             return Ok(());

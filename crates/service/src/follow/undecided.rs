@@ -196,7 +196,8 @@ impl RegistrySync {
                     return Err(Error::NotFound(format!("{name} is not undecided")));
                 }
             }
-            let (count, mut updates) = (items.len(), BTreeMap::<_, Vec<_>>::new());
+            let count = items.len();
+            let mut updates = BTreeMap::<_, Vec<_>>::new();
             for UndecidedBase {
                 registry: id,
                 key,

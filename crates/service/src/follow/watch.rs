@@ -115,7 +115,8 @@ impl<K: WatchableKey> RemoteChangeWatcher<K> {
 
     /// Maintains the gRPC watch connections to the remote registry until the future is dropped.
     pub(super) async fn run(self: Arc<Self>, task: SyncTask) {
-        let (mut pool, mut is_logged) = (RemoteClientPool::default(), false);
+        let mut pool = RemoteClientPool::default();
+        let mut is_logged = false;
         loop {
             let Err(error) = self.maintain_connections(&mut pool, &task).await;
             if self.is_connected.swap(false, Ordering::AcqRel) {

@@ -115,7 +115,8 @@ impl SyncWorker {
         if task.phase == SyncPhase::Running {
             report.displaced_by.clear();
         } else {
-            (report.differences, report.difference_count) = (Vec::new(), 0);
+            report.differences = Vec::new();
+            report.difference_count = 0;
         }
         Some(Arc::new(SyncWorker {
             services: Arc::clone(parts),

@@ -49,7 +49,8 @@ impl Access {
             true => "kept the existing password of the local user".to_owned(),
             false => String::new(),
         });
-        let (user, hash) = (it.user.as_str().into(), password.clone());
+        let user = it.user.as_str().into();
+        let hash = password.clone();
         let (outcome, edit) = match options.decide_step(differences) {
             ImportStep::Skip(done) => return Ok(done),
             ImportStep::Write(Outcome::Created) => {

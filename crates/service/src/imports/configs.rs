@@ -66,7 +66,8 @@ impl Configs {
 
     /// Whether the beta version of a config was last published by an import.
     pub(super) async fn is_imported_beta(&self, key: &ConfigKey) -> Result<bool> {
-        let (state, key) = (Arc::clone(&self.state), key.clone());
+        let state = Arc::clone(&self.state);
+        let key = key.clone();
         let page = PageRequest {
             number: 1,
             size: SCANNED_CHANGES_MAX,

@@ -216,7 +216,8 @@ impl ImportJobs {
             user = options.caller.user(),
             "import started"
         );
-        let (importer, node) = (Arc::clone(&self.importer), Arc::clone(&self.node));
+        let importer = Arc::clone(&self.importer);
+        let node = Arc::clone(&self.node);
         Ok((Arc::clone(&job), async move {
             let done = tokio::select! {
                 () = job.cancelled.wait_for_signal() => None,
@@ -315,7 +316,8 @@ impl ImportJob {
         let (follow, Some(named)) = (&importer.sync.follow, &mut options.registry) else {
             return Ok(options);
         };
-        let (mut base, mut resembles) = (follow.load_last_synced_state().await?, Vec::new());
+        let mut base = follow.load_last_synced_state().await?;
+        let mut resembles = Vec::new();
         base.retain(|it| {
             it.registry != named.id() && wanted.includes_namespace(it.key.namespace_id().as_str())
         });

@@ -98,7 +98,8 @@ impl ServiceRegistry {
         may_await: bool,
         options: &ImportOptions,
     ) -> Result<ItemImportResult> {
-        let (service, ephemeral) = (parse_service_key(&it.name)?, it.ephemeral);
+        let service = parse_service_key(&it.name)?;
+        let ephemeral = it.ephemeral;
         let (mut wanted, mut notes) = self.supported_settings(it)?;
         let here = self
             .describe(&service)
@@ -219,7 +220,8 @@ impl ServiceRegistry {
         it: Instance,
         options: &ImportOptions,
     ) -> Result<ItemImportResult> {
-        let (service, healthy) = (parse_service_key(&it.name)?, it.healthy);
+        let service = parse_service_key(&it.name)?;
+        let healthy = it.healthy;
         let (endpoint, instance) = self.validate_instance(it)?;
         let here = self.instance(&service, &endpoint).ok();
         let differences =

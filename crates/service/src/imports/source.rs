@@ -134,10 +134,8 @@ impl ImportSource {
             )))),
             #[cfg(feature = "mysql")]
             DataLocation::Mysql(url) => {
-                let (source, mut logged) = (
-                    ImportSource(ImportSourceKind::Mysql(url.clone(), options()?)),
-                    String::new(),
-                );
+                let source = ImportSource(ImportSourceKind::Mysql(url.clone(), options()?));
+                let mut logged = String::new();
                 let waiting = migration::mysql::wait_until_initialized(url.expose(), |reason| {
                     if reason != logged {
                         tracing::warn!("waiting for {source}: {reason}");

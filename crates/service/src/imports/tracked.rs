@@ -124,7 +124,9 @@ impl Importer {
             return self.write_item(item, options).await;
         };
         let mut bases = tracking.known.get(&key).cloned().unwrap_or_default();
-        let (mut local, mut revision, mut notes) = (self.sync.local_item(&key), None, Vec::new());
+        let mut local = self.sync.local_item(&key);
+        let mut revision = None;
+        let mut notes = Vec::new();
         match &mut item {
             Item::Namespace(it)
                 if it.is_implicit && local.is_none() && bases.own.revision > 0 && !options.ignores_base =>

@@ -6,7 +6,8 @@ use engine::metrics::{MetricsWriter, names};
 impl Services {
     /// Adds `nacos_monitor` and the durations of requests. Queues that exist only in a Java server are shown as empty.
     pub(super) fn render_nacos_metrics(&self, page: &mut MetricsWriter) {
-        let (http, grpc) = (&self.operation.metrics.http, &self.operation.metrics.grpc);
+        let http = &self.operation.metrics.http;
+        let grpc = &self.operation.metrics.grpc;
         let reads =
             http.requests_for_route("GET", "/v1/cs/configs") + grpc.requests_of_type("ConfigQueryRequest");
         let writes =

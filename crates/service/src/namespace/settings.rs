@@ -48,7 +48,8 @@ pub struct SettingsChange {
 impl Services {
     /// The settings of each namespace in which the caller has any read permission.
     pub fn namespace_settings(&self, permissions: &CallerPermissions) -> Vec<NamespaceSettingsView> {
-        let (documents, rules) = (self.settings_documents(), self.configs.state.approval_rules());
+        let documents = self.settings_documents();
+        let rules = self.configs.state.approval_rules();
         let readable = self
             .namespaces
             .all()

@@ -343,7 +343,8 @@ impl NamingClient {
     /// Removes the instances of the connection. If there are many, all but the first batch are removed in the
     /// background, so that other tasks do not wait for the registry lock.
     fn remove_instances(&self) {
-        let (discovery, id) = (Arc::clone(&self.discovery), Arc::clone(&self.id));
+        let discovery = Arc::clone(&self.discovery);
+        let id = Arc::clone(&self.id);
         let some = move || {
             discovery.update_registry(|registry, now_ms| {
                 registry.disconnect_incrementally(now_ms, &id, REMOVAL_BATCH_SIZE)

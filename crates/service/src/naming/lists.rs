@@ -65,7 +65,8 @@ impl ServiceFilter {
     /// Returns a predicate that matches the name and group of a service.
     pub fn name_predicate(&self) -> impl Fn(&ServiceKey) -> bool {
         let part = |text| NameMatcher::new(text, self.ignores_case);
-        let (name, group) = (part(&self.name), part(&self.group));
+        let name = part(&self.name);
+        let group = part(&self.group);
         move |service| name.matches(service.name()) && group.matches(service.group())
     }
 
@@ -193,7 +194,8 @@ impl ServiceRegistry {
                 (registry.listed_count_in_namespace(namespace), shown.collect())
             });
         }
-        let (mut count, mut found) = (0, Vec::new());
+        let mut count = 0;
+        let mut found = Vec::new();
         let is_named = wanted.name_predicate();
         let instance = NameMatcher::new(&wanted.instance, wanted.ignores_case);
         self.scan(namespace, |registry, service| {
@@ -251,7 +253,8 @@ impl ServiceRegistry {
         let mut last: Option<ServiceKey> = None;
         loop {
             let (seen, next) = self.discovery.with_registry(|registry, _| {
-                let (mut seen, mut next) = (0, None);
+                let mut seen = 0;
+                let mut next = None;
                 for service in registry
                     .listed_services_after_key(namespace, last.as_ref())
                     .take(SCAN_BATCH_SIZE)
@@ -440,7 +443,8 @@ impl NameMatcher<'_> {
 /// escaped character.
 fn expand_wildcards(text: &str) -> String {
     let mut expression = String::with_capacity(text.len() + 8);
-    let (mut may_repeat, mut is_escaped) = (false, false);
+    let mut may_repeat = false;
+    let mut is_escaped = false;
     for character in text.chars() {
         if character == '*' && !may_repeat {
             expression.push('.');

@@ -182,7 +182,8 @@ impl UnavailableServiceList {
     fn set_outage_details(&mut self, service: &ServiceKey, count: usize, configs: Vec<ConfigKey>) {
         let number = self.numbers.get(service);
         if let Some(lost) = number.and_then(|number| self.services.get_mut(number)) {
-            (lost.subscribers, lost.configs) = (Some(count), configs);
+            lost.subscribers = Some(count);
+            lost.configs = configs;
         }
     }
 }
@@ -380,10 +381,8 @@ mod tests {
             all.map(|loss| (loss.lost.service.name().to_owned(), loss.end.map(|(_, how)| how)))
                 .collect()
         };
-        let (b, d) = (
-            ("b".to_owned(), Some(OutageResolution::Dismissed)),
-            ("d".to_owned(), None),
-        );
+        let b = ("b".to_owned(), Some(OutageResolution::Dismissed));
+        let d = ("d".to_owned(), None);
         let a = ("a".to_owned(), Some(OutageResolution::Recovered));
         assert_eq!(told(0, 30 + RECONNECT_GRACE_MS), [d.clone(), b.clone(), a]);
         assert_eq!(told(5, 30 + RECONNECT_GRACE_MS), [d.clone(), b]);

@@ -48,7 +48,8 @@ impl Subscribers {
             self.registry.discovery.with_registry(|registry, _| {
                 let (connections, kept) = registry.connection_counts();
                 let own = registry.local_record_count();
-                let (services, instances) = (registry.listed_service_count(), registry.instance_count());
+                let services = registry.listed_service_count();
+                let instances = registry.instance_count();
                 (services, instances, connections, kept, own)
             });
         let mut of_services = Vec::new();

@@ -41,7 +41,8 @@ impl Subscribers {
 
     /// Returns this node's statistics of these services, for [`PeerQuery::ServiceNotes`].
     pub(crate) fn local_service_stats(&self, services: &[ServiceKey]) -> Vec<ServiceStats> {
-        let (wall_ms, now) = (clock::wall_ms(), clock::now());
+        let wall_ms = clock::wall_ms();
+        let now = clock::now();
         let note = |service: &ServiceKey| {
             let over_grpc = self.naming_push.service_subscribers(service).len();
             let over_udp = self.udp_push.service_subscribers(now, service).len();

@@ -108,7 +108,8 @@ impl Proposals {
         let Some(now_ms) = wall_clock.trusted_now_ms() else {
             return Ok(());
         };
-        let (mut result, mut waiting) = (Ok(()), Vec::new());
+        let mut result = Ok(());
+        let mut waiting = Vec::new();
         for proposal in timed {
             let Some(due_ms) = proposal.scheduled_time_ms().filter(|due_ms| *due_ms <= now_ms) else {
                 break;
@@ -131,7 +132,8 @@ impl Proposals {
     /// Publishes a proposal, or records in the proposal why it was rejected. After an error, the proposal remains
     /// scheduled.
     async fn publish_now(&self, proposal: &Proposal, late_ms: i64) -> Result<()> {
-        let (id, revision) = (proposal.id, proposal.revision);
+        let id = proposal.id;
+        let revision = proposal.revision;
         let Err(error) = self.try_to_publish(proposal, late_ms).await else {
             tracing::info!(proposal = id, "published scheduled proposal");
             return Ok(());

@@ -55,7 +55,8 @@ impl Proposals {
     /// # Errors
     /// Reading from storage fails.
     pub async fn list(&self, caller: &Caller, id: Option<u64>) -> Result<Vec<ListedProposal>> {
-        let (access, caller) = (Arc::clone(&self.access), caller.clone());
+        let access = Arc::clone(&self.access);
+        let caller = caller.clone();
         self.read_storage(move |state| {
             let mut found = match id {
                 Some(id) => Vec::from_iter(state.proposal(id)?),
@@ -202,7 +203,8 @@ fn is_changed_by_others(state: &Reader, proposal: &Proposal, user: &str) -> Read
     if proposal.revision == proposal.id || is_newer {
         return Ok(proposal.revision != proposal.id);
     }
-    let (mut is_changed, mut rows) = (true, 0);
+    let mut is_changed = true;
+    let mut rows = 0;
     state.for_each_audit_row(None, |_, record| {
         rows += 1;
         let is_about_it = Record::parse_proposal_id(&record.target).is_some_and(|(id, _)| id == proposal.id);
@@ -220,8 +222,11 @@ fn is_changed_by_others(state: &Reader, proposal: &Proposal, user: &str) -> Read
 /// The non-user clients that have changed configs of a namespace within 30 days; these programs would fail
 /// under an approval rule. Maps token names, or addresses of anonymous clients, to their numbers of changes.
 fn automated_writers(state: &Reader, namespace: &NamespaceId) -> ReadResult<BTreeMap<String, u64>> {
-    let (directory, since_ms) = (state.access_directory(), clock::wall_ms() - LOOKBACK_MS);
-    let (begin, mut found, mut rows) = (format!("{}:", namespace.as_public_str()), BTreeMap::new(), 0);
+    let directory = state.access_directory();
+    let since_ms = clock::wall_ms() - LOOKBACK_MS;
+    let begin = format!("{}:", namespace.as_public_str());
+    let mut found = BTreeMap::new();
+    let mut rows = 0;
     state.for_each_audit_row(None, |_, record| {
         rows += 1;
         if record.at_ms < since_ms || rows > SCANNED_ROWS_MAX {

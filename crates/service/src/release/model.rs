@@ -46,7 +46,8 @@ impl ValidatedPublish {
 
     /// Pins exactly these secret versions. If there are none, secret references in the content stay literal text.
     pub(crate) fn with_secrets(mut self, requests: Vec<PinRequest>) -> ValidatedPublish {
-        (self.publish.secrets, self.references) = (requests, References::Planned);
+        self.publish.secrets = requests;
+        self.references = References::Planned;
         self
     }
 
@@ -198,7 +199,8 @@ impl Release {
 
     /// Splits a large release into parts that fit one log entry each.
     pub(crate) fn into_parts(self) -> Vec<Release> {
-        let (mut parts, mut bytes) = (Vec::<Release>::new(), 0);
+        let mut parts = Vec::<Release>::new();
+        let mut bytes = 0;
         for (position, step) in self.steps.into_iter().enumerate() {
             let size = match &step.change {
                 BatchStepOperation::Publish(publish) => publish.content.len(),

@@ -22,7 +22,8 @@ impl Releases {
         rotation: &Rotation,
         mut authorship: Authorship,
     ) -> Result<ReleaseResult> {
-        let (id, options) = (rotation.secret(), &caller.release_options);
+        let id = rotation.secret();
+        let options = &caller.release_options;
         SecretAccess(&self.access).check_write_permission(caller, &id)?;
         self.log.check_namespace_writable(caller, &id.namespace)?;
         self.resolver
@@ -85,7 +86,8 @@ impl Releases {
         rotation: &Rotation,
         authorship: &Authorship,
     ) -> Result<ReleaseResult> {
-        let (options, mut released) = (&caller.release_options, ReleaseResult::default());
+        let options = &caller.release_options;
+        let mut released = ReleaseResult::default();
         let is_final = options.is_dry_run || options.proposal.is_some() || rotation.replaces.is_some();
         for _ in 0..ATTEMPTS_MAX {
             self.check_rotation(rotation)?;
@@ -100,10 +102,8 @@ impl Releases {
                         .for_each(|it| it.version = PinnedVersion::AtLeast(rotation.version));
                 }
             }
-            let (references, is_last) = (
-                (0..steps.len()).map(|at| (at, References::Planned)).collect(),
-                is_final || steps.is_empty(),
-            );
+            let references = (0..steps.len()).map(|at| (at, References::Planned)).collect();
+            let is_last = is_final || steps.is_empty();
             let release = Release {
                 steps,
                 references,

@@ -49,10 +49,8 @@ impl Releases {
                 let BatchStepOperation::Publish(publish) = &mut step.change else {
                     continue;
                 };
-                let (stored, references) = (
-                    self.state.all_versions(&publish.key),
-                    release.references.get(&position),
-                );
+                let stored = self.state.all_versions(&publish.key);
+                let references = release.references.get(&position);
                 if references != Some(&References::Planned) && !publish.is_encrypted_by_client() {
                     publish.secrets = self
                         .detect_references(caller, publish, &stored, references.is_some(), warnings)
@@ -164,7 +162,8 @@ impl Releases {
         publish: &Publish,
         request: &PinRequest,
     ) -> Result<bool> {
-        let (state, key) = (std::sync::Arc::clone(&self.state), publish.key.clone());
+        let state = std::sync::Arc::clone(&self.state);
+        let key = publish.key.clone();
         // One release writes at most a row for the stable version and for each of ten gray versions.
         let page = tokio::task::spawn_blocking(move || {
             state.history(&key, domain::model::PageRequest { number: 1, size: 11 })
@@ -212,7 +211,8 @@ impl Releases {
                 "MCP servers and agents cannot refer to secrets".to_owned(),
             ));
         }
-        let (secrets, namespace) = (self.state.secrets(), publish.key.namespace_id());
+        let secrets = self.state.secrets();
+        let namespace = publish.key.namespace_id();
         for request in requests
             .iter()
             .filter(|request| request.version != PinnedVersion::Current)
@@ -245,9 +245,11 @@ impl Releases {
         requests: &[PinRequest],
         stored: &StoredConfigVersions,
     ) -> Result<()> {
-        let (secrets, namespace) = (self.state.secrets(), publish.key.namespace_id());
+        let secrets = self.state.secrets();
+        let namespace = publish.key.namespace_id();
         check_resolved_size(&publish.content, |name| {
-            let (id, access) = (SecretId::new(&namespace, name), SecretAccess(&self.access));
+            let id = SecretId::new(&namespace, name);
+            let access = SecretAccess(&self.access);
             // Assume the maximum size: the actual size would reveal the length of the secret's value to a caller
             // without permission.
             if !access.may_read(&caller.identity, &id) && access.check_write_permission(caller, &id).is_err()
@@ -273,7 +275,8 @@ impl Releases {
         publish: &Publish,
         stored: &StoredConfigVersions,
     ) -> Result<()> {
-        let (versions, secrets): (Vec<_>, _) = (stored.iter().collect(), self.state.secrets());
+        let versions: Vec<_> = stored.iter().collect();
+        let secrets = self.state.secrets();
         let pinned = versions.iter().flat_map(|version| version.pins().names());
         let names: BTreeSet<_> = pinned
             .chain(publish.secrets.iter().map(|request| request.name.as_str()))

@@ -24,7 +24,8 @@ impl Releases {
         publish: &Publish,
         stored: &StoredConfigVersions,
     ) -> Result<Vec<String>> {
-        let (key, mut warnings) = (&publish.key, BTreeSet::new());
+        let key = &publish.key;
+        let mut warnings = BTreeSet::new();
         let Some(format) =
             Format::for_config(publish.kind, key.data_id()).filter(|_| !publish.secrets.is_empty())
         else {
@@ -37,12 +38,11 @@ impl Releases {
         {
             places = &places - &find_places(key, publish.kind, old.content()).await?;
         }
-        let (secrets, mode) = (
-            self.state.secrets(),
-            self.syntax
-                .rules(&key.namespace_id())?
-                .mode_for_data_id(key.data_id()),
-        );
+        let secrets = self.state.secrets();
+        let mode = self
+            .syntax
+            .rules(&key.namespace_id())?
+            .mode_for_data_id(key.data_id());
         for (name, place) in places {
             let id = SecretId::new(&key.namespace_id(), &name);
             let may_write = SecretAccess(&self.access)
@@ -88,14 +88,13 @@ impl Releases {
         value: &str,
         user: &SelectedVersion,
     ) -> Result<Option<String>> {
-        let (key, kind) = (user.key(), user.attributes().kind);
+        let key = user.key();
+        let kind = user.attributes().kind;
         let Some(format) = Format::for_config(kind, key.data_id()) else {
             return Ok(None);
         };
-        let (places, config) = (
-            find_places(key, kind, user.content()).await?,
-            self.visible_name(caller, key),
-        );
+        let places = find_places(key, kind, user.content()).await?;
+        let config = self.visible_name(caller, key);
         Ok(places
             .iter()
             .filter(|it| it.0 == name)
@@ -108,7 +107,9 @@ impl Releases {
         caller: &Caller,
         rotation: &Rotation,
     ) -> Result<Vec<String>> {
-        let (id, secrets, mut warnings) = (rotation.secret(), self.state.secrets(), Vec::new());
+        let id = rotation.secret();
+        let secrets = self.state.secrets();
+        let mut warnings = Vec::new();
         let version = secrets.get(&id).and_then(|it| it.version(rotation.version));
         if let Some(Ok(value)) = version.map(|it| self.resolver.decrypt(&id, &it.value)) {
             for user in self.state.versions_using_secret(&id) {
@@ -139,7 +140,8 @@ async fn find_places(
     kind: ConfigType,
     content: &bytes::Bytes,
 ) -> Result<BTreeSet<(String, Place)>> {
-    let (format, content) = (Format::for_config(kind, key.data_id()), content.clone());
+    let format = Format::for_config(kind, key.data_id());
+    let content = content.clone();
     crate::syntax::run_parser(move || {
         format
             .map(|it| place::find_all(it, &String::from_utf8_lossy(&content)))
@@ -149,7 +151,8 @@ async fn find_places(
 }
 
 fn describe(fidelity: Fidelity, config: &str, format: Format, name: &str) -> Option<String> {
-    let (safe, format) = (place::safe_reference(format, name), format.as_str());
+    let safe = place::safe_reference(format, name);
+    let format = format.as_str();
     match fidelity {
         Fidelity::Exact => None,
         Fidelity::Changed => Some(format!(

@@ -27,7 +27,8 @@ impl SecretResolver {
         warnings: &mut Vec<String>,
     ) -> Result<EncryptedValue> {
         let keys = self.keys.get();
-        let (mut common, mut has_silent_member) = (keys.fingerprints(), false);
+        let mut common = keys.fingerprints();
+        let mut has_silent_member = false;
         if common.is_empty() {
             return Err(Error::Invalid(format!(
                 "node {} has no key for secrets. Create one as the user that runs the server, copy it to all nodes, and \
@@ -112,7 +113,8 @@ impl SecretResolver {
 
     /// The encryption keys of the secret versions that configs pin.
     fn required_keys(&self) -> BTreeSet<KeyFingerprint> {
-        let (versions, secrets) = (self.state.versions_with_secrets(), self.state.secrets());
+        let versions = self.state.versions_with_secrets();
+        let secrets = self.state.secrets();
         versions
             .iter()
             .flat_map(|version| pinned_secret_key_fingerprints(version, &secrets))
@@ -176,7 +178,8 @@ impl SecretResolver {
                 .peers
                 .query_connected::<Vec<KeyFingerprint>>(&PeerQuery::SecretKeys {})
                 .await;
-            let (secrets, own) = (self.state.secrets(), self.keys.get());
+            let secrets = self.state.secrets();
+            let own = self.keys.get();
             versions.retain(|version| {
                 let missing: Vec<_> = pinned_secret_key_fingerprints(version, &secrets)
                     .filter(|key| !own.contains(*key))

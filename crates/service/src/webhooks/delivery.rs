@@ -258,7 +258,9 @@ impl WebhookDeliveryState {
     async fn read_changes(&mut self, webhooks: &Webhooks) -> Result<bool> {
         let before = self.batch.changes.len();
         while self.batch.changes.len() < CHANGES_PER_MESSAGE_MAX {
-            let (state, from, filter) = (Arc::clone(&webhooks.state), self.read, self.hook.filter.clone());
+            let state = Arc::clone(&webhooks.state);
+            let from = self.read;
+            let filter = self.hook.filter.clone();
             let read = move || -> std::result::Result<(AuditRows, u64, u64), ReadError> {
                 let mut rows = state.audit_rows_from_id(from, READ_BATCH_SIZE)?;
                 let count = rows.rows.len() as u64;
@@ -346,7 +348,8 @@ impl WebhookDeliveryState {
         let since_ms = *self.progress.failing_since_ms.get_or_insert(now_ms);
         self.progress.is_stopped =
             answered.status == Some(STATUS_GONE) || now_ms - since_ms >= RETRY_DURATION_MAX_MS;
-        let (webhook, host) = (self.number, self.hook.host());
+        let webhook = self.number;
+        let host = self.hook.host();
         tracing::warn!(webhook, host, error = answered.error, "webhook delivery failed");
         self.progress.error = answered.error;
     }

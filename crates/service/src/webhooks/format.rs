@@ -67,7 +67,8 @@ impl Format {
     /// headers.
     pub(super) fn payload(self, message: &Message, language: Language, secret: &str, now_ms: i64) -> Payload {
         let text = message.render_text(language);
-        let (mut query, seconds) = (String::new(), now_ms.div_euclid(1_000));
+        let mut query = String::new();
+        let seconds = now_ms.div_euclid(1_000);
         let body = match self {
             Format::Plain => json!(message),
             Format::Slack => json!({"text": escape_slack_markup(&text)}),

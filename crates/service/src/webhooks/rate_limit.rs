@@ -114,7 +114,8 @@ mod tests {
         let one = dingtalk_webhook("1", "https://chat.example/send?access_token=a");
         let same = dingtalk_webhook("2", "https://Chat.example:443/send?x=1&access_token=a");
         let other = dingtalk_webhook("3", "https://chat.example/send?access_token=b");
-        let (pace, now) = (WebhookRateLimiter::default(), engine::clock::now());
+        let pace = WebhookRateLimiter::default();
+        let now = engine::clock::now();
         pace.record_test_message(&one, now);
         let admitted = [&one, &same]
             .repeat(20)

@@ -77,7 +77,8 @@ impl PublishPlan {
                 BATCH_CONTENT_BYTES_MAX >> 20
             )));
         }
-        let (mut route, mut all) = (route.clone(), ReleaseResult::default());
+        let mut route = route.clone();
+        let mut all = ReleaseResult::default();
         all.is_dry_run = route.is_dry_run && !parts.is_empty();
         for (position, part) in parts.iter().enumerate() {
             let is_alone = parts.len() == 1;
@@ -104,8 +105,9 @@ impl PublishPlan {
                 Err(error) => return Err(Failure::Failed(format!("nothing was changed: {error}"))),
             };
             all.warnings.append(&mut released.warnings);
-            (all.release, all.proposal, route.part_of) =
-                (released.release, released.proposal, released.release);
+            all.release = released.release;
+            all.proposal = released.proposal;
+            route.part_of = released.release;
         }
         Ok(Some(all))
     }

@@ -23,10 +23,8 @@ impl Review {
     /// terminal escape sequences and forged lines.
     pub(super) fn render(&self) -> String {
         let proposal = &self.proposal;
-        let (author, reason) = (
-            escaped_field(proposal, "author"),
-            escaped_field(proposal, "reason"),
-        );
+        let author = escaped_field(proposal, "author");
+        let reason = escaped_field(proposal, "reason");
         let mut text = format!("{author}: {reason} (revision {})\n", self.revision());
         let has_ended = proposal["phase"].as_str().is_some_and(|phase| phase != "open");
         if has_ended {
@@ -117,11 +115,13 @@ fn render_change(config: &Value, proposed: &Value, has_ended: bool) -> String {
 fn render_attributes(proposed: &Value) -> String {
     let Some(changes) = proposed["changedAttributes"].as_array() else {
         // rnacos 0.3 returns only the new attribute values.
-        let (kind, others) = (&proposed["type"], &proposed["attributes"]);
+        let kind = &proposed["type"];
+        let others = &proposed["attributes"];
         return escape(&format!("type: {kind}; all other attributes: {others}")) + "\n";
     };
     let lines = changes.iter().map(|change| {
-        let (live, proposed) = (escaped_field(change, "live"), escaped_field(change, "proposed"));
+        let live = escaped_field(change, "live");
+        let proposed = escaped_field(change, "proposed");
         let share = PercentRule::parse(&proposed)
             .filter(|_| change["name"] == "grayRuleExp")
             .map(|rule| format!(" ({}% of the clients)", rule.percent))

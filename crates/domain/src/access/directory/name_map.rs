@@ -74,7 +74,8 @@ mod tests {
     #[test]
     fn behaves_like_sorted_map_and_leaves_clones_unchanged() {
         let mut random = rand::rngs::StdRng::seed_from_u64(1);
-        let (mut map, mut model) = (NameMap::default(), BTreeMap::new());
+        let mut map = NameMap::default();
+        let mut model = BTreeMap::new();
         for step in 0..1_000 {
             let before = (map.clone(), model.clone());
             let name: Arc<str> = random.random_range(0..30).to_string().into();

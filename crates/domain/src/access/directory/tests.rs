@@ -205,12 +205,11 @@ fn replaying_changes_rebuilds_user_directory() {
                 .wrapping_add(1_442_695_040_888_963_407);
             (random >> 33) % below
         };
-        let (mut directory, mut again) = (Directory::default(), Directory::default());
+        let mut directory = Directory::default();
+        let mut again = Directory::default();
         for index in 1..120 {
-            let (user, role) = (
-                format!("u{}", next(4)),
-                ["a", "b", ADMINISTRATOR_ROLE][next(3) as usize],
-            );
+            let user = format!("u{}", next(4));
+            let role = ["a", "b", ADMINISTRATOR_ROLE][next(3) as usize];
             let wanted = match next(8) {
                 0 => DirectoryEdit::CreateFirstAdmin {
                     user: user.into(),

@@ -149,7 +149,8 @@ mod tests {
             None,
             "nothing tells its namespace"
         );
-        let (text, to) = (named.to_string(), NamespaceId::new("prod"));
+        let text = named.to_string();
+        let to = NamespaceId::new("prod");
         assert_eq!(relocate_config_content("DEFAULT_GROUP", &text, None, &to), None);
     }
 

@@ -193,7 +193,8 @@ mod tests {
 
     #[test]
     fn direct_address_survives_namespace_change() {
-        let (test, prod) = (NamespaceId::new("test"), NamespaceId::new("prod"));
+        let test = NamespaceId::new("test");
+        let prod = NamespaceId::new("prod");
         let given = json_object(&json!({"name": "pay", "version": "1"}));
         let direct = json_object(&json!({"type": "direct", "data": {"address": "10.0.0.1", "port": " 80"}}));
         let mut stored = add_service_reference(&given, Some(&direct), &test).expect("it is complete");

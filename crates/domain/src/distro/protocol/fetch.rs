@@ -187,7 +187,9 @@ impl Distro {
         from: u64,
         bucket: BucketPage,
     ) {
-        let (origin, number, through) = (bucket.origin, bucket.bucket, bucket.through);
+        let origin = bucket.origin;
+        let number = bucket.bucket;
+        let through = bucket.through;
         let Some(peer) = self.peers.get_mut(&from) else {
             return;
         };

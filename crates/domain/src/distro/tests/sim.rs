@@ -418,12 +418,14 @@ impl DistroSimulation {
         for client in &mut self.clients {
             client.deregistered = client.deregistered.filter(|(_, by)| *by != id || all_told);
         }
-        let (now, mut random) = (self.now_ms, self.random.random_range(0..3_000));
+        let now = self.now_ms;
+        let mut random = self.random.random_range(0..3_000);
         for client in &mut self.clients {
             if let ClientTransport::Connected { to, next_ms } = &mut client.transport
                 && to.as_ref().is_some_and(|(node, _)| *node == id)
             {
-                (*to, *next_ms) = (None, now + random);
+                *to = None;
+                *next_ms = now + random;
                 random = (random * 7 + 131) % 3_000;
             }
         }
@@ -512,10 +514,8 @@ impl DistroSimulation {
         endpoint: &Endpoint,
     ) -> bool {
         let registry = &self.nodes[&by].registry;
-        let (origin, record) = (
-            registry.local_origin(),
-            registry.heartbeat_record_delta(service, endpoint),
-        );
+        let origin = registry.local_origin();
+        let record = registry.heartbeat_record_delta(service, endpoint);
         let here = self.node_time_ms(asked);
         let registry = &mut self.nodes.get_mut(&asked).expect("one of them").registry;
         let knows = registry.replicated_origins().any(|(known, ..)| known == origin);
@@ -528,7 +528,8 @@ impl DistroSimulation {
     fn step_client(&mut self, place: usize) {
         let now = self.now_ms;
         let client = &self.clients[place];
-        let (service, endpoint) = (client.service.clone(), client.endpoint.clone());
+        let service = client.service.clone();
+        let endpoint = client.endpoint.clone();
         match &client.transport {
             ClientTransport::Heartbeats { next_ms } if client.alive && now >= *next_ms => {
                 let Some(id) = self.pick_available_node() else {
@@ -652,7 +653,8 @@ impl DistroSimulation {
     fn deregister(&mut self, place: usize) {
         let now = self.now_ms;
         let client = &self.clients[place];
-        let (service, endpoint) = (client.service.clone(), client.endpoint.clone());
+        let service = client.service.clone();
+        let endpoint = client.endpoint.clone();
         let connection = match &client.transport {
             ClientTransport::Connected {
                 to: Some((_, connection)),
@@ -908,7 +910,8 @@ fn injected_bugs_are_detected() {
             let found = [triggering_seed(*bug)].into_iter().chain(0..SEEDS).find(|seed| {
                 // Run each seed on a separate thread, so that a panic leaves no thread-local state behind for the next
                 // seed.
-                let (bug, seed) = (*bug, *seed);
+                let bug = *bug;
+                let seed = *seed;
                 let run = std::thread::spawn(move || {
                     set_enabled_bug(Some(bug));
                     run_scenarios(seed);

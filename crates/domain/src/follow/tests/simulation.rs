@@ -122,7 +122,8 @@ impl MigrationSimulation {
         self.cluster.run_sync_cycle(&mut self.nacos, || {
             let is_lost = self.random.random_bool(loses);
             if is_lost {
-                (self.fault_start_ms, self.fault_end_ms) = (0, now_ms + RECOVERY_MS);
+                self.fault_start_ms = 0;
+                self.fault_end_ms = now_ms + RECOVERY_MS;
             }
             is_lost
         });
@@ -151,7 +152,9 @@ impl MigrationSimulation {
     fn start_application(&mut self, number: usize, side: SyncSide) {
         let one = &mut self.applications[number];
         (one.side, one.version) = (Some(side), one.version + 1);
-        let (endpoint, instance, healthy) = (one.endpoint.clone(), one.instance(), true);
+        let endpoint = one.endpoint.clone();
+        let instance = one.instance();
+        let healthy = true;
         let sides = &mut self.cluster.sides;
         match (side, one.client) {
             (SyncSide::Remote, client) => self.nacos.register(&endpoint, client, instance, false),
@@ -185,7 +188,9 @@ impl MigrationSimulation {
             false => one.weight += 1.0,
         }
         one.is_edit_synced = false;
-        let (weight, enabled, metadata) = (one.weight, !one.is_offline, row.metadata.clone());
+        let weight = one.weight;
+        let enabled = !one.is_offline;
+        let metadata = row.metadata.clone();
         match side {
             SyncSide::Remote => {
                 let row = Instance {
@@ -251,7 +256,8 @@ impl MigrationSimulation {
         let one = &mut self.applications[number];
         one.touched_ms = now_ms;
         one.edit_applies = self.nacos.keeps_edits;
-        let (weight, is_offline) = (one.weight, one.is_offline);
+        let weight = one.weight;
+        let is_offline = one.is_offline;
         one.event_log.push(format!(
             "{now_ms}: {what} {side:?}, weight {weight}, offline {is_offline}"
         ));
@@ -298,12 +304,11 @@ impl MigrationSimulation {
                 continue;
             };
             let one = &self.applications[number];
-            let (there, here) = (
-                self.nacos.visible_instance(&one.endpoint),
-                self.cluster.visible_instance(&one.endpoint),
-            );
+            let there = self.nacos.visible_instance(&one.endpoint);
+            let here = self.cluster.visible_instance(&one.endpoint);
             let story = one.event_log[one.event_log.len().saturating_sub(12)..].join("\n");
-            let (now_ms, client) = (self.nacos.now_ms, one.client);
+            let now_ms = self.nacos.now_ms;
+            let client = one.client;
             panic!("seed {seed}, {client:?}, at {now_ms}: {reason}\n{story}\nthere {there:?}\nhere {here:?}");
         }
     }

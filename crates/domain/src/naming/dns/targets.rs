@@ -88,7 +88,8 @@ impl Targets {
         // An instance may be registered in several clusters or with several spellings. Keep the highest weight.
         ports.sort_by_cached_key(|target| (target.ring_position(), Reverse(target.weight)));
         ports.dedup_by_key(|target| target.ring_position());
-        let (mut v4, mut v6) = (Vec::new(), Vec::new());
+        let mut v4 = Vec::new();
+        let mut v6 = Vec::new();
         for target in &ports {
             match target.host {
                 Host::Address(IpAddr::V4(address)) => v4.push(address),

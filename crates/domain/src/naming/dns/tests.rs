@@ -95,7 +95,8 @@ fn service_has_three_names_and_parent_names_exist() {
 
 #[test]
 fn group_takes_precedence_over_dotted_service_name() {
-    let (grouped, dotted) = (key("", "b", "a"), key("", DEFAULT_GROUP_NAME, "a.b"));
+    let grouped = key("", "b", "a");
+    let dotted = key("", DEFAULT_GROUP_NAME, "a.b");
     let mut registry = registry_with_services(&[&dotted, &grouped]);
     assert_eq!(resolve_name(&mut registry, "a.b"), "public/b@@a");
     assert_eq!(
@@ -159,7 +160,8 @@ fn ineligible_services_have_no_dns_name() {
 
 #[test]
 fn targets_match_sdk_selection() {
-    let (mut registry, orders) = (registry_with_services(&[]), key("", DEFAULT_GROUP_NAME, "orders"));
+    let mut registry = registry_with_services(&[]);
+    let orders = key("", DEFAULT_GROUP_NAME, "orders");
     for (host, port, cluster, weight, healthy) in [
         ("10.0.0.1", 80, "", 1.0, true),
         ("10.0.0.1", 81, "", 0.01, true),
@@ -212,7 +214,8 @@ fn targets_match_sdk_selection() {
 
 #[test]
 fn instance_change_adds_at_most_one_instance_to_dns_response() {
-    let (mut registry, wide) = (registry_with_services(&[]), key("", DEFAULT_GROUP_NAME, "wide"));
+    let mut registry = registry_with_services(&[]);
+    let wide = key("", DEFAULT_GROUP_NAME, "wide");
     let part = |registry: &mut Registry, requester: u8| -> BTreeSet<u16> {
         let found = service(registry, "wide");
         let ports = &found.targets().ports;
@@ -243,7 +246,9 @@ type Model = BTreeMap<ServiceKey, BTreeSet<u16>>;
 
 /// Returns all names of a service in order of precedence, as specified in docs/guides/dns.md.
 fn expected_dns_names(key: &ServiceKey) -> [Option<String>; 3] {
-    let (name, group, namespace) = (key.name(), key.group(), key.namespace_id());
+    let name = key.name();
+    let group = key.group();
+    let namespace = key.namespace_id();
     let names = [
         Some(format!("{name}.{group}.{namespace}")),
         namespace.is_default().then(|| format!("{name}.{group}")),
@@ -307,7 +312,9 @@ fn assert_matches_model(registry: &mut Registry, model: &Model, names: &BTreeSet
 fn names_match_model_in_random_histories() {
     for seed in 0..60 {
         let random = &mut StdRng::seed_from_u64(seed);
-        let (mut registry, mut model, mut names) = (empty_registry(), Model::new(), BTreeSet::new());
+        let mut registry = empty_registry();
+        let mut model = Model::new();
+        let mut names = BTreeSet::new();
         let begin_at = random.random_range(0..10);
         for step in 0..40 {
             let namespace = ["", "", "", "b", "B", "secret", "addr"].choose(random).unwrap();
@@ -334,7 +341,8 @@ fn names_match_model_in_random_histories() {
                 .filter(|_| random.random())
                 .unwrap_or_else(|| key(namespace, group, name));
             names.extend(expected_dns_names(&service).into_iter().flatten());
-            let (port, now_ms) = (random.random_range(1..=2), step * 1_000_000);
+            let port = random.random_range(1..=2);
+            let now_ms = step * 1_000_000;
             let place = Endpoint::new("10.0.0.1", port, "");
             if random.random_bool(0.6) {
                 let done = registry.register(
@@ -412,7 +420,8 @@ fn default_group_alias_does_not_shadow_existing_name() {
 
 #[test]
 fn shadowed_service_keeps_full_name() {
-    let (dotted, grouped) = (key("", DEFAULT_GROUP_NAME, "pay.shop"), key("", "shop", "pay"));
+    let dotted = key("", DEFAULT_GROUP_NAME, "pay.shop");
+    let grouped = key("", "shop", "pay");
     let registry = registry_with_services(&[&dotted, &grouped]);
     assert_eq!(
         (

@@ -244,7 +244,8 @@ mod tests {
     #[test]
     fn services_are_listed_if_populated_or_created_explicitly() {
         let mut registry = registry();
-        let (created, used) = (key("", "g", "made"), key("", "g", "used"));
+        let created = key("", "g", "made");
+        let used = key("", "g", "used");
         registry.set_service_settings(0, &created, Some(ServiceMetadata::default()));
         add_instance(&mut registry, &used, 1);
         add_instance(&mut registry, &used, 2);

@@ -158,7 +158,8 @@ impl ViewUpdater<'_> {
         stamp: Timestamp,
         edit: impl FnOnce(&mut InstanceEntry),
     ) {
-        let (was_empty, instances) = (service.empty_since.is_some(), service.live);
+        let was_empty = service.empty_since.is_some();
+        let instances = service.live;
         let all_bytes = &mut self.index.entry_bytes;
         let edited = service.update_instance_entry(endpoint, now_ms, |entry| {
             *all_bytes -= entry.memory_bytes();

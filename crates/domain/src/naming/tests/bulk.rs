@@ -11,7 +11,8 @@ fn register_instances(registry: &mut Registry, owner: &Owner, count: usize) {
 
 #[test]
 fn many_peer_records_are_dropped_incrementally_and_not_advertised() {
-    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
+    let mut a = registry(LOCAL_ORIGIN);
+    let mut b = registry(PEER_ORIGIN);
     register_instances(&mut a, &connection("c"), 5_000);
     replicate_changes(1, &a, &mut b);
     let mut steps = 0;
@@ -32,7 +33,8 @@ fn many_peer_records_are_dropped_incrementally_and_not_advertised() {
 
 #[test]
 fn peer_recovering_while_its_records_are_dropped_is_resynced() {
-    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
+    let mut a = registry(LOCAL_ORIGIN);
+    let mut b = registry(PEER_ORIGIN);
     register_instances(&mut a, &connection("c"), 3_000);
     replicate_changes(1, &a, &mut b);
     assert_eq!(
@@ -52,7 +54,8 @@ fn peer_recovering_while_its_records_are_dropped_is_resynced() {
 
 #[test]
 fn tombstone_that_hides_live_record_survives_bulk_removal() {
-    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
+    let mut a = registry(LOCAL_ORIGIN);
+    let mut b = registry(PEER_ORIGIN);
     register_instances(&mut a, &connection("c"), 2_000);
     register(&mut b, 0, &connection("d"), "covered", 1);
     replicate_changes(1, &b, &mut a);
@@ -86,7 +89,8 @@ fn many_deadlines_are_processed_incrementally() {
 
 #[test]
 fn deadline_renewal_applies_only_to_existing_visible_instances() {
-    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
+    let mut a = registry(LOCAL_ORIGIN);
+    let mut b = registry(PEER_ORIGIN);
     register(&mut a, 0, &Owner::Heartbeats, "s", 1);
     register(&mut a, 0, &Owner::Heartbeats, "s", 2);
     replicate_changes(1, &a, &mut b);
@@ -168,7 +172,8 @@ fn memory_is_released_after_burst() {
 
 #[test]
 fn paged_bucket_sync_tolerates_concurrent_changes() {
-    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
+    let mut a = registry(LOCAL_ORIGIN);
+    let mut b = registry(PEER_ORIGIN);
     let bucket = bucket_index(&service("s"));
     for port in (2..40).step_by(2) {
         register(&mut a, 0, &connection("c"), "s", port);
@@ -208,7 +213,8 @@ fn paged_bucket_sync_tolerates_concurrent_changes() {
 
 #[test]
 fn replicated_records_use_capacity_and_are_never_rejected() {
-    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
+    let mut a = registry(LOCAL_ORIGIN);
+    let mut b = registry(PEER_ORIGIN);
     register_instances(&mut a, &connection("c"), 100);
     b.set_memory_limit(a.memory_bytes() / 2);
     assert!(b.remaining_capacity(0) >= 50);

@@ -409,7 +409,8 @@ impl State {
         }
         for key in pending.naming.keys(&self.tables, rows::CLUSTERS, &parts)? {
             let (service, cluster) = rows::read_cluster_key(&key)?;
-            let (cluster, value) = (Arc::from(cluster), None);
+            let cluster = Arc::from(cluster);
+            let value = None;
             pending.write(rows::CLUSTERS, key, None)?;
             pending.emit_naming_event(
                 ReplicatedNamingValue::Cluster {
@@ -421,7 +422,8 @@ impl State {
             );
         }
         pending.write(rows::SERVICES, service.as_bytes().to_vec(), None)?;
-        let (service, value) = (service.clone(), None);
+        let service = service.clone();
+        let value = None;
         pending.emit_naming_event(ReplicatedNamingValue::Service { service, value }, index);
         Ok(())
     }

@@ -173,7 +173,8 @@ impl State {
             let present = self.rules.for_namespace(&NamespaceId::new(&wanted.namespace_id));
             proposal.old_rules = present.to_vec();
         }
-        (proposal.rules, proposal.rotation) = (rules, rotation);
+        proposal.rules = rules;
+        proposal.rotation = rotation;
         proposal.revise(index.0, time, who);
         pending.write(rows::PROPOSAL_CONTENTS, rows::key(proposal.id), Some(texts))?;
         self.write_proposal(pending, &proposal)?;
@@ -210,10 +211,8 @@ impl State {
         let Some(mut proposal) = read_proposal(pending, id)? else {
             return Ok(Outcome::ProposalRefused(ProposalError::Missing));
         };
-        let (due_ms, was_open) = (
-            proposal.scheduled_time_ms(),
-            proposal.phase == ProposalStatus::Open,
-        );
+        let due_ms = proposal.scheduled_time_ms();
+        let was_open = proposal.phase == ProposalStatus::Open;
         let has_texts = !configs.is_empty();
         // Save the scheduled changes before the edit, because later proposals are based on them. Revising a proposal
         // requires only read permission, so a revision must not affect those later proposals.
@@ -236,7 +235,9 @@ impl State {
                 time,
                 ..
             } => proposal.ensure_open_at_revision(Some(revision)).map(|()| {
-                (proposal.reason, proposal.configs, proposal.rotation) = (reason, configs, rotation);
+                proposal.reason = reason;
+                proposal.configs = configs;
+                proposal.rotation = rotation;
                 proposal.add_editor(who);
                 proposal.revise(index.0, time, who);
             }),
@@ -289,10 +290,8 @@ impl State {
         proposal: &mut Proposal,
         was_open: bool,
     ) -> Result<(), ApplyError> {
-        let (key, has_checks) = (
-            rows::key(proposal.id),
-            Feature::ProposalChecks.is_enabled_at_level(self.level),
-        );
+        let key = rows::key(proposal.id);
+        let has_checks = Feature::ProposalChecks.is_enabled_at_level(self.level);
         if proposal.phase == ProposalStatus::Open {
             return self.write_proposal(pending, proposal);
         }
@@ -341,7 +340,8 @@ impl State {
             let Some(mut later) = read_proposal(pending, id)? else {
                 continue;
             };
-            let (is_published, mut is_changed) = (earlier.phase == ProposalStatus::Published, false);
+            let is_published = earlier.phase == ProposalStatus::Published;
+            let mut is_changed = false;
             if later.rotation.is_some() || (!is_published && later.revision < earlier.id) {
                 continue;
             }
@@ -363,7 +363,8 @@ impl State {
                         // An empty digest would match any config that is created with this content in the meantime.
                         one.old_attributes = Md5([0; 16]).to_string();
                     }
-                    (one.after, is_changed) = (earlier.id, true);
+                    one.after = earlier.id;
+                    is_changed = true;
                 }
             }
             if is_changed {

@@ -56,7 +56,8 @@ impl State {
         edit: SecretEdit,
     ) -> Result<Outcome, ApplyError> {
         let refuse = |error| Ok(Outcome::SecretRefused(error));
-        let (stored, mut number) = (self.secrets.get(&id).cloned(), 0);
+        let stored = self.secrets.get(&id).cloned();
+        let mut number = 0;
         let secret = match edit {
             // A release has been turned into a batch.
             SecretEdit::Export(_) | SecretEdit::Release(..) => return Ok(Outcome::SecretDone(0)),

@@ -273,7 +273,8 @@ impl PendingChanges {
             .transpose()?
             .map(|(task, _)| task);
         if let Some(task) = task.as_ref().filter(|task| !task.is_read_only) {
-            let (id, address) = (task.registry_id(), task.redacted_url());
+            let id = task.registry_id();
+            let address = task.redacted_url();
             self.put_registry(
                 KnownRegistry {
                     id,
@@ -306,10 +307,8 @@ impl PendingChanges {
         records: Vec<(SyncKey, Option<SyncRecord>)>,
         index: Index,
     ) -> Result<(), ApplyError> {
-        let (current, mut ids) = (
-            task.map(SyncTask::base_id).unwrap_or_default(),
-            std::collections::BTreeSet::new(),
-        );
+        let current = task.map(SyncTask::base_id).unwrap_or_default();
+        let mut ids = std::collections::BTreeSet::new();
         for (key, record) in records {
             let foreign =
                 record.filter(|record| task.is_none_or(|task| !task.owns_sync_record(&key, *record)));

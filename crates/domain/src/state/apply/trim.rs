@@ -66,8 +66,11 @@ impl State {
         let end_day = epoch_day(before_ms);
         let steps_max = rows_max.min(TRIM_ROWS_MAX);
         // A day without history rows also counts towards the per-command work limit.
-        let (mut rows, mut steps, mut more) = (0, 0, false);
-        let (from, end) = (self.trim_from.0.clone(), end_day.to_be_bytes());
+        let mut rows = 0;
+        let mut steps = 0;
+        let mut more = false;
+        let from = self.trim_from.0.clone();
+        let end = end_day.to_be_bytes();
         for day_row in self
             .tables
             .view()
@@ -102,7 +105,8 @@ impl State {
                     .batch
                     .delete(row_codec::HISTORY, &row_codec::history_key(&key, head.oldest));
                 head.oldest += 1;
-                (rows, steps) = (rows + 1, steps + 1);
+                rows = rows + 1;
+                steps = steps + 1;
             }
             let unsure = steps >= steps_max && !head.is_empty();
             *head = head.reset_if_empty();

@@ -289,7 +289,9 @@ mod tests {
     use crate::state::command::{Author, Command, Envelope};
 
     fn all_edits() -> Vec<DirectoryEdit> {
-        let (user, role, password) = ("ann", "readers", PasswordHash::from_stored_hash("$2a$10$x"));
+        let user = "ann";
+        let role = "readers";
+        let password = PasswordHash::from_stored_hash("$2a$10$x");
         vec![
             DirectoryEdit::CreateFirstAdmin {
                 user: user.into(),

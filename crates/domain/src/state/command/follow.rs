@@ -256,10 +256,8 @@ mod tests {
     #[test]
     fn edits_round_trip() {
         let dev = NamespaceId::new("dev");
-        let (service, endpoint) = (
-            ServiceKey::new(&dev, "g", "s"),
-            Endpoint::new("10.0.0.1", 80, "c"),
-        );
+        let service = ServiceKey::new(&dev, "g", "s");
+        let endpoint = Endpoint::new("10.0.0.1", 80, "c");
         let agreed = LastSyncedMd5Pair {
             remote: Md5([1; 16]),
             local: Md5([2; 16]),

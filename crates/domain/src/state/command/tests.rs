@@ -42,7 +42,8 @@ fn all_commands() -> Vec<(&'static str, Command)> {
         description: "d".into(),
         now_ms: 1_763_802_000_123,
     };
-    let (with_secrets, of_level_6) = (secret_commands(&key), level_6_commands(&key));
+    let with_secrets = secret_commands(&key);
+    let of_level_6 = level_6_commands(&key);
     let removal = Removal {
         key: key.clone(),
         gray_name: None,
@@ -174,7 +175,8 @@ fn level_6_commands(key: &ConfigKey) -> Vec<(&'static str, Command)> {
         is_copied: true,
         is_chosen: true,
     };
-    let (id, item) = (RegistryId(3), SyncKey::Gray(key.clone(), "beta".into()));
+    let id = RegistryId(3);
+    let item = SyncKey::Gray(key.clone(), "beta".into());
     let registry = KnownRegistry {
         id,
         address: "http://old:8848".into(),

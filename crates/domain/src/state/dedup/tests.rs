@@ -23,7 +23,8 @@ fn sessions_with_open_session() -> Sessions {
 
 fn members(of: &[(u64, u64)]) -> Configuration {
     let member = |(id, incarnation): &(u64, u64)| {
-        let (id, incarnation) = (NodeId(*id), Incarnation(*incarnation));
+        let id = NodeId(*id);
+        let incarnation = Incarnation(*incarnation);
         (
             id,
             Member {

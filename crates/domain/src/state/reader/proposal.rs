@@ -80,14 +80,13 @@ impl Reader {
         proposals: Vec<Proposal>,
         now_ms: i64,
     ) -> Result<Vec<ProposalView>, ReadError> {
-        let (rules, directory, timed) = (
-            self.approval_rules(),
-            self.access_directory(),
-            self.scheduled_proposals()?,
-        );
+        let rules = self.approval_rules();
+        let directory = self.access_directory();
+        let timed = self.scheduled_proposals()?;
         let show = |proposal: Proposal| -> Result<ProposalView, ReadError> {
             // A finished proposal shows its recorded approvals, because rules and permissions may have changed since.
-            let (mut approvals, mut is_outdated) = (Approvals::for_finished_proposal(&proposal), false);
+            let mut approvals = Approvals::for_finished_proposal(&proposal);
+            let mut is_outdated = false;
             if proposal.phase == ProposalStatus::Open {
                 approvals = proposal.current_approvals(&rules, self.approval_context(&directory, now_ms));
                 is_outdated = self.is_rotation_outdated(&proposal, now_ms)?;
@@ -288,10 +287,8 @@ impl Reader {
                     .all_versions(&one.key())
                     .iter()
                     .find(|it| it.gray_name() == one.gray_name)?;
-                let (step, live) = (
-                    rotation.step(&stored, &Default::default()),
-                    self.current_version(one),
-                );
+                let step = rotation.step(&stored, &Default::default());
+                let live = self.current_version(one);
                 Some(ProposedContent::from_config_change(
                     one,
                     step_publish_request(&step),
@@ -309,7 +306,8 @@ impl Reader {
         if proposal.changes_ai_resource() {
             return self.resource_review_content(row, proposal).map(Vec::from_iter);
         }
-        let (steps, timed) = (rows::read_contents(row)?, self.scheduled_proposals()?);
+        let steps = rows::read_contents(row)?;
+        let timed = self.scheduled_proposals()?;
         let mut texts = Vec::new();
         for (step, one) in steps.iter().zip(&proposal.configs) {
             // Stop if the proposal was revised since it was read: permissions were checked only for the configs in
@@ -361,13 +359,15 @@ impl Reader {
         {
             return Ok(None);
         }
-        let (kind, live) = (put.key.kind, self.current_resource(&put.key)?);
+        let kind = put.key.kind;
+        let live = self.current_resource(&put.key)?;
         let stored = |version: &str| self.resource_content(&put.key, version);
         let proposed = |version: &str| match put.contents.iter().rfind(|(name, _)| **name == *version) {
             Some((_, content)) => Ok(content.clone()),
             None => stored(version),
         };
-        let (before, after) = (live.as_ref(), put.resource.as_ref());
+        let before = live.as_ref();
+        let after = put.resource.as_ref();
         let shown = after
             .map(|after| ResourceView::for_comparison(kind, after, before, proposed))
             .transpose()?;
@@ -389,7 +389,8 @@ impl Reader {
     /// # Errors
     /// See [`ReadError`].
     pub fn proposal_warnings(&self, shown: &ProposalView, now_ms: i64) -> Result<Vec<String>, ReadError> {
-        let (proposal, directory) = (&shown.proposal, self.access_directory());
+        let proposal = &shown.proposal;
+        let directory = self.access_directory();
         if proposal.phase != ProposalStatus::Open {
             return Ok(Vec::new());
         }
@@ -453,11 +454,9 @@ impl Reader {
     /// # Errors
     /// See [`ReadError`].
     pub fn preview_warnings(&self, change: ProposalEdit, author: &Author) -> Result<Vec<String>, ReadError> {
-        let (directory, index, configs) = (
-            self.access_directory(),
-            self.applied_index().0 + 1,
-            self.proposed_changes(&change),
-        );
+        let directory = self.access_directory();
+        let index = self.applied_index().0 + 1;
+        let configs = self.proposed_changes(&change);
         let who = Actor {
             name: &author.user,
             account: self
@@ -506,7 +505,8 @@ impl Reader {
     pub fn submission_warnings(&self, shown: &ProposalView, now_ms: i64) -> Result<Vec<String>, ReadError> {
         let mut warnings = self.proposal_warnings(shown, now_ms)?;
         if shown.proposal.schedule.is_some() && !shown.is_approved {
-            let (given, needed) = (shown.given, shown.needed);
+            let given = shown.given;
+            let needed = shown.needed;
             warnings.push(format!(
                 "the proposal has {given} of {needed} required approvals, and is published at the scheduled time only if it is fully approved by then"
             ));
@@ -516,8 +516,10 @@ impl Reader {
 
     /// Whether an open proposal has too few eligible approvers to ever be approved.
     fn has_too_few_approvers(&self, shown: &ProposalView, now_ms: i64) -> Result<bool, ReadError> {
-        let (proposal, directory) = (&shown.proposal, self.access_directory());
-        let (people, mut missing) = (self.approval_context(&directory, now_ms), shown.needed);
+        let proposal = &shown.proposal;
+        let directory = self.access_directory();
+        let people = self.approval_context(&directory, now_ms);
+        let mut missing = shown.needed;
         for (name, user) in directory.users() {
             if missing == 0 {
                 break;

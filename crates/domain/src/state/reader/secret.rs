@@ -96,7 +96,8 @@ impl Reader {
     /// The proposal cannot be read.
     pub fn is_rotation_outdated(&self, proposal: &Proposal, now_ms: i64) -> Result<bool, ReadError> {
         if let Some(rotation) = &proposal.rotation {
-            let (rules, directory) = (self.approval_rules(), self.access_directory());
+            let rules = self.approval_rules();
+            let directory = self.access_directory();
             let people = self.approval_context(&directory, now_ms);
             return Ok(self.check_rotation(rotation).is_err()
                 || self.was_superseded(proposal, rotation)?

@@ -44,7 +44,8 @@ impl Reader {
         &self,
         before_ms: i64,
     ) -> Result<Option<HistoryRetentionBoundary>, ReadError> {
-        let (tables, first_day) = (self.tables()?, epoch_day(before_ms));
+        let tables = self.tables()?;
+        let first_day = epoch_day(before_ms);
         let mut first: Option<HistoryRetentionBoundary> = None;
         for day_row in tables.scan_range(
             row_codec::HISTORY_DAY_INDEX,
@@ -78,7 +79,8 @@ impl Reader {
         for row in history_sizes(&tables) {
             let (day, size) = row?;
             let (rows, bytes) = days.entry(day).or_default();
-            (*rows, *bytes) = (*rows + 1, *bytes + size);
+            *rows = *rows + 1;
+            *bytes = *bytes + size;
         }
         let mut all_bytes: u64 = days.values().map(|(_, bytes)| bytes).sum();
         for table in (1..=u8::MAX)
@@ -91,16 +93,19 @@ impl Reader {
         }
         // The tables are compressed, so removing a history row frees less disk space than the row's size.
         let shrunk = (all_bytes as f64 / self.stored_bytes().max(1) as f64).max(1.0);
-        let (mut left, mut rows) = ((bytes as f64 * shrunk) as u64, 0);
+        let mut left = (bytes as f64 * shrunk) as u64;
+        let mut rows = 0;
         for (day, (day_rows, day_bytes)) in days {
             if day_bytes < left {
-                (left, rows) = (left - day_bytes, rows + day_rows);
+                left = left - day_bytes;
+                rows = rows + day_rows;
                 continue;
             }
             for row in history_sizes(&tables) {
                 let (of_row, size) = row?;
                 if of_row == day && left > 0 {
-                    (left, rows) = (left.saturating_sub(size), rows + 1);
+                    left = left.saturating_sub(size);
+                    rows = rows + 1;
                 }
             }
             let before_ms = day_end_ms(day);

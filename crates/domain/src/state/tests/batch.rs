@@ -246,7 +246,9 @@ fn random_batches_are_atomic() {
     for seed in 0..6 {
         let mut random = Random(seed);
         let ((mut node, mut log), (mut other, _)) = (node(), node());
-        let (mut model, mut entries, mut rejected) = (Model::new(), Vec::new(), 0);
+        let mut model = Model::new();
+        let mut entries = Vec::new();
+        let mut rejected = 0;
         for _ in 0..60 {
             let steps: Vec<_> = (0..random.random_index(6))
                 .map(|_| random_step(&mut random))

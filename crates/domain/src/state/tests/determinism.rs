@@ -24,7 +24,8 @@ fn apply_in_random_ranges(
     let (mut node, mut log) = Node::new_bootstrapped();
     let entries = workload::random_entries(&mut log, seed, ENTRY_COUNT);
     let mut random = Random(cut_seed);
-    let (mut applied, mut events) = (Vec::new(), Vec::new());
+    let mut applied = Vec::new();
+    let mut events = Vec::new();
     let mut rest = &entries[..];
     while !rest.is_empty() {
         let length = (1 + random.random_index(longest) as usize).min(rest.len());

@@ -99,11 +99,13 @@ fn incremental_digest_matches_full_recomputation() {
 fn digest_changes_only_with_included_data() {
     let (mut node, mut log) = Node::new_bootstrapped();
     let entries: Vec<Entry> = workload::random_entries(&mut log, 77, 600);
-    let (mut digest, mut rows) = (node.state().digest, rows_included_in_digest(&node));
+    let mut digest = node.state().digest;
+    let mut rows = rows_included_in_digest(&node);
     let mut changes = 0;
     for entry in entries {
         node.state_mut().apply(&[entry]).map(drop).expect("applies");
-        let (next_digest, next_rows) = (node.state().digest, rows_included_in_digest(&node));
+        let next_digest = node.state().digest;
+        let next_rows = rows_included_in_digest(&node);
         assert_eq!(
             next_digest != digest,
             next_rows != rows,
@@ -111,7 +113,8 @@ fn digest_changes_only_with_included_data() {
             node.state().last_applied().id.index
         );
         changes += usize::from(next_digest != digest);
-        (digest, rows) = (next_digest, next_rows);
+        digest = next_digest;
+        rows = next_rows;
     }
     assert!((100..500).contains(&changes), "{changes} changes");
 }

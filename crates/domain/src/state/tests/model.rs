@@ -320,10 +320,12 @@ fn trim_history(node: &mut Node, log: &mut Log, model: &mut Model, before_ms: i6
 fn random_commands_match_model() {
     for seed in 100..110 {
         let (mut node, mut log) = Node::with_session();
-        let (mut model, mut workload) = (Model::default(), Workload::new(seed));
+        let mut model = Model::default();
+        let mut workload = Workload::new(seed);
         let mut ids: Vec<(ConfigKey, ConfigId)> = Vec::new();
         for round in 0..25 {
-            let (mut entries, mut expected) = (Vec::new(), Vec::new());
+            let mut entries = Vec::new();
+            let mut expected = Vec::new();
             let mut before_ms = None;
             for _ in 0..1 + workload.random.random_index(30) {
                 let command = workload.random_command(&ids);

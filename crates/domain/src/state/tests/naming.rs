@@ -31,10 +31,8 @@ fn random_service(random: &mut Random) -> ServiceKey {
 }
 
 fn random_endpoint(random: &mut Random) -> Endpoint {
-    let (ip, cluster) = (
-        random.pick_word(&["10.0.0.1", "10.0.0.11"]),
-        random.pick_word(&["c1", "c2"]),
-    );
+    let ip = random.pick_word(&["10.0.0.1", "10.0.0.11"]);
+    let cluster = random.pick_word(&["c1", "c2"]);
     Endpoint::new(ip, random.random_index(2) as u16, cluster)
 }
 
@@ -301,7 +299,8 @@ impl Model {
                         .get_mut(&service)
                         .filter(|(set, _)| untouched && set.awaits_instances);
                     if let Some((set, at)) = awaiting {
-                        (set.awaits_instances, *at) = (false, index);
+                        set.awaits_instances = false;
+                        *at = index;
                     } else if untouched && !self.has_instances(&service) {
                         self.remove_service_settings(&service);
                         changed += 1;
@@ -403,12 +402,14 @@ fn client_views(registry: &Registry) -> BTreeMap<ServiceKey, (View, crate::namin
 fn random_commands_match_model_and_registry() {
     for seed in 200..212 {
         let (mut node, mut log) = Node::with_session();
-        let (mut model, mut random) = (Model::default(), Random(seed));
+        let mut model = Model::default();
+        let mut random = Random(seed);
         let raised = log.append_command(Command::RaiseFeatureLevel(4));
         node.state_mut().apply(&[raised]).map(drop).expect("applies");
         let mut following = registry();
         for round in 0..30 {
-            let (mut entries, mut expected) = (Vec::new(), Vec::new());
+            let mut entries = Vec::new();
+            let mut expected = Vec::new();
             for _ in 0..1 + random.random_index(20) {
                 let command = random_naming_command(&mut random, log.last_index());
                 let command = with_random_expiry(command, &mut random);
@@ -466,7 +467,8 @@ fn assert_lookups_match_model(node: &Node, model: &Model, seed: u64) {
     );
     let mut random = Random(seed);
     for _ in 0..5 {
-        let (service, endpoint) = (random_service(&mut random), random_endpoint(&mut random));
+        let service = random_service(&mut random);
+        let endpoint = random_endpoint(&mut random);
         let place = (service.clone(), endpoint.clone());
         let set = reader.naming_service(&service).expect("reads");
         assert_eq!(set.as_ref(), model.services.get(&service), "seed {seed}");
@@ -642,7 +644,8 @@ fn corrupted_row_is_reported_and_stops_apply() {
     let noop = log.append_entry(raft::EntryKind::Noop, bytes::Bytes::new());
     let mut batch = node.state().tables().batch();
     batch.put(tables::INSTANCES, &key, &b"\xff\xff"[..]);
-    let (id, checksum) = (noop.id, noop.checksum);
+    let id = noop.id;
+    let checksum = noop.checksum;
     batch.commit(raft::LogPosition { id, checksum }).expect("commits");
     node.state_mut().reload().expect("nobody needs the row yet");
     let reader = node.reader();

@@ -68,7 +68,8 @@ pub(super) fn node_with_approval_rule() -> (Node, Log) {
 
 pub(super) fn node_with_rule_at_level(level: u32) -> (Node, Log) {
     let (mut node, mut log) = Node::with_session();
-    let (one, two) = (&mut node, &mut log);
+    let one = &mut node;
+    let two = &mut log;
     let _raised = run_command(one, two, Command::RaiseFeatureLevel(level));
     for user in USERS {
         let password = PasswordHash::from_stored_hash("$2a$10$secret");
@@ -226,7 +227,8 @@ pub(super) fn open_proposal(node: &mut Node, log: &mut Log, author: &str, conten
 #[test]
 fn proposal_is_published_once_after_approval_by_another_user() {
     let (mut node, mut log) = node_with_approval_rule();
-    let (one, two) = (&mut node, &mut log);
+    let one = &mut node;
+    let two = &mut log;
     let id = open_proposal(one, two, "ann", "two");
     let publish = |is_due| Edit::Publish {
         id,
@@ -285,11 +287,10 @@ fn proposal_is_published_once_after_approval_by_another_user() {
 #[test]
 fn revision_resets_approvals_and_outdated_proposal_stays_open() {
     let (mut node, mut log) = node_with_approval_rule();
-    let (one, two) = (&mut node, &mut log);
-    let (first, second) = (
-        open_proposal(one, two, "ann", "two"),
-        open_proposal(one, two, "ann", "three"),
-    );
+    let one = &mut node;
+    let two = &mut log;
+    let first = open_proposal(one, two, "ann", "two");
+    let second = open_proposal(one, two, "ann", "three");
     for id in [first, second] {
         let approve = Edit::Approve { id, revision: id };
         assert_eq!(
@@ -334,7 +335,8 @@ fn revision_resets_approvals_and_outdated_proposal_stays_open() {
 #[test]
 fn approver_needs_write_permission_and_preexisting_account() {
     let (mut node, mut log) = node_with_approval_rule();
-    let (one, two) = (&mut node, &mut log);
+    let one = &mut node;
+    let two = &mut log;
     let unbind = AccessEdit::Unbind {
         role: "dev".into(),
         user: "bob".into(),
@@ -369,7 +371,8 @@ fn approver_needs_write_permission_and_preexisting_account() {
 #[test]
 fn scheduled_publish_requires_approvals_and_scheduler_permissions() {
     let (mut node, mut log) = node_with_approval_rule();
-    let (one, two) = (&mut node, &mut log);
+    let one = &mut node;
+    let two = &mut log;
     let id = open_proposal(one, two, "ann", "two");
     let time = Some(ScheduledTime {
         at_ms: 50,
@@ -403,7 +406,8 @@ fn scheduled_publish_requires_approvals_and_scheduler_permissions() {
         Outcome::ProposalDone(id)
     );
     let role = |there: bool| {
-        let (role, user) = ("dev".into(), "cat".into());
+        let role = "dev".into();
+        let user = "cat".into();
         if there {
             AccessEdit::Bind { role, user }
         } else {
@@ -429,7 +433,8 @@ fn scheduled_publish_requires_approvals_and_scheduler_permissions() {
 #[test]
 fn approved_proposal_relaxes_rule() {
     let (mut node, mut log) = node_with_approval_rule();
-    let (one, two) = (&mut node, &mut log);
+    let one = &mut node;
+    let two = &mut log;
     for user in ["ann", "bob"] {
         let role = "ROLE_ADMIN".into();
         run_access_edit(
@@ -486,7 +491,8 @@ pub(super) fn approval_counts(node: &Node, id: u64) -> (u32, u32) {
 #[test]
 fn displayed_approvals_match_publish_requirements() {
     let (mut node, mut log) = node_with_approval_rule();
-    let (one, two) = (&mut node, &mut log);
+    let one = &mut node;
+    let two = &mut log;
     let publish = |id| Edit::Publish {
         id,
         revision: id,

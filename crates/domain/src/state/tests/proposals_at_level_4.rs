@@ -324,7 +324,8 @@ fn external_roles_expire_after_30_days_or_on_deactivation() {
         account: account.clone(),
         login_ms,
     };
-    let (mut cluster, at_ms) = (Cluster::with_feature_level(4), EXTERNAL_ROLES_TTL_MS + 100);
+    let mut cluster = Cluster::with_feature_level(4);
+    let at_ms = EXTERNAL_ROLES_TTL_MS + 100;
     cluster.run_access_edit(AccessEdit::CreateFirstAdmin {
         user: "nacos".into(),
         password: PasswordHash::from_stored_hash("$2a$10$first"),

@@ -115,7 +115,8 @@ fn replay_and_compare(dir: &Path) -> ReplaySummary {
     assert_eq!(entries.last().expect("entries").index(), applied);
     let mut node = Node::new_joining(1);
     let _done = node.state_mut().apply(&entries).expect("applies");
-    let (stored, created) = (rows(&opened.tables), rows(node.state().tables()));
+    let stored = rows(&opened.tables);
+    let created = rows(node.state().tables());
     let places: HashSet<_> = stored.keys().chain(created.keys()).collect();
     let different = places
         .into_iter()

@@ -86,7 +86,8 @@ fn resources_survive_restart_and_removal_is_complete() {
         let created = put_with_new_version(&prompt(name), &Resource::default(), "one");
         assert_eq!(put(&mut node, &mut log, created), Outcome::ResourceDone);
     }
-    let (before, digest) = (stored_resources(&node), node.state().digest);
+    let before = stored_resources(&node);
+    let digest = node.state().digest;
     let mut node = node.restart(&log);
     assert_eq!(
         (stored_resources(&node), node.state().digest),

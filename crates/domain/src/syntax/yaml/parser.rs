@@ -369,7 +369,8 @@ impl<'a> Parser<'a> {
     /// Consumes an anchor and a tag, in any order. Returns whether the node has an anchor or a tag, and
     /// whether it has a tag.
     fn parse_node_properties(&mut self) -> Result<(bool, bool)> {
-        let (mut has_anchor, mut has_tag) = (false, false);
+        let mut has_anchor = false;
+        let mut has_tag = false;
         loop {
             match self.scanner.peek()? {
                 (Token::Anchor(name), _) if !has_anchor => {

@@ -223,7 +223,8 @@ impl<'a> Scanner<'a> {
         self.skip_to_token();
         self.drop_stale_keys()?;
         self.unwind_indent(self.column());
-        let (found, next) = (self.peek_char(0), self.peek_char(1));
+        let found = self.peek_char(0);
+        let next = self.peek_char(1);
         let in_block = self.flow_level == 0;
         match found {
             END_OF_INPUT => self.scan_stream_end(),
@@ -549,7 +550,8 @@ impl<'a> Scanner<'a> {
     fn scan_tag(&mut self) -> Result<()> {
         self.save_simple_key()?;
         self.allows_key = false;
-        let (place, next) = (self.position, self.peek_char(1));
+        let place = self.position;
+        let next = self.peek_char(1);
         let mut handle = Span::default();
         if next == '<' {
             self.advance_chars(2);
@@ -748,7 +750,8 @@ impl<'a> Scanner<'a> {
     fn scan_plain_scalar(&mut self) -> Result<()> {
         self.save_simple_key()?;
         self.allows_key = false;
-        let (place, begin) = (self.position, self.at);
+        let place = self.position;
+        let begin = self.at;
         let mut span = Span { begin, end: begin };
         let mut is_long = false;
         while self.peek_char(0) != '#' {
@@ -776,7 +779,8 @@ impl<'a> Scanner<'a> {
         let begin = self.at;
         let in_flow = self.flow_level > 0;
         loop {
-            let (found, next) = (self.peek_char(0), self.peek_char(1));
+            let found = self.peek_char(0);
+            let next = self.peek_char(1);
             let is_colon =
                 found == ':' && (is_blank(next) || (in_flow && matches!(next, ',' | '[' | ']' | '{' | '}')));
             if is_blank(found) || is_colon || (in_flow && matches!(found, ',' | '?' | '[' | ']' | '{' | '}'))

@@ -85,14 +85,17 @@ async fn race(
     known: &mut watch::Receiver<KnownAddresses>,
     errors: &mut Vec<(SocketAddr, DialError)>,
 ) -> Option<PeerConnection> {
-    let (mut attempts, mut tried, mut next_at) = (JoinSet::new(), Vec::new(), clock::now());
+    let mut attempts = JoinSet::new();
+    let mut tried = Vec::new();
+    let mut next_at = clock::now();
     loop {
         let addresses = known.borrow_and_update().clone();
         let next = addresses
             .candidates(target.node_id.is_some())
             .find(|it| !tried.contains(it));
         if let Some(socket) = next.filter(|_| attempts.is_empty() || clock::now() >= next_at) {
-            let (address, credentials) = (address.to_owned(), credentials.clone());
+            let address = address.to_owned();
+            let credentials = credentials.clone();
             attempts.spawn(async move {
                 dial_socket(&address, socket, &credentials, target)
                     .await

@@ -28,7 +28,8 @@ fn both_sides_learn_peer_identity() {
 
 #[test]
 fn wrong_or_missing_token_is_reported_before_parsing() {
-    let (set, unset) = (ClusterToken::new("secret"), ClusterToken::unset());
+    let set = ClusterToken::new("secret");
+    let unset = ClusterToken::unset();
     let cases = [
         (
             ClusterToken::new("guess"),

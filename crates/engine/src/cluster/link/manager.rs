@@ -383,7 +383,8 @@ impl LinkManager {
                 return end;
             }
             let taken = queue.take_batch(&mut frames, SEND_BATCH_BYTES_MAX);
-            let (count, bytes) = (frames.len() as u64, frames.iter().map(Bytes::len).sum::<usize>());
+            let count = frames.len() as u64;
+            let bytes = frames.iter().map(Bytes::len).sum::<usize>();
             if let Err(error) = send_frames(stream, &mut frames, &mut out).await {
                 return error.into();
             }
@@ -410,7 +411,8 @@ impl LinkManager {
             LinkEndReason::Malformed(reason) => {
                 self.counts.malformed.fetch_add(1, Ordering::Relaxed);
                 if let Some(silent) = self.malformed.record(link.peer(), clock::now()) {
-                    let (peer, kind) = (link.peer().0, link.kind());
+                    let peer = link.peer().0;
+                    let kind = link.kind();
                     warn!(
                         peer,
                         ?kind,

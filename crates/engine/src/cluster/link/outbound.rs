@@ -28,7 +28,8 @@ async fn redial_loop(hub: &LinkManager, peer: &Peer, kind: LinkKind) {
     let mut failures = 0;
     loop {
         let started = clock::now();
-        let (mut renewal, mut calls) = (peer.watch_reconnects(), peer.watch_inbound_connections());
+        let mut renewal = peer.watch_reconnects();
+        let mut calls = peer.watch_inbound_connections();
         // The reset count (epoch) is read before the peer can send anything, as `Links::reset` requires.
         let epoch = hub.reset_count(kind);
         let result = dial(

@@ -95,7 +95,8 @@ async fn restarted_node_is_accepted_and_stale_data_directory_is_rejected() {
 /// detects the stale directory when they connect to it.
 #[tokio::test]
 async fn node_with_stale_data_directory_is_notified_by_callers() {
-    let (member, mut setup) = (TestNode::start(1), TestNodeConfig::new(2));
+    let member = TestNode::start(1);
+    let mut setup = TestNodeConfig::new(2);
     let running = Shutdown::new();
     drop(connect_authenticated(&member, &process_identity(5, 0xa), &running).await);
     running.begin();

@@ -72,7 +72,8 @@ async fn each_member_pair_has_one_link_per_kind() {
 #[tokio::test]
 async fn frames_of_any_size_arrive_in_order_in_both_directions() {
     let pair = start_connected_pair().await;
-    let (here, there) = (&pair.first_links[&Distro], &pair.second_links[&Distro]);
+    let here = &pair.first_links[&Distro];
+    let there = &pair.second_links[&Distro];
     let sizes = (0..2_000).map(|number| match number % 100 {
         7 => 0,
         50 => 20_000,
@@ -144,7 +145,8 @@ async fn closed_link_is_reestablished() {
 async fn malformed_frame_closes_only_its_link() {
     let mut pair = start_connected_pair().await;
     for round in 1..=2 {
-        let (here, there) = (&pair.first_links[&Forward], &pair.second_links[&Forward]);
+        let here = &pair.first_links[&Forward];
+        let there = &pair.second_links[&Forward];
         for frame in ["good", "nonsense", "never told"] {
             here.send(frame.into()).unwrap();
         }
@@ -385,7 +387,8 @@ async fn links_track_membership_and_address_changes() {
         first_links,
         second_links,
     } = start_connected_pair().await;
-    let (first_member, second_member) = (first.node.as_member(), second.node.as_member());
+    let first_member = first.node.as_member();
+    let second_member = second.node.as_member();
     second.set_members(&membership(std::slice::from_ref(&second_member)));
     second.wait_until_closed(&second_links[&Distro]).await;
     first.wait_until_closed(&first_links[&Distro]).await;
@@ -426,10 +429,12 @@ async fn throughput_of_links() {
     const BENCHMARK_FRAME_COUNT: usize = 200_000;
     const FRAMES_IN_FLIGHT_MAX: usize = 10_000;
     let pair = start_connected_pair().await;
-    let (here, there) = (&pair.first_links[&Forward], &pair.second_links[&Forward]);
+    let here = &pair.first_links[&Forward];
+    let there = &pair.second_links[&Forward];
     let frame = Bytes::from_static(&[7; 200]);
     let started = crate::clock::now();
-    let (mut sent, mut received) = (0, 0);
+    let mut sent = 0;
+    let mut received = 0;
     while received < BENCHMARK_FRAME_COUNT {
         while sent < BENCHMARK_FRAME_COUNT && sent < received + FRAMES_IN_FLIGHT_MAX {
             here.send(frame.clone()).unwrap();

@@ -250,7 +250,8 @@ async fn moved_member_is_reached_at_new_host_and_port() {
 /// A new member must respond to the leader even though the leader is not yet in its local membership.
 #[tokio::test]
 async fn caller_outside_known_membership_gets_responses() {
-    let (leader, learner) = (TestNode::start(1), TestNode::start(2));
+    let leader = TestNode::start(1);
+    let learner = TestNode::start(2);
     leader
         .transport
         .set_members(&membership(&[leader.as_member(), learner.as_member()]));
@@ -273,7 +274,8 @@ async fn caller_outside_known_membership_gets_responses() {
 /// After a node was removed and added again, a member that lags behind still lists the earlier incarnation.
 #[tokio::test]
 async fn lagging_member_responds_to_newer_incarnation() {
-    let (leader, lagging) = (TestNode::start(1), TestNode::start(2));
+    let leader = TestNode::start(1);
+    let lagging = TestNode::start(2);
     let earlier = Member {
         incarnation: Incarnation(1),
         ..leader.as_member()

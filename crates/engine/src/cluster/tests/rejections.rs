@@ -99,7 +99,8 @@ async fn missing_token_is_attributed_to_correct_side() {
 /// A member's address is now used by another node, or by the same node after it lost its data.
 #[tokio::test]
 async fn different_node_at_member_address_gets_no_messages() {
-    let (first, second) = (TestNode::start(1), TestNode::start(2));
+    let first = TestNode::start(1);
+    let second = TestNode::start(2);
     let wrong_id = Member {
         id: NodeId(3),
         ..second.as_member()

@@ -316,7 +316,8 @@ pub(super) fn membership<'a>(members: impl IntoIterator<Item = &'a Member>) -> C
 
 /// Starts two nodes that are members of the same cluster.
 pub(super) async fn start_node_pair() -> (TestNode, TestNode) {
-    let (first, second) = (TestNode::start(1), TestNode::start(2));
+    let first = TestNode::start(1);
+    let second = TestNode::start(2);
     connect_nodes(&first, &second).await;
     (first, second)
 }

@@ -11,7 +11,8 @@ use domain::naming::{Owner, Timestamp};
 
 fn register(node: &Discovery, service: &ServiceKey, port: u16) {
     node.update_registry(|registry, now_ms| {
-        let (owner, endpoint) = (Owner::Connection("c".into()), Endpoint::new("10.0.0.1", port, ""));
+        let owner = Owner::Connection("c".into());
+        let endpoint = Endpoint::new("10.0.0.1", port, "");
         let done = registry.register(now_ms, &owner, service, &endpoint, Instance::default(), true);
         assert_eq!(done, Ok(()));
     });
@@ -21,7 +22,9 @@ fn register(node: &Discovery, service: &ServiceKey, port: u16) {
 async fn cached_lists_and_pushes_take_no_registry_lock_and_heartbeats_one() {
     let dir = tempfile::tempdir().unwrap();
     let node = open_discovery(dir.path());
-    let (service, filter, format) = (service_key(), Filter::default(), ResponseFormat::Grpc);
+    let service = service_key();
+    let filter = Filter::default();
+    let format = ResponseFormat::Grpc;
     node.execute(register_operation());
     let known = node.initial_response(&service, &filter, format).0.unwrap();
     register(&node, &service, 81);
@@ -47,10 +50,13 @@ async fn cached_lists_and_pushes_take_no_registry_lock_and_heartbeats_one() {
 /// A response that is served without the registry lock equals the one that would be rendered under it.
 #[tokio::test(start_paused = true)]
 async fn cached_lists_follow_every_change_of_the_registry() {
-    let (filter, mut hits, mut removals) = (Filter::default(), 0, 0);
+    let filter = Filter::default();
+    let mut hits = 0;
+    let mut removals = 0;
     for seed in 0..20 {
         let dir = tempfile::tempdir().unwrap();
-        let (node, mut random) = (open_discovery(dir.path()), StdRng::seed_from_u64(seed));
+        let node = open_discovery(dir.path());
+        let mut random = StdRng::seed_from_u64(seed);
         for step in 0..300 {
             let format = [ResponseFormat::Http, ResponseFormat::Grpc][random.random_range(0..2)];
             match random.random_range(0..8) {
@@ -117,7 +123,8 @@ async fn replication_of_a_backlog_does_not_wait_for_the_batch_delay() {
     // A round trip takes 1 ms.
     let round_trip = async || {
         for (from, to) in [(0, 1), (1, 0)] {
-            let (service, link) = (DiscoveryLinkService::new(&nodes[to]), &links[to]);
+            let service = DiscoveryLinkService::new(&nodes[to]);
+            let link = &links[to];
             for frame in links[from].take_queued_frames() {
                 service
                     .on_frame_received(link.kind(), link.peer(), link.id(), frame)

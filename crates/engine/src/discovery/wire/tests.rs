@@ -36,7 +36,8 @@ impl MessageGenerator {
 
     fn service(&mut self) -> ServiceKey {
         let namespace = NamespaceId::new(&self.random_string());
-        let (group, name) = (self.random_string(), self.random_string());
+        let group = self.random_string();
+        let name = self.random_string();
         ServiceKey::new(&namespace, &group, &name)
     }
 
@@ -98,7 +99,8 @@ impl MessageGenerator {
     fn deltas(&mut self) -> Vec<RecordDelta> {
         let mut all = Vec::new();
         for _ in 0..self.0.random_range(0..4) {
-            let (service, stamp) = (self.service(), Timestamp(self.random_number()));
+            let service = self.service();
+            let stamp = Timestamp(self.random_number());
             for _ in 0..self.0.random_range(1..4) {
                 all.push(self.delta(&service, stamp));
             }
@@ -109,7 +111,8 @@ impl MessageGenerator {
     fn origin_digest(&mut self) -> OriginDigest {
         let mut checksums = Box::new([0; BUCKET_COUNT]);
         checksums.iter_mut().for_each(|sum| *sum = self.random_number());
-        let (known, newest) = (self.random_number(), self.random_number());
+        let known = self.random_number();
+        let newest = self.random_number();
         OriginDigest {
             origin: self.origin(),
             known: Revision(known),

@@ -66,10 +66,8 @@ fn start_pusher(bytes: usize) -> Arc<NamingPush> {
 #[tokio::test(start_paused = true)]
 async fn change_is_pushed_immediately_to_subscribers_only() {
     let push = start_pusher(300);
-    let (a, b) = (
-        subscribe_client(&push, "a", &["x", "y"]),
-        subscribe_client(&push, "b", &["y"]),
-    );
+    let a = subscribe_client(&push, "a", &["x", "y"]);
+    let b = subscribe_client(&push, "b", &["y"]);
     push.on_events(vec![service_changed_event("x"), service_changed_event("none")]);
     assert_eq!(
         push.lock().pacing.len(),
@@ -115,7 +113,8 @@ async fn change_burst_is_coalesced_and_last_change_is_pushed() {
     let watches: Vec<_> = (0..100)
         .map(|client| subscribe_client(&push, &client.to_string(), &["x"]))
         .collect();
-    let (mut reported, mut last) = (0, false);
+    let mut reported = 0;
+    let mut last = false;
     for ms in 0..1_000 {
         if ms < 700 {
             push.on_events(vec![service_changed_event("x")]);
@@ -153,10 +152,8 @@ async fn ten_thousand_subscribers_are_all_notified() {
 #[tokio::test(start_paused = true)]
 async fn remote_deregistration_triggers_liveness_check() {
     let push = start_pusher(300);
-    let (a, b) = (
-        subscribe_client(&push, "a", &[]),
-        subscribe_client(&push, "b", &[]),
-    );
+    let a = subscribe_client(&push, "a", &[]);
+    let b = subscribe_client(&push, "b", &[]);
     push.on_events(vec![
         RegistryEvent::HiddenByTombstone("a".into()),
         RegistryEvent::HiddenByTombstone("gone".into()),

@@ -270,10 +270,8 @@ fn adopt_database(sources: &mut Sources, nacos: &Properties, read_file: ReadFile
     let advice = format!(
         "set RNACOS_INIT_DATA=none, and run `rnacos import nacos URL` against the old server ({GUIDE})"
     );
-    let (url, derby) = (
-        nacos.get(&["db.url.0", "db.url"]),
-        nacos.home.join("data/derby-data"),
-    );
+    let url = nacos.get(&["db.url.0", "db.url"]);
+    let derby = nacos.home.join("data/derby-data");
     match nacos.get(&["spring.sql.init.platform", "spring.datasource.platform"]) {
         Some(platform) if platform.value.eq_ignore_ascii_case("mysql") => {}
         // In cluster mode, Nacos uses MySQL by default.

@@ -214,7 +214,8 @@ fn without_comments(file: &[u8]) -> Vec<u8> {
 }
 
 fn split_placeholder(text: &str) -> Option<(&str, &str, &str)> {
-    let ((before, rest), mut depth) = (text.split_once("${")?, 1);
+    let (before, rest) = text.split_once("${")?;
+    let mut depth = 1;
     let end = rest.find(|c| {
         depth += i32::from(c == '{') - i32::from(c == '}');
         depth == 0

@@ -312,7 +312,8 @@ impl ConfigPusher for ConfigStreamPusher {
 
     fn send_notification(&self, notice: ConfigNotification<'_>) -> impl Future<Output = bool> + Send + use<> {
         let client = Arc::clone(&self.client);
-        let (key, namespace) = (notice.key.clone(), Box::<str>::from(notice.namespace));
+        let key = notice.key.clone();
+        let namespace = Box::<str>::from(notice.namespace);
         async move {
             let pushed = client.push(ACK_TIMEOUT, |id| ConfigChangeNotifyRequest {
                 request_id: Some(id),

@@ -68,10 +68,8 @@ impl NamingClientState {
                 naming.mark_redirected();
             }
             let (alive, gone) = oneshot::channel::<Infallible>();
-            let (services, pusher) = (
-                Arc::clone(call.services()),
-                NamingStreamPusher(Arc::clone(client)),
-            );
+            let services = Arc::clone(call.services());
+            let pusher = NamingStreamPusher(Arc::clone(client));
             let served = Arc::clone(&naming);
             call.shutdown_signal().spawn_until_shutdown(async move {
                 tokio::select! {
@@ -79,7 +77,8 @@ impl NamingClientState {
                     () = services.naming.subscribers.run_push_loop(&served, &pusher) => {}
                 }
             });
-            let (proxied, address) = (&call.services().naming.proxied, client.remote.ip().to_canonical());
+            let proxied = &call.services().naming.proxied;
+            let address = client.remote.ip().to_canonical();
             NamingClientState {
                 proxy: proxied
                     .on_connection_opened(address)

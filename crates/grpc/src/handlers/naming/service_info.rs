@@ -141,7 +141,8 @@ impl ServiceRequest for SubscribeServiceRequest<'_> {
                 .ok_or_else(|| rejected.clone());
         }
         admitted?;
-        let (key, filter) = (key?, filter?);
+        let key = key?;
+        let filter = filter?;
         let ready = ensure_service_ready(call, &key).await;
         if self.subscribe {
             let connected = NamingClientState::get_or_create(call)?;

@@ -36,10 +36,8 @@ fn keys(all: &Value) -> SigningKeys {
 
 #[test]
 fn key_determines_signature_algorithm() {
-    let (random, pair) = (
-        SystemRandom::new(),
-        RsaKeyPair::from_der(TEST_RSA_KEY_DER).unwrap(),
-    );
+    let random = SystemRandom::new();
+    let pair = RsaKeyPair::from_der(TEST_RSA_KEY_DER).unwrap();
     let public: RsaPublicKeyComponents<Vec<u8>> = pair.public().into();
     let [n, e] = [public.n, public.e].map(|number| URL_SAFE_NO_PAD.encode(number));
     let rsa = json!({"kty": "RSA", "kid": "a", "use": "sig", "n": n, "e": e});
@@ -113,7 +111,8 @@ fn key_determines_signature_algorithm() {
 
 #[test]
 fn unverifiable_token_is_not_reported_as_bad_signature() {
-    let (random, kind) = (SystemRandom::new(), &signature::ECDSA_P384_SHA384_FIXED_SIGNING);
+    let random = SystemRandom::new();
+    let kind = &signature::ECDSA_P384_SHA384_FIXED_SIGNING;
     let document = EcdsaKeyPair::generate_pkcs8(kind, &random).unwrap();
     let pair = EcdsaKeyPair::from_pkcs8(kind, document.as_ref(), &random).unwrap();
     let point = pair.public_key().as_ref();

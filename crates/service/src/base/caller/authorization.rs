@@ -65,16 +65,14 @@ impl Authorization {
             return Ok(());
         }
         self.recheck_login(identity, now)?;
-        let (before, after) = (
-            Permissions {
-                identity,
-                directory: checked,
-            },
-            Permissions {
-                identity,
-                directory: now,
-            },
-        );
+        let before = Permissions {
+            identity,
+            directory: checked,
+        };
+        let after = Permissions {
+            identity,
+            directory: now,
+        };
         if after.is_administrator() || (self.requirement.is_required(checked) && after.is_superset(&before)) {
             return Ok(());
         }
@@ -208,11 +206,9 @@ mod tests {
     }
 
     fn permission_edit(resource: &str, is_granted: bool) -> DirectoryEdit {
-        let (role, resource, actions) = (
-            "dev".into(),
-            resource.into(),
-            Actions::parse("rw").expect("actions"),
-        );
+        let role = "dev".into();
+        let resource = resource.into();
+        let actions = Actions::parse("rw").expect("actions");
         match is_granted {
             true => DirectoryEdit::Grant {
                 role,

@@ -71,7 +71,8 @@ impl MoveRequests {
         let (last, count) = self.sent.entry(key).or_insert((now, 1));
         let backoff = 2_u32.saturating_pow((*count + 1).saturating_sub(QUICK_REQUESTS));
         if now >= *last + INTERVAL_MIN.saturating_mul(backoff).min(INTERVAL_MAX) {
-            (*last, *count) = (now, *count + 1);
+            *last = now;
+            *count = *count + 1;
         }
         *last == now
     }
@@ -82,7 +83,8 @@ mod tests {
     use super::*;
 
     fn seconds_with_requests() -> Vec<u64> {
-        let (mut requests, start) = (MoveRequests::default(), engine::clock::now());
+        let mut requests = MoveRequests::default();
+        let start = engine::clock::now();
         let is_due = |second: &u64| {
             let now = start + Duration::from_secs(*second);
             let is_due = requests.take("shop", now);

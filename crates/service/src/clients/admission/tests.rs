@@ -47,16 +47,22 @@ fn pending_request(is_write: bool, exemption: Option<ExemptRequest>) -> PendingR
 /// request may overtake reads. Nothing starts while a delayed write is in progress, and no exempt request is rejected.
 #[tokio::test(start_paused = true)]
 async fn order_is_preserved_and_waits_are_bounded() {
-    let (mut delayed, mut rejected) = (0, 0);
+    let mut delayed = 0;
+    let mut rejected = 0;
     for seed in 0..30 {
         let mut rng = StdRng::seed_from_u64(seed);
         let admission = admission_with_limits(rng.random_range(1..20), rng.random_range(0..5));
-        let (slot, started) = (admission.connection_slot(ADDRESS), RefCell::new(Vec::new()));
-        let (admission, slot, started, writing) = (&admission, &slot, &started, &AtomicBool::new(false));
+        let slot = admission.connection_slot(ADDRESS);
+        let started = RefCell::new(Vec::new());
+        let admission = &admission;
+        let slot = &slot;
+        let started = &started;
+        let writing = &AtomicBool::new(false);
         let mut at_ms = 0;
         let requests = (0..300).map(|number| {
             at_ms += rng.random_range(1..20);
-            let (at_ms, kind) = (at_ms, rng.random_range(0..10));
+            let at_ms = at_ms;
+            let kind = rng.random_range(0..10);
             let arrival = pending_request(kind < 4, (kind == 0).then_some(ExemptRequest::Lifecycle));
             async move {
                 sleep(Duration::from_millis(at_ms)).await;
@@ -102,7 +108,8 @@ async fn order_is_preserved_and_waits_are_bounded() {
 #[tokio::test(start_paused = true)]
 async fn connection_queue_is_bounded_and_probes_bypass_it() {
     let admission = admission_with_limits(0, 0);
-    let (slot, started) = (admission.connection_slot(ADDRESS), clock::now());
+    let slot = admission.connection_slot(ADDRESS);
+    let started = clock::now();
     let enter = async |exempt| {
         let has_started = admission
             .admit(&slot, &pending_request(false, exempt))
@@ -131,7 +138,8 @@ async fn connection_queue_is_bounded_and_probes_bypass_it() {
 #[tokio::test(start_paused = true)]
 async fn write_queued_during_process_pause_is_rejected() {
     let admission = admission_with_limits(1, 1);
-    let (slot, write) = (admission.connection_slot(ADDRESS), pending_request(true, None));
+    let slot = admission.connection_slot(ADDRESS);
+    let write = pending_request(true, None);
     for _ in 0..10 {
         assert!(admission.admit(&slot, &write).await.is_ok());
     }

@@ -268,7 +268,8 @@ async fn changes_are_not_reported_without_leader() {
 #[tokio::test(start_paused = true)]
 async fn unreadable_config_does_not_hide_other_changes() {
     let node = ScriptedNode::new(&[("a", "1"), ("secret", "1")]);
-    let (stop, started) = (Shutdown::new(), clock::now());
+    let stop = Shutdown::new();
+    let started = clock::now();
     let client = [("secret", "0"), ("a", "1")];
     let no_secret = |key: &ConfigKey| key.data_id() != "secret";
     let (changed, ()) = tokio::join!(node.poll_with_permissions(&client, &stop, &no_secret), async {

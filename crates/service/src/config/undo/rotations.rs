@@ -70,7 +70,8 @@ impl Configs {
         all: RotatedSecrets,
         items: &mut Vec<UndoItem>,
     ) -> Result<Vec<Rotation>> {
-        let (secrets, mut rotations) = (self.state.secrets(), Vec::new());
+        let secrets = self.state.secrets();
+        let mut rotations = Vec::new();
         for (id, Rotated { from, to, at_ms, .. }) in all {
             SecretAccess(&self.releases.access).check_write_permission(caller, &id)?;
             let rotation = Rotation::new(&id, from, Some(to), self.settings.history_max);
@@ -104,7 +105,8 @@ impl Configs {
                     .map(|it| item(it.group_name, it.data_id, it.gray_name)),
             );
             // The secret itself stands for the versions that are unreadable, or already listed for another change.
-            let (count, listed) = (rows.len(), BTreeSet::from_iter(items.iter().map(target)));
+            let count = rows.len();
+            let listed = BTreeSet::from_iter(items.iter().map(target));
             rows.retain(|it| !listed.contains(&target(it)));
             items.extend(
                 (rows.len() < count.max(1)).then(|| item("secret".to_owned(), id.name, String::new())),

@@ -167,7 +167,8 @@ async fn wait_for_notification_delay() {
 #[tokio::test(start_paused = true)]
 async fn listen_returns_changes_in_order_and_later_changes_notify() {
     let node = ScriptedNode::new(&[("a", "1"), ("b", "1"), ("c", "1")]);
-    let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
+    let watch = open_test_watch(&node, "ip");
+    let client = FakeClient::default();
     run_with_pusher(&node, &watch, &client, async {
         let has = [("c", "0"), ("a", "1"), ("gone", "1"), ("b", "0"), ("never", "")];
         assert_eq!(
@@ -191,7 +192,8 @@ async fn listen_returns_changes_in_order_and_later_changes_notify() {
 #[tokio::test(start_paused = true)]
 async fn change_right_after_comparison_notifies() {
     let node = ScriptedNode::new(&[("a", "1")]);
-    let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
+    let watch = open_test_watch(&node, "ip");
+    let client = FakeClient::default();
     *node.after_next_read.lock() = Some(("a", "2"));
     run_with_pusher(&node, &watch, &client, async {
         assert_eq!(
@@ -209,7 +211,8 @@ async fn change_right_after_comparison_notifies() {
 #[tokio::test(start_paused = true)]
 async fn revert_to_last_reported_content_notifies() {
     let node = ScriptedNode::new(&[("a", "1")]);
-    let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
+    let watch = open_test_watch(&node, "ip");
+    let client = FakeClient::default();
     run_with_pusher(&node, &watch, &client, async {
         assert_eq!(
             send_listen_request(&node, &watch, &[("a", "1")]).await,
@@ -237,7 +240,8 @@ async fn revert_to_last_reported_content_notifies() {
 #[tokio::test(start_paused = true)]
 async fn lagging_node_does_not_notify_until_caught_up() {
     let node = ScriptedNode::new(&[("a", "1"), ("b", "1")]);
-    let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
+    let watch = open_test_watch(&node, "ip");
+    let client = FakeClient::default();
     node.leader.send_replace(false);
     *node.lag.lock() = vec![("a", "2"), ("a", "3")];
     run_with_pusher(&node, &watch, &client, async {
@@ -301,7 +305,8 @@ async fn lagging_node_does_not_notify_until_caught_up() {
 #[tokio::test(start_paused = true)]
 async fn notifications_wait_for_listen_response() {
     let node = ScriptedNode::new(&[("a", "1"), ("b", "1")]);
-    let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
+    let watch = open_test_watch(&node, "ip");
+    let client = FakeClient::default();
     run_with_pusher(&node, &watch, &client, async {
         assert_eq!(
             send_listen_request(&node, &watch, &[("a", "1")]).await,
@@ -336,7 +341,8 @@ async fn notifications_wait_for_listen_response() {
 #[tokio::test(start_paused = true)]
 async fn notification_right_after_listen_response_is_delayed() {
     let node = ScriptedNode::new(&[("a", "1")]);
-    let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
+    let watch = open_test_watch(&node, "ip");
+    let client = FakeClient::default();
     run_with_pusher(&node, &watch, &client, async {
         assert_eq!(
             send_listen_request(&node, &watch, &[("a", "0")]).await,
@@ -461,7 +467,8 @@ async fn unresponsive_client_is_dropped_after_fifty_retries() {
     assert_eq!(notified.len(), 51);
     // 50 timeouts of 3 s, and pauses of 2 + 4 + … + 100 s.
     assert_eq!(notified.last().map(|(at, _, _)| *at), Some(150 + 2_550));
-    let (retried, given_up) = (&client.counts.retried, &client.counts.abandoned);
+    let retried = &client.counts.retried;
+    let given_up = &client.counts.abandoned;
     assert_eq!((retried.load(Relaxed), given_up.load(Relaxed)), (50, 1));
 }
 
@@ -470,7 +477,8 @@ async fn notifications_echo_client_namespace_id() {
     let node = ScriptedNode::new(&[("a", "1")]);
     let spellings = [None, Some(""), Some("public"), Some("PUBLIC"), Some("null")];
     for spelling in spellings {
-        let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
+        let watch = open_test_watch(&node, "ip");
+        let client = FakeClient::default();
         run_with_pusher(&node, &watch, &client, async {
             let name = RawConfigName {
                 namespace: spelling,
@@ -498,7 +506,8 @@ async fn notifications_echo_client_namespace_id() {
 #[tokio::test(start_paused = true)]
 async fn watches_end_on_unlisten_and_disconnect() {
     let node = ScriptedNode::new(&[("a", "1"), ("b", "1")]);
-    let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
+    let watch = open_test_watch(&node, "ip");
+    let client = FakeClient::default();
     run_with_pusher(&node, &watch, &client, async {
         let has = [("a", "1"), ("b", "1")];
         assert_eq!(
@@ -532,7 +541,8 @@ async fn watches_end_on_unlisten_and_disconnect() {
 #[tokio::test(start_paused = true)]
 async fn snapshot_install_notifies_possibly_stale_configs() {
     let node = ScriptedNode::new(&[("a", "1"), ("b", "1"), ("c", "1")]);
-    let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
+    let watch = open_test_watch(&node, "ip");
+    let client = FakeClient::default();
     run_with_pusher(&node, &watch, &client, async {
         let has = [("a", "1"), ("b", "1"), ("c", "1")];
         assert_eq!(
@@ -560,7 +570,8 @@ async fn ten_thousand_keys_in_one_request() {
     let all: Vec<String> = (0..10_000).map(|n| format!("d{n}")).collect();
     let configs: Vec<(&str, &str)> = all.iter().map(|name| (name.as_str(), "1")).collect();
     let node = ScriptedNode::new(&configs);
-    let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
+    let watch = open_test_watch(&node, "ip");
+    let client = FakeClient::default();
     run_with_pusher(&node, &watch, &client, async {
         assert_eq!(
             send_listen_request(&node, &watch, &configs).await,
@@ -632,7 +643,8 @@ async fn client_converges_monotonically_under_any_timing() {
             ..FakeClient::default()
         };
         let lifetime = Duration::from_secs(20);
-        let (publish_pause, listen_pause) = (next(5) + 1, next(7) + 1);
+        let publish_pause = next(5) + 1;
+        let listen_pause = next(7) + 1;
         let publishes = async {
             for version in 1..=20 {
                 tokio::time::sleep(Duration::from_millis(publish_pause)).await;
@@ -706,7 +718,8 @@ async fn gray_version_notifies_only_matching_clients() {
     for (before, after, expected) in cases {
         let node = ScriptedNode::new(&[("a", "1")]);
         for (ip, expected) in ["10.0.0.1", "10.0.0.2"].iter().zip(expected) {
-            let (watch, client) = (open_test_watch(&node, ip), FakeClient::default());
+            let watch = open_test_watch(&node, ip);
+            let client = FakeClient::default();
             run_with_pusher(&node, &watch, &client, async {
                 assert_eq!(
                     send_listen_request(&node, &watch, &[("a", "1")]).await,

@@ -100,8 +100,10 @@ impl TestNode {
 
     /// Connects a client and starts its push loop.
     fn connect_with_push_loop(&self, id: &str) -> (Arc<NamingClient>, FakePusher) {
-        let (client, pusher) = (self.client(id), FakePusher::default());
-        let (own, carried) = (Arc::clone(&client), pusher.clone());
+        let client = self.client(id);
+        let pusher = FakePusher::default();
+        let own = Arc::clone(&client);
+        let carried = pusher.clone();
         drop(tokio::spawn(async move {
             run_push_loop(&own, &carried, &AtomicU64::new(0), || true).await;
         }));
@@ -110,7 +112,8 @@ impl TestNode {
 
     /// Starts a subscription storm, and keeps it going for `duration`.
     async fn storm_for(&self, duration: Duration) {
-        let (fleet, end) = (self.client("fleet"), clock::now() + duration);
+        let fleet = self.client("fleet");
+        let end = clock::now() + duration;
         let other = ServiceKey::new(&NamespaceId::default(), "g", "other");
         let mut subscription_count = 2_000;
         loop {
@@ -245,7 +248,8 @@ async fn subscriber_is_notified_only_of_changes() {
 #[tokio::test(start_paused = true)]
 async fn denied_subscription_resumes_once_permitted() {
     let world = TestNode::new().await;
-    let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_with_push_loop("s"));
+    let publisher = world.client("p");
+    let (subscriber, pusher) = world.connect_with_push_loop("s");
     pusher.set_ack_delay(Some(MILLISECOND));
     subscriber.subscribe(&service(), Filter::default()).expect("room");
     let counts =
@@ -279,7 +283,8 @@ async fn denied_subscription_resumes_once_permitted() {
 #[tokio::test(start_paused = true)]
 async fn push_waits_for_subscribe_response() {
     let world = TestNode::new().await;
-    let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_with_push_loop("s"));
+    let publisher = world.client("p");
+    let (subscriber, pusher) = world.connect_with_push_loop("s");
     pusher.set_ack_delay(Some(MILLISECOND));
     subscriber.subscribe(&service(), Filter::default()).expect("room");
     publisher.register(&service(), instance_on_port(1)).expect("room");
@@ -345,7 +350,8 @@ async fn slow_subscriber_gets_latest_list_and_delays_no_other() {
 #[tokio::test(start_paused = true)]
 async fn large_lists_are_pushed_serially_and_small_ones_concurrently() {
     let world = TestNode::new().await;
-    let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_with_push_loop("s"));
+    let publisher = world.client("p");
+    let (subscriber, pusher) = world.connect_with_push_loop("s");
     pusher.set_ack_delay(Some(20 * SECOND));
     for (kind, bytes, at_a_time) in [("large", 70_000, 1), ("small", 10, 5)] {
         let services = (0..5).map(|number| {
@@ -393,7 +399,8 @@ async fn nothing_is_pushed_before_registry_is_ready() {
     }
     world.running.abort();
     let world = TestNode::start_in_directory(world.dir);
-    let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_with_push_loop("s"));
+    let publisher = world.client("p");
+    let (subscriber, pusher) = world.connect_with_push_loop("s");
     pusher.set_ack_delay(Some(MILLISECOND));
     subscriber.subscribe(&service(), Filter::default()).expect("room");
     publisher.register(&service(), instance_on_port(1)).expect("room");
@@ -412,7 +419,8 @@ fn deregister_on_other_node(world: &TestNode, node: u64) {
     let origin = Origin { node, boot: 1 };
     let mut other = Registry::new(origin, TimestampClock::new(1, 0));
     world.discovery.update_registry(|registry, now_ms| {
-        let (floor, all) = (Default::default(), usize::MAX);
+        let floor = Default::default();
+        let all = usize::MAX;
         let batch = registry.change_batch(floor, all).expect("everything");
         other.apply_batch(now_ms, batch).expect("the first");
         other.deregister(now_ms, &service(), &instance_on_port(1).0);
@@ -460,7 +468,8 @@ async fn only_live_clients_are_reregistered() {
 #[tokio::test(start_paused = true)]
 async fn owners_of_shared_instance_are_independent() {
     let world = TestNode::new().await;
-    let ((old, pusher), new) = (world.connect_with_push_loop("old"), world.client("new"));
+    let (old, pusher) = world.connect_with_push_loop("old");
+    let new = world.client("new");
     pusher.with_log(|carried| carried.is_alive = true);
     old.register(&service(), instance_on_port(1)).expect("room");
     new.register(&service(), instance_on_port(1)).expect("room");

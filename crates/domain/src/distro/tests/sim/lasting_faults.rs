@@ -39,7 +39,8 @@ impl DistroSimulation {
             }
         }
         self.advance_time(20_000);
-        let (start_ms, period_ms) = (self.now_ms, self.random.random_range(8..14) * 1_000);
+        let start_ms = self.now_ms;
+        let period_ms = self.random.random_range(8..14) * 1_000;
         let mut deaths = BTreeMap::new();
         while self.now_ms < start_ms + FAULT_MS + HEALING_MS {
             match self.now_ms - start_ms {

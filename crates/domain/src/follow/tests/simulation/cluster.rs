@@ -132,7 +132,8 @@ impl Cluster {
 }
 
 fn send_remote_write(nacos: &mut Nacos, write: &RemoteWrite) {
-    let (endpoint, plain) = (&write.endpoint, Arc::clone(&write.registered.instance));
+    let endpoint = &write.endpoint;
+    let plain = Arc::clone(&write.registered.instance);
     match (write.operation, write.target) {
         (WriteOperation::Register, WriteTarget::Copy) => {
             nacos.register(endpoint, Client::Http, with_sync_marker(&write.registered), true)

@@ -350,7 +350,9 @@ impl TestProxy {
         let (to, _) = watch::channel(String::new());
         let (state, _) = watch::channel(ProxyState::Forwarding);
         let shutdown = Shutdown::new();
-        let (target, now, all) = (to.subscribe(), state.subscribe(), shutdown.clone());
+        let target = to.subscribe();
+        let now = state.subscribe();
+        let all = shutdown.clone();
         shutdown.spawn_until_shutdown(async move {
             loop {
                 let Ok((stream, _)) = listener.accept().await else {

@@ -119,7 +119,8 @@ fn url_without_a_platform_is_used_only_in_cluster_mode() {
 #[test]
 fn unsafe_starts_are_refused_until_the_named_setting_is_added() {
     let refusal = |variables: &str, files: &[_]| load(variables, files).settings.cluster.start_refusal;
-    let (derby, members) = (("derby-data", ""), ("cluster.conf", "# nodes\na:8848\nb\n"));
+    let derby = ("derby-data", "");
+    let members = ("cluster.conf", "# nodes\na:8848\nb\n");
     for (variables, files, remedy) in [
         ("", &[][..], "RNACOS_REQUIRE_VOLUME=false"),
         (

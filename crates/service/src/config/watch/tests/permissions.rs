@@ -15,7 +15,8 @@ fn recheck_counts(reviewed: PermissionRecheckCounts) -> (usize, usize, usize) {
 #[tokio::test(start_paused = true)]
 async fn denied_config_notifies_once_permission_is_granted() {
     let node = ScriptedNode::new(&[("a", "1"), ("secret", "1"), ("same", "1")]);
-    let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
+    let watch = open_test_watch(&node, "ip");
+    let client = FakeClient::default();
     run_with_pusher(&node, &watch, &client, async {
         let withheld = vec![listened_config("secret", "0"), listened_config("same", "1")];
         watch.record_denied_configs(withheld).expect("room");
@@ -49,7 +50,8 @@ async fn denied_config_notifies_once_permission_is_granted() {
 #[tokio::test(start_paused = true)]
 async fn revoked_permission_stops_only_affected_notifications() {
     let node = ScriptedNode::new(&[("a", "1"), ("secret", "1")]);
-    let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
+    let watch = open_test_watch(&node, "ip");
+    let client = FakeClient::default();
     run_with_pusher(&node, &watch, &client, async {
         let has = [("a", "1"), ("secret", "1")];
         assert_eq!(

@@ -14,7 +14,8 @@ async fn sleep_seconds(seconds: u64) {
 #[tokio::test(start_paused = true)]
 async fn notification_is_resent_three_times_without_refresh() {
     let node = ScriptedNode::new(&[("a", "1")]);
-    let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
+    let watch = open_test_watch(&node, "ip");
+    let client = FakeClient::default();
     run_with_pusher(&node, &watch, &client, async {
         assert_eq!(
             send_listen_request(&node, &watch, &[("a", "1")]).await,
@@ -38,7 +39,8 @@ async fn notification_is_resent_three_times_without_refresh() {
 #[tokio::test(start_paused = true)]
 async fn notification_is_not_resent_after_refresh() {
     let node = ScriptedNode::new(&[("a", "1"), ("b", "1"), ("c", "1")]);
-    let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
+    let watch = open_test_watch(&node, "ip");
+    let client = FakeClient::default();
     let has = [("a", "1"), ("b", "1"), ("c", "1")];
     run_with_pusher(&node, &watch, &client, async {
         assert_eq!(
@@ -77,7 +79,8 @@ async fn resending_recovers_dropped_concurrent_notifications() {
     let all: Vec<String> = (0..30).map(|number| format!("config {number:02}")).collect();
     let pairs: Vec<(&str, &str)> = all.iter().map(|name| (&**name, "1")).collect();
     let node = ScriptedNode::new(&pairs);
-    let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
+    let watch = open_test_watch(&node, "ip");
+    let client = FakeClient::default();
     run_with_pusher(&node, &watch, &client, async {
         assert_eq!(
             send_listen_request(&node, &watch, &pairs).await,

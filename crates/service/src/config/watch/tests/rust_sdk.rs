@@ -26,10 +26,8 @@ async fn sleep_seconds(seconds: u64) {
 #[tokio::test(start_paused = true)]
 async fn change_between_read_and_listen_notifies() {
     let node = ScriptedNode::new(&[("a", "2"), ("b", "2")]);
-    let (watch, client) = (
-        open_watch_for_client(&node, &rust_sdk_listener("config", "")),
-        FakeClient::default(),
-    );
+    let watch = open_watch_for_client(&node, &rust_sdk_listener("config", ""));
+    let client = FakeClient::default();
     run_with_pusher(&node, &watch, &client, async {
         sleep_seconds(100).await;
         assert_eq!(
@@ -67,10 +65,8 @@ async fn unreported_configs_notify_after_reconnect() {
     let node = ScriptedNode::new(&[("a", "1"), ("b", "1"), ("c", "1")]);
     node.publish("a", "2");
     sleep_seconds(5).await;
-    let (watch, client) = (
-        open_watch_for_client(&node, &rust_sdk_listener("config", "public")),
-        FakeClient::default(),
-    );
+    let watch = open_watch_for_client(&node, &rust_sdk_listener("config", "public"));
+    let client = FakeClient::default();
     run_with_pusher(&node, &watch, &client, async {
         sleep_seconds(1).await;
         let notified = std::mem::take(&mut *client.notified.lock());
@@ -106,10 +102,8 @@ async fn unreported_configs_notify_after_reconnect() {
 #[tokio::test(start_paused = true)]
 async fn unreadable_configs_do_not_notify() {
     let node = ScriptedNode::new(&[("a", "1"), ("secret", "1")]);
-    let (watch, client) = (
-        open_watch_for_client(&node, &rust_sdk_listener("config", "")),
-        FakeClient::default(),
-    );
+    let watch = open_watch_for_client(&node, &rust_sdk_listener("config", ""));
+    let client = FakeClient::default();
     run_with_pusher(&node, &watch, &client, async {
         node.publish("secret", "2");
         node.publish("a", "2");
@@ -132,7 +126,8 @@ async fn other_clients_get_no_speculative_notifications() {
     ] {
         let node = ScriptedNode::new(&[("a", "1")]);
         node.publish("a", "2");
-        let (watch, client) = (open_watch_for_client(&node, &who), FakeClient::default());
+        let watch = open_watch_for_client(&node, &who);
+        let client = FakeClient::default();
         run_with_pusher(&node, &watch, &client, async {
             node.publish("a", "3");
             sleep_seconds(80).await;
@@ -149,10 +144,8 @@ async fn lagging_node_sends_no_speculative_notifications() {
     node.publish("a", "2");
     node.leader.send_replace(false);
     *node.lag.lock() = vec![("a", "3")];
-    let (watch, client) = (
-        open_watch_for_client(&node, &rust_sdk_listener("config", "")),
-        FakeClient::default(),
-    );
+    let watch = open_watch_for_client(&node, &rust_sdk_listener("config", ""));
+    let client = FakeClient::default();
     run_with_pusher(&node, &watch, &client, async {
         sleep_seconds(30).await;
         assert_eq!(client.notified_data_ids(), [""; 0]);
@@ -169,10 +162,8 @@ async fn lagging_node_sends_no_speculative_notifications() {
 #[tokio::test(start_paused = true)]
 async fn speculative_notifications_are_capped() {
     let node = ScriptedNode::new(&[]);
-    let (watch, client) = (
-        open_watch_for_client(&node, &rust_sdk_listener("config", "")),
-        FakeClient::default(),
-    );
+    let watch = open_watch_for_client(&node, &rust_sdk_listener("config", ""));
+    let client = FakeClient::default();
     run_with_pusher(&node, &watch, &client, async {
         for round in 0..3 {
             for number in 0..800 {
