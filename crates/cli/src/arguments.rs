@@ -18,9 +18,12 @@ pub(crate) mod summary;
 /// Parses the name of a directory, for which no stream can stand.
 fn directory_parser() -> impl clap::builder::TypedValueParser<Value = PathBuf> {
     use clap::builder::TypedValueParser as _;
-    clap::builder::PathBufValueParser::new().try_map(|path| match path.as_os_str() == "-" {
-        true => Err("a directory is required; write ./- for one with this name"),
-        false => Ok(path),
+    clap::builder::PathBufValueParser::new().try_map(|path| {
+        if path.as_os_str() == "-" {
+            Err("a directory is required; write ./- for one with this name")
+        } else {
+            Ok(path)
+        }
     })
 }
 
@@ -446,12 +449,13 @@ fn tolerate_foreign_file(read: io::Result<Vec<u8>>, command: &Command, has_url: 
 const NAMESPACE_ENV_VAR: &str = "RNACOS_NAMESPACE";
 
 fn with_default_namespace(command: clap::Command, namespace: &'static str) -> clap::Command {
-    let command = command.mut_args(
-        |arg| match arg.get_env().is_some_and(|name| name == NAMESPACE_ENV_VAR) {
-            true => arg.default_value(namespace),
-            false => arg,
-        },
-    );
+    let command = command.mut_args(|arg| {
+        if arg.get_env().is_some_and(|name| name == NAMESPACE_ENV_VAR) {
+            arg.default_value(namespace)
+        } else {
+            arg
+        }
+    });
     command.mut_subcommands(|command| with_default_namespace(command, namespace))
 }
 

@@ -47,9 +47,10 @@ pub(super) async fn run(command: &BackupCommand, settings: &Settings) -> Command
                 ))
             };
             let content = content.ok_or_else(none)?;
-            Ok(match json {
-                true => Output::json(&serde_json::json!({"content": String::from_utf8_lossy(&content)})),
-                false => Output::text(content),
+            Ok(if json {
+                Output::json(&serde_json::json!({"content": String::from_utf8_lossy(&content)}))
+            } else {
+                Output::text(content)
             })
         }
         (None, Some(file)) => create_backup(command, file, settings).await,

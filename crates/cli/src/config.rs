@@ -66,9 +66,10 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
                 ..ReleaseOptions::default()
             };
             let how = ChangeOptions::new(message, &route);
-            match delete {
-                true => remove(open(server).await?, name, how).await,
-                false => write::propose_file(open(server).await?, name, file, how).await,
+            if delete {
+                remove(open(server).await?, name, how).await
+            } else {
+                write::propose_file(open(server).await?, name, file, how).await
             }
         }
         ConfigCommand::Proposals { number, server } => match number {
@@ -283,9 +284,10 @@ async fn diff(mut context: Context, name: &ConfigName, file: Option<&Path>, with
         }
     };
     let diff = unified_diff(&there, &other);
-    let output = match context.json {
-        true => Output::json(&serde_json::json!({"isEqual": diff.is_empty(), "diff": diff})),
-        false => Output::text(diff),
+    let output = if context.json {
+        Output::json(&serde_json::json!({"isEqual": diff.is_empty(), "diff": diff}))
+    } else {
+        Output::text(diff)
     };
     Ok(output.with_failure_exit_code(there != other))
 }
@@ -293,11 +295,12 @@ async fn diff(mut context: Context, name: &ConfigName, file: Option<&Path>, with
 async fn list(mut context: Context, namespace: &str, group: &str, pattern: &str) -> CommandResult {
     let found = context.client.find_configs(namespace, group, pattern).await?;
     let head = ["GROUP", "DATA ID", "TYPE", "MD5"];
-    let output = match context.json {
-        true => Output::json(&found),
-        false => Output::text(format_table(head, &found, |it| {
+    let output = if context.json {
+        Output::json(&found)
+    } else {
+        Output::text(format_table(head, &found, |it| {
             [&it.group, &it.data_id, &it.kind, it.md5()]
-        })),
+        }))
     };
     let matching = if group.is_empty() && pattern.is_empty() {
         ""
@@ -383,9 +386,10 @@ async fn history(
             .client
             .fetch_history_version(config_key(name), version)
             .await?;
-        return Ok(match context.json {
-            true => Output::json(&serde_json::json!({"version": version.to_string(), "content": content})),
-            false => Output::text(content),
+        return Ok(if context.json {
+            Output::json(&serde_json::json!({"version": version.to_string(), "content": content}))
+        } else {
+            Output::text(content)
         });
     }
     let versions = context.client.fetch_config_history(config_key(name)).await?;

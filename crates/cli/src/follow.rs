@@ -161,15 +161,17 @@ async fn start_sync(
         Output::result(json!({"done": null, "message": sentence, "dryRun": remote.dry_run, "plan": plan}))
     };
     if remote.dry_run {
-        return Ok(match context.json {
-            true => document("nothing was written"),
-            false => Output::text(listed + "Nothing was written.\n"),
+        return Ok(if context.json {
+            document("nothing was written")
+        } else {
+            Output::text(listed + "Nothing was written.\n")
         });
     }
     // The plan is printed before the first write, so that the user has it even if the command fails.
-    match context.json {
-        true => print_error(listed.trim_end()),
-        false => drop(print(&listed).map_err(|error| Failure::Failed(error.to_string()))?),
+    if context.json {
+        print_error(listed.trim_end())
+    } else {
+        drop(print(&listed).map_err(|error| Failure::Failed(error.to_string()))?)
     }
     match preview.map_or(0, |preview| preview.replaced_remote_items()) {
  0 => context.confirm_write(&format!("start sync with {registry}"))?,
@@ -180,9 +182,10 @@ async fn start_sync(
         .request_extension(Method::POST, SYNC_API_PATH, &params)
         .await?;
     let sentence = format!("started sync with {registry}; check the progress with `rnacos follow status`");
-    Ok(match context.json {
-        true => document(&sentence),
-        false => Output::success(false, sentence),
+    Ok(if context.json {
+        document(&sentence)
+    } else {
+        Output::success(false, sentence)
     })
 }
 
@@ -228,9 +231,10 @@ async fn finish_sync(context: &mut Context, force: bool) -> CommandResult {
         .iter()
         .map(|blocker| [&blocker.service, &blocker.kind, &blocker.who].map(|text| sanitize_line(text)))
         .collect();
-    let head = match remaining.iter().all(|blocker| blocker.kind == "difference") {
-        true => ["NOT EQUAL", "AS", "REASON"],
-        false => ["STILL USED THERE", "AS", "BY"],
+    let head = if remaining.iter().all(|blocker| blocker.kind == "difference") {
+        ["NOT EQUAL", "AS", "REASON"]
+    } else {
+        ["STILL USED THERE", "AS", "BY"]
     };
     Ok(Output::table(context.json, &remaining, head, &rows).with_failure_exit_code(true))
 }

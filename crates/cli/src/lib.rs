@@ -273,9 +273,10 @@ fn print_result(result: CommandResult, without_output: Exit, json: bool) -> Exit
             Exit::Failed
         },
         note: Some(format!("rnacos: {failure}")),
-        ..match json {
-            true => Output::result(output::result_json(&failure.to_string())),
-            false => Output::default(),
+        ..if json {
+            Output::result(output::result_json(&failure.to_string()))
+        } else {
+            Output::default()
         }
     });
     let printed = print(output.take_text());

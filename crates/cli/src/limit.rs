@@ -90,8 +90,9 @@ async fn add(mut context: Context, limit: &ClientLimitArgs) -> CommandResult {
         .client
         .request_extension(Method::POST, LIMITS_API_PATH, &given.collect::<Vec<_>>())
         .await?;
-    Ok(match context.json {
-        true => Output::json(&created),
-        false => Output::text(format!("added limit {}\n", created["number"])),
+    Ok(if context.json {
+        Output::json(&created)
+    } else {
+        Output::text(format!("added limit {}\n", created["number"]))
     })
 }

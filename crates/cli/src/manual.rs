@@ -22,8 +22,9 @@ pub(crate) fn man_page() -> CommandResult {
 /// The version of this program, as `--version` prints it.
 pub(crate) fn version(json: bool) -> Output {
     let program = build_cli();
-    match json {
-        true => Output::json(&serde_json::json!({"version": program.get_version()})),
-        false => Output::text(program.render_version()),
+    if json {
+        Output::json(&serde_json::json!({"version": program.get_version()}))
+    } else {
+        Output::text(program.render_version())
     }
 }

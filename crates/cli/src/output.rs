@@ -122,9 +122,10 @@ impl Output {
         head: [&str; N],
         rows: &[[impl AsRef<str>; N]],
     ) -> Output {
-        let output = match json {
-            true => Output::json(value),
-            false => Output::text(format_table(head, rows, |row| row.each_ref().map(AsRef::as_ref))),
+        let output = if json {
+            Output::json(value)
+        } else {
+            Output::text(format_table(head, rows, |row| row.each_ref().map(AsRef::as_ref)))
         };
         output.with_stderr_message(rows.is_empty().then(|| "no entries found".to_owned()))
     }

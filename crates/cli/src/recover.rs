@@ -17,20 +17,22 @@ use engine::terminal::{print, print_error};
 /// repair succeeds only if the node can start afterwards and has data.
 pub(crate) fn run(command: RecoverCommand, dir: &Path, json: bool) -> CommandResult {
     // With JSON, standard output has only the result.
-    let show = |text: &str| match json {
-        true => {
+    let show = |text: &str| {
+        if json {
             print_error(text.trim_end());
             Ok(())
+        } else {
+            print(text)
+                .map(drop)
+                .map_err(|error| Failure::Failed(error.to_string()))
         }
-        false => print(text)
-            .map(drop)
-            .map_err(|error| Failure::Failed(error.to_string())),
     };
     let inspection = match recover::inspect(dir) {
         Err(empty @ OpenError::Empty { .. }) if command == RecoverCommand::Inspect => {
-            return Ok(match json {
-                true => Output::json(&json!({"isEmpty": true, "report": empty.to_string()})),
-                false => Output::text(format!("{empty}\n")),
+            return Ok(if json {
+                Output::json(&json!({"isEmpty": true, "report": empty.to_string()}))
+            } else {
+                Output::text(format!("{empty}\n"))
             });
         }
         inspection => inspection.map_err(open_error_to_failure)?,

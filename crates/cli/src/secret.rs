@@ -106,11 +106,12 @@ fn read_value(name: &str) -> Result<String, Failure> {
     let repeated = prompt("Repeat the value: ".to_owned());
     let has_more = engine::platform::discard_pending_input()
         .map_err(|error| Failure::Failed(format!("failed to read the value: {error}")))?;
-    match value == repeated? && !has_more {
-        true => Ok(value),
-        false => Err(Failure::Failed(
+    if value == repeated? && !has_more {
+        Ok(value)
+    } else {
+        Err(Failure::Failed(
             "nothing was changed: the values differ; for a value with several lines, add `< FILE`".to_owned(),
-        )),
+        ))
     }
 }
 

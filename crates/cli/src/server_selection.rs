@@ -246,10 +246,13 @@ fn is_url_of_local_node(url: &str, node: SocketAddr) -> bool {
     let Ok(url) = client::parse_nacos_url(url) else {
         return true;
     };
-    let is_node = |at: SocketAddr| match node.ip().is_unspecified() {
-        // Binding succeeds only if the IP address belongs to this machine.
-        true => UdpSocket::bind((at.ip(), 0)).is_ok(),
-        false => at.ip() == node.ip(),
+    let is_node = |at: SocketAddr| {
+        if node.ip().is_unspecified() {
+            // Binding succeeds only if the IP address belongs to this machine.
+            UdpSocket::bind((at.ip(), 0)).is_ok()
+        } else {
+            at.ip() == node.ip()
+        }
     };
     url.port == node.port()
         && (url.host.as_str(), url.port)

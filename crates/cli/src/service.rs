@@ -148,9 +148,10 @@ async fn get(mut context: Context, name: &ServiceName) -> CommandResult {
     let head = ["ADDRESS", "STATE", "WEIGHT", "CLUSTER", "METADATA"];
     if found.iter().all(|it| it.site.is_empty()) {
         let rows: Vec<_> = found.iter().map(instance_row).collect();
-        let note = match found.is_empty() {
-            true => Some(typo_hints::missing_service_message(&mut context.client, service_key(name)).await),
-            false => None,
+        let note = if found.is_empty() {
+            Some(typo_hints::missing_service_message(&mut context.client, service_key(name)).await)
+        } else {
+            None
         };
         return Ok(Output::table(context.json, &found, head, &rows)
             .with_stderr_message(note)

@@ -47,9 +47,10 @@ fn dash_argument(command: &mut Command) -> Option<FileArgument<'_>> {
 
 /// The name of a source in the history and the sync base. That of the temporary file would differ in each run.
 pub(crate) fn source_name(path: &Path) -> String {
-    match path.ends_with("standard-input") {
-        true => "standard input".to_owned(),
-        false => path.display().to_string(),
+    if path.ends_with("standard-input") {
+        "standard input".to_owned()
+    } else {
+        path.display().to_string()
     }
 }
 

@@ -86,12 +86,13 @@ pub(crate) async fn missing_service_message(
     (namespace, group, name): ResourceKey<'_>,
 ) -> String {
     let groups = groups_of_service(client, namespace, name).await;
-    match groups.contains(group) {
-        true => format!("service {namespace}/{group}/{name} has no instances"),
-        false => format!(
+    if groups.contains(group) {
+        format!("service {namespace}/{group}/{name} has no instances")
+    } else {
+        format!(
             "service {namespace}/{group}/{name} not found{}",
             other_groups_hint(groups, group)
-        ),
+        )
     }
 }
 

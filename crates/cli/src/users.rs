@@ -241,9 +241,10 @@ struct NewPassword {
 }
 
 fn read_or_generate_password(from_input: bool, strong: bool) -> Result<NewPassword, String> {
-    let text = match from_input {
-        true => read_password_from_stdin()?,
-        false => domain::access::encode_base64(&rand::random::<[u8; 15]>()),
+    let text = if from_input {
+        read_password_from_stdin()?
+    } else {
+        domain::access::encode_base64(&rand::random::<[u8; 15]>())
     };
     if strong {
         PasswordHash::check_password_strength(&text).map_err(|error| error.to_string())?;

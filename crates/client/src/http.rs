@@ -278,9 +278,10 @@ impl HttpClient {
             let response = Box::pin(literal.send(request)).await?;
             if response.status() != PROXY_AUTH_REQUIRED_STATUS {
                 let warning = "the credentials in the proxy URL are not percent-encoded; replace each % in them with %25";
-                match tracing::dispatcher::has_been_set() {
-                    true => tracing::warn!("{warning}"),
-                    false => drop(writeln!(std::io::stderr(), "warning: {warning}")),
+                if tracing::dispatcher::has_been_set() {
+                    tracing::warn!("{warning}")
+                } else {
+                    drop(writeln!(std::io::stderr(), "warning: {warning}"))
                 }
                 *self = literal;
             }

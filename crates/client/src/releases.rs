@@ -203,9 +203,10 @@ impl Client {
 /// Selects the console or admin route for releases. The console route requires a login even if the admin API
 /// is open.
 pub(super) fn release_route_path(route: &ReleaseOptions) -> &'static str {
-    match route.needs_login() {
-        true => "/v3/console/rnacos/releases",
-        false => "/v3/admin/rnacos/releases",
+    if route.needs_login() {
+        "/v3/console/rnacos/releases"
+    } else {
+        "/v3/admin/rnacos/releases"
     }
 }
 

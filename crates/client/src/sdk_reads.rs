@@ -74,9 +74,10 @@ impl Client {
     async fn get_existing_config_as_sdk(&mut self, key: ResourceKey<'_>) -> Result<SdkConfigRead> {
         let of = |is_variant: bool, content: &[u8], named: &str| {
             let md5 = Md5::of(content);
-            match is_variant {
-                true => SdkConfigRead::Gray,
-                false => SdkConfigRead::Content([md5, Md5::from_hex(named).unwrap_or(md5)]),
+            if is_variant {
+                SdkConfigRead::Gray
+            } else {
+                SdkConfigRead::Content([md5, Md5::from_hex(named).unwrap_or(md5)])
             }
         };
         if let Some(found) = self

@@ -191,14 +191,14 @@ async fn proxy_receives_absolute_url_and_credentials() {
 #[tokio::test]
 async fn proxy_login_is_retried_without_decoding() {
     // The proxy accepts only the literal password `%41`.
-    let (at, _) =
-        start_test_server(
-            |asked| match asked.contains("proxy-authorization: Basic bWU6JTQx\r\n") {
-                true => HELLO_RESPONSE.to_owned(),
-                false => "HTTP/1.1 407 Proxy Authentication Required\r\ncontent-length: 0\r\n\r\n".to_owned(),
-            },
-        )
-        .await;
+    let (at, _) = start_test_server(|asked| {
+        if asked.contains("proxy-authorization: Basic bWU6JTQx\r\n") {
+            HELLO_RESPONSE.to_owned()
+        } else {
+            "HTTP/1.1 407 Proxy Authentication Required\r\ncontent-length: 0\r\n\r\n".to_owned()
+        }
+    })
+    .await;
     for (password, status) in [("%41", 200), ("%2541", 200), ("%42", 407)] {
         let proxied = Route {
             proxy: Some(Url::parse(&format!("http://me:{password}@{at}")).expect("a URL")),

@@ -171,9 +171,10 @@ impl AdmissionController {
                 pace.charge(now, 1, rate);
             }
         });
-        match wait.is_zero() {
-            true => observed.map_or(AdmissionDecision::Admit, AdmissionDecision::Observed),
-            false => AdmissionDecision::Wait(wait, reason),
+        if wait.is_zero() {
+            observed.map_or(AdmissionDecision::Admit, AdmissionDecision::Observed)
+        } else {
+            AdmissionDecision::Wait(wait, reason)
         }
     }
 

@@ -17,8 +17,9 @@ pub fn enable() {
 
 /// Returns `default`, unless a test has selected the short values.
 pub fn select<T>(default: T, short: T) -> T {
-    match cfg!(debug_assertions) && IS_ENABLED.load(Relaxed) {
-        true => short,
-        false => default,
+    if cfg!(debug_assertions) && IS_ENABLED.load(Relaxed) {
+        short
+    } else {
+        default
     }
 }

@@ -117,9 +117,10 @@ impl Zone {
         };
         let is_udp = matches!(transport, Transport::Udp { .. });
         let offered = question.edns.map_or(0, |edns| edns.bytes_max);
-        let bytes_max = match is_udp {
-            true => offered.clamp(UDP_BYTES_MIN, UDP_BYTES_MAX),
-            false => u16::MAX,
+        let bytes_max = if is_udp {
+            offered.clamp(UDP_BYTES_MIN, UDP_BYTES_MAX)
+        } else {
+            u16::MAX
         };
         let mut answering = ResponseBuilder {
             zone: self,
@@ -223,9 +224,10 @@ impl ResponseBuilder<'_> {
                 Lookup::Closed => return self.reply.write_error(ResponseCode::Refused),
             }
         }
-        match self.reply.has_answers() {
-            true => Outcome::Answered,
-            false => self.reply.write_negative_response(ResponseCode::NoError),
+        if self.reply.has_answers() {
+            Outcome::Answered
+        } else {
+            self.reply.write_negative_response(ResponseCode::NoError)
         }
     }
 

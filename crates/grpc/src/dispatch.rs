@@ -259,9 +259,10 @@ impl From<Error> for Failure {
         let reply = api_code::to_grpc_error(&error);
         let code = reply.code;
         let message = reply.message;
-        match reply.throws {
-            true => Failure::Exception { code, message },
-            false => Failure::Response { code, message },
+        if reply.throws {
+            Failure::Exception { code, message }
+        } else {
+            Failure::Response { code, message }
         }
     }
 }
@@ -374,20 +375,19 @@ pub(super) async fn dispatch_request(
     };
     let tally = clients.request_stats.record_request(&counted, clock::now());
     let client = admission::admission_client_key(&call);
-    let response = match is_full || clients.admission.is_throttling_active() || slot.has_queued_requests() {
+    let response = if is_full || clients.admission.is_throttling_active() || slot.has_queued_requests() {
         // Boxed to keep the future small, because few requests go through admission control.
-        true => {
-            Box::pin(admission::admit_and_run(
-                row,
-                call,
-                &clients.admission,
-                slot,
-                tally,
-                is_full,
-            ))
-            .await
-        }
-        false => run_handler_catching_panic(row, call).await,
+        Box::pin(admission::admit_and_run(
+            row,
+            call,
+            &clients.admission,
+            slot,
+            tally,
+            is_full,
+        ))
+        .await
+    } else {
+        run_handler_catching_panic(row, call).await
     };
     clients
         .admission

@@ -61,9 +61,10 @@ pub(super) async fn authorize_request<R: RequiresPermissions>(
         return Ok(());
     };
     let check = || authenticate_and_authorize(call, access, request);
-    let (who, authorization) = match super::admission::is_write(call.payload.type_name()) {
-        true => access.authorize_write(ApiArea::Applications, check).await?,
-        false => (check().await?.0, None),
+    let (who, authorization) = if super::admission::is_write(call.payload.type_name()) {
+        access.authorize_write(ApiArea::Applications, check).await?
+    } else {
+        (check().await?.0, None)
     };
     call.set_identity(who, authorization);
     Ok(())
@@ -78,11 +79,12 @@ async fn authenticate_and_authorize<R: RequiresPermissions>(
     let is_observed = access.is_recording_unauthorized_requests();
     if !is_observed && !access.requires_auth(ApiArea::Applications) {
         // Authentication is not required, but the values of secrets are served only to authenticated clients.
-        let who = match call.services().configs.releases.resolver.is_enabled() {
-            true => authenticate(call, access, &request_credentials(&call.payload))
+        let who = if call.services().configs.releases.resolver.is_enabled() {
+            authenticate(call, access, &request_credentials(&call.payload))
                 .await
-                .unwrap_or_default(),
-            false => Identity::Anonymous,
+                .unwrap_or_default()
+        } else {
+            Identity::Anonymous
         };
         return Ok((who, false));
     }
@@ -101,11 +103,12 @@ async fn authenticate_and_authorize<R: RequiresPermissions>(
         match authenticate(call, access, &credentials).await {
             Ok(who) => {
                 let mut permits = |needs: AccessRequirement<'_>| access.check_permission(&who, &needs);
-                let permitted = match is_observed {
+                let permitted = if is_observed {
                     // Check all resources, so that each one that the client may not use is reported to
                     // operators.
-                    true => request.check_permissions(&mut permits),
-                    false => request.check_any_permission(&mut permits),
+                    request.check_permissions(&mut permits)
+                } else {
+                    request.check_any_permission(&mut permits)
                 };
                 (who, permitted)
             }

@@ -189,9 +189,10 @@ impl MessageQueue {
     /// Milliseconds for which the oldest message has been queued, or for which the socket buffer has been full.
     pub(super) fn stall_duration_ms(&self) -> u64 {
         let state = self.state.lock();
-        let waiting = match state.waiting.is_empty() {
-            true => 0,
-            false => self.connection.age_ms().saturating_sub(state.waiting_since_ms),
+        let waiting = if state.waiting.is_empty() {
+            0
+        } else {
+            self.connection.age_ms().saturating_sub(state.waiting_since_ms)
         };
         waiting.max(self.connection.write_blocked_ms())
     }

@@ -304,12 +304,13 @@ impl PushTracker {
         let Some(waiter) = id.and_then(|id| self.acks.lock().waiting.remove(&id)) else {
             return;
         };
-        let outcome = match ack.is_success() {
-            true => Ok(json),
-            false => Err(PushError::Refused {
+        let outcome = if ack.is_success() {
+            Ok(json)
+        } else {
+            Err(PushError::Refused {
                 code: ack.error_code,
                 message: ack.message.as_deref().unwrap_or_default().to_owned(),
-            }),
+            })
         };
         waiter.complete(outcome);
     }

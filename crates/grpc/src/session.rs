@@ -245,9 +245,10 @@ impl GrpcSession {
         let Some(client) = self.wait_for_registration().await else {
             // The Python SDK treats codes 300 to 399 as a healthy connection, so it gets another code. Otherwise an
             // idle application would never register again after a quick restart of its node.
-            let code = match sender.is_python && name == HealthCheckRequest::TYPE {
-                true => code::FAILED,
-                false => code::UNREGISTERED,
+            let code = if sender.is_python && name == HealthCheckRequest::TYPE {
+                code::FAILED
+            } else {
+                code::UNREGISTERED
             };
             return EncodedResponse::error(code, "Connection is unregistered.");
         };

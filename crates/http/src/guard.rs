@@ -199,9 +199,10 @@ async fn authenticate_and_authorize(
         Ok(who) => {
             let checked = check_route_permissions(access, &who, route.access, params);
             let is_outside = area != ApiArea::Applications && access.is_console_login_denied(&who);
-            let checked = match is_outside {
-                true => Err(AccessDenied::OnlyForApplications),
-                false => checked,
+            let checked = if is_outside {
+                Err(AccessDenied::OnlyForApplications)
+            } else {
+                checked
             };
             (who, checked)
         }

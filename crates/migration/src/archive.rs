@@ -40,9 +40,12 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCall
     for position in 0..archive.configs().len() {
         let name = |about: &ConfigDescriptor| ItemName::new(namespace, &about.group, &about.data_id);
         let read = archive.read_config(position, CONTENT_BYTES_MAX);
-        let read = read.and_then(|(about, content)| match is_utf16(&content) {
-            true => Err("the content is UTF-16; save it as UTF-8".to_owned()),
-            false => Ok((about, content)),
+        let read = read.and_then(|(about, content)| {
+            if is_utf16(&content) {
+                Err("the content is UTF-16; save it as UTF-8".to_owned())
+            } else {
+                Ok((about, content))
+            }
         });
         if let Ok((about, _)) = &read
             && is_cipher_data_id(&about.data_id)

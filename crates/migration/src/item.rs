@@ -323,9 +323,10 @@ impl Permission {
     pub(crate) fn read_from_nacos(self) -> SourceEvent {
         let reason = "Nacos reads this resource as a regular expression, but rnacos supports only `*`; grant each \
             resource that it matches with `rnacos permission grant`";
-        match self.is_regular_expression() {
-            true => SkippedItem::failure_event(Item::Permission(self).label(), reason),
-            false => Item::Permission(self).into(),
+        if self.is_regular_expression() {
+            SkippedItem::failure_event(Item::Permission(self).label(), reason)
+        } else {
+            Item::Permission(self).into()
         }
     }
 }

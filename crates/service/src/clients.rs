@@ -277,9 +277,10 @@ impl Clients {
     pub fn redirect_client(&self, id: &str, to: Option<&str>) -> Result<()> {
         let to = parse_redirect_target(to)?;
         let clients = self.connected.get();
-        match clients.is_some_and(|clients| clients.redirect_one(id, to.as_ref())) {
-            true => Ok(()),
-            false => Err(Error::NotFound(format!("no client is connected with ID {id}"))),
+        if clients.is_some_and(|clients| clients.redirect_one(id, to.as_ref())) {
+            Ok(())
+        } else {
+            Err(Error::NotFound(format!("no client is connected with ID {id}")))
         }
     }
 

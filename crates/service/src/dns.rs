@@ -156,11 +156,12 @@ impl DnsResolver {
     /// Describes the DNS address of this node and what it serves, for operators.
     pub fn summary(&self) -> String {
         let settings::Dns { address, suffix, .. } = &self.settings;
-        let served = match self.serves_no_namespace() {
-            true => "no namespace, because client authentication is required: list the namespaces in \
+        let served = if self.serves_no_namespace() {
+            "no namespace, because client authentication is required: list the namespaces in \
                  RNACOS_DNS_NAMESPACES"
-                .to_owned(),
-            false => self.namespaces.to_string(),
+                .to_owned()
+        } else {
+            self.namespaces.to_string()
         };
         format!("*.{suffix} at {address}, for {served}")
     }

@@ -252,12 +252,13 @@ impl Importer {
         let known = self.sync.namespaces.get(known.as_public_str()).ok();
         // Most export files contain only the namespace ID, without a name or description.
         if let Some(known) = known.as_ref().filter(|_| name == id && description.is_empty()) {
-            return Ok(match is_implicit || known.name == id {
-                true => Outcome::Equal.into(),
-                false => ItemImportResult::new(
+            return Ok(if is_implicit || known.name == id {
+                Outcome::Equal.into()
+            } else {
+                ItemImportResult::new(
                     Outcome::Equal,
                     format!("the existing namespace is named {}", known.name),
-                ),
+                )
             });
         }
         let differences = known.map(

@@ -281,9 +281,12 @@ impl Releases {
                 continue;
             };
             let checked = self.syntax.check_syntax(publish, release.is_copy).await;
-            let named = |text: String| match is_together {
-                true => format!("{}: {text}", config_display_name(&publish.key)),
-                false => text,
+            let named = |text: String| {
+                if is_together {
+                    format!("{}: {text}", config_display_name(&publish.key))
+                } else {
+                    text
+                }
             };
             match checked {
                 Ok(warning) => warnings.extend(warning.map(named)),
@@ -332,19 +335,21 @@ impl Releases {
             let read = state.for_each_audit_row(None, |_, record| {
                 rows += 1;
                 is_own = record.release == id && record.user == user;
-                match record.release == id || rows == SCANNED_AUDIT_ROWS_MAX {
-                    true => ControlFlow::Break(()),
-                    false => ControlFlow::Continue(()),
+                if record.release == id || rows == SCANNED_AUDIT_ROWS_MAX {
+                    ControlFlow::Break(())
+                } else {
+                    ControlFlow::Continue(())
                 }
             });
             read.map(|()| is_own && id != 0)
         });
         let found = found.await.map_err(|error| Error::Internal(error.to_string()))?;
-        match found.map_err(table_read_error)? {
-            true => Ok(()),
-            false => Err(Error::Invalid(
+        if found.map_err(table_read_error)? {
+            Ok(())
+        } else {
+            Err(Error::Invalid(
                 "partOf must be the ID of one of your recent releases".to_owned(),
-            )),
+            ))
         }
     }
 

@@ -192,12 +192,13 @@ impl SecretResolver {
 /// Checks that content stays within the size limit when its secret references are replaced by values of the given
 /// sizes.
 pub(crate) fn check_resolved_size(content: &[u8], value_len: impl Fn(&str) -> usize) -> Result<()> {
-    match reference::resolved_len(content, value_len) as u64 <= CONTENT_BYTES_MAX {
-        true => Ok(()),
-        false => Err(Error::TooLarge(format!(
+    if reference::resolved_len(content, value_len) as u64 <= CONTENT_BYTES_MAX {
+        Ok(())
+    } else {
+        Err(Error::TooLarge(format!(
             "the content could exceed {} MiB with the values of its secrets",
             CONTENT_BYTES_MAX >> 20
-        ))),
+        )))
     }
 }
 

@@ -81,9 +81,10 @@ impl SyntaxChecker {
         let Some((format, mode)) = self.required_check(publish)? else {
             return Ok(None);
         };
-        let content = match publish.secrets.is_empty() {
-            true => publish.content.clone(),
-            false => reference::replace(&publish.content, |_| None).into(),
+        let content = if publish.secrets.is_empty() {
+            publish.content.clone()
+        } else {
+            reference::replace(&publish.content, |_| None).into()
         };
         let Some(warning) = find_syntax_error(format, content).await? else {
             return Ok(None);

@@ -162,13 +162,14 @@ pub(crate) async fn decide_bootstrap(
         if waits_for.is_empty() && is_first && may_found && has_listened {
             return Ok(BootstrapDecision::Founder);
         }
-        startup.set_status(&match waits_for.is_empty() {
-            true => "this node is waiting for the first node in RNACOS_RAFT_MEMBERS to bootstrap the cluster"
-                .to_owned(),
-            false => format!(
+        startup.set_status(&if waits_for.is_empty() {
+            "this node is waiting for the first node in RNACOS_RAFT_MEMBERS to bootstrap the cluster"
+                .to_owned()
+        } else {
+            format!(
                 "this node is waiting for these nodes in RNACOS_RAFT_MEMBERS: {}",
                 waits_for.join(", ")
-            ),
+            )
         });
         log_bootstrap_progress(&mut next_log, &waits_for, is_first, may_found);
         tokio::time::sleep(PROBE_ROUND_DELAY).await;

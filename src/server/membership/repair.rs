@@ -51,14 +51,15 @@ pub(crate) async fn watch_for_corruption(
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
         let status = handle.status();
-        let members = match reader
+        let members = if reader
             .table_verifier()
             .latest_report()
             .corruption_messages()
             .is_empty()
         {
-            true => Vec::new(),
-            false => cluster.members().await,
+            Vec::new()
+        } else {
+            cluster.members().await
         };
         looks = match next_repair_step(&members, status.identity.id, &status.raft.configuration) {
             RepairStep::Wait => 0,

@@ -110,11 +110,13 @@ fn log_getting_started(access: &Access, url: &str) {
              '{url}/nacos/v1/auth/users/admin' -d 'setupCode={code}' -d 'password=...'"
         );
     }
-    let [console, applications] =
-        [ApiArea::Access, ApiArea::Applications].map(|area| match access.requires_auth(area) {
-            true => "required",
-            false => "not required",
-        });
+    let [console, applications] = [ApiArea::Access, ApiArea::Applications].map(|area| {
+        if access.requires_auth(area) {
+            "required"
+        } else {
+            "not required"
+        }
+    });
     tracing::info!("console:    {url}");
     // Without authentication, the console does not ask for the setup code.
     if let Some(code) = code.filter(|_| access.needs_first_administrator()) {

@@ -116,9 +116,10 @@ impl RetentionTask {
         };
         let reader = Arc::clone(&self.reader);
         let retained =
-            match reader.has_feature(Feature::OrderedRetention) && !seeded::is_enabled(Bug::ClockTrusted) {
-                true => run_blocking(move || reader.first_unexpired_history_row(expired_ms)).await??,
-                false => None,
+            if reader.has_feature(Feature::OrderedRetention) && !seeded::is_enabled(Bug::ClockTrusted) {
+                run_blocking(move || reader.first_unexpired_history_row(expired_ms)).await??
+            } else {
+                None
             };
         let rows = remove_history(&self.handle, before_ms, u64::MAX, retained).await?;
         if rows > 0 {

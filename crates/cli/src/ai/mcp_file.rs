@@ -227,9 +227,10 @@ fn check_front_endpoints(server: &JsonObject) -> Result<(), InvalidDocument> {
     };
     let reason = "the addresses in remotes differ from those in remoteServerConfig, which Nacos clients receive; \
         remove the field `protocol` so that remotes takes precedence";
-    match addresses(&derived).is_some_and(|all| all.iter().any(|one| !given.contains(one))) {
-        true => Err(invalid_document("remotes", reason)),
-        false => Ok(()),
+    if addresses(&derived).is_some_and(|all| all.iter().any(|one| !given.contains(one))) {
+        Err(invalid_document("remotes", reason))
+    } else {
+        Ok(())
     }
 }
 

@@ -133,9 +133,10 @@ impl NewVersion<'_> {
         };
         let what = format!("version {version} of {noun} {}", self.name);
         let is_new = created["isNew"] != false;
-        let mut message = match is_new {
-            true => outcome_message(["publish", "published"], &what, &released, route),
-            false => format!("this content already exists on the server as {what}"),
+        let mut message = if is_new {
+            outcome_message(["publish", "published"], &what, &released, route)
+        } else {
+            format!("this content already exists on the server as {what}")
         };
         if created["status"] == "offline" {
             message.push_str(", which remains offline");

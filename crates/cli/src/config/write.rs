@@ -292,9 +292,10 @@ pub(super) async fn remove(mut context: Context, name: &ConfigName, how: ChangeO
     how.confirm_if_protected(&context, &format!("delete {}", full_name(name)))?;
     let change = ConfigChange::delete(&name.place.group, &name.data_id, &known.md5);
     let is_plain = *how.release_options == ReleaseOptions::default();
-    let released = match is_plain && how.message.is_empty() {
-        true => None,
-        false => how.send_as_release(&mut context, name, change).await?,
+    let released = if is_plain && how.message.is_empty() {
+        None
+    } else {
+        how.send_as_release(&mut context, name, change).await?
     };
     let released = match released {
         Some(released) => released,
@@ -428,11 +429,10 @@ async fn unchanged_hint(
             matches!(list, Err(ClientError::NotAllowed(_))) || list.is_ok_and(|it| !it.secrets.is_empty());
         return (!may_resolve).then_some("");
     }
-    Some(match new.secret_versions == *pins {
-        true => "",
-        false => {
-            ": a rollback keeps the current values of secrets; to revert those, use `rnacos config undo`"
-        }
+    Some(if new.secret_versions == *pins {
+        ""
+    } else {
+        ": a rollback keeps the current values of secrets; to revert those, use `rnacos config undo`"
     })
 }
 

@@ -111,15 +111,16 @@ impl ExportBase {
         }
         for LastSyncedEntry { key, md5s, registry } in stored {
             let own = SyncRecord::from_last_synced_entry(md5s, registry).into();
-            match is_own(registry) || resembles.contains(&registry) {
-                true => drop(self.items.insert(
+            if is_own(registry) || resembles.contains(&registry) {
+                drop(self.items.insert(
                     key,
                     KnownBases {
                         own,
                         resembling: Vec::new(),
                     },
-                )),
-                false => drop(self.foreign_keys.insert(key)),
+                ))
+            } else {
+                drop(self.foreign_keys.insert(key))
             }
         }
     }
@@ -221,11 +222,12 @@ impl BaseStore for Recorder<'_> {
         let Some(base) = self.base else { return Ok(Some(0)) };
         let deletes = new.pending.as_ref().is_some_and(|it| it.after.is_none());
         let revision = base.store(self.own, &[(key.clone(), new)]).await;
-        match deletes && base.is_unavailable() {
-            true => Err(ClientError::Refused(
+        if deletes && base.is_unavailable() {
+            Err(ClientError::Refused(
                 "not deleted, because the cluster cannot record it".into(),
-            )),
-            false => Ok(revision),
+            ))
+        } else {
+            Ok(revision)
         }
     }
 

@@ -37,13 +37,12 @@ impl SecretFilter {
         let what = config.name.to_string();
         let history_len = config.history.len();
         if !config.attributes.secret_versions.is_empty() {
-            let resolved = match self.args.resolve_secrets {
-                true => {
-                    self.source
-                        .export_resolved_content(config.name.key(), gray_name)
-                        .await
-                }
-                false => Err(ClientError::Refused(SKIPPED_REASON.into())),
+            let resolved = if self.args.resolve_secrets {
+                self.source
+                    .export_resolved_content(config.name.key(), gray_name)
+                    .await
+            } else {
+                Err(ClientError::Refused(SKIPPED_REASON.into()))
             };
             match resolved {
                 Ok(content) => {

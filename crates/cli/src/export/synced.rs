@@ -313,11 +313,10 @@ impl SyncedExport<'_> {
             there.clusters.extend(unlisted.clusters.clone());
             Item::Service(Service::new(it.name.clone(), it.ephemeral, there)).into()
         });
-        let note = match is_missing && it.ephemeral && self.info.major_minor_version() >= (2, 0) {
-            true => {
-                "Nacos deletes an empty service after one minute; export again once the service has an instance"
-            }
-            false => "",
+        let note = if is_missing && it.ephemeral && self.info.major_minor_version() >= (2, 0) {
+            "Nacos deletes an empty service after one minute; export again once the service has an instance"
+        } else {
+            ""
         };
         // Settings that expire in this way were not deleted by a user.
         let has_expired = remote.is_none() && (is_missing || it.ephemeral);

@@ -153,13 +153,19 @@ async fn warning(command: &LocalCommand, client: &mut Client) -> client::Result<
 }
 
 async fn list(command: &LocalCommand, client: &mut Client, is_json: bool) -> client::Result<Vec<String>> {
-    let binding = |[role, user]: [String; 2]| match is_json {
-        true => json!({"role": role, "user": user}).to_string(),
-        false => format!("{role} {user}"),
+    let binding = |[role, user]: [String; 2]| {
+        if is_json {
+            json!({"role": role, "user": user}).to_string()
+        } else {
+            format!("{role} {user}")
+        }
     };
-    let permission = |[role, resource, actions]: [String; 3]| match is_json {
-        true => json!({"role": role, "resource": resource, "actions": actions}).to_string(),
-        false => format!("{role} {resource} {actions}"),
+    let permission = |[role, resource, actions]: [String; 3]| {
+        if is_json {
+            json!({"role": role, "resource": resource, "actions": actions}).to_string()
+        } else {
+            format!("{role} {resource} {actions}")
+        }
     };
     Ok(match command {
         LocalCommand::Users => users(client).await?,

@@ -14,9 +14,10 @@ pub const MULTI_TERM_VERSION: &str = "1.1.0";
 
 /// The format version that an expression requires.
 pub fn required_format_version(expression: &str) -> &'static str {
-    match expression.contains("&&") || expression.contains("||") {
-        true => MULTI_TERM_VERSION,
-        false => SINGLE_TERM_VERSION,
+    if expression.contains("&&") || expression.contains("||") {
+        MULTI_TERM_VERSION
+    } else {
+        SINGLE_TERM_VERSION
     }
 }
 

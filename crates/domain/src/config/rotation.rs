@@ -92,9 +92,10 @@ impl Rotation {
     /// The change of one config version.
     pub fn step(&self, user: &SelectedVersion, authorship: &Authorship) -> BatchStep {
         let secrets = PinRequest::for_pins(user.pins(), |name, _| {
-            match name == self.name && self.version != 0 {
-                true => PinnedVersion::Exact(self.version),
-                false => PinnedVersion::Current,
+            if name == self.name && self.version != 0 {
+                PinnedVersion::Exact(self.version)
+            } else {
+                PinnedVersion::Current
             }
         });
         BatchStep::republish(

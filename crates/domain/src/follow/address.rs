@@ -19,9 +19,12 @@ pub struct AmbiguousAddress;
 /// # Errors
 /// The text after the last `@` might not be the intended host.
 pub fn normalize_registry_address(typed: &str) -> Result<String, AmbiguousAddress> {
-    let one = |typed: &str| match url_path_and_query(typed).contains('@') {
-        true => Err(AmbiguousAddress),
-        false => Ok(without_credentials(typed.trim())),
+    let one = |typed: &str| {
+        if url_path_and_query(typed).contains('@') {
+            Err(AmbiguousAddress)
+        } else {
+            Ok(without_credentials(typed.trim()))
+        }
     };
     // A password may contain a comma.
     if typed.contains('@') {
@@ -43,9 +46,10 @@ pub fn reason_without_credentials(reason: &str) -> Cow<'_, str> {
     let (url, after) = rest.split_at(rest.find(' ').unwrap_or(rest.len()));
     // The colon distinguishes credentials from an email address.
     let has_login = url.rsplit_once('@').is_some_and(|(login, _)| login.contains(':'));
-    match has_login && !url_path_and_query(url).contains('@') {
-        true => format!("{before}{}{after}", without_credentials(url)).into(),
-        false => reason.into(),
+    if has_login && !url_path_and_query(url).contains('@') {
+        format!("{before}{}{after}", without_credentials(url)).into()
+    } else {
+        reason.into()
     }
 }
 

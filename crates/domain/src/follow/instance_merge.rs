@@ -211,16 +211,18 @@ pub fn diff_as_patches(before: &Instance, after: &Instance) -> Vec<OverridePatch
     let first = OverridePatch {
         weight: (before.weight != after.weight).then_some(after.weight),
         enabled: (before.enabled != after.enabled).then_some(after.enabled),
-        metadata: match given.is_empty() {
-            true => MetadataPatch::Keep,
-            false => MetadataPatch::Merge(given),
+        metadata: if given.is_empty() {
+            MetadataPatch::Keep
+        } else {
+            MetadataPatch::Merge(given)
         },
         ..OverridePatch::default()
     };
     let second = OverridePatch {
-        metadata: match taken.is_empty() {
-            true => MetadataPatch::Keep,
-            false => MetadataPatch::Remove(taken),
+        metadata: if taken.is_empty() {
+            MetadataPatch::Keep
+        } else {
+            MetadataPatch::Remove(taken)
         },
         ..OverridePatch::default()
     };

@@ -63,9 +63,10 @@ impl ServiceSyncState {
                 continue;
             };
             let is_changed = before.get(at) != Some(&there.healthy) || sides.rules.is_read_only;
-            match is_changed && here.healthy != there.healthy {
-                true => plan.health.push((at.clone(), there.healthy)),
-                false => drop(self.health.insert(at.clone(), there.healthy)),
+            if is_changed && here.healthy != there.healthy {
+                plan.health.push((at.clone(), there.healthy))
+            } else {
+                drop(self.health.insert(at.clone(), there.healthy))
             }
         }
     }
@@ -75,9 +76,10 @@ impl ServiceSyncState {
         let is_unbroken = contact.is_some() && std::mem::replace(&mut self.session_id, contact) == contact;
         let before = std::mem::take(&mut self.missing_at_session_start);
         for (endpoint, effect) in &mut plan.stale_copies {
-            match is_unbroken && !before.contains(endpoint) {
-                true => *effect = RemovalEffect::Observed,
-                false => drop(self.missing_at_session_start.insert(endpoint.clone())),
+            if is_unbroken && !before.contains(endpoint) {
+                *effect = RemovalEffect::Observed;
+            } else {
+                drop(self.missing_at_session_start.insert(endpoint.clone()))
             }
         }
     }

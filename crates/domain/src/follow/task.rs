@@ -99,9 +99,10 @@ impl SyncTask {
     /// `next` uses a different sync mode, or targets another registry, which would not have the instances synced so
     /// far.
     pub fn check_replacement(&self, next: &SyncTask, can_move: bool) -> Result<(), SyncEditRejection> {
-        match (can_move || self.url == next.url) && self.is_read_only == next.is_read_only {
-            true => Ok(()),
-            false => Err(SyncEditRejection::Busy),
+        if (can_move || self.url == next.url) && self.is_read_only == next.is_read_only {
+            Ok(())
+        } else {
+            Err(SyncEditRejection::Busy)
         }
     }
 }

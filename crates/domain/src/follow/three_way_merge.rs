@@ -166,9 +166,12 @@ fn merge(now: Versions<'_>, base: &ItemBase, rules: MergeRules) -> Decision {
 /// Decides about an item that only `side` has. A change wins over a deletion, because deleting again is easy.
 fn merge_existence(side: SyncSide, print: &Fingerprint, base: &ItemBase, rules: MergeRules) -> Decision {
     let before = base.synced.as_ref().map(|synced| &synced[side]);
-    let is_changed = before.is_none_or(|it| match it.fields.is_empty() {
-        true => it.md5 != print.md5,
-        false => !it.differences(print).is_empty(),
+    let is_changed = before.is_none_or(|it| {
+        if it.fields.is_empty() {
+            it.md5 != print.md5
+        } else {
+            !it.differences(print).is_empty()
+        }
     });
     let is_uncertain = before.is_some_and(|it| it.fields.values().any(|digest| *digest == UNCERTAIN));
     let mut decision = Decision {

@@ -78,9 +78,10 @@ pub enum InstanceKind {
 impl InstanceKind {
     /// Converts the `ephemeral` flag of the API.
     pub fn from_ephemeral(ephemeral: bool) -> InstanceKind {
-        match ephemeral {
-            true => InstanceKind::Ephemeral,
-            false => InstanceKind::Persistent,
+        if ephemeral {
+            InstanceKind::Ephemeral
+        } else {
+            InstanceKind::Persistent
         }
     }
 }
@@ -360,9 +361,10 @@ impl Registry {
         });
         let keep_ms = longest.max().unwrap_or(DELETE_TIMEOUT_MS) + TOMBSTONE_TTL_MARGIN_MS;
         // On a single node, the tombstone only has to block heartbeats that are already in flight.
-        let keep_ms = match self.is_single_node {
-            true => HEARTBEAT_HOLDOFF_MS,
-            false => keep_ms.min(TOMBSTONE_LIFETIME_MAX_MS),
+        let keep_ms = if self.is_single_node {
+            HEARTBEAT_HOLDOFF_MS
+        } else {
+            keep_ms.min(TOMBSTONE_LIFETIME_MAX_MS)
         };
         if is_bug_enabled(Bug::NoTombstone) {
             self.remove_local_record(now_ms, service, endpoint, &Owner::Heartbeats);

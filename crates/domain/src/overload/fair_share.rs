@@ -139,9 +139,10 @@ impl FairShareThrottle {
     fn decay_usage(&mut self, now: Duration, factor: f64) {
         // If the usage table is full, raise the eviction threshold to free space for a busy client that is not tracked
         // yet.
-        let forgotten_below = match self.usage.len() >= RATE_LIMIT_TRACKED_CLIENTS_MAX {
-            true => QUOTA_MIN / 10.0 * self.seconds * factor,
-            false => EVICTION_THRESHOLD,
+        let forgotten_below = if self.usage.len() >= RATE_LIMIT_TRACKED_CLIENTS_MAX {
+            QUOTA_MIN / 10.0 * self.seconds * factor
+        } else {
+            EVICTION_THRESHOLD
         };
         self.seconds *= factor;
         self.usage.retain(|_, account| {

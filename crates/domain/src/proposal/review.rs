@@ -132,16 +132,16 @@ impl ProposedContent {
         let format = publish
             .filter(is_plain)
             .and_then(|publish| Format::for_config(publish.kind, &proposed.data_id));
-        let checked =
-            format
-                .zip(content.as_deref())
-                .map(|(format, text)| match proposed.secret_versions.is_empty() {
-                    true => syntax::check(format, text),
-                    false => syntax::check(
-                        format,
-                        &lossy_text(&crate::secret::reference::replace(text.as_bytes(), |_| None)),
-                    ),
-                });
+        let checked = format.zip(content.as_deref()).map(|(format, text)| {
+            if proposed.secret_versions.is_empty() {
+                syntax::check(format, text)
+            } else {
+                syntax::check(
+                    format,
+                    &lossy_text(&crate::secret::reference::replace(text.as_bytes(), |_| None)),
+                )
+            }
+        });
         ProposedContent {
             syntax_error: checked.and_then(Result::err).map(|error| error.to_string()),
             content,

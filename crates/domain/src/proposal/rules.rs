@@ -89,13 +89,14 @@ impl RulesPreview {
         for rule in rules {
             let [group, name] = [&rule.group_name, &rule.data_id]
                 .map(|text| if text.is_empty() { "*" } else { text.as_str() });
-            let target = match rule.covers_resources {
-                true => Resource::for_ai_resource(namespace, Some(name)),
-                false => Resource {
+            let target = if rule.covers_resources {
+                Resource::for_ai_resource(namespace, Some(name))
+            } else {
+                Resource {
                     group: Some(group),
                     name: Some(name),
                     ..Resource::all_in_namespace(access::Kind::Config, namespace.as_str())
-                },
+                }
             };
             let found =
                 users(&|user| directory.permits_action(directory.user_roles(user), &target, Action::Write));

@@ -351,9 +351,12 @@ fn describe_instance_patch(patch: &OverridePatch) -> String {
         metadata,
     } = patch;
     let until = until_ms.map(|until_ms| format!(" until {} UTC", format_date_time(until_ms)));
-    let enabled = enabled.map(|enabled| match enabled {
-        true => "put back".to_owned(),
-        false => format!("taken out{}", until.unwrap_or_default()),
+    let enabled = enabled.map(|enabled| {
+        if enabled {
+            "put back".to_owned()
+        } else {
+            format!("taken out{}", until.unwrap_or_default())
+        }
     });
     let weight = weight.map(|weight| format!("weight {weight}"));
     let metadata = (*metadata != MetadataPatch::Keep).then(|| "metadata".to_owned());

@@ -136,9 +136,10 @@ fn row_for_backup(
     if !is_included || (kind == StoredKind::SigningSecret && omits_token_keys) {
         return Ok(None);
     }
-    match scope.has_secrets() {
-        true => Ok(Some(row)),
-        false => without_secret(kind, table, row),
+    if scope.has_secrets() {
+        Ok(Some(row))
+    } else {
+        without_secret(kind, table, row)
     }
 }
 

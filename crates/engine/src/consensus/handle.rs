@@ -254,9 +254,10 @@ impl Handle {
     /// response from other nodes, so its timeout can only be caused by local delay.
     fn read_timeout_error(&self) -> ReadError {
         let status = self.status();
-        match status.leads() && status.raft.configuration.voters.len() == 1 {
-            true => ReadError::Late,
-            false => ReadError::NoLeader,
+        if status.leads() && status.raft.configuration.voters.len() == 1 {
+            ReadError::Late
+        } else {
+            ReadError::NoLeader
         }
     }
 

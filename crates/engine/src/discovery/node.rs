@@ -665,9 +665,10 @@ impl Discovery {
         // Without other members, no node can have dropped this node's instances during the process pause.
         if late_ms <= PROCESS_PAUSE_MAX_MS || shared.is_single_node() {
             // Heartbeats could not be received while this process was paused. Short pauses can repeat indefinitely.
-            match late_ms < HEARTBEAT_TIMEOUT_MS {
-                true => shared.registry.extend_heartbeat_deadlines(now_ms),
-                false => shared.registry.renew_heartbeat_deadlines(now_ms),
+            if late_ms < HEARTBEAT_TIMEOUT_MS {
+                shared.registry.extend_heartbeat_deadlines(now_ms)
+            } else {
+                shared.registry.renew_heartbeat_deadlines(now_ms)
             }
             return false;
         }

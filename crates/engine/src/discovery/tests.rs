@@ -735,9 +735,10 @@ async fn restarted_registry_serves_only_after_loading_replicated_state() {
     let broken = Arc::clone(&fails);
     let rows = move || {
         count.fetch_add(1, Relaxed);
-        match broken.load(Relaxed) {
-            true => Err(Error::Internal("the disk".to_owned())),
-            false => Ok(vec![persistent_instance(80)]),
+        if broken.load(Relaxed) {
+            Err(Error::Internal("the disk".to_owned()))
+        } else {
+            Ok(vec![persistent_instance(80)])
         }
     };
     let node = open_with_naming_data(dir.path(), Box::new(rows));

@@ -73,9 +73,12 @@ impl NamingPushMetrics {
 
     /// Returns the statistics of pushes. `reset` clears the average and the maximum latency afterwards.
     pub fn statistics(&self, reset: bool) -> PushStatistics {
-        let read = |count: &AtomicU64| match reset {
-            true => count.swap(0, Relaxed),
-            false => count.load(Relaxed),
+        let read = |count: &AtomicU64| {
+            if reset {
+                count.swap(0, Relaxed)
+            } else {
+                count.load(Relaxed)
+            }
         };
         let count = read(&self.cost_count);
         let sum_us = read(&self.cost_us);

@@ -200,9 +200,10 @@ impl ProbeRunner {
             let requester = Arc::clone(&self.parts.prober);
             let allowed = self.is_checker_allowed(&probe.checker);
             work.checks.spawn(async move {
-                let found = match allowed {
-                    true => requester.check(&probe).await,
-                    false => ProbeResult::Forbidden,
+                let found = if allowed {
+                    requester.check(&probe).await
+                } else {
+                    ProbeResult::Forbidden
                 };
                 (probe, found)
             });

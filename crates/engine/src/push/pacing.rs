@@ -46,9 +46,10 @@ pub fn coalescing_window(subscribers: usize, bytes: usize) -> Duration {
     let cost_ns = each_ns
         .saturating_mul(subscribers)
         .saturating_mul(CPU_BUDGET_DIVISOR);
-    let max = match bytes.saturating_mul(subscribers) > LARGE_PUSH_BYTES {
-        true => LARGE_PUSH_WINDOW_MAX,
-        false => COALESCING_WINDOW_MAX,
+    let max = if bytes.saturating_mul(subscribers) > LARGE_PUSH_BYTES {
+        LARGE_PUSH_WINDOW_MAX
+    } else {
+        COALESCING_WINDOW_MAX
     };
     Duration::from_nanos(cost_ns).clamp(COALESCING_WINDOW_MIN, max)
 }

@@ -68,11 +68,12 @@ fn parse_dns_namespaces(text: &str) -> value::ParseResult<Namespaces> {
         return Ok(Namespaces::All);
     }
     let id = |id: &str| {
-        match dns::has_valid_labels(id) && !id.contains('.') {
-        true => Ok(NamespaceId::new(id)),
-        false => Err("expected `*` or namespace IDs such as public,dev, each with at most 63 letters, digits, `-` and `_`"
-            .to_owned()),
-    }
+        if dns::has_valid_labels(id) && !id.contains('.') {
+            Ok(NamespaceId::new(id))
+        } else {
+            Err("expected `*` or namespace IDs such as public,dev, each with at most 63 letters, digits, `-` and `_`"
+            .to_owned())
+        }
     };
     let ids = text.split(',').map(str::trim).map(id);
     ids.collect::<Result<_, _>>().map(Namespaces::Only)

@@ -297,9 +297,12 @@ impl Sources {
     /// Records that a value conflicts with another setting.
     pub(super) fn report_error(&mut self, name: &'static str, expected: &str) {
         let is_secret = find(name).is_some_and(|setting| setting.secret);
-        let given = self.look_up(name).map(|(text, source)| match is_secret {
-            true => ("(hidden)".to_owned(), source),
-            false => (text, source),
+        let given = self.look_up(name).map(|(text, source)| {
+            if is_secret {
+                ("(hidden)".to_owned(), source)
+            } else {
+                (text, source)
+            }
         });
         self.errors.push(Mistake {
             name: name.to_owned(),

@@ -76,9 +76,12 @@ impl<'a> Reply<'a> {
             else {
                 return false;
             };
-            name.extend(label.iter().map(|byte| match dns::is_label_byte(*byte) {
-                true => char::from(byte.to_ascii_lowercase()),
-                false => '?',
+            name.extend(label.iter().map(|byte| {
+                if dns::is_label_byte(*byte) {
+                    char::from(byte.to_ascii_lowercase())
+                } else {
+                    '?'
+                }
             }));
             name.push('.');
             rest = after;

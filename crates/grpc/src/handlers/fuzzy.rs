@@ -143,9 +143,10 @@ fn pattern_visibility_filter<K: FuzzyMessages>(
     if !namespace.contains('*') {
         return permissions.visibility_filter(K::KIND, NamespaceId::new(namespace).as_str());
     }
-    match permissions.has_permission(&AccessRequirement::Administrator) {
-        true => VisibilityFilter::allow_all(),
-        false => VisibilityFilter::deny_all(),
+    if permissions.has_permission(&AccessRequirement::Administrator) {
+        VisibilityFilter::allow_all()
+    } else {
+        VisibilityFilter::deny_all()
     }
 }
 

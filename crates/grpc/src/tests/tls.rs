@@ -28,9 +28,10 @@ impl ServerCertVerifier for PinnedCertVerifier {
         _: &[u8],
         _: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        match *shown == self.0 {
-            true => Ok(ServerCertVerified::assertion()),
-            false => Err(Error::General("another certificate".to_owned())),
+        if *shown == self.0 {
+            Ok(ServerCertVerified::assertion())
+        } else {
+            Err(Error::General("another certificate".to_owned()))
         }
     }
 

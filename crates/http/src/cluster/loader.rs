@@ -89,9 +89,10 @@ fn get_cluster_load(call: Call<'_>) -> Result<HandlerOutput> {
             if is_v3 { node_load_json_v3 } else { node_load_json },
         );
         let threshold = overload_threshold(&shown);
-        let threshold = match is_v3 {
-            true => format!("{threshold:?}").into(),
-            false => threshold.into(),
+        let threshold = if is_v3 {
+            format!("{threshold:?}").into()
+        } else {
+            threshold.into()
         };
         shown.insert("threshold".to_owned(), threshold);
         Ok(shown)

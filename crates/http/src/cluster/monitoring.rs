@@ -90,9 +90,10 @@ fn actuator_readiness(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn actuator_reply(is_up: bool) -> Reply {
-    let (status, text) = match is_up {
-        true => (StatusCode::OK, "UP"),
-        false => (StatusCode::SERVICE_UNAVAILABLE, "DOWN"),
+    let (status, text) = if is_up {
+        (StatusCode::OK, "UP")
+    } else {
+        (StatusCode::SERVICE_UNAVAILABLE, "DOWN")
     };
     reply::json_with_status(status, JSON, &serde_json::json!({ "status": text }))
 }

@@ -275,9 +275,10 @@ fn listeners_of_config(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
     let here = is_local_only(&call.params);
     Ok(HandlerOutput::deferred(async move {
-        let found = match here {
-            true => services.configs.listeners.local_listeners(&key),
-            false => services.configs.listeners.cluster_listeners(&key).await,
+        let found = if here {
+            services.configs.listeners.local_listeners(&key)
+        } else {
+            services.configs.listeners.cluster_listeners(&key).await
         };
         Ok(listeners_reply(dialect, "config", md5_by_address(found)))
     }))
@@ -319,9 +320,10 @@ fn configs_of_listener(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
     let here = is_local_only(params);
     Ok(HandlerOutput::deferred(async move {
-        let found = match here {
-            true => services.configs.listeners.local_listened_configs(&ip),
-            false => services.configs.listeners.cluster_listened_configs(&ip).await,
+        let found = if here {
+            services.configs.listeners.local_listened_configs(&ip)
+        } else {
+            services.configs.listeners.cluster_listened_configs(&ip).await
         };
         let found = found
             .into_iter()

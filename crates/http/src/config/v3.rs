@@ -144,9 +144,10 @@ fn get_beta(call: Call<'_>) -> Result<HandlerOutput> {
     let console = call.is_for_console();
     call.reply_blocking(move |services| {
         let Some(gray) = services.configs.beta_version(&key) else {
-            return match console {
-                true => Ok(Value::Null),
-                false => Err(Error::NotFound("Config is not in beta.".to_owned())),
+            return if console {
+                Ok(Value::Null)
+            } else {
+                Err(Error::NotFound("Config is not in beta.".to_owned()))
             };
         };
         let formal = if console {

@@ -303,15 +303,14 @@ fn finish_sync(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
     let caller = call.caller();
     call.reply_async(async move {
-        let remaining = match force {
-            true => Vec::new(),
-            false => {
-                services
-                    .migration
-                    .follow
-                    .finish_blockers(&services.migration.sync_dependencies)
-                    .await?
-            }
+        let remaining = if force {
+            Vec::new()
+        } else {
+            services
+                .migration
+                .follow
+                .finish_blockers(&services.migration.sync_dependencies)
+                .await?
         };
         let conflicts = services.migration.follow.conflicts().await?;
         if remaining.is_empty() {

@@ -140,9 +140,10 @@ impl Target {
 fn sanitize_label_name(name: &str) -> String {
     let legal = |c: char| if c.is_ascii_alphanumeric() { c } else { '_' };
     let label: String = name.chars().map(legal).collect();
-    match label.starts_with(|c: char| c.is_ascii_digit()) || label.is_empty() {
-        true => format!("_{label}"),
-        false => label,
+    if label.starts_with(|c: char| c.is_ascii_digit()) || label.is_empty() {
+        format!("_{label}")
+    } else {
+        label
     }
 }
 

@@ -227,15 +227,14 @@ fn list_subscribers(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
     call.reply_async(async move {
         let first = window.skip.saturating_add(window.take);
-        let found = match everywhere {
-            true => {
-                services
-                    .naming
-                    .subscribers
-                    .cluster_subscribers(&service, first)
-                    .await
-            }
-            false => services.naming.subscribers.local_subscribers(&service, first),
+        let found = if everywhere {
+            services
+                .naming
+                .subscribers
+                .cluster_subscribers(&service, first)
+                .await
+        } else {
+            services.naming.subscribers.local_subscribers(&service, first)
         };
         let shown = found.page(window.skip, window.take)?.iter();
         let shown: Vec<_> = shown.map(|one| SubscriberJson::new(&service, one)).collect();

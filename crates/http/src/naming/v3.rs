@@ -357,15 +357,14 @@ fn list_subscribers(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
     call.reply_async(async move {
         let first = page.offset().saturating_add(page.size);
-        let found = match everywhere {
-            true => {
-                services
-                    .naming
-                    .subscribers
-                    .cluster_subscribers(&service, first)
-                    .await
-            }
-            false => services.naming.subscribers.local_subscribers(&service, first),
+        let found = if everywhere {
+            services
+                .naming
+                .subscribers
+                .cluster_subscribers(&service, first)
+                .await
+        } else {
+            services.naming.subscribers.local_subscribers(&service, first)
         };
         let shown = found.page(page.offset(), page.size)?.iter().map(|one| {
             json!({

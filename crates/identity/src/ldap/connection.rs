@@ -146,8 +146,9 @@ pub(super) fn describe_result(result: &LdapResult) -> String {
         .filter(|sign| !sign.is_control())
         .take(200)
         .collect();
-    match text.is_empty() {
-        true => format!("LDAP code {}", result.rc),
-        false => format!("LDAP code {}: {text}", result.rc),
+    if text.is_empty() {
+        format!("LDAP code {}", result.rc)
+    } else {
+        format!("LDAP code {}: {text}", result.rc)
     }
 }

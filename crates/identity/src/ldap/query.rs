@@ -144,12 +144,13 @@ impl LdapClient {
         let response = query
             .await
             .unwrap_or_else(|_| Err("malformed response".to_owned()));
-        response.map_err(
-            |reason| match question.has_reached_entry.load(Ordering::Relaxed) {
-                true => LdapQueryError::UserSpecific(reason),
-                false => LdapQueryError::Unavailable(reason),
-            },
-        )
+        response.map_err(|reason| {
+            if question.has_reached_entry.load(Ordering::Relaxed) {
+                LdapQueryError::UserSpecific(reason)
+            } else {
+                LdapQueryError::Unavailable(reason)
+            }
+        })
     }
 
     /// Queries the servers in order. If one does not respond within its part of the timeout, the next one is queried in
@@ -303,9 +304,10 @@ impl LdapClient {
             vec![NO_ATTRIBUTES],
         );
         let ldap3::SearchResult(entries, result) = search.await.map_err(describe_error)?;
-        Ok(match result.rc == 0 && entries.is_empty() {
-            true => LdapQueryResult::AccountRemoved,
-            false => LdapQueryResult::Refused,
+        Ok(if result.rc == 0 && entries.is_empty() {
+            LdapQueryResult::AccountRemoved
+        } else {
+            LdapQueryResult::Refused
         })
     }
 
@@ -421,9 +423,10 @@ fn name_attributes(pattern: &str) -> Vec<&str> {
 /// Turns a user filter into one that matches any name.
 fn wildcard_user_filter(filter: &str) -> String {
     let filter = filter.replace("%s", "*");
-    match filter.starts_with('(') {
-        true => filter,
-        false => format!("({filter})"),
+    if filter.starts_with('(') {
+        filter
+    } else {
+        format!("({filter})")
     }
 }
 

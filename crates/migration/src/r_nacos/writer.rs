@@ -129,9 +129,10 @@ impl<W: Write> ExportFileWriter<W> {
         let mut done = Vec::new();
         for it in std::mem::take(&mut self.namespaces) {
             let shown = format!("namespace {}", it.id);
-            let written = match self.used_namespaces.contains(&it.id) {
-                true => self.write_namespace(it)?,
-                false => ItemWriteResult::Skipped(skipped_item(shown.clone(), EMPTY_NAMESPACE_SKIP_REASON)),
+            let written = if self.used_namespaces.contains(&it.id) {
+                self.write_namespace(it)?
+            } else {
+                ItemWriteResult::Skipped(skipped_item(shown.clone(), EMPTY_NAMESPACE_SKIP_REASON))
             };
             done.push((shown, written));
         }

@@ -59,11 +59,12 @@ impl Lexer<'_> {
             self.skip_blanks()?;
             self.statement_line = self.input.line;
             if self.input.peek()?.is_empty() && !self.is_in_versioned_comment {
-                return match self.expects_footer {
-                    true => Err(Fault::file(
+                return if self.expects_footer {
+                    Err(Fault::file(
                         "the file is incomplete: it lacks the line `-- Dump completed`. If you shortened it on purpose, append that line",
-                    )),
-                    false => Ok(false),
+                    ))
+                } else {
+                    Ok(false)
                 };
             }
             // Between statements, the client needs no space after the dashes.

@@ -287,18 +287,19 @@ impl Accounts {
         }
         let role = role.into();
         let resource = resource.into();
-        let edit = match there {
-            true => DirectoryEdit::Grant {
+        let edit = if there {
+            DirectoryEdit::Grant {
                 role,
                 resource,
                 actions,
                 is_mapped,
-            },
-            false => DirectoryEdit::Revoke {
+            }
+        } else {
+            DirectoryEdit::Revoke {
                 role,
                 resource,
                 actions,
-            },
+            }
         };
         self.apply_edit(edit, caller).await
     }

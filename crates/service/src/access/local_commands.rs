@@ -145,9 +145,12 @@ impl Access {
             .role_bindings(&AccessFilter::default(), UNLIMITED_PAGE)
             .items
             .into_iter();
-        let line = |(role, user)| match is_json {
-            true => json!({"role": role, "user": user}).to_string(),
-            false => format!("{role} {user}"),
+        let line = |(role, user)| {
+            if is_json {
+                json!({"role": role, "user": user}).to_string()
+            } else {
+                format!("{role} {user}")
+            }
         };
         all.map(line).collect()
     }
@@ -158,9 +161,12 @@ impl Access {
             .permissions(&AccessFilter::default(), UNLIMITED_PAGE)
             .items
             .into_iter();
-        all.map(|(role, resource, actions)| match is_json {
-            true => json!({"role": role, "resource": resource, "actions": actions.as_str()}).to_string(),
-            false => format!("{role} {resource} {}", actions.as_str()),
+        all.map(|(role, resource, actions)| {
+            if is_json {
+                json!({"role": role, "resource": resource, "actions": actions.as_str()}).to_string()
+            } else {
+                format!("{role} {resource} {}", actions.as_str())
+            }
         })
         .collect()
     }

@@ -47,9 +47,10 @@ impl SecretAccess<'_> {
         let is_allowed = self.0.check_caller_permission(caller, &needs).is_ok()
             && (!self.0.requires_auth(ApiArea::Administration)
                 || self.0.check_permission(&caller.identity, &needs).is_ok());
-        match is_allowed {
-            true => Ok(()),
-            false => Err(AccessDenied::NoSecretWritePermission.into()),
+        if is_allowed {
+            Ok(())
+        } else {
+            Err(AccessDenied::NoSecretWritePermission.into())
         }
     }
 

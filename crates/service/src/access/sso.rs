@@ -161,9 +161,10 @@ impl Access {
                     roles: found.roles,
                     expires_s: found.expires_s,
                 };
-                match program.is_locked(&self.user_directory()) {
-                    true => Err(AccessDenied::Locked),
-                    false => Ok(Identity::OidcClient(program)),
+                if program.is_locked(&self.user_directory()) {
+                    Err(AccessDenied::Locked)
+                } else {
+                    Ok(Identity::OidcClient(program))
                 }
             }
             Err(AccessTokenError::Unavailable) => Err(AccessDenied::ProviderUnavailable),

@@ -152,9 +152,10 @@ impl Access {
     pub(super) fn issue_token(&self, user: &str, is_console: bool) -> Option<(String, u32)> {
         let directory = self.user_directory();
         let known = directory.user(user)?;
-        let lifetime_s = match is_console {
-            true => self.settings.console_ttl_s,
-            false => self.settings.token_ttl_s,
+        let lifetime_s = if is_console {
+            self.settings.console_ttl_s
+        } else {
+            self.settings.token_ttl_s
         };
         // Cap the token lifetime, to limit how long a user keeps access after the external account is disabled.
         let most_s = if known.external.is_some() {

@@ -420,13 +420,14 @@ fn with_new_attributes(
 /// Rejects a new prompt or skill version if the latest version is not the one that the client expects.
 fn check_based_on_latest(key: &Key, resource: &Resource, seen: Option<&str>) -> Result<()> {
     let latest = resource.latest_version().map_or("", |latest| &latest.version);
-    match seen.is_none_or(|seen| seen == latest) {
-        true => Ok(()),
-        false => Err(Error::Conflict(format!(
+    if seen.is_none_or(|seen| seen == latest) {
+        Ok(())
+    } else {
+        Err(Error::Conflict(format!(
             "{} {} is being modified by another request",
             key.kind.as_str(),
             key.name
-        ))),
+        )))
     }
 }
 

@@ -93,9 +93,10 @@ impl AiResources {
                 found(key, &record);
             }
             rows += 1;
-            match rows < SCANNED_ROWS_MAX {
-                true => ControlFlow::Continue(()),
-                false => ControlFlow::Break(()),
+            if rows < SCANNED_ROWS_MAX {
+                ControlFlow::Continue(())
+            } else {
+                ControlFlow::Break(())
             }
         });
         read.map_err(table_read_error)

@@ -97,9 +97,10 @@ impl ReadIndexBatcher {
                 return Err(now.failed.unwrap_or(ReadError::NoLeader));
             }
             if let Some(turn) = self.try_start_round(moment) {
-                let ends = match succeed {
-                    true => deadline.max(clock::now() + ROUND_TIMEOUT),
-                    false => deadline,
+                let ends = if succeed {
+                    deadline.max(clock::now() + ROUND_TIMEOUT)
+                } else {
+                    deadline
                 };
                 return turn.run(round(ends)).await;
             }

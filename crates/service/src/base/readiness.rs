@@ -130,9 +130,10 @@ impl Readiness {
     /// # Errors
     /// This node is lagging.
     pub fn check_not_lagging(&self) -> Result<()> {
-        match self.is_lagging() {
-            true => Err(lagging_error()),
-            false => Ok(()),
+        if self.is_lagging() {
+            Err(lagging_error())
+        } else {
+            Ok(())
         }
     }
 

@@ -88,9 +88,12 @@ impl ClientRateLimits {
     /// # Errors
     /// There is no limit with this ID, or the Raft write fails.
     pub async fn remove(&self, number: u32, caller: &Caller) -> Result<()> {
-        let removal = |seen: &document::DocumentSnapshot| match seen.exists() {
-            true => Ok(None),
-            false => Err(Error::NotFound(format!("limit {number} not found"))),
+        let removal = |seen: &document::DocumentSnapshot| {
+            if seen.exists() {
+                Ok(None)
+            } else {
+                Err(Error::NotFound(format!("limit {number} not found")))
+            }
         };
         self.documents.update::<Limit>(caller, &number, removal).await?;
         self.reload_if_changed();

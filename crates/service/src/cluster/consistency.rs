@@ -168,9 +168,10 @@ impl Cluster {
             let found = ComparisonResult {
                 divergences,
                 differing: differing.len(),
-                compared_ms: match compared {
-                    true => clock::wall_ms(),
-                    false => self.consistency.result.load().compared_ms,
+                compared_ms: if compared {
+                    clock::wall_ms()
+                } else {
+                    self.consistency.result.load().compared_ms
                 },
                 warnings: if status.leads() {
                     [clocks.warnings(here.id), settings].concat()

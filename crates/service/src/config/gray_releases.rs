@@ -214,10 +214,11 @@ impl ConfigListenerReports {
 }
 
 pub(super) fn check_percent_feature(level: u32) -> Result<()> {
-    match Feature::PercentGrayReleases.is_enabled_at_level(level) {
-        true => Ok(()),
-        false => Err(Error::FeatureLevel(
+    if Feature::PercentGrayReleases.is_enabled_at_level(level) {
+        Ok(())
+    } else {
+        Err(Error::FeatureLevel(
             "gray releases by percent need feature level 6: upgrade all nodes".to_owned(),
-        )),
+        ))
     }
 }

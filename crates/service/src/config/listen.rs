@@ -167,12 +167,12 @@ impl Configs {
             Some(hold) => {
                 let deadline = clock::now() + hold;
                 let keys = listen.entries.iter().map(|entry| &entry.key);
-                let checked: Vec<_> = match self.state.has_secrets() {
-                    true => keys
-                        .filter(|key| self.state.all_versions(key).uses_secrets())
+                let checked: Vec<_> = if self.state.has_secrets() {
+                    keys.filter(|key| self.state.all_versions(key).uses_secrets())
                         .cloned()
-                        .collect(),
-                    false => Vec::new(),
+                        .collect()
+                } else {
+                    Vec::new()
                 };
                 let changed =
                     wait_for_changes(self, &self.push, &self.stopping, listen, deadline, may_read).await?;
@@ -346,9 +346,10 @@ fn changed_entries(
         else {
             return;
         };
-        match may_read(&entry.key) {
-            true => found.readable.push(at),
-            false => found.withheld.push(Slot(at)),
+        if may_read(&entry.key) {
+            found.readable.push(at)
+        } else {
+            found.withheld.push(Slot(at))
         }
     };
     match which {

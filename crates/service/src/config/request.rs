@@ -159,9 +159,10 @@ impl<'a> PublishRequest<'a> {
 
     /// How references to secrets in the content are treated.
     pub(super) fn references(&self) -> References {
-        match self.requires_secrets {
-            true => References::Required,
-            false => References::Detect,
+        if self.requires_secrets {
+            References::Required
+        } else {
+            References::Detect
         }
     }
 

@@ -65,16 +65,17 @@ impl Configs {
                 .map(|(at, _)| NamespaceId::new(&key[at + 1..]))
                 .collect::<Vec<_>>()
         };
-        match request
+        if request
             .keys
             .iter()
             .flat_map(suffixes)
             .any(|id| self.releases.resolver.protects_namespace(&id))
         {
-            true => Err(Error::Invalid(
+            Err(Error::Invalid(
                 "clients cannot be asked for their cached configs in a namespace with secrets".to_owned(),
-            )),
-            false => Ok(()),
+            ))
+        } else {
+            Ok(())
         }
     }
 }
@@ -287,12 +288,13 @@ impl SecretStore<'_> {
         let state = Arc::clone(&self.0.state);
         let secret = id.clone();
         let is_in_use = tokio::task::spawn_blocking(move || state.is_secret_in_use(&secret)).await;
-        match is_in_use
+        if is_in_use
             .map_err(|error| Error::Internal(error.to_string()))?
             .map_err(table_read_error)?
         {
-            true => Err(rejection_error(id, SecretError::InUse)),
-            false => Ok(()),
+            Err(rejection_error(id, SecretError::InUse))
+        } else {
+            Ok(())
         }
     }
 
@@ -444,11 +446,12 @@ impl SecretStore<'_> {
 }
 
 fn check_name(id: &SecretId) -> Result<()> {
-    match is_valid_name(&id.name) {
-        true => Ok(()),
-        false => Err(Error::Invalid(format!(
+    if is_valid_name(&id.name) {
+        Ok(())
+    } else {
+        Err(Error::Invalid(format!(
             "invalid secret name: use 1 to {NAME_LENGTH_MAX} letters, digits, `.`, `_` and `-`"
-        ))),
+        )))
     }
 }
 

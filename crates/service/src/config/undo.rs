@@ -143,9 +143,10 @@ impl Configs {
                 self.releases
                     .check_permission(caller, Resource::config(&key), Action::Read)?;
             }
-            let action = match changed.is_superseded || keeps_ai && is_of_ai(&key) {
-                true => UndoEffect::Keep,
-                false => self.add_revert_step(caller, &first, &mut release)?,
+            let action = if changed.is_superseded || keeps_ai && is_of_ai(&key) {
+                UndoEffect::Keep
+            } else {
+                self.add_revert_step(caller, &first, &mut release)?
             };
             self.check_unchanged(&key, changed.newest)?;
             changes.push(UndoItem {

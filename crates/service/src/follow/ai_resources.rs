@@ -100,9 +100,10 @@ impl SyncWorker {
             }
         }
         only_here.extend(ours.into_keys().map(String::from));
-        let reason = match self.task.is_read_only {
-            true => "exists only in this cluster",
-            false => "exists only in this cluster; use `rnacos export nacos` to copy it",
+        let reason = if self.task.is_read_only {
+            "exists only in this cluster"
+        } else {
+            "exists only in this cluster; use `rnacos export nacos` to copy it"
         };
         failures.extend(
             only_here

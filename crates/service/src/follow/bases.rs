@@ -169,9 +169,10 @@ impl Bases {
             if is_stored(&key) && base.pending.is_none() {
                 records.push((key.clone(), base.to_level_5(owner)));
             }
-            match base.is_tombstone() {
-                true => self.unstored.lock().remove(&key),
-                false => self.unstored.lock().insert(key, base),
+            if base.is_tombstone() {
+                self.unstored.lock().remove(&key)
+            } else {
+                self.unstored.lock().insert(key, base)
             };
         }
         if self.task.is_some() {
@@ -209,15 +210,16 @@ impl Bases {
     /// Returns a caller whose next write is conditional on the guard, and stores its base. Below feature level 6, also
     /// returns the base, which must then be stored after the write.
     pub(crate) fn guarded(&self, caller: &Caller, guard: SyncGuard) -> (Caller, Option<(SyncKey, ItemBase)>) {
-        match self.follow.has_registry_bases() {
-            true => (
+        if self.follow.has_registry_bases() {
+            (
                 Caller {
                     sync_guard: Some(Arc::new(Mutex::new(Some(guard)))),
                     ..caller.clone()
                 },
                 None,
-            ),
-            false => (caller.clone(), Some((guard.key, guard.base))),
+            )
+        } else {
+            (caller.clone(), Some((guard.key, guard.base)))
         }
     }
 }

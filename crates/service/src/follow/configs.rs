@@ -51,11 +51,12 @@ impl SyncedKind for RemoteConfigs {
             let count = client.config_count(id).await?;
             for config in client.configs(id, "", "").await? {
                 let key = ConfigKey::new(namespace, &config.group, &config.data_id);
-                let md5 = match is_cipher_data_id(key.data_id()) {
+                let md5 = if is_cipher_data_id(key.data_id()) {
                     // Read an encrypted config individually: Nacos 2 lists contain only the decrypted content, whose
                     // MD5 differs from the stored one.
-                    true => remote_md5(client, &key).await?.flatten(),
-                    false => Md5::from_hex(config.md5()),
+                    remote_md5(client, &key).await?.flatten()
+                } else {
+                    Md5::from_hex(config.md5())
                 };
                 theirs.put(key, md5);
             }
@@ -187,9 +188,12 @@ impl RemoteConfigs {
 /// The remote MD5 of a config: `None` if it does not exist, `Some(None)` if the server returns no MD5.
 async fn remote_md5(client: &mut Client, key: &ConfigKey) -> Result<Option<Option<Md5>>> {
     let config = client.get_config(config_name_parts(key)).await?;
-    Ok(config.map(|config| match config.is_decrypted {
-        true => Md5::from_hex(&config.md5),
-        false => Some(Md5::of(config.content.as_bytes())),
+    Ok(config.map(|config| {
+        if config.is_decrypted {
+            Md5::from_hex(&config.md5)
+        } else {
+            Some(Md5::of(config.content.as_bytes()))
+        }
     }))
 }
 

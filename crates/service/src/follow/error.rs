@@ -55,9 +55,10 @@ impl From<ClientError> for SyncError {
 
 impl From<Error> for SyncError {
     fn from(error: Error) -> SyncError {
-        match error.is_retryable() || matches!(error, Error::Indeterminate(_) | Error::NotFound(_)) {
-            true => SyncError::Transient(error.to_string()),
-            false => SyncError::NeedsOperator(error.to_string()),
+        if error.is_retryable() || matches!(error, Error::Indeterminate(_) | Error::NotFound(_)) {
+            SyncError::Transient(error.to_string())
+        } else {
+            SyncError::NeedsOperator(error.to_string())
         }
     }
 }

@@ -103,10 +103,10 @@ impl RegistrySync {
                 .failures
                 .iter()
                 .filter(|line| is_moving && (line.starts_with("service ") || line.starts_with("config ")));
-            let compared = match task.phase == SyncPhase::Running && !seeded::is_enabled(Bug::FinishUnchecked)
-            {
-                true => Box::pin(final_comparison::differences(parts, &task)).await?,
-                false => Vec::new(),
+            let compared = if task.phase == SyncPhase::Running && !seeded::is_enabled(Bug::FinishUnchecked) {
+                Box::pin(final_comparison::differences(parts, &task)).await?
+            } else {
+                Vec::new()
             };
             let undecided = self.undecided_items(Some(task.base_id())).await?.into_iter();
             let undecided = Vec::from_iter(undecided.map(|it| {

@@ -37,11 +37,12 @@ impl RelistSchedule {
 
     /// Waits until the next full listing of the remote registry is due. `took` is the duration of the previous listing.
     pub(super) async fn wait_until_due(&self, took: Duration, pauses: RelistDelays, is_notified: bool) {
-        let pause = match is_notified {
-            true => (took * 99)
+        let pause = if is_notified {
+            (took * 99)
                 .clamp(RELIST_DELAY_WITH_WATCH_MIN, RELIST_DELAY_WITH_WATCH_MAX)
-                .max(took * 9),
-            false => pause_after_comparison(took, Duration::ZERO, pauses.factor, pauses.max),
+                .max(took * 9)
+        } else {
+            pause_after_comparison(took, Duration::ZERO, pauses.factor, pauses.max)
         };
         let wanted = async {
             // Wait as long as the last listing took (at most the normal delay), to limit the load on the

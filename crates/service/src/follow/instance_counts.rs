@@ -33,9 +33,10 @@ impl ServiceInstanceCounts {
             local: ours.clients.len() as u64,
             remote: plan.applications as u64,
         };
-        let before = match now == InstanceCounts::default() {
-            true => self.services.remove(service),
-            false => self.services.insert(service.clone(), now),
+        let before = if now == InstanceCounts::default() {
+            self.services.remove(service)
+        } else {
+            self.services.insert(service.clone(), now)
         };
         let before = before.unwrap_or_default();
         let total = &mut self.total;

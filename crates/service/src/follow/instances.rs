@@ -240,9 +240,10 @@ impl RemoteServices {
                 (&mut self.unfinished, is_unfinished),
                 (&mut self.removing, is_removing),
             ] {
-                match is_in {
-                    true => set.insert(name.clone()),
-                    false => set.remove(name),
+                if is_in {
+                    set.insert(name.clone())
+                } else {
+                    set.remove(name)
                 };
             }
             if plan.skip_reason.is_some() || !is_unfinished {

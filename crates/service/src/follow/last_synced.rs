@@ -134,9 +134,10 @@ impl RegistrySync {
             if !self.has_registry_bases() {
                 return Ok(None);
             }
-            let selection = match opens {
-                true => self.open_base(&named, |_| false).await?,
-                false => self.select_base(&named).await?,
+            let selection = if opens {
+                self.open_base(&named, |_| false).await?
+            } else {
+                self.select_base(&named).await?
             };
             if let Some((task, report)) = self.task_and_report()?
                 && report.kept.is_marker_missing

@@ -291,9 +291,10 @@ impl SyncWorker {
             } else {
                 SyncSide::Remote
             };
-            let is_created = match self.task.is_read_only {
-                true => side == SyncSide::Local,
-                false => bases.get(id).is_none_or(ItemBase::is_tombstone),
+            let is_created = if self.task.is_read_only {
+                side == SyncSide::Local
+            } else {
+                bases.get(id).is_none_or(ItemBase::is_tombstone)
             };
             if is_created && self.task.includes_namespace(id) && !id.is_default() {
                 preview.add(side, format!("namespace {id}"), "create", false);

@@ -178,13 +178,15 @@ impl SyncWorker {
             let is_failing = self.lock_sync_state().has_item_failure(&it.key);
             let is_changed = is_failing || !it.is_unchanged();
             // An undecided item is polled, so that a user's choice takes effect promptly.
-            match base.undecided.is_some() {
-                true => backlog.unfinished.insert(it.key.clone()),
-                false => backlog.unfinished.remove(&it.key),
+            if base.undecided.is_some() {
+                backlog.unfinished.insert(it.key.clone())
+            } else {
+                backlog.unfinished.remove(&it.key)
             };
-            match !is_changed && base.undecided.is_none() && it.prints.local.is_some() {
-                true => backlog.equal.insert(it.key.clone()),
-                false => backlog.equal.remove(&it.key),
+            if !is_changed && base.undecided.is_none() && it.prints.local.is_some() {
+                backlog.equal.insert(it.key.clone())
+            } else {
+                backlog.equal.remove(&it.key)
             };
             backlog.unverified.remove(&it.key) || is_changed || is_from_level_5
         });

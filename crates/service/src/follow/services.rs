@@ -101,13 +101,14 @@ impl SyncWorker {
             }
             let is_ephemeral = one.ephemeral.unwrap_or(is_ephemeral);
             let (registered, origin) = self.parse_remote_instance(one);
-            match is_ephemeral {
-                true => there.ephemeral.push(RemoteInstance {
+            if is_ephemeral {
+                there.ephemeral.push(RemoteInstance {
                     endpoint,
                     registered,
                     origin,
-                }),
-                false => drop(there.persistent.insert(endpoint, registered)),
+                })
+            } else {
+                drop(there.persistent.insert(endpoint, registered))
             }
         }
         // Sort the instances, because servers list them in a different order each time.

@@ -186,9 +186,10 @@ impl RegistrySync {
     /// The expected identity of the remote registry: the stored cluster ID of the remote site for read-only
     /// replication, or else this cluster's ID, as written to the remote marker config.
     fn stored_remote_identity(&self, task: &SyncTask, report: &SyncReport) -> String {
-        match task.is_read_only {
-            true => report.kept.site.clone(),
-            false => self.node.cluster_id().to_owned(),
+        if task.is_read_only {
+            report.kept.site.clone()
+        } else {
+            self.node.cluster_id().to_owned()
         }
     }
 

@@ -259,9 +259,10 @@ async fn sync_incrementally<S: SyncedKind>(
             subject.compare(context, scope).await?;
             sleep(BATCH_DELAY).await;
         }
-        match is_up_to_date {
-            true => follower.record_comparison(S::LOOP_KIND, clock::wall_ms()),
-            false => follower.record_progress(S::LOOP_KIND),
+        if is_up_to_date {
+            follower.record_comparison(S::LOOP_KIND, clock::wall_ms())
+        } else {
+            follower.record_progress(S::LOOP_KIND)
         }
     }
 }

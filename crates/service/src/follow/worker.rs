@@ -100,12 +100,13 @@ impl SyncWorker {
             read.map(|()| memory)
         });
         let memory = memory.await?;
-        let confirmed = match is_confirmed {
-            true => ConfirmedRemovals {
+        let confirmed = if is_confirmed {
+            ConfirmedRemovals {
                 configs: before.config_removals.unconfirmed,
                 instances: before.instance_removals.unconfirmed,
-            },
-            false => ConfirmedRemovals::default(),
+            }
+        } else {
+            ConfirmedRemovals::default()
         };
         let mut report = SyncReport {
             node: parts.follow.node.id(),

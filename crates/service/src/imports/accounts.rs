@@ -45,9 +45,12 @@ impl Access {
                 "kept the existing password because you are logged in as this user",
             ));
         }
-        let differences = here.map(|_| match is_other {
-            true => "kept the existing password of the local user".to_owned(),
-            false => String::new(),
+        let differences = here.map(|_| {
+            if is_other {
+                "kept the existing password of the local user".to_owned()
+            } else {
+                String::new()
+            }
         });
         let user = it.user.as_str().into();
         let hash = password.clone();

@@ -81,13 +81,14 @@ impl ImportJobs {
             (None, Some((name, user))) => (name.into(), user.password.clone()),
             (None, None) => return Ok(()),
         };
-        let edit = match directory.is_initialized() {
-            true => DirectoryEdit::SetPassword {
+        let edit = if directory.is_initialized() {
+            DirectoryEdit::SetPassword {
                 user,
                 password,
                 keep_tokens: false,
-            },
-            false => DirectoryEdit::CreateFirstAdmin { user, password },
+            }
+        } else {
+            DirectoryEdit::CreateFirstAdmin { user, password }
         };
         access.accounts.apply_edit(edit, caller).await
     }

@@ -15,9 +15,12 @@ impl Importer {
             .sync
             .resources
             .differing_fields(&it, Some(Md5::of(&it.content)))?;
-        let differences = differences.map(|all| match all.is_empty() {
-            true => String::new(),
-            false => format!("the local copy differs: {}", all.join(", ")),
+        let differences = differences.map(|all| {
+            if all.is_empty() {
+                String::new()
+            } else {
+                format!("the local copy differs: {}", all.join(", "))
+            }
         });
         let outcome = match options.decide_step(differences) {
             ImportStep::Skip(done) => return Ok(done),

@@ -108,9 +108,12 @@ impl ServiceRegistry {
         let set = here
             .as_ref()
             .filter(|here| **here != ComparedServiceSettings::default() || **here == wanted);
-        let differences = set.map(|here| match *here == wanted {
-            true => String::new(),
-            false => "the existing service has different settings".to_owned(),
+        let differences = set.map(|here| {
+            if *here == wanted {
+                String::new()
+            } else {
+                "the existing service has different settings".to_owned()
+            }
         });
         let outcome = match options.decide_step(differences) {
             ImportStep::Skip(done) if done.outcome == Outcome::Equal => Outcome::Equal,
@@ -224,13 +227,13 @@ impl ServiceRegistry {
         let healthy = it.healthy;
         let (endpoint, instance) = self.validate_instance(it)?;
         let here = self.instance(&service, &endpoint).ok();
-        let differences =
-            here.map(
-                |here| match domain::follow::diff_as_patches(&here.instance, &instance).is_empty() {
-                    true => String::new(),
-                    false => "the existing instance has a different weight, state or metadata".to_owned(),
-                },
-            );
+        let differences = here.map(|here| {
+            if domain::follow::diff_as_patches(&here.instance, &instance).is_empty() {
+                String::new()
+            } else {
+                "the existing instance has a different weight, state or metadata".to_owned()
+            }
+        });
         match options.decide_step(differences) {
             ImportStep::Skip(done) => Ok(done),
             ImportStep::Write(outcome) => {

@@ -293,11 +293,11 @@ impl NamingClient {
         if self.stopping.has_begun() || bugs::keeps_dead_instances() {
             return;
         }
-        match self.is_moving() {
-            true => self
-                .discovery
-                .update_registry(|registry, now_ms| registry.retain_moved_instances(now_ms, &self.id)),
-            false => self.remove_instances(),
+        if self.is_moving() {
+            self.discovery
+                .update_registry(|registry, now_ms| registry.retain_moved_instances(now_ms, &self.id))
+        } else {
+            self.remove_instances()
         }
     }
 

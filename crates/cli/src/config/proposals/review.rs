@@ -82,9 +82,10 @@ fn render_change(config: &Value, proposed: &Value, has_ended: bool) -> String {
         text.push_str(" (outdated)");
     }
     text.push('\n');
-    let (created, deleted) = match variant.is_empty() {
-        true => ("the config would be created\n", "the config would be deleted\n"),
-        false => ("the gray release would start\n", "the gray release would end\n"),
+    let (created, deleted) = if variant.is_empty() {
+        ("the config would be created\n", "the config would be deleted\n")
+    } else {
+        ("the gray release would start\n", "the gray release would end\n")
     };
     let Some(content) = proposed["content"].as_str() else {
         return text + deleted;
@@ -185,9 +186,10 @@ fn escape(text: &str) -> String {
             character,
             '\u{61c}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}'
         );
-        match is_invisible || character.is_control() && character != '\t' {
-            true => escaped.extend(character.escape_default()),
-            false => escaped.push(character),
+        if is_invisible || character.is_control() && character != '\t' {
+            escaped.extend(character.escape_default())
+        } else {
+            escaped.push(character)
         }
     }
     escaped

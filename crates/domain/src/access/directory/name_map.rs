@@ -79,9 +79,10 @@ mod tests {
         for step in 0..1_000 {
             let before = (map.clone(), model.clone());
             let name: Arc<str> = random.random_range(0..30).to_string().into();
-            match random.random_bool(0.6) {
-                true => assert_eq!(map.insert(name.clone(), step), model.insert(name, step)),
-                false => assert_eq!(map.remove(&name), model.remove(&name)),
+            if random.random_bool(0.6) {
+                assert_eq!(map.insert(name.clone(), step), model.insert(name, step))
+            } else {
+                assert_eq!(map.remove(&name), model.remove(&name))
             }
             assert!(map.iter().eq(&model) && map.names.iter().eq(model.keys()));
             assert!(before.0.iter().eq(&before.1));

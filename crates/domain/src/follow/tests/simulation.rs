@@ -183,9 +183,10 @@ impl MigrationSimulation {
         let Some(row) = row.filter(|_| !is_unclear) else {
             return;
         };
-        match self.random.random_bool(0.5) {
-            true => one.is_offline = !one.is_offline,
-            false => one.weight += 1.0,
+        if self.random.random_bool(0.5) {
+            one.is_offline = !one.is_offline;
+        } else {
+            one.weight += 1.0;
         }
         one.is_edit_synced = false;
         let weight = one.weight;

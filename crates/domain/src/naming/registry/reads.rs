@@ -136,9 +136,10 @@ impl Registry {
             Some(ephemeral) => ephemeral,
             None => service.overlay.service.as_ref()?.ephemeral,
         };
-        Some(match ephemeral {
-            true => InstanceKind::Ephemeral,
-            false => InstanceKind::Persistent,
+        Some(if ephemeral {
+            InstanceKind::Ephemeral
+        } else {
+            InstanceKind::Persistent
         })
     }
 

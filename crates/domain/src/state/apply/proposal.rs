@@ -532,9 +532,10 @@ impl State {
             {
                 return Err(ProposalError::NotApproved);
             }
-            match is_due && !proposal.is_scheduling_user_authorized(people) {
-                true => Err(ProposalError::NotAllowed),
-                false => Ok(()),
+            if is_due && !proposal.is_scheduling_user_authorized(people) {
+                Err(ProposalError::NotAllowed)
+            } else {
+                Ok(())
             }
         })
     }

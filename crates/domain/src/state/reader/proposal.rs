@@ -125,9 +125,10 @@ impl Reader {
                 kept_bytes,
                 ..
             } = shown.proposal;
-            match shown.is_outdated {
-                true => Some(Edit::Close { id, revision }),
-                false => (kept_bytes > 0).then_some(Edit::DropTexts { id }),
+            if shown.is_outdated {
+                Some(Edit::Close { id, revision })
+            } else {
+                (kept_bytes > 0).then_some(Edit::DropTexts { id })
             }
         });
         Ok(edits.collect())

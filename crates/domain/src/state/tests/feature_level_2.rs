@@ -165,12 +165,13 @@ fn random_label_gray_publish(random: &mut Random) -> Publish {
         purpose: text(random),
         effect: text(random),
         schema: text(random),
-        version: match random.one_in_n_chance(3) {
-            true => VersionSelector::Formal,
-            false => VersionSelector::Gray {
+        version: if random.one_in_n_chance(3) {
+            VersionSelector::Formal
+        } else {
+            VersionSelector::Gray {
                 name: random.pick_word(&["label_one", "label_two"]).into(),
                 rule,
-            },
+            }
         },
         ..Publish::new(
             key("labels"),

@@ -39,9 +39,10 @@ pub(super) fn random_entry(random: &mut Random, node: &Node, log: &mut Log) -> E
         now_ms: random.random_index(5_000) as i64,
         user: random.pick_word(&USERS).into(),
         address: "10.0.0.1".into(),
-        author_type: match random.one_in_n_chance(4) {
-            true => *random.pick(&[AuthorType::Program, AuthorType::SyncWorker]),
-            false => AuthorType::Person,
+        author_type: if random.one_in_n_chance(4) {
+            *random.pick(&[AuthorType::Program, AuthorType::SyncWorker])
+        } else {
+            AuthorType::Person
         },
         emergency: if random.one_in_n_chance(10) { "outage" } else { "" }.into(),
         ..Author::default()

@@ -167,17 +167,19 @@ impl Workload {
                     ..session(node, sessions.boots[node as usize])
                 };
                 // Operations are sometimes out of order, because forwarded proposals can overtake one another.
-                let operation = match operation.counter > 3 && self.random.one_in_n_chance(5) {
-                    true => OperationId {
+                let operation = if operation.counter > 3 && self.random.one_in_n_chance(5) {
+                    OperationId {
                         counter: operation.counter - 2,
                         ..operation
-                    },
-                    false => operation,
+                    }
+                } else {
+                    operation
                 };
                 let low_watermark = operation.counter.saturating_sub(self.random.random_index(200));
-                let command = match self.random.one_in_n_chance(3) {
-                    true => naming::random_naming_command(&mut self.random, log.last_index()),
-                    false => self.random_command(&[]),
+                let command = if self.random.one_in_n_chance(3) {
+                    naming::random_naming_command(&mut self.random, log.last_index())
+                } else {
+                    self.random_command(&[])
                 };
                 log.command_with_operation_id(command, operation, low_watermark)
             }

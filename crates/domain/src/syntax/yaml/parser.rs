@@ -342,9 +342,10 @@ impl<'a> Parser<'a> {
             }
             (Token::Scalar(style, span), _) => {
                 self.scanner.take()?;
-                return match is_key && !has_tag {
-                    true => self.record_key(style, span, place),
-                    false => Ok(()),
+                return if is_key && !has_tag {
+                    self.record_key(style, span, place)
+                } else {
+                    Ok(())
                 };
             }
             (Token::FlowSequenceStart, _) => State::FlowEntry(true),

@@ -64,16 +64,19 @@ pub(in crate::cluster) async fn dial(
         .into_iter()
         .map(|(_, error)| error)
         .min_by_key(|error| matches!(error, DialError::Connect { .. }));
-    Err(error.unwrap_or_else(|| match known.resolved.is_empty() {
-        true => DialError::Resolve {
-            address: address.to_owned(),
-            source: io::Error::other(
-                known
-                    .error
-                    .unwrap_or_else(|| "the name server has not responded yet".to_owned()),
-            ),
-        },
-        false => timed_out(),
+    Err(error.unwrap_or_else(|| {
+        if known.resolved.is_empty() {
+            DialError::Resolve {
+                address: address.to_owned(),
+                source: io::Error::other(
+                    known
+                        .error
+                        .unwrap_or_else(|| "the name server has not responded yet".to_owned()),
+                ),
+            }
+        } else {
+            timed_out()
+        }
     }))
 }
 

@@ -63,9 +63,10 @@ impl MessageGenerator {
 
     fn delta(&mut self, service: &ServiceKey, service_stamp: Timestamp) -> RecordDelta {
         let beats = self.random_bool();
-        let owner = match beats {
-            true => Owner::Heartbeats,
-            false => Owner::Connection(format!("c{}", self.random_number()).into()),
+        let owner = if beats {
+            Owner::Heartbeats
+        } else {
+            Owner::Connection(format!("c{}", self.random_number()).into())
         };
         let body = match self.0.random_range(0..3) {
             0 => None,

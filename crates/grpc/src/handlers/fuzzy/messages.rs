@@ -120,9 +120,10 @@ impl SyncBatch<'_> {
                 contexts,
                 number: (current, total),
             } => SyncBatch {
-                kind: match initializing {
-                    true => "FUZZY_WATCH_INIT_NOTIFY",
-                    false => "FUZZY_WATCH_DIFF_SYNC_NOTIFY",
+                kind: if initializing {
+                    "FUZZY_WATCH_INIT_NOTIFY"
+                } else {
+                    "FUZZY_WATCH_DIFF_SYNC_NOTIFY"
                 },
                 pattern,
                 contexts,
@@ -141,15 +142,9 @@ impl SyncBatch<'_> {
 }
 
 fn config_change_type(exists: bool) -> &'static str {
-    match exists {
-        true => "ADD_CONFIG",
-        false => "DELETE_CONFIG",
-    }
+    if exists { "ADD_CONFIG" } else { "DELETE_CONFIG" }
 }
 
 fn service_change_type(exists: bool) -> &'static str {
-    match exists {
-        true => "ADD_SERVICE",
-        false => "DELETE_SERVICE",
-    }
+    if exists { "ADD_SERVICE" } else { "DELETE_SERVICE" }
 }

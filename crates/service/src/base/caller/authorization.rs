@@ -209,18 +209,19 @@ mod tests {
         let role = "dev".into();
         let resource = resource.into();
         let actions = Actions::parse("rw").expect("actions");
-        match is_granted {
-            true => DirectoryEdit::Grant {
+        if is_granted {
+            DirectoryEdit::Grant {
                 role,
                 resource,
                 actions,
                 is_mapped: false,
-            },
-            false => DirectoryEdit::Revoke {
+            }
+        } else {
+            DirectoryEdit::Revoke {
                 role,
                 resource,
                 actions,
-            },
+            }
         }
     }
 

@@ -79,9 +79,10 @@ impl TestNode {
 
     /// A client of the Go SDK. If its ID starts with `java`, it uses the Java SDK, which needs a push after subscribing.
     fn client(&self, id: &str) -> Arc<NamingClient> {
-        let agent = match id.starts_with("java") {
-            true => "Nacos-Java-Client:v2.5.1",
-            false => "Nacos-Go-Client:v2.3.5",
+        let agent = if id.starts_with("java") {
+            "Nacos-Java-Client:v2.5.1"
+        } else {
+            "Nacos-Go-Client:v2.3.5"
         };
         let who = NamingClientInfo {
             id: id.into(),
