@@ -323,7 +323,10 @@ async fn every_path_rejects_unsupported_methods() {
         for method in [
             "GET", "POST", "PUT", "DELETE", "PATCH", "OPTIONS", "TRACE", "PROPFIND",
         ] {
-            let known = match ANY_METHOD_PATHS.contains(&path) {
+            let known = match ROUTES
+                .iter()
+                .any(|route| route.path == path && route.accepts_any_method())
+            {
                 true => &["GET", "POST", "PUT", "DELETE", "PATCH"][..],
                 false => &known,
             };

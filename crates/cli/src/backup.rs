@@ -47,7 +47,7 @@ pub(super) async fn run(command: &BackupCommand, settings: &Settings) -> Command
                 ))
             };
             let content = content.ok_or_else(none)?;
-            Ok(if json {
+            Ok(if *json {
                 Output::json(&serde_json::json!({"content": String::from_utf8_lossy(&content)}))
             } else {
                 Output::text(content)

@@ -66,7 +66,7 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
                 ..ReleaseOptions::default()
             };
             let how = ChangeOptions::new(message, &route);
-            if delete {
+            if *delete {
                 remove(open(server).await?, name, how).await
             } else {
                 write::propose_file(open(server).await?, name, file, how).await

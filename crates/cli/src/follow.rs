@@ -171,7 +171,7 @@ async fn start_sync(
     if context.json {
         print_error(listed.trim_end())
     } else {
-        drop(print(&listed).map_err(|error| Failure::Failed(error.to_string()))?)
+        print(&listed).map_err(|error| Failure::Failed(error.to_string()))?;
     }
     match preview.map_or(0, |preview| preview.replaced_remote_items()) {
  0 => context.confirm_write(&format!("start sync with {registry}"))?,

@@ -120,7 +120,7 @@ impl ExportBase {
                     },
                 ))
             } else {
-                drop(self.foreign_keys.insert(key))
+                self.foreign_keys.insert(key);
             }
         }
     }

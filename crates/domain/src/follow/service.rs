@@ -66,7 +66,7 @@ impl ServiceSyncState {
             if is_changed && here.healthy != there.healthy {
                 plan.health.push((at.clone(), there.healthy))
             } else {
-                drop(self.health.insert(at.clone(), there.healthy))
+                self.health.insert(at.clone(), there.healthy);
             }
         }
     }
@@ -79,7 +79,7 @@ impl ServiceSyncState {
             if is_unbroken && !before.contains(endpoint) {
                 *effect = RemovalEffect::Observed;
             } else {
-                drop(self.missing_at_session_start.insert(endpoint.clone()))
+                self.missing_at_session_start.insert(endpoint.clone());
             }
         }
     }

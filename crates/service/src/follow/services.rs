@@ -108,7 +108,7 @@ impl SyncWorker {
                     origin,
                 })
             } else {
-                drop(there.persistent.insert(endpoint, registered))
+                there.persistent.insert(endpoint, registered);
             }
         }
         // Sort the instances, because servers list them in a different order each time.

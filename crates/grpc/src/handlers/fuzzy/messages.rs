@@ -120,7 +120,7 @@ impl SyncBatch<'_> {
                 contexts,
                 number: (current, total),
             } => SyncBatch {
-                kind: if initializing {
+                kind: if *initializing {
                     "FUZZY_WATCH_INIT_NOTIFY"
                 } else {
                     "FUZZY_WATCH_DIFF_SYNC_NOTIFY"

@@ -2,7 +2,6 @@
 //! in which a poll can end.
 
 use std::collections::HashMap;
-use std::sync::Mutex;
 
 use raft::Index;
 use tokio::sync::watch;
@@ -12,6 +11,7 @@ use domain::config::{ConfigVersionMd5s, GrayVersions};
 use domain::model::{Md5, NamespaceId};
 use domain::state::Event;
 use engine::capacity::{Capacity, WATCH_BYTES_MIN, WatchKind};
+use parking_lot::Mutex;
 
 pub(crate) fn key(name: &str) -> ConfigKey {
     ConfigKey::new(&NamespaceId::default(), "g", name)
@@ -58,7 +58,7 @@ impl ScriptedNode {
             formal,
             grays: GrayVersions::default(),
         };
-        let before = self.state.lock().unwrap().insert(key(name), md5(content));
+        let before = self.state.lock().insert(key(name), md5(content));
         self.push.on_change(vec![Event::ConfigChanged {
             key: key(name),
             index: Index(1),
@@ -69,7 +69,7 @@ impl ScriptedNode {
 
     /// MD5 of a config's current content on this node.
     pub(crate) fn current_md5(&self, name: &str) -> Option<Md5> {
-        self.state.lock().unwrap().get(&key(name)).copied()
+        self.state.lock().get(&key(name)).copied()
     }
 
     /// Long-polls for thirty seconds while the push task is running, as in the server.
@@ -107,8 +107,8 @@ impl ScriptedNode {
 
 impl ConfigStateSource for ScriptedNode {
     fn md5(&self, key: &ConfigKey, _client: &Client<'_>, _reader: Option<&dyn SecretReader>) -> ServedMd5 {
-        let seen = self.state.lock().unwrap().get(key).copied();
-        if let Some((name, content)) = self.after_next_read.lock().unwrap().take() {
+        let seen = self.state.lock().get(key).copied();
+        if let Some((name, content)) = self.after_next_read.lock().take() {
             self.publish(name, content);
         }
         ServedMd5::Stored(seen)
@@ -130,8 +130,8 @@ impl ConfigStateSource for ScriptedNode {
                 .await
                 .map_err(|_| ReadError::NoLeader)?
                 .expect("the sender lives");
-            *self.rounds.lock().unwrap() += 1;
-            let lag = std::mem::take(&mut *self.lag.lock().unwrap());
+            *self.rounds.lock() += 1;
+            let lag = std::mem::take(&mut *self.lag.lock());
             for (name, content) in lag {
                 self.publish(name, content);
             }
@@ -178,7 +178,7 @@ async fn poll_without_change_returns_empty_at_deadline() {
     let started = clock::now();
     assert_eq!(node.poll(&[("a", "1"), ("b", "")]).await, ok_with_data_ids(&[]));
     assert_eq!(started.elapsed(), Duration::from_secs(30));
-    assert_eq!(*node.rounds.lock().unwrap(), 0, "nobody is asked for nothing");
+    assert_eq!(*node.rounds.lock(), 0, "nobody is asked for nothing");
 }
 
 #[tokio::test(start_paused = true)]
@@ -198,7 +198,7 @@ async fn only_changed_config_is_reported() {
 #[tokio::test(start_paused = true)]
 async fn change_right_after_comparison_is_not_lost() {
     let node = ScriptedNode::new(&[("a", "1")]);
-    *node.after_next_read.lock().unwrap() = Some(("a", "2"));
+    *node.after_next_read.lock() = Some(("a", "2"));
     let started = clock::now();
     assert_eq!(node.poll(&[("a", "1")]).await, ok_with_data_ids(&["a"]));
     assert_eq!(started.elapsed(), Duration::ZERO);
@@ -209,14 +209,14 @@ async fn change_right_after_comparison_is_not_lost() {
 #[tokio::test(start_paused = true)]
 async fn lagging_node_does_not_report_older_version() {
     let node = ScriptedNode::new(&[("a", "1")]);
-    *node.lag.lock().unwrap() = vec![("a", "2"), ("a", "3")];
+    *node.lag.lock() = vec![("a", "2"), ("a", "3")];
     let (changed, ()) = tokio::join!(node.poll(&[("a", "3")]), async {
         tokio::time::sleep(Duration::from_secs(5)).await;
         node.publish("a", "4");
     });
     assert_eq!(changed, ok_with_data_ids(&["a"]), "only the fourth is news");
     assert_eq!(
-        *node.rounds.lock().unwrap(),
+        *node.rounds.lock(),
         1,
         "what is applied after the round needs no other"
     );
@@ -228,7 +228,7 @@ async fn lagging_node_does_not_report_older_version() {
 #[tokio::test(start_paused = true)]
 async fn change_on_lagging_node_also_requires_read_index() {
     let node = ScriptedNode::new(&[("a", "1")]);
-    *node.lag.lock().unwrap() = vec![("a", "1")];
+    *node.lag.lock() = vec![("a", "1")];
     let (changed, ()) = tokio::join!(node.poll(&[("a", "1")]), async {
         tokio::time::sleep(Duration::from_secs(5)).await;
         node.publish("a", "2");
@@ -238,7 +238,7 @@ async fn change_on_lagging_node_also_requires_read_index() {
         ok_with_data_ids(&[]),
         "the second version is not news for one who has the third"
     );
-    assert_eq!(*node.rounds.lock().unwrap(), 1);
+    assert_eq!(*node.rounds.lock(), 1);
 }
 
 #[tokio::test(start_paused = true)]
@@ -335,7 +335,7 @@ async fn snapshot_install_triggers_full_comparison() {
     let client = [("a", "1"), ("b", "1")];
     let (changed, ()) = tokio::join!(node.poll(&client), async {
         tokio::time::sleep(Duration::from_secs(1)).await;
-        node.state.lock().unwrap().insert(key("b"), md5("2"));
+        node.state.lock().insert(key("b"), md5("2"));
         node.push.on_change(vec![Event::Reloaded { index: Index(7) }]);
     });
     assert_eq!(changed, ok_with_data_ids(&["b"]));
@@ -347,7 +347,7 @@ async fn short_poll_waits_only_for_read_index() {
     let soon = || clock::now() + Duration::from_secs(2);
     let changed = compare_once(&*node, &mut listen_request(&[("a", "1")]), soon(), &|_| true).await;
     assert_eq!(changed, Ok(Vec::new()));
-    *node.lag.lock().unwrap() = vec![("a", "2")];
+    *node.lag.lock() = vec![("a", "2")];
     let changed = compare_once(&*node, &mut listen_request(&[("a", "2")]), soon(), &|_| true).await;
     assert_eq!(changed, Ok(Vec::new()), "the node lagged");
     let changed = compare_once(&*node, &mut listen_request(&[("a", "1")]), soon(), &|_| true).await;
@@ -406,7 +406,7 @@ async fn polling_client_converges_to_latest_content() {
                     Ok(1),
                     "seed {seed}: a lost update"
                 );
-                has = node.state.lock().unwrap()[&key("a")];
+                has = node.state.lock()[&key("a")];
             }
         };
         tokio::select! {
