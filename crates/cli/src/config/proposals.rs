@@ -1,48 +1,51 @@
 //! Proposals: config changes that other users review before they are published.
 
+mod responses;
 mod review;
 
 use std::io::{self, IsTerminal as _};
 
 use http::Method;
-use serde::Deserialize as _;
 use serde_json::{Value, json};
 
+use self::responses::{ChangedConfig, Proposal};
 use self::review::Review;
 pub(super) use self::review::escape_lines;
 use crate::arguments::config::ConfigName;
 use crate::confirm::{ConfirmationSource, confirm};
-use crate::output::field_or_empty;
+use crate::output::parse_response;
 use crate::{CommandResult, Context, Failure, Output};
 use domain::model::{ConfigKey, NamespaceId, format_date_time};
-use domain::proposal::ProposedChange;
 
 const PROPOSALS_API_PATH: &str = "/v3/console/rnacos/proposals";
 
 /// Shows all changes of a proposal and its comments.
 pub(super) async fn show(mut context: Context, id: u64) -> CommandResult {
-    let review = fetch_review(&mut context, id).await?;
+    let response = fetch_review_json(&mut context, id).await?;
     if context.json {
-        return Ok(Output::json(
-            &json!({"proposal": review.proposal, "texts": review.texts}),
-        ));
+        return Ok(Output::json(&response));
     }
-    Ok(Output::text(review.render()))
+    Ok(Output::text(parse_response::<Review>(&response)?.render()))
+}
+
+async fn fetch_review(context: &mut Context, id: u64) -> Result<Review, Failure> {
+    parse_response(&fetch_review_json(context, id).await?)
 }
 
 /// Reads a proposal together with its config contents, both at the same revision.
-async fn fetch_review(context: &mut Context, id: u64) -> Result<Review, Failure> {
-    let proposal = fetch_proposal(context, id).await?;
+async fn fetch_review_json(context: &mut Context, id: u64) -> Result<Value, Failure> {
+    let (proposal, proposal_json) = fetch_proposal(context, id).await?;
     let path = format!("{PROPOSALS_API_PATH}/texts");
     let number = id.to_string();
     let texts = context
         .client
         .request_extension(Method::GET, &path, &[("id", &number)])
         .await?;
-    if fetch_proposal(context, id).await?["revision"] != proposal["revision"] {
+    let (current, _) = fetch_proposal(context, id).await?;
+    if current.revision != proposal.revision {
         return Err(concurrent_change_error(id));
     }
-    Ok(Review { proposal, texts })
+    Ok(json!({"proposal": proposal_json, "texts": texts}))
 }
 
 /// The content that the last release scheduled until `at_ms` gives the stable version, with the ID of its proposal.
@@ -56,31 +59,37 @@ pub(super) async fn scheduled_content(
         &name.place.group,
         &name.data_id,
     );
-    let is_target = |change: &Value| {
-        ProposedChange::deserialize(change)
-            .is_ok_and(|change| change.key() == key && change.gray_name.is_empty())
+    let is_target = |config: &ChangedConfig| {
+        config.gray_name.is_empty()
+            && ConfigKey::new(
+                &NamespaceId::new(&config.namespace_id),
+                &config.group_name,
+                &config.data_id,
+            ) == key
     };
     let all = context
         .client
         .request_extension(Method::GET, PROPOSALS_API_PATH, &[])
         .await?;
+    let all: Vec<Proposal> = parse_response(&all)?;
     let pending = all
-        .as_array()
-        .into_iter()
-        .flatten()
-        .filter(|it| it["phase"] == "open" && it["isOutdated"] != true && it["rotation"].is_null());
+        .iter()
+        .filter(|proposal| proposal.is_open() && !proposal.is_outdated && proposal.rotation.is_none());
     let earlier = pending.filter_map(|proposal| {
-        let due_ms = proposal["schedule"]["atMs"]
-            .as_i64()
-            .filter(|due_ms| *due_ms <= at_ms)?;
-        let position = proposal["configs"].as_array()?.iter().position(is_target)?;
-        Some((due_ms, proposal["id"].as_u64()?, position))
+        let due_ms = proposal.schedule.as_ref()?.at_ms;
+        let position = proposal.configs.iter().position(is_target)?;
+        (due_ms <= at_ms).then_some((due_ms, proposal.id, position))
     });
     let Some((_, id, position)) = earlier.max() else {
         return Ok(None);
     };
     let review = fetch_review(context, id).await?;
-    Ok(Some((id, field_or_empty(&review.texts[position], "content"))))
+    let content = review
+        .texts
+        .into_iter()
+        .nth(position)
+        .and_then(|proposed| proposed.content);
+    Ok(Some((id, content.unwrap_or_default())))
 }
 
 fn concurrent_change_error(id: u64) -> Failure {
@@ -89,16 +98,21 @@ fn concurrent_change_error(id: u64) -> Failure {
     ))
 }
 
-async fn fetch_proposal(context: &mut Context, id: u64) -> Result<Value, Failure> {
+/// Also returns the JSON of the proposal, which `--json` prints unchanged.
+async fn fetch_proposal(context: &mut Context, id: u64) -> Result<(Proposal, Value), Failure> {
     let number = id.to_string();
     let found = context
         .client
         .request_extension(Method::GET, PROPOSALS_API_PATH, &[("id", &number)])
         .await?;
     // rnacos 0.3 ignores the `id` parameter and returns all proposals.
-    let one = found.as_array().into_iter().flatten().find(|one| one["id"] == id);
-    one.cloned()
-        .ok_or_else(|| Failure::Failed(format!("proposal {id} not found")))
+    for json in parse_response::<Vec<Value>>(&found)? {
+        let proposal: Proposal = parse_response(&json)?;
+        if proposal.id == id {
+            return Ok((proposal, json));
+        }
+    }
+    Err(Failure::Failed(format!("proposal {id} not found")))
 }
 
 pub(super) async fn list(mut context: Context) -> CommandResult {
@@ -106,28 +120,29 @@ pub(super) async fn list(mut context: Context) -> CommandResult {
         .client
         .request_extension(Method::GET, PROPOSALS_API_PATH, &[])
         .await?;
-    let open = found
-        .as_array()
-        .into_iter()
-        .flatten()
-        .filter(|one| one["phase"] == "open");
-    let rows = open.map(|one| {
-        let configs = one["configs"].as_array().into_iter().flatten();
-        let configs: Vec<_> = configs.map(|config| field_or_empty(config, "dataId")).collect();
-        let state = match one["isOutdated"].as_bool() {
-            Some(true) => "outdated".to_owned(),
-            _ => format!("approvals: {} of {}", one["given"], one["needed"]),
+    let proposals: Vec<Proposal> = parse_response(&found)?;
+    let rows = proposals.into_iter().filter(Proposal::is_open).map(|proposal| {
+        let configs = Vec::from_iter(proposal.configs.into_iter().map(|config| config.data_id));
+        let mut state = if proposal.is_outdated {
+            "outdated".to_owned()
+        } else {
+            format!(
+                "approvals: {} of {}",
+                proposal.given_approvals, proposal.needed_approvals
+            )
         };
-        let state = match one["schedule"]["atMs"].as_i64() {
-            Some(at_ms) => format!("{state}, scheduled for {} UTC", format_date_time(at_ms)),
-            None => state,
-        };
+        if let Some(schedule) = proposal.schedule {
+            state.push_str(&format!(
+                ", scheduled for {} UTC",
+                format_date_time(schedule.at_ms)
+            ));
+        }
         [
-            one["id"].to_string(),
-            field_or_empty(one, "author"),
+            proposal.id.to_string(),
+            proposal.author,
             configs.join(", "),
             state,
-            field_or_empty(one, "reason"),
+            proposal.reason,
         ]
     });
     let rows: Vec<_> = rows.collect();
@@ -164,7 +179,7 @@ pub(super) async fn publish(mut context: Context, id: u64, revision: Option<u64>
             )?;
             review.revision()
         }
-        None => revision_for_unattended_use(&fetch_proposal(&mut context, id).await?)?,
+        None => revision_for_unattended_use(&fetch_proposal(&mut context, id).await?.0)?,
     };
     send_proposal_action(
         &mut context,
@@ -178,15 +193,15 @@ pub(super) async fn publish(mut context: Context, id: u64, revision: Option<u64>
 
 /// Returns the proposal's current revision for non-interactive use. Fails if another user may have replaced the content
 /// since the current user saw it.
-fn revision_for_unattended_use(proposal: &Value) -> Result<u64, Failure> {
-    let id = &proposal["id"];
-    let revision = &proposal["revision"];
-    let is_unchanged = revision == id || proposal["isChangedByOthers"] == false;
+fn revision_for_unattended_use(proposal: &Proposal) -> Result<u64, Failure> {
+    let id = proposal.id;
+    let revision = proposal.revision;
+    let is_unchanged = revision == id || proposal.is_changed_by_others == Some(false);
     // Without an approval rule, a proposal counts as approved even though no user has reviewed it.
-    let is_approved = proposal["isApproved"] == true && proposal["given"].as_u64() > Some(0);
+    let is_approved = proposal.is_approved && proposal.given_approvals > 0;
     // The server explains why a closed proposal cannot be published.
-    if is_unchanged || is_approved || proposal["phase"] != "open" {
-        return Ok(revision.as_u64().unwrap_or_default());
+    if is_unchanged || is_approved || !proposal.is_open() {
+        return Ok(revision);
     }
     Err(Failure::Failed(format!(
         "nothing was published: another user has modified proposal {id} since it was opened. Review it with `rnacos \

@@ -1,69 +1,78 @@
 //! Renders all effects of publishing a proposal as text for the reviewer.
 
-use serde_json::Value;
+use serde::Deserialize;
 
+use super::responses::{ApprovalRule, ChangedConfig, NamespaceRules, Proposal, ProposedContent};
 use crate::config::unified_diff;
-use crate::output::{field_or_empty, format_count};
+use crate::output::format_count;
 use domain::config::percent_rule::PercentRule;
 use domain::model::format_date_time;
 
 /// One revision of a proposal, as the server describes it.
+#[derive(Deserialize)]
 pub(super) struct Review {
-    pub(super) proposal: Value,
+    pub(super) proposal: Proposal,
     /// The proposed content of each config; empty if the proposal is closed and its contents were discarded.
-    pub(super) texts: Value,
+    pub(super) texts: Vec<ProposedContent>,
 }
 
 impl Review {
     pub(super) fn revision(&self) -> u64 {
-        self.proposal["revision"].as_u64().unwrap_or_default()
+        self.proposal.revision
     }
 
     /// Renders the proposal for review. Most of the text comes from the proposal's author, so it is escaped to prevent
     /// terminal escape sequences and forged lines.
     pub(super) fn render(&self) -> String {
         let proposal = &self.proposal;
-        let author = escaped_field(proposal, "author");
-        let reason = escaped_field(proposal, "reason");
-        let mut text = format!("{author}: {reason} (revision {})\n", self.revision());
-        let has_ended = proposal["phase"].as_str().is_some_and(|phase| phase != "open");
-        if has_ended {
-            text.push_str(&format!("status: {}\n", escaped_field(proposal, "phase")));
+        let mut text = format!(
+            "{}: {} (revision {})\n",
+            escape(&proposal.author),
+            escape(&proposal.reason),
+            proposal.revision
+        );
+        let has_ended = !proposal.is_open();
+        if has_ended && let Some(phase) = &proposal.phase {
+            text.push_str(&format!("status: {}\n", escape(phase)));
         }
-        let notes = array_items(&proposal["warnings"])
-            .chain([&proposal["error"]])
-            .filter_map(Value::as_str);
-        for note in notes.filter(|note| !note.is_empty()) {
-            text.push_str(&format!("warning: {}\n", escape(note)));
-        }
-        if let Some(at_ms) = proposal["schedule"]["atMs"]
-            .as_i64()
-            .filter(|_| proposal["isOutdated"] != true)
+        for warning in proposal
+            .warnings
+            .iter()
+            .chain(&proposal.error)
+            .filter(|warning| !warning.is_empty())
         {
-            let at = format_date_time(at_ms);
+            text.push_str(&format!("warning: {}\n", escape(warning)));
+        }
+        if let Some(schedule) = &proposal.schedule
+            && !proposal.is_outdated
+        {
+            let time = format_date_time(schedule.at_ms);
             text.push_str(&format!(
-                "once approved, the proposal is published automatically at {at} UTC\n"
+                "once approved, the proposal is published automatically at {time} UTC\n"
             ));
         }
-        if let Some(version) = proposal["rotation"]["version"].as_u64() {
-            let secret = ["namespaceId", "name"]
-                .map(|part| escaped_field(&proposal["rotation"], part))
-                .join("/");
+        if let Some(rotation) = &proposal.rotation {
+            let secret = escape(&format!("{}/{}", rotation.namespace_id, rotation.name));
             text.push_str(&format!(
-                "releases version {version} of secret {secret} to all configs that use it\n"
+                "releases version {} of secret {secret} to all configs that use it\n",
+                rotation.version
             ));
         }
-        if proposal["rules"].is_object() {
-            text.push_str(&render_rules(proposal));
+
+        if let Some(rules) = &proposal.rules {
+            text.push_str(&render_rules(
+                proposal.old_rules.as_deref().unwrap_or_default(),
+                rules,
+            ));
         }
-        for (config, proposed) in array_items(&proposal["configs"]).zip(array_items(&self.texts)) {
+        for (config, proposed) in proposal.configs.iter().zip(&self.texts) {
             text.push_str(&render_change(config, proposed, has_ended));
         }
-        for comment in array_items(&proposal["comments"]) {
+        for comment in &proposal.comments {
             text.push_str(&format!(
                 "\n{}: {}\n",
-                escaped_field(comment, "user"),
-                escaped_field(comment, "text")
+                escape(&comment.user),
+                escape(&comment.text)
             ));
         }
         text
@@ -71,99 +80,94 @@ impl Review {
 }
 
 /// Renders the change of one config or gray version.
-fn render_change(config: &Value, proposed: &Value, has_ended: bool) -> String {
-    let place = ["namespaceId", "groupName", "dataId"].map(|part| escaped_field(config, part));
-    let mut text = format!("\n{}", place.join("/"));
-    let variant = escaped_field(config, "grayName");
-    if !variant.is_empty() {
-        text.push_str(&format!(", gray version {variant}"));
+fn render_change(config: &ChangedConfig, proposed: &ProposedContent, has_ended: bool) -> String {
+    let path = format!("{}/{}/{}", config.namespace_id, config.group_name, config.data_id);
+    let mut text = format!("\n{}", escape(&path));
+    let is_gray = !config.gray_name.is_empty();
+    if is_gray {
+        text.push_str(&format!(", gray version {}", escape(&config.gray_name)));
     }
-    if proposed["isOutdated"] == true && !has_ended {
+    if proposed.is_outdated && !has_ended {
         text.push_str(" (outdated)");
     }
     text.push('\n');
-    let (created, deleted) = if variant.is_empty() {
-        ("the config would be created\n", "the config would be deleted\n")
-    } else {
-        ("the gray release would start\n", "the gray release would end\n")
+
+    let Some(content) = &proposed.content else {
+        text.push_str(if is_gray {
+            "the gray release would end\n"
+        } else {
+            "the config would be deleted\n"
+        });
+        return text;
     };
-    let Some(content) = proposed["content"].as_str() else {
-        return text + deleted;
-    };
-    let from = |before: &Value| escape_lines(&unified_diff(before.as_str().unwrap_or_default(), content));
-    if proposed["syntaxError"].is_string() {
-        text.push_str(&format!("warning: {}\n", escaped_field(proposed, "syntaxError")));
+    let diff_from = |before: Option<&str>| escape_lines(&unified_diff(before.unwrap_or_default(), content));
+    if let Some(error) = &proposed.syntax_error {
+        text.push_str(&format!("warning: {}\n", escape(error)));
     }
-    if has_ended && proposed["isOutdated"] == true {
-        // The config has changed since the proposal was created, so the diff is against the content that the proposal
-        // was based on.
-        return text + &from(&proposed["base"]);
+    if has_ended && proposed.is_outdated {
+        // The config has changed since, so only its earlier content shows what was proposed.
+        return text + &diff_from(proposed.base.as_deref());
     }
-    if proposed["live"].is_null() {
-        text.push_str(created);
+
+    if proposed.live.is_none() {
+        text.push_str(if is_gray {
+            "the gray release would start\n"
+        } else {
+            "the config would be created\n"
+        });
     }
     text.push_str(&render_attributes(proposed));
-    text.push_str(&from(proposed.get("stable").unwrap_or(&proposed["live"])));
-    if let Some(id) = proposed["earlier"]["id"].as_u64() {
+    text.push_str(&diff_from(
+        proposed.stable.as_deref().or(proposed.live.as_deref()),
+    ));
+    if let Some(earlier) = &proposed.earlier {
         text.push_str(&format!(
-            "\ndiff against proposal {id}, which is scheduled to be published first:\n"
+            "\ndiff against proposal {}, which is scheduled to be published first:\n",
+            earlier.id
         ));
-        text.push_str(&from(&proposed["earlier"]["content"]));
+        text.push_str(&diff_from(earlier.content.as_deref()));
     }
     text
 }
 
-fn render_attributes(proposed: &Value) -> String {
-    let Some(changes) = proposed["changedAttributes"].as_array() else {
+fn render_attributes(proposed: &ProposedContent) -> String {
+    let Some(changes) = &proposed.changed_attributes else {
         // rnacos 0.3 returns only the new attribute values.
-        let kind = &proposed["type"];
-        let others = &proposed["attributes"];
-        return escape(&format!("type: {kind}; all other attributes: {others}")) + "\n";
+        return escape(&format!(
+            "type: {}; all other attributes: {}",
+            proposed.kind, proposed.attributes
+        )) + "\n";
     };
     let lines = changes.iter().map(|change| {
-        let live = escaped_field(change, "live");
-        let proposed = escaped_field(change, "proposed");
+        let live = escape(change.live.as_deref().unwrap_or_default());
+        let proposed = escape(change.proposed.as_deref().unwrap_or_default());
         let share = PercentRule::parse(&proposed)
-            .filter(|_| change["name"] == "grayRuleExp")
+            .filter(|_| change.name == "grayRuleExp")
             .map(|rule| format!(" ({}% of the clients)", rule.percent))
             .unwrap_or_default();
-        format!(
-            "{}: \"{live}\" -> \"{proposed}\"{share}\n",
-            escaped_field(change, "name")
-        )
+        format!("{}: \"{live}\" -> \"{proposed}\"{share}\n", escape(&change.name))
     });
     lines.collect()
 }
 
 /// Renders the approval rules of a namespace before and after the proposed change.
-fn render_rules(proposal: &Value) -> String {
-    let wanted = &proposal["rules"];
-    let mut text = format!(
-        "\napproval rules for namespace {}\n",
-        escaped_field(wanted, "namespaceId")
-    );
-    for (sign, rules) in [('-', &proposal["oldRules"]), ('+', &wanted["rules"])] {
-        if array_items(rules).next().is_none() {
+fn render_rules(old: &[ApprovalRule], new: &NamespaceRules) -> String {
+    let mut text = format!("\napproval rules for namespace {}\n", escape(&new.namespace_id));
+    let pattern = |text: &str| escape(if text.is_empty() { "*" } else { text });
+    for (sign, rules) in [('-', old), ('+', &new.rules)] {
+        if rules.is_empty() {
             text.push_str(&format!("{sign}no approval required\n"));
         }
-        for rule in array_items(rules) {
-            let pattern = |name| Some(escaped_field(rule, name)).filter(|text| !text.is_empty());
-            let [group, data_id] = ["groupName", "dataId"].map(|name| pattern(name).unwrap_or("*".into()));
+        for rule in rules {
             text.push_str(&format!(
-                "{sign}{group}/{data_id}: {}\n",
-                format_count(&rule["approvals"], "approval")
+                "{sign}{}/{}: {}\n",
+                pattern(&rule.group_name),
+                pattern(&rule.data_id),
+                format_count(rule.approvals, "approval")
             ));
         }
     }
     text
-}
-
-fn array_items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
-}
-
-fn escaped_field(value: &Value, name: &str) -> String {
-    escape(&field_or_empty(value, name))
 }
 
 /// Escapes control characters in each line. A trailing carriage return cannot hide text, so it is kept.
@@ -204,9 +208,9 @@ mod tests {
     #[test]
     fn control_characters_in_proposal_are_escaped() {
         let review = Review {
-            proposal: json!({"author": "rita", "reason": "x\n+pool: 20\u{1b}[8m", "revision": 7,
-                "configs": [{"namespaceId": "prod", "groupName": "g", "dataId": "a"}]}),
-            texts: json!([{"live": "", "content": "db: other\r+pool: 20\u{1b}[2K\u{202e}\r\n", "changedAttributes": []}]),
+            proposal: serde_json::from_value(json!({"author": "rita", "reason": "x\n+pool: 20\u{1b}[8m", "revision": 7,
+                "configs": [{"namespaceId": "prod", "groupName": "g", "dataId": "a"}]})).unwrap(),
+            texts: serde_json::from_value(json!([{"live": "", "content": "db: other\r+pool: 20\u{1b}[2K\u{202e}\r\n", "changedAttributes": []}])).unwrap(),
         };
         let text = review.render();
         assert!(
@@ -222,10 +226,11 @@ mod tests {
     #[test]
     fn rules_are_shown_before_and_after() {
         let review = Review {
-            proposal: json!({"author": "ann", "reason": "typo", "revision": 7,
+            proposal: serde_json::from_value(json!({"author": "ann", "reason": "typo", "revision": 7,
                 "oldRules": [{"groupName": "", "dataId": "*.yaml", "approvals": 2}],
-                "rules": {"namespaceId": "prod", "rules": []}}),
-            texts: json!([]),
+                "rules": {"namespaceId": "prod", "rules": []}}))
+            .unwrap(),
+            texts: serde_json::from_value(json!([])).unwrap(),
         };
         let end = "approval rules for namespace prod\n-*/*.yaml: 2 approvals\n+no approval required\n";
         assert!(review.render().ends_with(end), "{}", review.render());
