@@ -221,11 +221,26 @@ impl Run {
     }
 
     async fn restore_remote(&mut self) -> Checked {
+        let has_marker = self.random.random_bool(0.5);
+        let (backup, restored) = if has_marker {
+            self.edit(Side::Remote, CONFIGS[2]).await;
+            self.expect_synced("S1", 8).await?;
+            (backup(Side::Remote).await, self.expected.clone())
+        } else {
+            self.before_migration.clone()
+        };
         self.write(Side::Local, CONFIGS[2], None).await;
         self.expect_synced("S1", 8).await?;
-        let (backup, restored) = self.before_migration.clone();
-        Side::Remote.start(Some(&backup)).await;
-        self.take_over().await?;
+        if has_marker {
+            self.command("follow pause").await?;
+            wait(2).await;
+            Side::Remote.start(Some(&backup)).await;
+            self.command(&format!("follow nacos {REMOTE} --take-over --yes"))
+                .await?;
+        } else {
+            Side::Remote.start(Some(&backup)).await;
+            self.take_over().await?;
+        }
         wait(20).await;
         expect_view("S7", Side::Local, &self.expected).await?;
         expect_view("S7", Side::Remote, &restored).await?;

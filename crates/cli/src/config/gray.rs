@@ -184,7 +184,7 @@ async fn send(
             stop_on_older_server(context, args, step, options).await
         }
         Ok(None) => Err(Failure::Failed(
-            "nothing was changed: this step requires rnacos 0.7 or later; send it to an upgraded node"
+            "nothing was changed: this step requires rnacos 0.7 or later, but the server is Nacos or an older node"
                 .to_owned(),
         )),
         Err(refusal @ ClientError::Refused(_)) if step.action != GrayAction::Stop => {

@@ -41,7 +41,7 @@ pub enum RemovalEffect {
     Observed,
     /// This cluster received the deregistration while the sync ran. A delay could hit the application's next registration.
     Received,
-    /// The removal is already held for an operator, or only a copied base says that the remote registry had the item.
+    /// An operator must decide: the removal is already held, rests only on a copied base, or could hit a running application.
     Unverified,
 }
 

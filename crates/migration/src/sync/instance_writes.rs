@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use client::{Client, ClientError, FullInstance, Product, Result};
-use domain::follow::{Field, PendingWrite, SyncKey};
+use domain::follow::{Field, MergeMode, PendingWrite, SyncKey};
 use tokio::time::{Instant, sleep};
 
 use super::comparison::{Comparison, print_of};
@@ -72,7 +72,16 @@ impl RemoteRegistry {
             request.metadata.clear();
             client.update_registered_instance(namespace, &request).await?;
         }
-        self.confirm_instance(client, item, value, write, sent_at).await
+        let listing = self
+            .wait_until_listed(client, &item.key, write, sent_at, self.list_delay(&item.key))
+            .await?;
+        // The application has moved, and an operator's edit outlives its restart. The next comparison copies the edit.
+        let keeps_remote_edit = item.rules.mode == MergeMode::TwoWay && old.is_none() && !is_edit;
+        if keeps_remote_edit && matches!(listing, Listing::Other(Some(_), _)) {
+            return Ok(());
+        }
+        self.confirm_instance(client, item, value, write, sent_at, listing)
+            .await
     }
 
     /// Waits until an acknowledged write is listed, and replaces an override that hides it.
@@ -83,11 +92,9 @@ impl RemoteRegistry {
         value: &Option<Snapshot>,
         write: &PendingWrite,
         sent_at: Instant,
+        mut listing: Listing,
     ) -> Result<()> {
         let old = &item.items.remote;
-        let mut listing = self
-            .wait_until_listed(client, &item.key, write, sent_at, self.list_delay(&item.key))
-            .await?;
         if let Listing::Other(Some(now), is_observed) = &listing
             && let Some(new) = value
             && (*is_observed || item.decision.base.is_chosen)
@@ -103,10 +110,15 @@ impl RemoteRegistry {
                     .into_iter()
                     .filter(|field| is_hidden(*field)),
             );
-            if let (false, Item::Instance(edit)) = (
-                hidden.is_empty(),
-                merge(&now.item, &new.item, |field| hidden.contains(&field)),
-            ) {
+            if !hidden.is_empty()
+                && let Item::Instance(registered) = &new.item
+                && let Item::Instance(mut edit) = merge(&now.item, &new.item, |field| hidden.contains(&field))
+            {
+                // An override of the registered metadata would hide that of the next registration.
+                if self.product.has_operator_overrides() {
+                    edit.metadata
+                        .retain(|key, value| registered.metadata.get(key) != Some(value));
+                }
                 client
                     .update_registered_instance(edit.name.public_namespace(), &to_request(&edit))
                     .await?;
@@ -128,9 +140,15 @@ impl RemoteRegistry {
                 .wait_until_listed(client, &item.key, write, sent_at, CONFIRMATION_TIMEOUT)
                 .await?;
         }
+        // The application has registered there before any list showed the deregistration.
+        let is_registered_again = |now: &Snapshot| {
+            let is_healthy = matches!(&now.item, Item::Instance(instance) if instance.healthy);
+            value.is_none() && item.rules.mode == MergeMode::TwoWay && is_healthy
+        };
         match listing {
             Listing::Written => Ok(()),
             Listing::Other(now, _) if is_replaced(&now) => Ok(()),
+            Listing::Other(Some(now), _) if is_registered_again(&now) => Ok(()),
             Listing::Other(..) => Err(ClientError::Refused(
                 "the registry accepted the instance but does not list it with the written values".into(),
             )),

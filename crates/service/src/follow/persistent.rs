@@ -14,6 +14,7 @@ use super::pool::RemoteClientPool;
 use super::progress::SyncLoopKind;
 use super::selection::{Backlog, Listed};
 use super::worker::SyncWorker;
+use client::Product;
 use domain::follow::ItemBase;
 use domain::follow::{Fingerprint, RemoteService, RemovalEffect, SyncKeyRange};
 use domain::model::{Endpoint, ServiceKey};
@@ -35,6 +36,7 @@ pub(super) struct PersistentLists {
 #[derive(Debug, Default)]
 struct ServiceList {
     remote: BTreeMap<Endpoint, Fingerprint>,
+    remote_healthy: BTreeSet<Endpoint>,
     local: Vec<Endpoint>,
     session_id: Option<u64>,
 }
@@ -47,10 +49,24 @@ impl PersistentLists {
                 .iter()
                 .map(|(at, it)| (at.clone(), Fingerprint::of_instance(&it.instance)))
                 .collect(),
+            remote_healthy: remote
+                .persistent
+                .iter()
+                .filter(|(_, registered)| registered.healthy)
+                .map(|(endpoint, _)| endpoint.clone())
+                .collect(),
             local: local.persistent.keys().cloned().collect(),
             session_id: remote.session_id,
         });
         self.services.insert(service.clone(), list);
+    }
+
+    fn is_healthy_remotely(&self, key: &SyncKey) -> bool {
+        let SyncKey::Persistent(service, endpoint) = key else {
+            return false;
+        };
+        let list = self.services.get(service).and_then(Option::as_ref);
+        list.is_some_and(|list| list.remote_healthy.contains(endpoint))
     }
 }
 
@@ -110,6 +126,8 @@ impl SyncWorker {
         // A list from before the last write would show its instance as deleted, which counts towards a mass deletion.
         let remote = sync.pool.remote_registry();
         let held = BTreeSet::from_iter(sync.backlog.removals());
+        let remote_checks_health = matches!(sync.pool.product, Product::Nacos | Product::Nacos1)
+            && self.services.follow.has_safeguards();
         for it in &mut listed {
             if it.prints.remote.is_none()
                 && it.bases.own.synced.is_some()
@@ -126,6 +144,9 @@ impl SyncWorker {
                 sync.seen_locally.insert(it.key.clone());
             } else if sync.seen_locally.contains(&it.key) {
                 it.effect = RemovalEffect::Received;
+            } else if remote_checks_health && sync.lists.is_healthy_remotely(&it.key) {
+                // It was deregistered while the sync did not run, and its application may have moved back since.
+                it.effect = RemovalEffect::Unverified;
             }
             let base = &it.bases.own;
             if base.is_registered

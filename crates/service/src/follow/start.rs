@@ -102,7 +102,7 @@ impl SyncDependencies {
 }
 
 impl RegistrySync {
-    /// Returns whether the bases must be distrusted, because the marker of the running migration is missing.
+    /// Returns whether the bases must be distrusted, because the registry of the running migration was restored.
     pub(super) async fn check_restore(&self, client: &mut Client, options: SyncOptions) -> Result<bool> {
         let running = self.task_and_report()?.map(|(task, _)| task);
         let Some(task) = running.filter(|task| {
@@ -127,7 +127,12 @@ impl RegistrySync {
                 "takeovers of a restored registry without --ignore-base",
             )?;
         }
-        Ok(is_restored)
+        // A backup from during the sync contains the marker. Only the operator's takeover reveals that restore.
+        let is_declared_restored = owner == MarkerOwner::ThisCluster
+            && options.take_over
+            && !options.ignores_base
+            && self.has_safeguards();
+        Ok(is_restored || is_declared_restored)
     }
 
     /// Validates a sync task and fills in its derived fields. Unless it is a dry run, this also writes this

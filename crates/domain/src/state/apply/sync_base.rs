@@ -63,11 +63,14 @@ impl State {
             && let Some(shown) = self.effective_instance(pending, service, at)?
         {
             let mut patches = diff_as_patches(&shown, &wanted);
-            // Lists do not show who took an instance offline. An override keeps it offline when its application moves here.
+            // Lists do not show who drained an instance. An override keeps it drained when its application moves here.
             let is_replica = guard.registry == RegistryId::CURRENT_SYNC_TASK;
-            if !wanted.enabled && !is_replica && Feature::SyncSafeguards.is_enabled_at_level(self.level) {
+            let has_no_weight = wanted.weight == 0.0;
+            let is_drained = has_no_weight || !wanted.enabled;
+            if is_drained && !is_replica && Feature::SyncSafeguards.is_enabled_at_level(self.level) {
                 patches.push(OverridePatch {
-                    enabled: Some(false),
+                    enabled: (!wanted.enabled).then_some(false),
+                    weight: has_no_weight.then_some(wanted.weight),
                     ..OverridePatch::default()
                 });
             }
