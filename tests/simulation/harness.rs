@@ -1,7 +1,9 @@
 //! What the simulators share: seeds, virtual time, and a node without sockets.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -14,7 +16,10 @@ use rnacos::settings::Settings;
 use tempfile::TempDir;
 use tokio::io::DuplexStream;
 
-const DEFAULT_DURATION: Duration = Duration::from_secs(20);
+thread_local! {
+    /// The start of the run, on the runtime's thread and on its blocking thread.
+    static START: RefCell<Arc<OnceLock<tokio::time::Instant>>> = RefCell::default();
+}
 
 /// The result of one seed.
 #[derive(Default)]
@@ -33,18 +38,27 @@ impl Verdict {
 
 pub(crate) fn in_virtual_time<T>(work: impl Future<Output = T>) -> T {
     engine::clock::SIMULATED_WALL_MS.get_or_init(|| virtual_wall_ms);
+    let start = Arc::new(OnceLock::new());
+    START.set(Arc::clone(&start));
     let mut builder = tokio::runtime::Builder::new_current_thread();
-    let runtime = builder
-        .enable_all()
-        .start_paused(true)
-        .max_blocking_threads(1)
-        .build();
-    runtime.expect("a runtime").block_on(work)
+    builder.enable_all().start_paused(true).max_blocking_threads(1);
+    builder.on_thread_start(move || START.set(Arc::clone(&start)));
+    // The results of blocking work arrive in real time, so they are taken only when no other task can run.
+    builder.global_queue_interval(u32::MAX).event_interval(u32::MAX);
+    builder.build().expect("a runtime").block_on(async {
+        virtual_wall_ms();
+        work.await
+    })
 }
 
-/// Runs the seeds in `SEEDS` (`7` or `0..10000`), or as many as fit in 20 s. The default run fails unless each of the
+/// Runs the seeds in `SEEDS` (`7` or `0..10000`), or the first `default_count`. The default run fails unless each of the
 /// `required` events occurs. With `KEEP_GOING`, lists all failing seeds instead of the trace of the first.
-pub(crate) fn run_seeds<F: Future<Output = Verdict>>(required: &[&str], simulate: impl Fn(u64) -> F) {
+/// With `TWICE`, each seed must give the same trace in a second run.
+pub(crate) fn run_seeds<F: Future<Output = Verdict>>(
+    default_count: u64,
+    required: &[&str],
+    simulate: impl Fn(u64) -> F,
+) {
     let number = |text: &str| text.parse::<u64>().expect("SEEDS is a number or a range");
     let selected = std::env::var("SEEDS")
         .ok()
@@ -52,9 +66,19 @@ pub(crate) fn run_seeds<F: Future<Output = Verdict>>(required: &[&str], simulate
             Some((first, end)) => number(first)..number(end),
             None => number(&text)..number(&text) + 1,
         });
-    let (started, mut totals, mut failures) = (Instant::now(), BTreeMap::new(), Vec::new());
-    for seed in selected.clone().unwrap_or(0..u64::MAX) {
+    let mut totals = BTreeMap::new();
+    let mut failures = Vec::new();
+    for seed in selected.clone().unwrap_or(0..default_count) {
         let mut verdict = in_virtual_time(simulate(seed));
+        if std::env::var_os("TWICE").is_some() {
+            let again = in_virtual_time(simulate(seed)).trace;
+            let mut lines =
+                (0..=verdict.trace.len()).map(|number| (verdict.trace.get(number), again.get(number)));
+            let difference = lines.find(|(first, second)| first != second);
+            verdict.violation = verdict
+                .violation
+                .or(difference.map(|lines| format!("the traces differ: {lines:?}")));
+        }
         verdict.count("seeds");
         if let Some(violation) = verdict.violation {
             let trace = verdict.trace.join("\n");
@@ -67,12 +91,9 @@ pub(crate) fn run_seeds<F: Future<Output = Verdict>>(required: &[&str], simulate
         for (event, count) in verdict.counts {
             *totals.entry(event).or_insert(0) += count;
         }
-        if selected.is_none() && started.elapsed() > DEFAULT_DURATION {
-            let Some(missing) = required.iter().find(|event| !totals.contains_key(*event)) else {
-                break;
-            };
-            assert!(seed < 100, "the workload never reaches: {missing}");
-        }
+    }
+    for event in required.iter().filter(|_| selected.is_none()) {
+        assert!(totals.contains_key(event), "the workload never reaches: {event}");
     }
     eprintln!("{totals:?}");
     assert!(
@@ -94,9 +115,8 @@ pub(crate) fn use_network(send: Network) {
 }
 
 fn virtual_wall_ms() -> i64 {
-    static START: LazyLock<tokio::time::Instant> =
-        LazyLock::new(|| (Instant::now() - Duration::from_secs(10)).into());
-    1_800_000_000_000 + START.elapsed().as_millis() as i64
+    let start = START.with_borrow(|start| *start.get_or_init(tokio::time::Instant::now));
+    1_800_000_000_000 + start.elapsed().as_millis() as i64
 }
 
 /// A directory in memory, if the system has one: creating a database syncs many files.

@@ -58,7 +58,7 @@ fn release_changes_only_what_it_names() {
         "restores",
         "commands",
     ];
-    run_seeds(&required, |seed| async move {
+    run_seeds(20, &required, |seed| async move {
         LocalSet::new().run_until(simulate(seed)).await
     });
 }

@@ -158,7 +158,9 @@ impl World {
     pub(super) fn finish() -> Verdict {
         let mut verdict = WORLD.take().expect("a run is in progress").verdict;
         // The trace omits the writes of the items that the violation is not about.
-        let violation = verdict.violation.clone().unwrap_or_default();
+        let Some(violation) = verdict.violation.clone() else {
+            return verdict;
+        };
         let others = Vec::from_iter(
             all_keys()
                 .map(|key| format!("{key:?}"))

@@ -51,6 +51,7 @@ impl RelistSchedule {
             self.wanted.notified().await;
         };
         tokio::select! {
+            biased;
             () = sleep(pause) => {}
             () = wanted => {}
         }

@@ -79,6 +79,7 @@ pub fn run(parts: Arc<SyncDependencies>) -> BoxFuture<'static, ()> {
             // Boxed, because the compiler cannot prove that such a large future is `Send`.
             let work: BoxFuture<'static, ()> = Box::pin(Arc::clone(&follower).run_sync_loops());
             tokio::select! {
+                biased;
                 () = wait_for_quorum_loss(&parts) => {
                     tracing::warn!("stopped sync with the remote registry on this node; another node of the cluster will continue it");
                     leads_since = None;
@@ -154,6 +155,7 @@ impl SyncWorker {
                 tasks.spawn(async move { checking.run_consistency_checks().await });
                 tasks.spawn(async move { seldom.run_periodic_sync().await });
                 tokio::select! {
+                    biased;
                     Some(Err(error)) = tasks.join_next() => tracing::error!(%error, "registry sync task failed; restarting it"),
                     () = Box::pin(self.run_heartbeats()) => {}
                     () = self.report_periodically() => {}
@@ -168,6 +170,7 @@ impl SyncWorker {
             }
             SyncPhase::Ending | SyncPhase::Dropping => {
                 tokio::select! {
+                    biased;
                     () = Box::pin(self.finish_sync()) => {}
                     () = self.report_periodically() => {}
                 }

@@ -165,6 +165,7 @@ async fn run_sync_round<S: SyncedKind>(context: &mut SyncContext<S::Key>, confir
     let relisting = RelistSchedule::default();
     let (lists, newer) = mpsc::channel(1);
     tokio::select! {
+        biased;
         ended = Box::pin(sync_incrementally(&mut subject, context, newer, &relisting)) => ended,
         ended = Box::pin(relist_periodically::<S>(for_lists, lists, took, &relisting)) => ended.map(|never| match never {}),
     }
@@ -204,6 +205,7 @@ async fn sync_incrementally<S: SyncedKind>(
     let mut next_poll = clock::now() + POLL_INTERVAL;
     loop {
         let newer = tokio::select! {
+            biased;
             Some(newer) = lists.recv() => Some(newer?),
             () = here.wait_for_change() => None,
             () = watch.pending.wait_for_change() => None,

@@ -164,6 +164,7 @@ impl<K: WatchableKey> RemoteChangeWatcher<K> {
                 self.pending.add(changed);
             }
             tokio::select! {
+                biased;
                 () = self.request_added.notified() => {}
                 Some(ended) = connections.receivers.join_next() => return Err(SyncError::from(ended?)),
             }
