@@ -174,4 +174,6 @@ fn export_skips_a_release_by_percent() {
         printed.contains("does not support gray releases by percent"),
         "{printed}"
     );
+    assert_eq!(target.run_ok("config get a -n prod"), "stable");
+    assert_eq!(target.run_ok("config gray ls -n prod --json").trim(), "[]");
 }

@@ -26,8 +26,63 @@ fn proposal_is_outdated_by_the_first_secret_of_its_namespace() {
     site.assert_rejected(&site.admin, "config get first.yaml", "", "not found");
 }
 
+const UNDECRYPTABLE: &str = "no responding node can decrypt";
+
+fn schedule_rotation(site: &Site) -> String {
+    site.json(&format!("secret set db -n prod {LATER}"), "planned")["proposal"].to_string()
+}
+
+fn replace_key(site: &Site) {
+    fs::write(site.path("key"), site.admin("secret new-key", "")).unwrap();
+    wait_until_blocking("the key is replaced", || {
+        site.admin("secret ls -n prod", "").contains("503")
+    });
+}
+
 #[test]
-fn outdated_schedule_raises_alert_and_retired_key_blocks_undo() {
+fn outdated_scheduled_rotation_raises_an_alert_until_it_is_withdrawn() {
+    let site = Site::start("");
+    let has_blocked = |count| {
+        site.node
+            .send_request("GET", "/metrics")
+            .body
+            .contains(&format!("\nrnacos_secrets_blocked_rotations {count}\n"))
+    };
+    let id = schedule_rotation(&site);
+    site.admin("secret set db -n prod --propose", "pending");
+    assert!(has_blocked(0));
+
+    assert!(
+        site.admin("secret set db -n prod", "new")
+            .contains(&format!("proposal {id} is now outdated"))
+    );
+    assert!(has_blocked(1));
+
+    site.admin(&format!("config withdraw {id}"), "");
+    assert!(has_blocked(0));
+}
+
+#[test]
+fn value_of_a_retired_key_cannot_be_released() {
+    let site = Site::start("");
+    let id = schedule_rotation(&site);
+    replace_key(&site);
+    site.assert_rejected(&site.admin, &format!("config publish {id}"), "", UNDECRYPTABLE);
+    site.assert_rejected(&site.admin, "config put new.yaml -n prod", STORED, UNDECRYPTABLE);
+
+    site.admin("secret set db -n prod -m leak", "new");
+    for flag in ["--dry-run", "--yes"] {
+        site.assert_rejected(
+            &site.admin,
+            &format!("config undo prod -m leak {flag}"),
+            "",
+            UNDECRYPTABLE,
+        );
+    }
+}
+
+#[test]
+fn retired_key_is_listed_until_a_new_value_is_released() {
     let site = Site::start("");
     let keys = || {
         site.admin("secret ls -n prod", "")
@@ -39,50 +94,14 @@ fn outdated_schedule_raises_alert_and_retired_key_blocks_undo() {
             .unwrap()
             .to_owned()
     };
-    let has_blocked = |count| {
-        site.node
-            .send_request("GET", "/metrics")
-            .body
-            .contains(&format!("\nrnacos_secrets_blocked_rotations {count}\n"))
-    };
-    let (old_key, id) = (
-        keys(),
-        &site.json(&format!("secret set db -n prod {LATER}"), "planned")["proposal"],
-    );
-    fs::write(site.path("key"), site.admin("secret new-key", "")).unwrap();
-    wait_until_blocking("the key is replaced", || {
-        site.admin("secret ls -n prod", "").contains("503")
-    });
-    site.assert_rejected(
-        &site.admin,
-        &format!("config publish {id}"),
-        "",
-        "no responding node can decrypt",
-    );
-    site.assert_rejected(
-        &site.admin,
-        "config put new.yaml -n prod",
-        STORED,
-        "no responding node can decrypt",
-    );
+    let old_key = keys();
+    schedule_rotation(&site);
+    replace_key(&site);
     site.admin("secret set db -n prod --propose", "pending");
-    assert!(keys().contains(',') && has_blocked(0));
+    assert!(keys().contains(&old_key) && keys().contains(','));
 
-    assert!(
-        site.admin("secret set db -n prod -m leak", "new")
-            .contains(&format!("proposal {id} is now outdated"))
-    );
-    assert!(!keys().contains(&old_key) && has_blocked(1));
-    for flag in ["--dry-run", "--yes"] {
-        site.assert_rejected(
-            &site.admin,
-            &format!("config undo prod -m leak {flag}"),
-            "",
-            "no responding node can decrypt",
-        );
-    }
-    site.admin(&format!("config withdraw {id}"), "");
-    assert!(has_blocked(0));
+    site.admin("secret set db -n prod", "new");
+    assert!(!keys().contains(&old_key));
 }
 
 #[test]

@@ -135,34 +135,52 @@ fn busy_time_per_worker() -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use domain::overload::AdmissionController;
+
+    /// Feeds a minute of equal samples to the controller. Returns whether it throttles clients afterwards.
+    fn throttles_after(controller: &mut AdmissionController, minute: u32, sample: LoadSample) -> bool {
+        for tick in 0..600 {
+            controller.tick(NORMAL_SAMPLE_INTERVAL * (minute * 600 + tick), sample.level());
+        }
+        controller.is_under_pressure()
+    }
 
     #[test]
-    fn saturated_task_is_overload_with_any_number_of_workers() {
+    fn one_saturated_task_throttles_clients_until_its_backlog_is_gone() {
+        let late_pushes = Backlog {
+            push_age: Duration::from_secs(5),
+            unsent_changes: 0,
+        };
+        let late_replication = Backlog {
+            push_age: Duration::ZERO,
+            unsent_changes: 500_000,
+        };
         for workers in [1, 2, 16, 64] {
-            let level = |busy_workers: f64, push_ms, unsent_changes| {
-                let sample = LoadSample {
+            for backlog in [late_pushes, late_replication] {
+                let sample = |busy_workers: f64, backlog| LoadSample {
                     utilization: busy_workers / workers as f64,
                     workers,
-                    backlog: Backlog {
-                        push_age: Duration::from_millis(push_ms),
-                        unsent_changes,
-                    },
+                    backlog,
                     ..LoadSample::default()
                 };
-                sample.level()
-            };
-            assert_eq!(level(1.0, 1_001, 0), LoadLevel::Overloaded);
-            assert_eq!(level(1.0, 0, 100_001), LoadLevel::Overloaded);
-            assert_eq!(level(1.0, 600, 0), LoadLevel::NearCapacity);
-            assert!(matches!(
-                level(1.0, 400, 1_000),
-                LoadLevel::Busy | LoadLevel::Idle
-            ));
-            assert_eq!(
-                level(0.1, 5_000, 500_000),
-                LoadLevel::Idle,
-                "clients are not the cause"
-            );
+                let controller = &mut AdmissionController::default();
+                assert!(
+                    !throttles_after(controller, 0, sample(1.0, Backlog::default())),
+                    "the task keeps up"
+                );
+                assert!(
+                    !throttles_after(controller, 1, sample(0.1, backlog)),
+                    "clients are not the cause"
+                );
+                assert!(
+                    throttles_after(controller, 2, sample(1.0, backlog)),
+                    "{workers} workers, {backlog:?}"
+                );
+                assert!(
+                    !throttles_after(controller, 3, sample(0.1, Backlog::default())),
+                    "the task has caught up"
+                );
+            }
         }
     }
 }
