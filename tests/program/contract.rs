@@ -177,3 +177,20 @@ fn every_command_has_contract_case_and_accepts_json_flag() {
         );
     }
 }
+
+#[test]
+fn help_fits_80_columns_and_has_no_markdown_links() {
+    for (command, _) in help_of_all_commands(&binary_path()) {
+        let output = std::process::Command::new(binary_path())
+            .env_clear()
+            .env("COLUMNS", "80")
+            .args(command.split_whitespace())
+            .arg("--help")
+            .output()
+            .expect("the program runs");
+        for line in String::from_utf8(output.stdout).expect("text").lines() {
+            assert!(line.chars().count() <= 80, "rnacos {command}: {line}");
+            assert!(!line.contains("]("), "rnacos {command}: {line}");
+        }
+    }
+}

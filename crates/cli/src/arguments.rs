@@ -249,25 +249,47 @@ pub(crate) struct HealthCommand {
 }
 
 const EXAMPLES: &str = "\
-Without a command, rnacos runs the server. Each setting can be a flag, an environment variable (RNACOS_...) or a
-line in the settings file. Flags take precedence over variables, and variables over the file.
+Without a command, rnacos runs the server. Each setting can be a flag, an \
+environment variable (RNACOS_...) or a line in the settings file. Flags take \
+precedence over variables, and variables over the file.
 
 Examples:
-  rnacos                                     run a single node with HTTP on port 8848, data in ./nacos_db
-  rnacos dev --load configs                  run a temporary server with the configs from a directory
-  rnacos -e env01                            run a node with the settings in the file env01
+  # Run a single node on port 8848, with its data in ./nacos_db
+  rnacos
+
+  # Run a temporary server with the configs from a directory
+  rnacos dev --load configs
+
+  # Run a node with the settings in the file env01
+  rnacos -e env01
+
+  # Run a second node that joins the first
   rnacos --http-port 8849 --raft-node-id 2 --data-dir db02 \\
-         --raft-node-addr 127.0.0.1:9849 --raft-join-addr 127.0.0.1:9848
-                                             run a second node that joins the first
-  rnacos -e env01 --print-settings           print the settings of a node and their sources
-  rnacos config edit app.yaml -n dev         edit a config on a running server
-  rnacos backup cluster.backup               back up a running cluster
+    --raft-node-addr 127.0.0.1:9849 --raft-join-addr 127.0.0.1:9848
+
+  # Print the settings of a node and their sources
+  rnacos -e env01 --print-settings
+
+  # Edit a config on a running server
+  rnacos config edit app.yaml -n dev
+
+  # Back up a running cluster
+  rnacos backup cluster.backup
+
+  # Create a new cluster from the backup
   rnacos restore cluster.backup --data-dir db01
-                                             create a new cluster from the backup
-  rnacos -e env01 user reset-password        reset the password of the administrator nacos
-  rnacos -e env01 cluster status             show the status of each cluster member
-  rnacos cluster remove 3 --at 10.0.0.1:9848 remove node 3 from its cluster
-  rnacos recover inspect --data-dir db01     inspect the data directory of a stopped node";
+
+  # Reset the password of the administrator nacos
+  rnacos -e env01 user reset-password
+
+  # Show the status of each cluster member
+  rnacos -e env01 cluster status
+
+  # Remove node 3 from its cluster
+  rnacos cluster remove 3 --at 10.0.0.1:9848
+
+  # Inspect the data directory of a stopped node
+  rnacos recover inspect --data-dir db01";
 
 /// The action that the command line selects.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -17,6 +17,10 @@ pub(crate) enum LimitCommand {
     /// Add a limit.
     ///
     /// Limits apply per client address and per node. Bursts of up to ten times the rate are allowed.
+    #[command(
+        override_usage = "rnacos limit add [OPTIONS] <--address <NETWORK>|--of-user <NAME>>\n       \
+        <--requests <NUMBER>|--writes <NUMBER>|--connections <NUMBER>>"
+    )]
     Add {
         #[command(flatten)]
         limit: ClientLimitArgs,

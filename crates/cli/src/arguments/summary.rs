@@ -80,15 +80,19 @@ pub fn commands_markdown() -> String {
     let program = super::build_cli();
     let names = HELP_COMMAND_GROUPS.iter().flat_map(|(_, names)| *names);
     for command in names.filter_map(|name| program.find_subcommand(name)) {
-        let name = command.get_name();
-        let own = (!command.is_subcommand_required_set()).then(|| (name.to_owned(), command));
-        let below = command
-            .get_subcommands()
-            .map(|below| (format!("{name} {}", below.get_name()), below));
-        for (name, command) in own.into_iter().chain(below) {
-            writeln!(table, "| `rnacos {name}` | {} |", command_summary(command))
-                .expect("writing to a String cannot fail");
-        }
+        append_command_rows(&mut table, "rnacos", command);
     }
     table
+}
+
+/// Appends a row for a command, if it can run by itself, and for each of its subcommands.
+fn append_command_rows(table: &mut String, parent: &str, command: &clap::Command) {
+    let name = format!("{parent} {}", command.get_name());
+    if !command.is_subcommand_required_set() {
+        writeln!(table, "| `{name}` | {} |", command_summary(command))
+            .expect("writing to a String cannot fail");
+    }
+    for subcommand in command.get_subcommands() {
+        append_command_rows(table, &name, subcommand);
+    }
 }

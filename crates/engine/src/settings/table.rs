@@ -376,7 +376,8 @@ pub const SETTINGS: &[Setting] = &[
         "require-volume",
         "BOOL",
         "false",
-        "Refuse to start unless the data directory is on a mount. The Nacos-compatible mode enables this.",
+        "Refuse to start unless the data directory is on a mount. An `emptyDir` or `tmpfs` causes a warning. \
+         The Nacos-compatible mode enables this.",
     ),
     define_setting(
         CLUSTER_HELP_GROUP,
@@ -802,7 +803,7 @@ pub const SETTINGS: &[Setting] = &[
         "URL",
         "none: LDAP is disabled",
         "URL of the LDAP server, such as `ldaps://ldap.example.com`. Separate multiple servers of the same directory \
-         with commas. See [the LDAP guide](../guides/ldap.md) for all LDAP settings.",
+         with commas. See docs/guides/ldap.md for all LDAP settings.",
     ),
     define_setting(
         EXTERNAL_AUTH_HELP_GROUP,
@@ -955,7 +956,7 @@ pub const SETTINGS: &[Setting] = &[
         "URL",
         "none: OIDC is disabled",
         "Issuer URL of the OpenID Connect identity provider, exactly as in its `issuer` field. See \
-         [the SSO guide](../guides/sso.md) for the settings of several providers.",
+         docs/guides/sso.md for the settings of several providers.",
     ),
     define_setting(
         EXTERNAL_AUTH_HELP_GROUP,
