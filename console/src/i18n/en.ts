@@ -17,7 +17,7 @@ export const en: Record<string, string> = Object.fromEntries(
     '{{count}} configs that you cannot read': '1 config that you cannot read',
     '{{key}} in lines {{lines}}': '{{key}} in line {{lines}}',
     '{{count}} changes': '1 change',
-    'Deletion of {{count}} configs and instances needs confirmation. Check the remote registry first.': 'Deletion of 1 config or instance needs confirmation. Check the remote registry first.',
+    'Deletion of {{count}} configs and instances needs confirmation. To keep them, choose a version below.': 'Deletion of 1 config or instance needs confirmation. To keep it, choose a version below.',
     'Delete {{count}} configs and instances?': 'Delete 1 config or instance?',
     '{{count}} items': '1 item',
     '{{count}} items will be deleted if still missing at the next sync.': '1 item will be deleted if still missing at the next sync.',

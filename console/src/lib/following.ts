@@ -50,6 +50,10 @@ export interface Status {
   instanceConflicts?: string[];
   /** Items that are not synced until a user chooses a side. */
   undecided?: string[];
+  /** Why stored items are not synced until an operator takes over. */
+  haltReason?: string;
+  heldDeletions?: { item: string; isLocal: boolean }[];
+  heldMirrors?: string[];
 }
 
 /** A write of the first comparison. */

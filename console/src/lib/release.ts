@@ -1,4 +1,4 @@
-// Releases: all config changes that the console makes, and their undo (docs/reference/releases-api.md).
+// Releases: all config changes that the console makes, and their undo (docs/reference/api-extensions.md).
 
 import i18next from 'i18next';
 import { type Attributes, type Config, type ConfigName, type Params, ApiError, type GrayVersion, post, postJson, remove } from '../api';

@@ -2,7 +2,6 @@ import { useQuery } from '@tanstack/react-query';
 import { Suspense, useMemo, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { type Member, get, post, remove } from '../api';
-import { localizeMessage } from '../i18n/server';
 import { bytes, short } from '../lib/format';
 import { isFailed, toleratedFailures, votersOf } from '../lib/nodes';
 import { part } from '../lib/part';
@@ -12,21 +11,9 @@ import { Command } from '../ui/copy';
 import { Loaded, Missing } from '../ui/loaded';
 import { Colons, FormDialog, Head, useFilters } from '../ui/parts';
 import { useReplicaState, useTolerance, useUnreachableSince } from './cluster/health';
+import { Notices, useMembers } from './cluster/members';
 
 const Chart = part(() => import('../ui/chart'), 'Chart');
-
-export const useMembers = (enabled = true) =>
-  useQuery({ queryKey: ['members'], enabled, queryFn: () => get<Member[]>('v3/console/rnacos/members'), refetchInterval: 5_000 });
-
-/** Notices from the nodes that require operator action by a deadline. */
-export function Notices({ members }: { members: Member[] }) {
-  const sentences = [...new Set(members.flatMap(one => one.notices))];
-  return sentences.map(sentence => (
-    <div key={sentence} className="note warn" role="status">
-      <p>{localizeMessage(sentence)}</p>
-    </div>
-  ));
-}
 
 export function Cluster() {
   const { t } = useTranslation();
@@ -147,8 +134,8 @@ export function Cluster() {
 /** The fraction of a limit at which nodes warn. */
 const LOW_FROM = 0.8;
 
-/** The memory accounted for an instance without metadata (docs/operations/capacity.md). */
-const INSTANCE_BYTES = 480;
+/** The memory of a typical instance, as in the server's log (docs/operations/capacity.md). */
+const INSTANCE_BYTES = 600;
 
 /** How much of each limit the nodes use. */
 function Capacity({ members }: { members: Member[] }) {

@@ -16,6 +16,7 @@ import { History } from './config/history';
 import { OpenProposals } from './config/proposed';
 import { useFollowsChanges, usePublished } from './config/published';
 import { Listeners } from './config/listeners';
+import { ListLink } from '../ui/listlink';
 
 export interface Published {
   /** `null`: it was never published, or was deleted. */
@@ -40,7 +41,7 @@ export function ConfigPage() {
         title={dataId}
         path={
           <>
-            <Link to="/configs">{t('Configs')}</Link> / <Link to={`/configs?namespaceId=${encodeURIComponent(namespaceId)}`}>
+            <ListLink to="/configs">{t('Configs')}</ListLink> / <Link to={`/configs?namespaceId=${encodeURIComponent(namespaceId)}`}>
               <NamespaceName id={namespaceId} />
             </Link>{' '}
             / {groupName}

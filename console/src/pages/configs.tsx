@@ -3,94 +3,38 @@
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { useMemo, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { Link, Navigate, NavigationType, useLocation, useNavigate, useNavigationType } from 'react-router';
+import { Link, useNavigate } from 'react-router';
 import { type ConfigHit, type Page, get } from '../api';
 import { AI_GROUPS } from '../lib/ai';
 import { TYPES } from '../lib/checker';
 import { configPath } from '../lib/paths';
 import { punct } from '../lib/punctuation';
-import type { Kind } from '../lib/rights';
 import { maskedLine } from '../lib/secrets';
-import { useNamespaces, useReadable, useRights, useSession } from '../session';
+import { inNamespace } from '../lib/selection';
+import { useReadable, useRights, useSession } from '../session';
 import { useAttempt } from '../ui/attempt';
 import { Empty, Loaded } from '../ui/loaded';
 import { useNotify } from '../ui/notice';
-import { Field, FormDialog, Head, Pager, SearchField, Time, useFilters } from '../ui/parts';
+import { Field, FormDialog, Head, Pager, Time, useFilters } from '../ui/parts';
 import { Release } from '../ui/release';
 import { text } from '../lib/form';
-import { NamespaceName, NamespaceOptions, useNamespaceName } from '../ui/namespace';
+import { NamespaceName, useNamespaceName } from '../ui/namespace';
 import { allFound, deleteConfigs, exportConfigs, exportNamespace } from './config/many';
+import { MoreActions } from './configs/actions';
+import { ConfigFilters } from './configs/filters';
 import { Copy, Import, NamespaceField } from './configs/transfer';
-import { FromNacos } from './import/link';
+import { FROM_FILE, FromNacos } from './import/link';
 
 const SIZE = 50;
 
 export { configPath };
-
-export function NamespaceFilter({ kind, onChoose }: { kind?: Kind; onChoose?: (id: string) => void }) {
-  const { t } = useTranslation();
-  const [filter, setFilters] = useFilters();
-  const namespaces = useReadable(kind);
-  const nameOf = useNamespaceName();
-  const chosen = filter('namespaceId');
-  const choose = (namespaceId: string): void => {
-    onChoose?.(namespaceId);
-    setFilters({ namespaceId });
-  };
-  return (
-    <select aria-label={t('Namespace')} value={chosen} onChange={event => choose(event.target.value)}>
-      <option value="">{t('All namespaces')}</option>
-      <NamespaceOptions of={namespaces} />
-      {/* Without it, a list that a link has filtered would claim to show all namespaces. */}
-      {chosen !== '' && !namespaces.some(one => one.namespace === chosen) && <option value={chosen}>{nameOf(chosen)}</option>}
-    </select>
-  );
-}
-
-/** A checkbox that includes the backing configs of MCP servers and agents in a list. */
-export function AiFilter() {
-  const { t } = useTranslation();
-  const [filter, setFilters] = useFilters();
-  return (
-    <label className="pick second">
-      <input type="checkbox" checked={filter('ai') !== ''} onChange={event => setFilters({ ai: event.target.checked ? '1' : '' })} />
-      {t('Show AI registry configs')}
-    </label>
-  );
-}
 
 /** Masking scans the whole content, so it is not repeated when the selection changes. */
 const FoundLine = ({ hit, part }: { hit: ConfigHit; part: string }) => <Marked text={useMemo(() => maskedLine(hit), [hit])} part={part} />;
 
 type Asked = 'new' | 'import' | 'copy' | 'delete' | null;
 
-/** Opens with the namespace that was last selected here, unless the link has filters of its own. */
 export function Configs() {
-  const { search } = useLocation();
-  // Filters replace the URL. Clearing the last one must not restore the remembered namespace.
-  const isOpened = useNavigationType() !== NavigationType.Replace && search === '';
-  const [last, remember] = useLastNamespace();
-  const { isPending } = useNamespaces();
-  const isReadable = useReadable('config').some(one => one.namespace === last);
-  if (isOpened && last !== '' && isPending) return null;
-  if (isOpened && isReadable) return <Navigate to={`?namespaceId=${encodeURIComponent(last)}`} replace />;
-  return <ConfigList onNamespace={remember} />;
-}
-
-export function useLastNamespace(): [string, (id: string) => void] {
-  const { cluster, user } = useSession();
-  const key = `namespace:${cluster}:${user ?? ''}`;
-  const remember = (id: string): void => {
-    try {
-      localStorage.setItem(key, id);
-    } catch {
-      // The storage is full: the list opens with all namespaces next time.
-    }
-  };
-  return [localStorage.getItem(key) ?? '', remember];
-}
-
-function ConfigList({ onNamespace }: { onNamespace: (id: string) => void }) {
   const { t } = useTranslation();
   const [filter, setFilters] = useFilters();
   const [asked, setAsked] = useState<Asked>(null);
@@ -139,8 +83,14 @@ function ConfigList({ onNamespace }: { onNamespace: (id: string) => void }) {
     const { totalCount } = await get<Page<ConfigHit>>('v3/console/rnacos/configs', { pageNo: 1, pageSize: 1 });
     return exportConfigs(await allFound({}, totalCount));
   };
+  const total = query.data?.totalCount ?? 0;
+  // A whole namespace is exported with the hidden configs of AI entries, which the list does not count.
+  const exportLabel = filters.some(name => name !== 'namespaceId') ? t('Export all {{count}}', { count: total }) : t('Export all');
+  const go = useNavigate();
+  const { isAdministrator } = useSession();
+  // Other users may import only zip files.
+  const openImport = (): void => (isAdministrator ? void go(inNamespace('/migration', params.namespaceId), { state: FROM_FILE }) : setAsked('import'));
   const clearFilters = (): void => {
-    onNamespace('');
     setFilters({ name: '', content: '', group: '', tag: '', type: '', namespaceId: '' });
   };
   const sort = (order: string, name: string) => (
@@ -151,25 +101,9 @@ function ConfigList({ onNamespace }: { onNamespace: (id: string) => void }) {
   return (
     <>
       <Head title={t('Configs')}>
-        {namespaces.length > 1 && (
-          <Link to="/configs/stages" className="button no-phone">
-            {t('Compare namespaces')}
-          </Link>
-        )}
-        <Link to="/machines?first=configs" className="button no-phone">
-          {t('Find by client IP')}
-        </Link>
-        <Link to="/configs/deleted" className="button">
-          {t('Deleted configs')}
-        </Link>
-        {query.data && query.data.totalCount > 0 && (
-          <button type="button" className="button no-phone" onClick={() => void runExport(exportAll)}>
-            {/* A whole namespace is exported with the hidden configs of AI entries, which the list does not count. */}
-            {filters.some(name => name !== 'namespaceId') ? t('Export all {{count}}', { count: query.data.totalCount }) : t('Export all')}
-          </button>
-        )}
+        <MoreActions exportLabel={total > 0 ? exportLabel : undefined} onExport={() => void runExport(exportAll)} />
         {canImport && (
-          <button type="button" className="button no-phone" onClick={() => setAsked('import')}>
+          <button type="button" className="button no-phone" onClick={openImport}>
             {t('Import…')}
           </button>
         )}
@@ -179,46 +113,14 @@ function ConfigList({ onNamespace }: { onNamespace: (id: string) => void }) {
           </button>
         )}
       </Head>
-      <div className="bar row" role="search">
-        <div className="search">
-          <SearchField name="name" label={t('Data ID, group or application')} />
-        </div>
-        <div className="search">
-          <SearchField name="content" label={t('Search content')} />
-        </div>
-        <div className="search narrow">
-          <SearchField name="tag" label={t('Exact tag')} />
-        </div>
-        <NamespaceFilter kind="config" onChoose={onNamespace} />
-        <select aria-label={t('Type')} value={filter('type')} onChange={event => setFilters({ type: event.target.value })}>
-          <option value="">{t('All types')}</option>
-          {TYPES.map(type => (
-            <option key={type}>{type}</option>
-          ))}
-        </select>
-        <AiFilter />
-      </div>
-      {(filter('group') || filter('tag')) && (
-        <div className="found row">
-          {(['group', 'tag'] as const)
-            .filter(name => filter(name))
-            .map(name => (
-              <span key={name} className="chip">
-                {name === 'group' ? t('Group') : t('Tag')} <b>{filter(name)}</b>
-                <button type="button" aria-label={t('Remove this filter')} onClick={() => setFilters({ [name]: '' })}>
-                  ×
-                </button>
-              </span>
-            ))}
-        </div>
-      )}
+      <ConfigFilters />
       <Loaded
         query={query}
         empty={found =>
           found.totalCount === 0 && (
             <Empty
               title={isFiltered ? t('No matching configs') : t('No configs yet')}
-              about={params.namespaceId ? t('Only the namespace {{name}} was searched.', { name: place(params.namespaceId) }) : isFiltered || !canCreate ? t('The search covers all configs that you can read.') : t('Create one, or import a zip file from Nacos.')}
+              about={params.namespaceId ? t('Only the namespace {{name}} was searched.', { name: place(params.namespaceId) }) : isFiltered || !canCreate ? t('The search covers all configs that you can read.') : t('Create one, or import your configs from Nacos.')}
             >
               {params.namespaceId && filters.length > 1 && (
                 <button type="button" className="button main" onClick={() => setFilters({ namespaceId: '' })}>

@@ -8,7 +8,9 @@ import { Columns } from '../ui/columns';
 import { Empty, Loaded } from '../ui/loaded';
 import { Head, Pager, Time, useFilters } from '../ui/parts';
 import { NamespaceName } from '../ui/namespace';
-import { AiFilter, NamespaceFilter, configPath } from './configs';
+import { configPath } from '../lib/paths';
+import { AiFilter } from './configs/filters';
+import { ListLink } from '../ui/listlink';
 
 const SIZE = 50;
 
@@ -23,9 +25,8 @@ export function Deleted() {
   });
   return (
     <>
-      <Head title={t('Deleted configs')} path={<Link to="/configs">{t('Configs')}</Link>} about={t('Open a config to restore any of its versions.')} />
+      <Head title={t('Deleted configs')} path={<ListLink to="/configs">{t('Configs')}</ListLink>} about={t('Open a config to restore any of its versions.')} />
       <div className="bar row" role="search">
-        <NamespaceFilter kind="config" />
         <AiFilter />
       </div>
       <Loaded query={query} empty={found => found.totalCount === 0 && <Empty title={t('No deleted configs')} about={t('Only deletions within the history retention period are listed.')} />}>

@@ -66,7 +66,7 @@ function Followed({ status }: { status: Status }) {
             <button type="button" className="button" onClick={() => setAsked('change')}>
               {t('Edit settings…')}
             </button>
-            {!status.isRestored && (
+            {!status.isRestored && !status.haltReason && (
               <button type="button" className="button" onClick={() => turn(phase === 'paused' ? 'resume' : 'pause')}>
                 {phase === 'paused' ? t('Resume') : t('Pause')}
               </button>
@@ -78,7 +78,7 @@ function Followed({ status }: { status: Status }) {
         )}
       </div>
       <Facts status={status} />
-      <Undecided registry={status.url} items={status.undecided ?? []} />
+      <Undecided registry={status.url} items={[...(status.undecided ?? []), ...(status.heldDeletions ?? []).map(held => held.item)]} />
       <LeftOut all={status.leftOut ?? []} />
       {status.lost.length + (status.instanceConflicts?.length ?? 0) > 0 && <Lost status={status} />}
       {phase !== 'ending' && !status.isReadOnly && <Remaining status={status} />}
@@ -99,7 +99,7 @@ function Facts({ status }: { status: Status }) {
       ? t('Finishing: removing synced instances')
       : phase === 'paused'
         ? t('Paused: synced data is kept but not updated')
-        : status.error || status.standstillMs
+        : status.error || status.standstillMs || status.haltReason
           ? t('Interrupted')
           : lagMs === null
             ? t('Initial sync in progress')
@@ -149,7 +149,7 @@ function LeftOut({ all }: { all: string[] }) {
 function Problems({ status }: { status: Status }) {
   const { t } = useTranslation();
   const turn = useTurn();
-  const [asks, setAsks] = useState<'remove' | 'accept' | null>(null);
+  const [asks, setAsks] = useState<'remove' | 'accept' | 'takeOver' | null>(null);
   const { unconfirmed, waiting } = removalsOf(status);
   return (
     <div style={{ display: 'grid', gap: 2 }}>
@@ -158,6 +158,19 @@ function Problems({ status }: { status: Status }) {
           <p>{t('Paused: rnacos cluster {{id}} now syncs with that registry.', { id: status.displacedBy })}</p>
         </div>
       )}
+      {status.haltReason && (
+        <div className="note bad" role="alert">
+          <p>
+            <strong>{t('Configs and persistent instances are not synced.')}</strong> {localizeMessage(status.haltReason.split(';')[0] ?? '')}
+          </p>
+          <button type="button" className="button danger" onClick={() => setAsks('takeOver')}>
+            {t('Take over…')}
+          </button>
+        </div>
+      )}
+      <Dialog title={t('Sync settings')} open={asks === 'takeOver'} onClose={() => setAsks(null)}>
+        <SyncForm now={status} takeOver onDone={() => setAsks(null)} />
+      </Dialog>
       {status.isRestored && (
         <div className="note bad" role="alert">
           <p>
@@ -201,7 +214,7 @@ function Problems({ status }: { status: Status }) {
       {unconfirmed > 0 && (
         <div className="note warn" role="alert">
           <p>
-            <strong>{t('More than half of the data is missing on one side.')}</strong> {t('Deletion of {{count}} configs and instances needs confirmation. Check the remote registry first.', { count: unconfirmed })}
+            <strong>{t('More than half of the data is missing on one side.')}</strong> {t('Deletion of {{count}} configs and instances needs confirmation. To keep them, choose a version below.', { count: unconfirmed })}
           </p>
           <button type="button" className="button danger" onClick={() => setAsks('remove')}>
             {t('Confirm deletions…')}
@@ -211,6 +224,11 @@ function Problems({ status }: { status: Status }) {
       {asks === 'remove' && (
         <FormDialog title={t('Delete {{count}} configs and instances?', { count: unconfirmed })} action={t('Confirm deletions')} danger onClose={() => setAsks(null)} onDo={() => Promise.resolve(turn('confirm', 'resume'))}>
           <p className="second">{t('They are missing on one side and will be deleted on the other. Configs can be restored from their history.')}</p>
+          <ul className="bullets">
+            {[...(status.heldDeletions ?? []), ...(status.heldMirrors ?? []).map(item => ({ item, isLocal: true }))].map(({ item, isLocal }) => (
+              <li key={item}>{isLocal ? t('In this cluster: {{item}}', { item }) : t('In the remote registry: {{item}}', { item })}</li>
+            ))}
+          </ul>
         </FormDialog>
       )}
       {waiting > 0 && (

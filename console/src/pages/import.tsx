@@ -1,15 +1,17 @@
-// Server-side import from another registry. See docs/guides/import.md for the equivalent command.
+// Imports a registry, an SQL dump or a zip file. See docs/guides/import.md for the equivalent command.
 
 import { type FormEvent, useEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { Link } from 'react-router';
+import { Link, useLocation } from 'react-router';
 import { ApiError, post, upload } from '../api';
 import { failureOf } from '../lib/imports';
 import { type ErrorField, idsOf } from '../lib/registry';
 import { useRefresh } from '../session';
 import { Loaded } from '../ui/loaded';
 import { Field } from '../ui/parts';
+import { Import as ZipImport } from './configs/transfer';
 import { JOB, useJob } from './import/job';
+import { FROM_FILE } from './import/link';
 import { Login } from './import/login';
 import { Progress, Report } from './import/report';
 import { toFieldError } from './import/said';
@@ -48,7 +50,10 @@ export function Import() {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const query = useJob();
-  const [choices, setChoices] = useState(NOTHING);
+  const isFromFile = useLocation().state === FROM_FILE;
+  const [choices, setChoices] = useState<Choices>({ ...NOTHING, from: isFromFile ? 'dump' : 'nacos' });
+  /** A zip file has no namespaces or users, so a dialog asks for its target. */
+  const [zip, setZip] = useState<File | null>(null);
   const [busy, setBusy] = useState(false);
   /** The error from starting the job. */
   const [refused, setRefused] = useState('');
@@ -97,7 +102,7 @@ export function Import() {
       </p>
       <form className="stack" ref={form} onSubmit={submit} aria-label={t('Import')}>
         <Sources from={choices.from} onChoose={from => choose({ from, file: null })} />
-        <Registry choices={choices} choose={choose} about={about} said={words} />
+        <Registry choices={choices} choose={choose} onZip={setZip} about={about} said={words} />
         <Field name={t('If an item exists with different content')}>
           <select value={choices.policy} onChange={event => choose({ policy: event.target.value as Choices['policy'] })}>
             <option value="SKIP">{t('Skip')}</option>
@@ -136,6 +141,7 @@ export function Import() {
       <div>
         <Loaded query={query}>{now => now && (now.state === 'running' ? <Progress job={now} /> : said && isMine ? null : <Report job={now} />)}</Loaded>
       </div>
+      {zip && <ZipImport zip={zip} onClose={() => setZip(null)} />}
     </div>
   );
 }
@@ -144,7 +150,7 @@ function Sources({ from, onChoose }: { from: From; onChoose: (from: From) => voi
   const { t } = useTranslation();
   const all: [From, string][] = [
     ['nacos', 'Nacos'],
-    ['dump', t('SQL dump')],
+    ['dump', t('SQL dump or zip file')],
     ['r-nacos', 'r-nacos'],
     ['file', t('r-nacos file')],
   ];
@@ -164,18 +170,26 @@ function Sources({ from, onChoose }: { from: From; onChoose: (from: From) => voi
 interface Fields {
   choices: Choices;
   choose: (change: Partial<Choices>) => void;
+  onZip: (zip: File) => void;
   about: ErrorField | '';
   said: string;
 }
 
 /** Where the other registry is, and the login there. */
-function Registry({ choices, choose, about, said }: Fields) {
+function Registry({ choices, choose, onZip, about, said }: Fields) {
   const { t } = useTranslation();
+  const chooseFile = (input: HTMLInputElement): void => {
+    const file = input.files?.[0] ?? null;
+    if (file === null || !/\.zip$/i.test(file.name)) return choose({ file });
+    input.value = '';
+    choose({ file: null });
+    onZip(file);
+  };
   if (choices.from === 'dump') {
     return (
       <>
-        <Field name={t('Dump of the Nacos database')} help={t('A .sql file from your project, or from mysqldump.')} error={said}>
-          <input key="dump" type="file" required aria-invalid={about === 'address'} onChange={event => choose({ file: event.target.files?.[0] ?? null })} />
+        <Field name={t('Dump of the Nacos database, or exported configs')} help={t('A .sql file from your project or from mysqldump, or a .zip file from Nacos, r-nacos or rnacos.')} error={said}>
+          <input key="dump" type="file" required aria-invalid={about === 'address'} onChange={event => chooseFile(event.target)} />
         </Field>
         <Field name={t('Time zone of the history')} help={t('For example, Asia/Shanghai. Leave empty for UTC.')}>
           <input className="mono" value={choices.timezone} onChange={event => choose({ timezone: event.target.value })} />

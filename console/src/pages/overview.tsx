@@ -1,4 +1,4 @@
-// The first page: current problems, the worst first, and then recent changes.
+// The first page: the state of each part, what needs attention, the load, and recent changes.
 
 import { type UseQueryResult, useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
@@ -13,7 +13,7 @@ import { AuditRows } from '../ui/acts';
 import { Empty, Loaded, Missing } from '../ui/loaded';
 import { NamespaceName } from '../ui/namespace';
 import { Head, Time } from '../ui/parts';
-import { Notices, useMembers } from './cluster';
+import { Notices, useMembers } from './cluster/members';
 import { Connect, useIsUnused } from './overview/connect';
 import { Hour } from './overview/hour';
 import { type Found, emptiedOf } from './overview/lost';
@@ -21,6 +21,7 @@ import { NodeProblems } from './overview/nodes';
 import { FailingWebhooks, RunningGrayReleases, WaitingProposals } from './overview/notices';
 import { OfflineInstances } from './overview/offline';
 import { EmptiedServices, LostServices, UnhealthyServices } from './overview/services';
+import { ClientsTile, ConfigsTile, InstancesTile, NodesTile, ServicesTile } from './overview/tiles';
 import { isFailing, useHooks } from './webhooks/hooks';
 
 /** Code of Nacos for a node that cannot do its work. */
@@ -83,62 +84,49 @@ export function Overview() {
     if (isRestHealthy) return t('No problems reported');
     return seesServices ? t('No service problems reported') : t('Overview');
   };
-  const counts = [
-    services.data && t('{{count}} services', { count: services.data.totalCount }),
-    configs.data && t('{{count}} configs', { count: configs.data.totalCount }),
-  ].filter(Boolean);
-  const totals = session.permissions && counts.length > 0 ? t('Visible to you: {{counts}}', { counts: counts.join(punct(', ')) }) : counts.join(punct(', '));
-  const about = lacksLeader ? t('A majority of the nodes must be reachable. Start the nodes that are down.') : reason || totals;
+  // After a failed request, a tile must not show its last state as current.
+  const knownMembers = members.error ? undefined : members.data;
+  const knownServices = services.error ? undefined : services.data;
+  const scope = session.permissions ? t('Everything that is visible to you, in all namespaces.') : t('The whole cluster, in all namespaces.');
+  const about = lacksLeader ? t('A majority of the nodes must be reachable. Start the nodes that are down.') : reason || scope;
   if (!seesServices && !seesConfigs && !rights.any('r', 'ai')) return rights.listsSecrets() ? <Navigate to="/secrets" replace /> : <NoRights />;
   return (
     <>
       <Head title={headline()} about={about} />
-      <div className="problems" aria-live="polite">
-        <NodeProblems members={nodes} />
-        <LostServices lost={lost} count={lostCount} />
-        <UnhealthyServices services={troubled} count={troubledCount} />
-        <EmptiedServices services={emptied} />
-      </div>
-      {session.isAdministrator && <Missing query={members}>{t('Node status is unavailable.')}</Missing>}
-      <Missing query={services}>{t('Service status is unavailable.')}</Missing>
-      {session.isAdministrator && (
-        <>
-          <FailingWebhooks query={hooks} />
-          <Notices members={nodes} />
-          {!session.loginsRequired && <Open />}
-        </>
-      )}
-      <WaitingProposals />
-      {seesConfigs && <RunningGrayReleases />}
-      {out > 0 && <OfflineInstances count={out} />}
-      <Shortcuts />
+      <ul className="tiles" aria-label={t('Status')}>
+        {session.isAdministrator && <NodesTile members={knownMembers} />}
+        {seesServices && <ServicesTile found={knownServices} />}
+        {seesServices && <InstancesTile found={knownServices} />}
+        {seesConfigs && <ConfigsTile found={configs.error ? undefined : configs.data} lacksLeader={lacksLeader} />}
+        {session.isAdministrator && <ClientsTile members={knownMembers} />}
+      </ul>
+      <section className="attention">
+        <div className="section">
+          <h2>{t('Needs attention')}</h2>
+        </div>
+        <div className="problems" aria-live="polite">
+          <NodeProblems members={nodes} />
+          <LostServices lost={lost} count={lostCount} />
+          <UnhealthyServices services={troubled} count={troubledCount} />
+          <EmptiedServices services={emptied} />
+          {session.isAdministrator && <Missing query={members}>{t('Node status is unavailable.')}</Missing>}
+          <Missing query={services}>{t('Service status is unavailable.')}</Missing>
+          {session.isAdministrator && (
+            <>
+              <FailingWebhooks query={hooks} />
+              <Notices members={nodes} />
+              {!session.loginsRequired && <Open />}
+            </>
+          )}
+          <WaitingProposals />
+          {seesConfigs && <RunningGrayReleases />}
+          {out > 0 && <OfflineInstances count={out} />}
+        </div>
+      </section>
       {isUnused && <Connect config={configs.data?.pageItems[0]} isEmpty={isEmpty} onHide={hideConnect} />}
-      {!(isEmpty && isUnused) && (
-        <>
-          {session.isAdministrator && <Hour />}
-          <Recent configs={seesConfigs ? configs : undefined} />
-        </>
-      )}
+      {session.isAdministrator && <Hour />}
+      {!(isEmpty && isUnused) && <Recent configs={seesConfigs ? configs : undefined} />}
     </>
-  );
-}
-
-/** Links to administration pages, which the menu has only as tabs. */
-function Shortcuts() {
-  const { t } = useTranslation();
-  const { isAdministrator } = useSession();
-  if (!useRights().any('r', 'naming')) return null;
-  return (
-    <nav className="bar row shortcuts" aria-label={t('Go to')}>
-      <span className="quiet">{t('Go to')}</span>
-      <Link to="/machines">{t('Machines')}</Link>
-      {isAdministrator && (
-        <>
-          <Link to="/clients">{t('Clients')}</Link>
-          <Link to="/backups">{t('Backups')}</Link>
-        </>
-      )}
-    </nav>
   );
 }
 

@@ -22,7 +22,10 @@ export function Proposals() {
   const query = useProposals(10_000);
   const waiting = useWaiting();
   const shown = SHOWN.find(one => one === filter('show')) ?? '';
-  const isShown = (one: Proposal): boolean => shown === 'all' || (shown === 'open' ? one.phase === 'open' : waiting.includes(one));
+  const isInView = (one: Proposal): boolean => shown === 'all' || (shown === 'open' ? one.phase === 'open' : waiting.includes(one));
+  const namespaceId = filter('namespaceId');
+  const isShown = (one: Proposal): boolean => isInView(one) && (namespaceId === '' || namespacesOf(one).includes(namespaceId));
+  const elsewhere = query.data?.filter(one => isInView(one) && !isShown(one)).length ?? 0;
   const names = { '': t('Needs your attention'), open: t('Open'), all: t('All') };
   return (
     <>
@@ -38,6 +41,14 @@ export function Proposals() {
           ))}
         </fieldset>
       </div>
+      {elsewhere > 0 && (
+        <div className="note">
+          <p>{t('Proposals in other namespaces: {{number}}', { number: elsewhere })}</p>
+          <button type="button" className="button" onClick={() => setFilters({ namespaceId: '' })}>
+            {t('Search all namespaces')}
+          </button>
+        </div>
+      )}
       <Loaded
         query={query}
         empty={found =>

@@ -1,5 +1,6 @@
-// The secrets of a namespace.
+// The secrets of the selected namespaces.
 
+import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { localizeMessage } from '../i18n/server';
@@ -9,10 +10,9 @@ import { useNamespaces, useRights } from '../session';
 import { Columns } from '../ui/columns';
 import { Command, CopyButton } from '../ui/copy';
 import { Empty, Loaded } from '../ui/loaded';
-import { NamespaceOptions } from '../ui/namespace';
-import { Colons, Head, Time, useFilters } from '../ui/parts';
-import { useLastNamespace } from './configs';
-import { type Secret, isInUse, useSecrets } from './secrets/api';
+import { NamespaceName, NamespaceOptions } from '../ui/namespace';
+import { Colons, Field, Head, Time, useFilters } from '../ui/parts';
+import { type Secret, isInUse, listSecretsIn } from './secrets/api';
 import { Delete, SetValue, UsedBy } from './secrets/dialogs';
 
 const CREATE_KEY = '(umask 077; rnacos secret new-key > /etc/rnacos/secrets.key)\nexport RNACOS_SECRETS_KEY_FILE=/etc/rnacos/secrets.key';
@@ -20,46 +20,38 @@ const CREATE_KEY = '(umask 077; rnacos secret new-key > /etc/rnacos/secrets.key)
 export function Secrets() {
   const { t } = useTranslation();
   const rights = useRights();
-  const [filter, setFilters] = useFilters();
-  const [last] = useLastNamespace();
-  const [isCreating, setIsCreating] = useState(false);
-  const namespaces = useNamespaces();
-  const permitted = (namespaces.data ?? []).filter(one => rights.listsSecrets(one.namespace));
-  const namespaceId = filter('namespaceId') || ((permitted.find(one => one.namespace === last) ?? permitted[0])?.namespace ?? 'public');
-  const isPermitted = rights.listsSecrets(namespaceId);
-  const query = useSecrets(namespaceId, isPermitted && !namespaces.isPending);
+  const [filter] = useFilters();
+  /** The namespace of the new secret, while its dialog is open. */
+  const [target, setTarget] = useState<string>();
+  const { data: namespaces = [], isPending } = useNamespaces();
+  const selected = filter('namespaceId') ? [filter('namespaceId')] : namespaces.map(one => one.namespace);
+  const listed = selected.filter(id => rights.listsSecrets(id));
+  const writable = listed.filter(id => rights.any('w', 'secret', id));
+  const query = useQuery({ queryKey: ['secrets', listed], queryFn: () => listSecretsIn(listed), enabled: listed.length > 0 });
   return (
     <>
       <Head title={t('Secrets')} about={t('Configs contain only a reference to a secret. Applications with read permission for the secret get its value.')}>
-        {query.data?.hasKey && rights.any('w', 'secret', namespaceId) && (
-          <button type="button" className="button main" onClick={() => setIsCreating(true)}>
+        {query.data?.hasKey && writable.length > 0 && (
+          <button type="button" className="button main" onClick={() => setTarget(writable[0])}>
             {t('New secret')}
           </button>
         )}
       </Head>
-      {permitted.length > 0 && (
-        <div className="bar row">
-          <select aria-label={t('Namespace')} value={namespaceId} onChange={event => setFilters({ namespaceId: event.target.value })}>
-            {!permitted.some(one => one.namespace === namespaceId) && <option>{namespaceId}</option>}
-            <NamespaceOptions of={permitted} />
-          </select>
-        </div>
-      )}
-      {!isPermitted && !namespaces.isPending ? (
+      {listed.length === 0 && !isPending ? (
         <Empty title={t('You have no permission for the secrets of this namespace')} about={t('An administrator can grant it under Access, with the resource type Secrets.')} />
       ) : (
         <Loaded query={query}>
-          {({ secrets, hasKey, warnings }) => (
+          {({ rows, hasKey, warnings }) => (
             <>
               {warnings.map(warning => <div key={warning} className="note warn" role="status"><p>{sentence(localizeMessage(warning))}</p></div>)}
               {!hasKey && <Empty title={t('This node has no encryption key')} about={t('To use secrets, create a key file, copy it to all nodes, and restart each node with this setting.')} />}
               {!hasKey && <Command text={CREATE_KEY} />}
-              {hasKey && secrets.length === 0 && <Empty title={t('No secrets yet')} about={t('Create one here, or convert a password in the config editor.')} />}
-              {secrets.length > 0 && (
+              {hasKey && rows.length === 0 && <Empty title={t('No secrets yet')} about={t('Create one here, or convert a password in the config editor.')} />}
+              {rows.length > 0 && (
                 <div className="scroll">
                   <table>
                     <Columns names={[t('Name'), [t('Version'), 'no-phone'], [t('Last modified'), 'no-phone'], t('Used by'), [t('Actions'), 'hidden']]} />
-                    <tbody>{secrets.map(secret => <Row key={secret.name} namespaceId={namespaceId} secret={secret} />)}</tbody>
+                    <tbody>{rows.map(row => <Row key={`${row.namespaceId} ${row.secret.name}`} {...row} />)}</tbody>
                   </table>
                 </div>
               )}
@@ -67,7 +59,17 @@ export function Secrets() {
           )}
         </Loaded>
       )}
-      {isCreating && <SetValue namespaceId={namespaceId} onClose={() => setIsCreating(false)} />}
+      {target !== undefined && (
+        <SetValue namespaceId={target} onClose={() => setTarget(undefined)}>
+          {writable.length > 1 && (
+            <Field name={t('Target namespace')}>
+              <select value={target} onChange={event => setTarget(event.target.value)}>
+                <NamespaceOptions of={namespaces.filter(one => writable.includes(one.namespace))} />
+              </select>
+            </Field>
+          )}
+        </SetValue>
+      )}
     </>
   );
 }
@@ -81,7 +83,12 @@ function Row({ namespaceId, secret }: { namespaceId: string; secret: Secret }) {
   const props = { namespaceId, secret, onClose: () => setDialog(null) };
   return (
     <tr className="two">
-      <th scope="row"><Colons text={secret.name} dots /></th>
+      <th scope="row">
+        <Colons text={secret.name} dots />
+        <span className="under">
+          <NamespaceName id={namespaceId} />
+        </span>
+      </th>
       <td className="no-phone">
         {secret.version}
         {newest > secret.version && <span className="under">{t('Version {{version}} is not released', { version: newest })}</span>}

@@ -13,6 +13,7 @@ import { Empty, Loaded } from '../ui/loaded';
 import { Cells, Colons, Field, FormDialog, Head, Pager, Tabs, sizeOf, useFilters } from '../ui/parts';
 import { NamespaceName, UnknownNamespace, WriteTarget } from '../ui/namespace';
 import { State } from '../ui/state';
+import { StatusFilter } from '../ui/statusfilter';
 import { TimeOut, secondsOf } from '../ui/timeout';
 import { AffectedCallers, ServiceDependencies } from './service/callers';
 import { Cause, failingSince } from './service/cause';
@@ -21,12 +22,24 @@ import { DnsName } from './service/dns';
 import { WhenLost } from './service/lost';
 import { MetadataField, ServiceSettings, metadataOf } from './service/settings';
 import { servicePath } from './services';
+import { ListLink } from '../ui/listlink';
 
 const PAGE_SIZE = 200;
 
 const placeOf = (one: Instance): string => `${one.site ?? ''} ${one.clusterName}`;
 
 const receivesTraffic = (one: Instance): boolean => one.healthy && one.enabled && one.weight > 0;
+
+/** In the order of the list. */
+const STATUSES = ['unhealthy', 'offline', 'healthy'] as const;
+
+function statusOf(one: Instance): (typeof STATUSES)[number] {
+  if (!one.enabled) return 'offline';
+  return one.healthy ? 'healthy' : 'unhealthy';
+}
+
+/** Exceptions come first. Instances of a remote registry follow those of this cluster. */
+const compare = (one: Instance, other: Instance): number => STATUSES.indexOf(statusOf(one)) - STATUSES.indexOf(statusOf(other)) || placeOf(one).localeCompare(placeOf(other));
 
 const useCanWrite = ({ namespaceId, groupName, serviceName }: ServiceName): boolean => useRights().one('w', 'naming', namespaceId, groupName, serviceName);
 
@@ -55,7 +68,7 @@ export function ServicePage() {
         title={name}
         path={
           <>
-            <Link to="/services">{t('Services')}</Link> / <NamespaceName id={namespaceId} /> / {groupName}
+            <ListLink to="/services">{t('Services')}</ListLink> / <NamespaceName id={namespaceId} /> / {groupName}
           </>
         }
         about={all.length > 0 && t('{{some}} of {{all}} instances receive traffic.', { some: all.filter(receivesTraffic).length, all: all.length })}
@@ -93,12 +106,12 @@ function useIsProtected({ namespaceId, groupName, serviceName }: ServiceName, en
   return !!data?.pageItems.some(one => one.groupName === groupName && one.name === serviceName && one.isProtected);
 }
 
-/** The instances whose address or metadata contains a text, ignoring case, ordered by cluster. */
+/** The instances whose address or metadata contains a text, ignoring case. */
 function useMatching(all: Instance[], typed: string): Instance[] {
   const wanted = useDeferredValue(typed.trim().toLowerCase());
   const rows = useMemo(() => {
     const textOf = (one: Instance): string => [withPort(one), ...Object.entries(one.metadata).map(pair => pair.join('='))].join(' ').toLowerCase();
-    return [...all].sort((one, other) => placeOf(one).localeCompare(placeOf(other))).map(one => ({ one, text: textOf(one) }));
+    return [...all].sort(compare).map(one => ({ one, text: textOf(one) }));
   }, [all]);
   return useMemo(() => rows.filter(row => row.text.includes(wanted)).map(row => row.one), [rows, wanted]);
 }
@@ -112,8 +125,11 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
   const [edited, setEdited] = useState<Instance | null>(null);
   const [taking, setTaking] = useState<Instance[] | null>(null);
   const canWrite = useCanWrite(service);
-  const matching = useMatching(all, typed);
   const [filter, setFilters] = useFilters();
+  const found = useMatching(all, typed);
+  const withStatus = (status: string): Instance[] => found.filter(one => status === '' || statusOf(one) === status);
+  const matching = withStatus(filter('status'));
+  const statusNames = { unhealthy: t('Unhealthy'), offline: t('Offline'), healthy: t('Healthy') };
   const page = Math.max(1, Math.min(Number(filter('page')) || 1, Math.ceil(matching.length / PAGE_SIZE)));
   const shown = matching.slice((page - 1) * PAGE_SIZE, page * PAGE_SIZE);
   const search = (text: string): void => {
@@ -123,8 +139,7 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
   const weights = all.filter(receivesTraffic).reduce((sum, one) => sum + one.weight, 0);
   /** Callers choose by weight. */
   const share = (one: Instance): string => `${receivesTraffic(one) ? Math.round((one.weight / weights) * 100) || '< 1' : 0} %`;
-  // Instances of a remote registry are listed separately, after those of this cluster.
-  const places = [...new Map(shown.map(one => [placeOf(one), { site: one.site ?? '', cluster: one.clusterName }]))].sort(([one], [other]) => (one < other ? -1 : 1));
+  const places = [...new Map(shown.map(one => [placeOf(one), { site: one.site ?? '', cluster: one.clusterName }]))];
   const id = (one: Instance): string => idOf(service, one);
   // Stored as IDs, because the list is refetched while the dialog is open.
   const taken = new Set(taking?.map(id));
@@ -144,6 +159,12 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
         <div className="search">
           <input type="search" value={typed} aria-label={t('Filter instances')} placeholder={t('Address or metadata, such as version=2.8.1')} size={sizeOf(t('Address or metadata, such as version=2.8.1'))} onChange={event => search(event.target.value)} />
         </div>
+        <StatusFilter choices={STATUSES.map(status => ({ status, name: statusNames[status], count: withStatus(status).length }))} />
+        {canWrite && matching.length > 1 && (
+          <button type="button" className="button" onClick={() => setChosen(new Set(matching.map(id)))}>
+            {t('Select all {{count}} matches', { count: matching.length })}
+          </button>
+        )}
       </div>
       <table>
         <caption className="hidden">{t('Instances by cluster')}</caption>
@@ -208,6 +229,9 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
         {selected.length > 0 && (
           <div className="foot on">
             <strong>{t('{{count}} selected', { count: selected.length })}</strong>
+            <button type="button" className="button plain" onClick={() => setChosen(new Set())}>
+              {t('Clear')}
+            </button>
             <span className="grow" />
             <button type="button" className="button" onClick={() => void attempt(() => enable(selected.map(one => ({ ...one, ...service })), true).then(refresh))}>
               {t('Bring online')}

@@ -9,7 +9,6 @@ import { Columns } from '../ui/columns';
 import { Empty, Loaded } from '../ui/loaded';
 import { Cells, Field, FormDialog, Head, Pager, SearchField, Time, useFilters } from '../ui/parts';
 import { NamespaceName, NamespaceOptions } from '../ui/namespace';
-import { NamespaceFilter } from './configs';
 import { text } from '../lib/form';
 import { lostNamed } from '../lib/lost';
 import { useNotes } from '../lib/notes';
@@ -71,7 +70,6 @@ export function Services() {
         <div className="search">
           <SearchField name="instance" label={t('Instance IP address')} />
         </div>
-        <NamespaceFilter kind="naming" />
         <label className="pick">
           <input type="checkbox" checked={params.withInstances} onChange={event => setFilters({ empty: event.target.checked ? 'hidden' : '' })} />
           {t('Only with instances')}
@@ -115,8 +113,8 @@ export function Services() {
                       <td className="no-phone second">
                         <NamespaceName id={one.namespaceId} />
                       </td>
-                      <td className={down ? 'bad nowrap' : 'nowrap'}>
-                        <Cells fine={one.healthy} bad={one.failing} out={one.out} label={healthy} /> {healthy}
+                      <td className={down ? 'bad available' : 'available'}>
+                        <Cells fine={one.healthy} bad={one.failing} out={one.out} label={healthy} /> <span className="nowrap">{healthy}</span>
                         {notes.length > 0 && (
                           <span className="under">
                             {notes.join(punct(', '))}

@@ -3,7 +3,6 @@
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { Link } from 'react-router';
 import type { ConfigName } from '../api';
 import { type Row, STAGES_MAX, canPromote, findStages, guessStages, nameOf } from '../lib/stages';
 import { useNamespaces, useReadable, useRights } from '../session';
@@ -14,6 +13,7 @@ import { Head, Pager, SearchField, filterNow, useFilters } from '../ui/parts';
 import { Promote } from './stages/promote';
 import { KeysOfBrowser } from './stages/differ';
 import { Table } from './stages/table';
+import { ListLink } from '../ui/listlink';
 
 const SIZE = 50;
 
@@ -29,7 +29,7 @@ export function Stages() {
   const toggle = (id: string): void => setFilters({ stages: (stages.includes(id) ? stages.filter(one => one !== id) : [...stages, id]).join(',') || ',', show: '' });
   return (
     <>
-      <Head title={t('Compare namespaces')} path={<Link to="/configs">{t('Configs')}</Link>} about={t('Compare configs across namespaces, and promote them from one to another.')} />
+      <Head title={t('Compare namespaces')} path={<ListLink to="/configs">{t('Configs')}</ListLink>} about={t('Compare configs across namespaces, and promote them from one to another.')} />
       <fieldset className="bar row stages">
         <legend className="hidden">{t('Namespaces, in column order')}</legend>
         {readable.map(({ namespace }) => (

@@ -4,12 +4,14 @@ import { useLayoutEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { clock, short } from '../lib/format';
-import { SLOTS } from '../lib/load';
+import { scaleFor } from '../lib/load';
 import type { Span } from '../lib/span';
 
 export interface LaneOf {
   name: string;
   values: (number | null)[];
+  /** Whether any value above zero is a fault. */
+  countsErrors?: boolean;
 }
 
 export interface Mark {
@@ -21,6 +23,8 @@ export interface Mark {
   to: string;
   isBad: boolean;
 }
+
+const SECONDS_SHOWN_BELOW_MS = 600_000;
 
 /** `marksFor`: returns the marks that fit an axis of the given width. */
 export function Axis({ span, lanes, marksFor, count }: { span: Span; lanes: LaneOf[]; marksFor: (widthPx: number) => Mark[]; count: string }) {
@@ -34,6 +38,7 @@ export function Axis({ span, lanes, marksFor, count }: { span: Span; lanes: Lane
   }, []);
   const marks = widthPx > 0 ? marksFor(widthPx) : [];
   const wide = span.toMs - span.fromMs;
+  const labelOf = (at: Date): string => (wide < SECONDS_SHOWN_BELOW_MS ? `${clock(at)}:${String(at.getSeconds()).padStart(2, '0')}` : clock(at));
   const left = (ms: number): string => `${Math.min(99.5, Math.max(0.5, ((ms - span.fromMs) / wide) * 100))}%`;
   return (
     <div className="lanes">
@@ -57,26 +62,33 @@ export function Axis({ span, lanes, marksFor, count }: { span: Span; lanes: Lane
       </div>
       <div className="axis" aria-hidden="true">
         {[0, 0.25, 0.5, 0.75, 1].map(part => (
-          <span key={part}>{clock(new Date(span.fromMs + part * wide))}</span>
+          <span key={part}>{labelOf(new Date(span.fromMs + part * wide))}</span>
         ))}
       </div>
     </div>
   );
 }
 
-function Lane({ name, values }: LaneOf) {
-  const most = Math.max(1, ...values.map(value => value ?? 0));
-  const place = (value: number, at: number): string => `${(at / (SLOTS - 1)) * 600},${(38 - (value / most) * 34).toFixed(1)}`;
+function Lane({ name, values, countsErrors = false }: LaneOf) {
+  const peak = Math.max(...values.map(value => value ?? 0));
+  const top = scaleFor(peak);
+  const place = (value: number, at: number): string => `${(at / (values.length - 1)) * 600},${(40 - (value / top) * 40).toFixed(1)}`;
   const known = values.flatMap((value, at) => (value === null ? [] : [{ value, at }]));
   const line = known.map(({ value, at }) => place(value, at)).join('L');
   const now = known.at(-1);
   return (
-    <div className="lane">
+    <div className={countsErrors && peak > 0 ? 'lane errors' : 'lane'}>
       <dt>
         {name} <b>{now ? `${short(now.value)} /s` : '–'}</b>
       </dt>
       <dd>
+        <span className="scale" aria-hidden="true">
+          {[top, top / 2, 0].map(value => (
+            <span key={value}>{short(value)}</span>
+          ))}
+        </span>
         <svg viewBox="0 0 600 40" preserveAspectRatio="none" aria-hidden="true">
+          <path className="gridlines" d="M0,0H600M0,20H600M0,40H600" />
           {known.length > 1 && (
             <>
               <path className="area" d={`M${place(0, known[0]!.at)}L${line}L${place(0, now!.at)}Z`} />

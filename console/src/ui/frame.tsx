@@ -4,8 +4,10 @@ import { type ReactNode, Suspense, useEffect, useId, useLayoutEffect, useRef, us
 import { useTranslation } from 'react-i18next';
 import { Link, NavigationType, useLocation, useNavigationType } from 'react-router';
 import { loadRemainingTranslations, setLanguage } from '../i18n';
+import { useFocusFallback } from '../lib/focus';
 import { part } from '../lib/part';
 import { noteOpened } from '../lib/recent';
+import { hasNamespaces, useWithSelection } from '../lib/selection';
 import { choose, useTheme } from '../lib/theme';
 import { useWaiting } from '../lib/waiting';
 import { NoPermissions } from '../pages/outsider';
@@ -17,6 +19,7 @@ import { type Entry, isIn, tabOf, useMenu } from './menu';
 import { EarlyKeys, NO_KEYS } from './palette/early';
 import { Dialog, Tabs } from './parts';
 import { NotifyContext, Notice, useNotice } from './notice';
+import { NamespaceSelector } from './selector';
 import { Warning } from './warnings';
 
 const loadPalette = () => import('./palette');
@@ -44,6 +47,7 @@ export function Frame({ children }: { children: ReactNode }) {
   if (open !== '' && at !== pathNow()) setOpen('');
   useTopOfNewPage(pathname);
   const main = useRef<HTMLElement>(null);
+  useFocusFallback(main);
   const attempts = useAttempts();
   const done = useNotice();
   useEffect(() => {
@@ -68,6 +72,7 @@ export function Frame({ children }: { children: ReactNode }) {
   const [thumb, more] = [entries.slice(0, THUMB), entries.slice(THUMB)];
   const entry = entries.find(one => isIn(one, pathname));
   const tab = tabOf(entry, pathname);
+  const withSelection = useWithSelection();
   const waiting = useWaiting().length;
   /** The number is no part of the name of a link: it describes it. */
   const counted = (some: Entry[]) =>
@@ -78,7 +83,7 @@ export function Frame({ children }: { children: ReactNode }) {
     const { title, mark } = counted([one]);
     return (
       <li key={one.to}>
-        <Link to={one.to} title={title} aria-current={one === entry ? 'page' : undefined} onClick={() => setOpen('')}>
+        <Link to={withSelection(one.to)} title={title} aria-current={one === entry ? 'page' : undefined} onClick={() => setOpen('')}>
           <Icon name={one.icon} />
           {one.name}
           {mark}
@@ -147,11 +152,10 @@ export function Frame({ children }: { children: ReactNode }) {
             <Warning />
             {attempts.failure && <Failure {...attempts} failure={attempts.failure} />}
             {done.told && <Notice key={done.told.text} {...done} told={done.told} />}
-            {entry?.tabs && tab && (
-              <div className="beside-pages">
-                <Tabs label={entry.name} tabs={entry.tabs} current={tab.to} />
-              </div>
-            )}
+            <div className="beside-pages">
+              {hasNamespaces(pathname) && !session.outsider && <NamespaceSelector />}
+              {entry?.tabs && tab && <Tabs label={entry.name} tabs={entry.tabs.map(({ to, name }) => ({ to: withSelection(to), name }))} current={tab.to} />}
+            </div>
             {session.outsider && pathname !== '/settings' ? <NoPermissions user={session.user ?? ''} outsider={session.outsider} /> : children}
           </main>
         </div>

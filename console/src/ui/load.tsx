@@ -48,7 +48,7 @@ export function Load({ span, nodes, happened, to }: { span: Span; nodes: NodeMet
   const lanes = nodes && [
     { name: t('Requests'), values: sums(nodes, ['http', 'grpc'], span.fromMs, wide) },
     { name: t('Pushes'), values: sums(nodes, ['pushes'], span.fromMs, wide) },
-    { name: t('Server errors'), values: sums(nodes, ['errors'], span.fromMs, wide) },
+    { name: t('Server errors'), values: sums(nodes, ['errors'], span.fromMs, wide), countsErrors: true },
   ];
   const notify = (one: ActivityEvent): string => {
     if (one.act) {

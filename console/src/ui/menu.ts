@@ -32,17 +32,17 @@ export function useMenu(): [Entry[], Entry[]] {
   const [configs, services, ai] = [rights.any('r', 'config'), rights.any('r', 'naming'), rights.any('r', 'ai')];
   const secrets = rights.listsSecrets() && { to: '/secrets', name: t('Secrets') };
   const ofConfigs = secrets ? [{ to: '/configs', name: t('Configs') }, secrets] : undefined;
-  const ofServices = [{ to: '/services', name: t('Services') }, { to: '/machines', name: t('Machines') }, ...(isAdministrator ? [{ to: '/clients', name: t('Clients') }] : [])];
   const ofAdministration = [
     { to: '/cluster', name: t('Cluster') },
-    { to: '/backups', name: t('Backups') },
     { to: '/webhooks', name: t('Webhooks') },
     { to: '/migration', name: t('Migration') },
   ];
   const daily: (Entry | false)[] = [
     { to: '/', icon: 'overview', name: t('Overview'), owns: [''] },
     configs ? { to: '/configs', icon: 'configs', name: t('Configs'), owns: ['configs', 'config', 'secrets'], tabs: ofConfigs } : secrets && { ...secrets, icon: 'configs', owns: ['secrets'] },
-    services && { to: '/services', icon: 'services', name: t('Services'), owns: ['services', 'service', 'machines', 'clients', 'client'], tabs: ofServices },
+    services && { to: '/services', icon: 'services', name: t('Services'), owns: ['services', 'service'] },
+    services && { to: '/machines', icon: 'machines', name: t('Machines'), owns: ['machines'] },
+    isAdministrator && { to: '/clients', icon: 'clients', name: t('Clients'), owns: ['clients', 'client'] },
     (configs || ai || secrets) && { to: '/proposals', icon: 'proposals', name: t('Proposals'), owns: ['proposals'] },
     ai && { to: '/ai', icon: 'ai', name: 'AI', owns: ['ai'] },
     { to: '/activity', icon: 'activity', name: t('Activity'), owns: ['activity'] },
@@ -50,6 +50,7 @@ export function useMenu(): [Entry[], Entry[]] {
   const setUp: (Entry | false)[] = [
     { to: '/namespaces', icon: 'namespaces', name: t('Namespaces'), owns: ['namespaces'] },
     isAdministrator && { to: '/access', icon: 'access', name: t('Access'), owns: ['access'] },
+    isAdministrator && { to: '/backups', icon: 'backups', name: t('Backups'), owns: ['backups'] },
     isAdministrator && { to: '/cluster', icon: 'settings', name: t('Administration'), owns: ofAdministration.map(({ to }) => firstOf(to)), tabs: ofAdministration },
   ];
   return [daily.filter(entry => entry !== false), setUp.filter(entry => entry !== false)];

@@ -47,7 +47,7 @@ export function WriteTarget({ ids = [] }: { ids?: readonly string[] }) {
   );
 }
 
-/** The name, after a dot in the colour of the namespace if it has one. The tooltip shows the ID. */
+/** The name, as a label in the color of the namespace if it has one. The tooltip shows the ID. */
 export function NamespaceName({ id }: { id: string }) {
   const name = useNamespaceName()(id);
   const colour = useNamespaceColour(id);

@@ -15,6 +15,7 @@ import { type Act, type Item, useGroups } from './palette/items';
 import { Dialog } from './parts';
 import { TakeOffline } from './offline';
 import { useNotify } from './notice';
+import { useWithSelection } from '../lib/selection';
 
 /** A search begins after such a pause in typing, ms. */
 const PAUSE_MS = 120;
@@ -59,6 +60,7 @@ function TakeOfflineNow({ act, onClose }: { act: Extract<Act, { what: 'out' }>; 
 function Find({ early, onClose, onAct }: { early: Early; onClose: () => void; onAct: (act: Act) => void }) {
   const { t } = useTranslation();
   const go = useNavigate();
+  const withSelection = useWithSelection();
   const { pathname } = useLocation();
   const id = useId();
   const [typed, setTyped] = useState(early.text);
@@ -78,7 +80,7 @@ function Find({ early, onClose, onAct }: { early: Early; onClose: () => void; on
     if (item.act) return onAct(item.act);
     onClose();
     // A phone would open its keyboard.
-    void go(item.to!, { state: matchMedia('(min-width: 720px)').matches ? FOUND : null });
+    void go(withSelection(item.to!), { state: matchMedia('(min-width: 720px)').matches ? FOUND : null });
   };
   useEffect(() => {
     if (hurried === typed && isDone) take(items[0]);

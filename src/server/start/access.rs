@@ -121,6 +121,8 @@ fn log_getting_started(access: &Access, url: &str) {
     // Without authentication, the console does not ask for the setup code.
     if let Some(code) = code.filter(|_| access.needs_first_administrator()) {
         tracing::info!("setup code: {code}");
+        // Browsers do not send the fragment, so the code stays out of the logs of proxies.
+        tracing::info!("setup link: {url}/#/?code={code}");
     }
     tracing::info!("logins:     {console} for the console, {applications} for applications");
 }

@@ -25,7 +25,6 @@ export const registry: Record<string, string> = {
   'the config list from the server exceeds the size limit': '配置列表过长',
   'failed to log in as {}: {}': '{1} 登录失败：{2}',
   'rnacos cluster {} is already syncing with that registry; use --take-over to sync from this cluster instead': 'rnacos 集群 {1} 已在同步该注册中心',
-  'cluster {} has taken over the registry sync, so this cluster has paused it': '集群 {1} 正在同步它，因此本集群暂停',
   'this cluster is already syncing with another registry; finish that sync first': '本集群正在同步另一个注册中心，请先完成',
   'this cluster is not syncing with another registry': '本集群没有同步其他注册中心',
   'the registry sync cannot end until its mirrored instances and sync state are removed': '同步尚未完全结束',
@@ -127,6 +126,5 @@ export const registry: Record<string, string> = {
   'skipped the oldest history versions ({}): the history is too large': '不含最早的 {1} 个版本，它们过大',
   'kept the existing password because you are logged in as this user': '你自己的密码保持不变',
   'kept the existing password of the local user': '此处的密码保持不变',
-  'the password is the same as the username: change it': '密码与用户名相同：请设置新密码',
   'the password is managed by LDAP: Nacos stores the same placeholder password for all LDAP users': '密码由 LDAP 保存：Nacos 为这些用户保存了相同的密码',
 };

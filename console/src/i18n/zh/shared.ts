@@ -85,7 +85,6 @@ export const shared: Record<string, string> = {
   'Reverted.': '已撤销。',
   Administration: '系统管理',
   'Discard and log out': '丢弃并退出',
-  'Go to': '快捷入口',
   'Log out and discard {{count}} drafts?': '退出登录并丢弃 {{count}} 份草稿？',
   'Unpublished drafts are removed from this browser, so that the next user cannot read them.': '尚未发布的内容会从此浏览器中删除，以免被下一位使用者看到。',
   '{{count}} proposals need your attention.': '有 {{count}} 个变更申请待你处理。',

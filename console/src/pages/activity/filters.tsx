@@ -6,8 +6,7 @@ import { ACTION_LABELS, isAdminOnlyAction } from '../../lib/acts';
 import { KINDS, type Kind, type ActivityFilter } from '../../lib/happened';
 import { msOf, partsOf, timeOf } from '../../lib/moments';
 import { RANGES, type Range, type Span } from '../../lib/span';
-import { useReadable, useRights, useSession } from '../../session';
-import { NamespaceOptions } from '../../ui/namespace';
+import { useRights, useSession } from '../../session';
 import { SearchField, useFilters } from '../../ui/parts';
 
 const MINUTE_MS = 60_000;
@@ -36,8 +35,6 @@ export function Filters({ children }: { children: ReactNode }) {
   const { t } = useTranslation();
   const [, setFilters] = useFilters();
   const { about } = useChosen();
-  const readable = useReadable();
-  const { namespaceId = '' } = about;
   return (
     <div className="activity-filters" role="search">
       <div className="bar row">
@@ -47,12 +44,6 @@ export function Filters({ children }: { children: ReactNode }) {
         <div className="search">
           <SearchField name="user" label={t('User')} />
         </div>
-        <select aria-label={t('Namespace')} value={namespaceId} onChange={event => setFilters({ namespaceId: event.target.value })}>
-          <option value="">{t('All namespaces')}</option>
-          {/* The activity of a namespace outlives it. */}
-          {namespaceId !== '' && !readable.some(one => one.namespace === namespaceId) && <option>{namespaceId}</option>}
-          <NamespaceOptions of={readable} />
-        </select>
         <KindSelect />
         <label className="pick">
           <input type="checkbox" checked={about.emergency ?? false} onChange={event => setFilters({ emergency: event.target.checked ? 'true' : '' })} />

@@ -7,10 +7,10 @@ import { Link, useNavigate } from 'react-router';
 import { AI_KINDS, type AiKind, aiListPath, aiPath, findAi } from '../../lib/ai';
 import { text } from '../../lib/form';
 import { FOUND } from '../../lib/paths';
-import { useReadable, useRights } from '../../session';
+import { useRights } from '../../session';
 import { Columns } from '../../ui/columns';
 import { Empty, Loaded } from '../../ui/loaded';
-import { NamespaceName, NamespaceOptions } from '../../ui/namespace';
+import { NamespaceName } from '../../ui/namespace';
 import { Field, FormDialog, Head, Pager, SearchField, Tabs, useFilters } from '../../ui/parts';
 import { NewServer } from './newserver';
 import { NamespaceField, useKindsName } from './parts';
@@ -20,14 +20,12 @@ const SIZE = 50;
 
 export function List({ kind }: { kind: AiKind }) {
   const { t } = useTranslation();
-  const [filter, setFilters] = useFilters();
-  const readable = useReadable('ai');
+  const [filter] = useFilters();
   const rights = useRights();
   const kindsName = useKindsName();
   const [adds, setAdds] = useState(false);
   const [name, pageNo] = [filter('name'), filter('page') || 1];
-  // A link may name a namespace that is closed to this user.
-  const namespaceId = rights.any('r', 'ai', filter('namespaceId')) ? filter('namespaceId') : '';
+  const namespaceId = filter('namespaceId');
   const query = useQuery({
     queryKey: ['ai', 'list', kind, namespaceId, name, pageNo],
     queryFn: () => findAi({ kind, namespaceId: namespaceId || undefined, name: name || undefined, pageNo, pageSize: SIZE }),
@@ -54,10 +52,6 @@ export function List({ kind }: { kind: AiKind }) {
         <div className="search">
           <SearchField name="name" label={t('Name')} />
         </div>
-        <select aria-label={t('Namespace')} value={namespaceId} onChange={event => setFilters({ namespaceId: event.target.value })}>
-          <option value="">{t('All namespaces')}</option>
-          <NamespaceOptions of={readable} />
-        </select>
       </div>
       <Loaded query={query} empty={found => found.totalCount === 0 && <Nothing kind={kind} name={name} namespaceId={namespaceId} canAdd={canAdd} />}>
         {found => (

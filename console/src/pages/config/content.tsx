@@ -153,7 +153,7 @@ function Draft({ name, published, gray, addition }: DraftProps) {
   const publishing = usePublishing({ name, source, gray, writing, isReviewing: review, onReview: setReview });
   const { theirs, newer, isMarked, dialog } = publishing;
   const checked = useChecked(publishing.syntax, text);
-  const formatting = useFormat(fields.type, writing);
+  const formatting = useFormat(publishing.syntax, writing);
   const attempt = useAttempt();
   /** The side that was chosen to resolve conflicts. */
   const [taken, setTaken] = useState<'mine' | 'theirs' | null>(null);
@@ -254,7 +254,7 @@ function Draft({ name, published, gray, addition }: DraftProps) {
                   <option key={one}>{one}</option>
                 ))}
               </select>
-              {canFormat(fields.type) && (
+              {canFormat(publishing.syntax) && (
                 <button type="button" className="button" disabled={text.trim() === '' || checked.issue !== null || formatting.isDone} onClick={() => void attempt(formatting.run)}>
                   {t('Format')}
                 </button>
@@ -331,6 +331,7 @@ function Draft({ name, published, gray, addition }: DraftProps) {
 
 /** Formats the content in a worker; nothing is published meanwhile. */
 function useFormat(type: string, writing: DraftState) {
+  const { t } = useTranslation();
   const [isBusy, setIsBusy] = useState(false);
   const [last, setLast] = useState<string | null>(null);
   const run = async (): Promise<void> => {
@@ -338,8 +339,9 @@ function useFormat(type: string, writing: DraftState) {
     setIsBusy(true);
     try {
       const formatted = await format(type, before);
+      if (formatted === null) throw new Error(t('This content cannot be formatted safely, for example because it is JSON with comments.'));
       // Preserve input typed in the meantime.
-      if (formatted === null || writing.now() !== before) return;
+      if (writing.now() !== before) return;
       setLast(formatted);
       if (formatted !== before) writing.write(formatted);
     } catch (error) {
@@ -413,7 +415,7 @@ function Side({ name, published, gray, writing, publishing, checked, isFormattin
             </Field>
             <div className="two-fields">
               <Field name={t('Tags')} help={t('Up to five, separated by commas.')}>
-                <input value={fields.tags} onChange={event => setField('tags', event.target.value)} />
+                <input value={fields.tags} onChange={event => setField('tags', event.target.value.replaceAll('，', ','))} />
               </Field>
               <Field name={t('Application')}>
                 <input value={fields.application} maxLength={128} onChange={event => setField('application', event.target.value)} />

@@ -155,7 +155,7 @@ function Compared({ name, published, older, newer, isAlone, isOnly, isOfMistake,
   const versions = isEqual && newer === NOW ? [] : [before.data, newer === NOW ? undefined : after.data].filter(one => one !== undefined);
   const isProposed = (row: HistoryRow): boolean => (isOneChange ? row === before.data : versions.length === 1 && !isOfMistake);
   const actionOf = (row: HistoryRow): string => {
-    const time = exact(row.modifyTime, i18n.language);
+    const time = `#${row.id} (${exact(row.modifyTime, i18n.language)})`;
     if (!published.config) return t('Restore version from {{time}}…', { time });
     if (!isOneChange || row !== before.data) return t('Roll back to {{time}}…', { time });
     return newer === NOW ? t('Revert this change: roll back to {{time}}…', { time }) : t('Revert this and all later changes: roll back to {{time}}…', { time });

@@ -11,7 +11,8 @@ import { useRefresh } from '../../session';
 import { useAttempt } from '../../ui/attempt';
 import { Columns } from '../../ui/columns';
 import { Empty, Loaded } from '../../ui/loaded';
-import { Cells, Time } from '../../ui/parts';
+import { Cells, Time, useFilters } from '../../ui/parts';
+import { StatusFilter } from '../../ui/statusfilter';
 import { useNotify } from '../../ui/notice';
 import { useGrayScope } from '../../ui/grayscope';
 import { UnreachableNodes } from '../clients/silent';
@@ -53,8 +54,16 @@ function All({ name, published, found, atMs }: { name: ConfigName; published: Pu
   const { listening, current, clients, silent } = found;
   const counted = listening === 0 ? t('No listeners') : t('{{current}} of {{all}} listeners are up to date', { current, all: listening });
   const isGray = published.grayVersions.length > 0;
-  const late = clients.filter(one => !one.isCurrent);
-  const upToDate = clients.filter(one => one.isCurrent);
+  const [filter] = useFilters();
+  const choices = [
+    { status: 'outdated', name: t('Not up to date'), count: listening - current, matches: (one: Listener) => !one.isCurrent },
+    { status: 'gray', name: t('In a gray release'), count: found.onVariant ?? 0, matches: (one: Listener) => Boolean(one.variant) },
+    { status: 'current', name: t('Up to date'), count: current, matches: (one: Listener) => one.isCurrent },
+  ];
+  const chosen = choices.find(({ status }) => status === filter('status'));
+  const shown = chosen ? clients.filter(chosen.matches) : clients;
+  const late = shown.filter(one => !one.isCurrent);
+  const upToDate = shown.filter(one => one.isCurrent);
   return (
     <>
       {published.grayVersions.map(one => (
@@ -70,6 +79,12 @@ function All({ name, published, found, atMs }: { name: ConfigName; published: Pu
         </>
       )}
       <UnreachableNodes ids={silent} />
+      {(listening > 1 || chosen) && (
+        <div className="bar">
+          <StatusFilter choices={choices} />
+        </div>
+      )}
+      {chosen && shown.length === 0 && <Empty title={t('No matching listeners')} />}
       {late.length > 0 && <Late name={name} published={published} late={late} count={listening - current} atMs={atMs} />}
       {(late.length > 0 || isGray) && upToDate.length > 0 && (
         <div className="section">

@@ -92,6 +92,7 @@ export function Versions({ found, published, now, same, pair: [chosen, compared]
                 <td className="n">
                   <Time ms={one.modifyTime} isExact />
                   <span className="under">#{one.id}</span>
+                  {Boolean(one.release) && <span className="under">{t('release {{number}}', { number: one.release })}</span>}
                 </td>
               </>,
             ),

@@ -3,6 +3,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { type ReactNode, Suspense, useId, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
+import { useNavigate } from 'react-router';
 import { type ConfigHit, type Namespace, ApiError, postJson, upload } from '../../api';
 import { localizeMessage } from '../../i18n/server';
 import { AI_GROUPS } from '../../lib/ai';
@@ -13,13 +14,13 @@ import { part } from '../../lib/part';
 import { nameOf, newest } from '../../lib/published';
 import { inList, punct } from '../../lib/punctuation';
 import { type Released, type Version, changeOf, isApprovalText, isDeniedListenersText } from '../../lib/release';
+import { inNamespace } from '../../lib/selection';
 import { useNamespaces, useRights } from '../../session';
 import { Loaded } from '../../ui/loaded';
 import { NamespaceOptions, useNamespaceName } from '../../ui/namespace';
 import { Field, FormDialog, useFilters } from '../../ui/parts';
 import { Release, type ReleaseProps } from '../../ui/release';
 import { Preview } from '../../ui/release/preview';
-import { FromNacos } from '../import/link';
 import { RenamedClone } from './renamed';
 
 const Promote = part(() => import('../stages/promote'), 'Promote');
@@ -137,11 +138,11 @@ function Outcome({ done, planned, incoming }: { done: Transferred; planned: bool
     return incoming && (item.message === 'overwrite' || item.message === 'propose') && <Overwritten item={item} incoming={incoming} />;
   };
   const lists = [
-    { title: t('To be written'), items: named(done.plannedData, action => actions[action]), after: diffAt },
     { title: t('With syntax errors'), items: named(done.warnData) },
     { title: t('Skipped'), items: named(done.skipData) },
     { title: planned ? t('Will be rejected') : t('Failed'), items: named(done.failData) },
     { title: t('Unrecognized entries'), items: (done.unrecognizedData ?? []).map(one => one.itemName) },
+    { title: t('To be written'), items: named(done.plannedData, action => actions[action]), after: diffAt },
   ];
   return (
     <div role="status" className="stack">
@@ -174,14 +175,25 @@ function Outcome({ done, planned, incoming }: { done: Transferred; planned: bool
   );
 }
 
+interface TransferProps extends ReleaseProps<Transferred> {
+  send: NonNullable<ReleaseProps<Transferred>['send']>;
+  incoming?: Incoming;
+  /** The page that opens after the configs are written. */
+  nextPath?: string;
+}
+
 /** The release dialog for an import or clone. Failed configs are listed afterwards. */
-function Transfer({ send, incoming, onClose, ...rest }: ReleaseProps<Transferred> & { incoming?: Incoming } & Required<Pick<ReleaseProps<Transferred>, 'send'>>) {
+function Transfer({ send, incoming, nextPath, onClose, ...rest }: TransferProps) {
   const { t } = useTranslation();
   const [left, setLeft] = useState<Transferred | null>(null);
   const failed = useRef<Transferred | null>(null);
+  const go = useNavigate();
+  const goOn = async (): Promise<void> => {
+    if (nextPath) await go(nextPath);
+  };
   if (left) {
     return (
-      <FormDialog title={rest.title} action={t('Close')} isDone onClose={onClose} onDo={() => Promise.resolve()}>
+      <FormDialog title={rest.title} action={t('Close')} isDone onClose={() => void goOn().then(onClose)} onDo={() => Promise.resolve()}>
         <Outcome done={left} planned={false} />
       </FormDialog>
     );
@@ -192,18 +204,24 @@ function Transfer({ send, incoming, onClose, ...rest }: ReleaseProps<Transferred
       send={route => send(route).then(unlessRuled)}
       preview={dry => <Outcome done={dry} planned incoming={incoming} />}
       hasDeniedListeners={dry => Boolean(dry.failData?.some(one => isDeniedListenersText(one.message ?? '')))}
-      onDone={({ answer, isProposed }) => (failed.current = !isProposed && answer.failData ? answer : null)}
+      onDone={async ({ answer, isProposed }) => {
+        if (isProposed) return;
+        if (answer.failData) failed.current = answer;
+        else await goOn();
+      }}
       onClose={() => (failed.current ? setLeft(failed.current) : onClose())}
     />
   );
 }
 
-export function Import({ onClose }: { onClose: () => void }) {
+/** Imports a zip file. Without `zip`, the dialog asks for one. */
+export function Import({ zip, onClose }: { zip?: File; onClose: () => void }) {
   const { t } = useTranslation();
   const { own, first = '' } = useWritable(true);
   const [chosen, setGoal] = useState<Goal>();
   /** `turn` distinguishes files with the same name. */
-  const [{ file, turn }, setFile] = useState<{ file?: File; turn: number }>({ turn: 0 });
+  const [{ file, turn }, setFile] = useState<{ file?: File; turn: number }>({ file: zip, turn: 0 });
+  const isDump = file !== undefined && /\.sql$/i.test(file.name);
   const goal = chosen ?? { namespaceId: first, policy: 'SKIP' };
   const place = useNamespaceName();
   const { mayDiffer } = useNamespaceSettings()(goal.namespaceId);
@@ -215,16 +233,20 @@ export function Import({ onClose }: { onClose: () => void }) {
       namespaces={[goal.namespaceId]}
       asked={[turn, goal]}
       incoming={goal.policy === 'OVERWRITE' ? { namespaceId: goal.namespaceId, read: ({ group, dataId }) => configIn(file!, group, dataId) } : undefined}
-      isReady={file !== undefined && goal.namespaceId !== ''}
+      nextPath={inNamespace('/configs', goal.namespaceId)}
+      isReady={file !== undefined && !isDump && goal.namespaceId !== ''}
       done={({ succCount: count }) => t('Imported {{count}} configs into {{place}}.', { count, place: place(goal.namespaceId) })}
       onClose={onClose}
     >
-      <Field name={t('Zip file')} help={t('An export from Nacos, r-nacos or rnacos.')}>
-        <input type="file" accept=".zip" required onChange={event => setFile({ file: event.target.files?.[0], turn: turn + 1 })} />
-      </Field>
+      {zip ? (
+        <p className="mono">{zip.name}</p>
+      ) : (
+        <Field name={t('Zip file')} help={t('An export from Nacos, r-nacos or rnacos.')} error={isDump ? t('Only an administrator can import an SQL dump.') : undefined}>
+          <input type="file" accept=".zip" required onChange={event => setFile({ file: event.target.files?.[0], turn: turn + 1 })} />
+        </Field>
+      )}
       <GoalFields label={t('Target namespace')} among={own} goal={goal} onChange={setGoal} />
       {goal.policy === 'OVERWRITE' && mayDiffer.length > 0 && <p className="warn">{t('An import also overwrites environment-specific keys: {{keys}}', { keys: inList(mayDiffer) })}</p>}
-      <FromNacos isLine />
     </Transfer>
   );
 }

@@ -17,10 +17,10 @@ import { FOLLOW } from './status';
 const TAKEN = /is already syncing with that registry/;
 
 /** With `now`, the form edits the running sync. */
-export function SyncForm({ now, onDone }: { now?: Status; onDone?: () => void }) {
+export function SyncForm({ now, takeOver = false, onDone }: { now?: Status; takeOver?: boolean; onDone?: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
-  const [typed, setTyped] = useState({ url: now?.url ?? '', user: now?.user ?? '', password: '', configs: now?.decides ?? 'theirs', namespaces: now?.namespaces.join(', ') ?? '', takeOver: false, decrypt: now?.decrypts ?? false });
+  const [typed, setTyped] = useState({ url: now?.url ?? '', user: now?.user ?? '', password: '', configs: now?.decides ?? 'theirs', namespaces: now?.namespaces.join(', ') ?? '', takeOver, decrypt: now?.decrypts ?? false });
   const [busy, setBusy] = useState(false);
   const [said, setSaid] = useState('');
   const [plan, setPlan] = useState<Plan | null>(null);
@@ -33,8 +33,9 @@ export function SyncForm({ now, onDone }: { now?: Status; onDone?: () => void })
   const change = (change: Partial<typeof typed>): void => setTyped({ ...typed, ...change });
   const submit = (event: FormEvent): void => {
     event.preventDefault();
-    // Sync with this registry is already running.
-    if (now) void begin();
+    // Other namespaces and a takeover start with a first sync, whose writes need a review.
+    const hasSameScope = typed.namespaces === now?.namespaces.join(', ') && !typed.takeOver;
+    if (hasSameScope || now?.isReadOnly) void begin();
     else void send<Plan>(`${FOLLOW}/plan`, setPlan);
   };
   /** Errors are shown beside their fields. */
@@ -71,7 +72,7 @@ export function SyncForm({ now, onDone }: { now?: Status; onDone?: () => void })
           {t('Store encrypted configs in plain text')}
         </label>
       )}
-      {(isTaken || typed.takeOver) && (
+      {!takeOver && (isTaken || typed.takeOver) && (
         <div className="stack" role="alert">
           <p>{t('Another rnacos cluster already syncs with that registry. Only one cluster can do so at a time.')}</p>
           <label className="pick">

@@ -4,6 +4,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { get, put } from '../../api';
+import { localizeMessage } from '../../i18n/server';
 import { inList } from '../../lib/punctuation';
 import { useRefresh } from '../../session';
 import { FormDialog } from '../../ui/parts';
@@ -16,6 +17,7 @@ interface Details {
   ours: boolean;
   theirs: boolean;
   differences: string[];
+  reason?: string;
 }
 
 export function Undecided({ registry, items }: { registry: string; items: string[] }) {
@@ -36,13 +38,14 @@ export function Undecided({ registry, items }: { registry: string; items: string
         <h2>{t('Undecided items')}</h2>
       </div>
       <p className="pad second" style={{ paddingBlock: 0 }}>
-        {t('It is unknown which side changed these items. They are not synced until you choose a version.')}
+        {t('These items are not synced until you choose a version.')}
       </p>
       <ul className="names">
         {items.map(item => (
           <li key={item}>
             <span>
               {item} <span className="second">{describe(data?.find(one => one.item === item))}</span>
+              <span className="under">{localizeMessage(data?.find(one => one.item === item)?.reason ?? '')}</span>
             </span>
             <span className="row">
               {SIDES.map(keep => (
@@ -57,8 +60,22 @@ export function Undecided({ registry, items }: { registry: string; items: string
       {choice && (
         <FormDialog title={choice.item} action={labels[choice.keep]} danger onClose={() => setChoice(null)} onDo={resolve}>
           <p className="second">{t('The other version is overwritten or deleted. The content of a config remains in its history.')}</p>
+          <Versions item={choice.item} />
         </FormDialog>
       )}
     </>
   );
+}
+
+/** Shows nothing to a user who may not read the versions. */
+function Versions({ item }: { item: string }) {
+  const { t } = useTranslation();
+  const { data } = useQuery({ queryKey: ['undecided-versions', item], queryFn: () => get<Record<'ours' | 'theirs', string | null>>(`${FOLLOW}/versions`, { item }), retry: false });
+  if (!data) return null;
+  return SIDES.map(side => (
+    <details key={side}>
+      <summary>{side === 'ours' ? t('Local version') : t('Remote version')}</summary>
+      <pre style={{ whiteSpace: 'pre-wrap' }}>{data[side] ?? (side === 'ours' ? t('missing locally') : t('missing remotely'))}</pre>
+    </details>
+  ));
 }

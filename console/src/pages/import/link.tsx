@@ -2,20 +2,17 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { useSession } from '../../session';
 
-/** A button or text link to the import page, for users with permission. */
-export function FromNacos({ isLine }: { isLine?: boolean }) {
+/** Location state that opens the import with its file field. */
+export const FROM_FILE = 'from-file';
+
+/** A link to the import, for users with permission. */
+export function FromNacos({ isMain = false }: { isMain?: boolean }) {
   const { t } = useTranslation();
   const session = useSession();
   if (!session.isAdministrator) return null;
-  const link = (
-    <Link className={isLine ? undefined : 'button'} to="/migration">
+  return (
+    <Link className={isMain ? 'button main' : 'button'} to="/migration">
       {t('Import from Nacos')}
     </Link>
-  );
-  if (!isLine) return link;
-  return (
-    <p className="second">
-      {t('From a running server:')} {link}
-    </p>
   );
 }

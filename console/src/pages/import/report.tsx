@@ -43,6 +43,7 @@ export function Progress({ job }: { job: Job }) {
 
 export function Report({ job }: { job: Job }) {
   const { t } = useTranslation();
+  const refresh = useRefresh();
   const { dryRun, counts, items = [], leftOut = [], onlyInTarget = [], notices = [], brokenOff, differing } = job.report;
   const rows = (outcome: Outcome): Row[] => items.filter(one => one.outcome === outcome).map(one => ({ what: one.item, why: one.why }));
   const done = [
@@ -56,6 +57,8 @@ export function Report({ job }: { job: Job }) {
     { title: t('Not imported'), count: job.leftOut, rows: leftOut },
     { title: t('Only in this cluster'), count: onlyInTarget.length, rows: onlyInTarget },
   ].filter(list => list.count > 0);
+  const passwords = notices.find(notice => notice.topic === 'publicPasswords');
+  const otherNotices = notices.filter(notice => notice !== passwords);
   const isEmpty = done.length + complaints.length === 0;
   return (
     <section className="stack" aria-label={t('Report')}>
@@ -64,14 +67,19 @@ export function Report({ job }: { job: Job }) {
         <Time ms={job.endedMs} />
         {dryRun && <> · {t('Nothing was written.')}</>}
       </p>
+      {passwords && (
+        <div className="note bad" role="alert">
+          <p>
+            <strong>{localizeMessage(passwords.text)}</strong>
+            <br />
+            {inList(passwords.names.map(localizeMessage))}
+          </p>
+        </div>
+      )}
       {job.state === 'cancelled' && <Warning text={t('The import was canceled. Imported items are kept, and a new import continues from there.')} />}
       {brokenOff && <Warning text={`${t('The import was interrupted. A new import continues from there.')} ${localizeMessage(brokenOff)}`} />}
       {isEmpty && !brokenOff && <p>{t('The source contains no data.')}</p>}
-      {differing && job.configs > 0 && <Comparison job={job} differing={differing} />}
-      {notices.length > 0 && <Notices notices={notices} />}
-      {done.map(list => (
-        <List key={list.title} {...list} />
-      ))}
+      {otherNotices.length > 0 && <Notices notices={otherNotices} />}
       {complaints.map(list => (
         <List key={list.title} {...list} isOpen />
       ))}
@@ -80,6 +88,17 @@ export function Report({ job }: { job: Job }) {
           <p>{t('Create the users that were not imported, with new passwords. Then import again to assign their roles.')}</p>
           <Link className="button" to="/access">
             {t('Open users')}
+          </Link>
+        </div>
+      )}
+      {differing && job.configs > 0 && <Comparison job={job} differing={differing} />}
+      {done.map(list => (
+        <List key={list.title} {...list} />
+      ))}
+      {!dryRun && job.configs > 0 && (
+        <div className="row">
+          <Link className="button main" to="/configs" onClick={() => void refresh()}>
+            {t('Open the imported configs')}
           </Link>
         </div>
       )}

@@ -139,10 +139,25 @@ export function Connect({ config, isEmpty, onHide }: { config?: ConfigName; isEm
   const { install, code } = LANGUAGES[chosen]!;
   return (
     <>
+      {isEmpty && (
+        <>
+          <div className="section">
+            <h2>{t('Start with your data')}</h2>
+          </div>
+          <div className="bar row further">
+            <p className="second">{session.isAdministrator ? t('Import an SQL dump, a zip file or a running server. You see a preview first.') : t('Create a config, or import a zip file.')}</p>
+            <span className="grow" />
+            <Link className="button" to="/configs">
+              {t('Open configs')}
+            </Link>
+            <FromNacos isMain />
+          </div>
+        </>
+      )}
       <div className="section">
         <h2>{t('Connect your first application')}</h2>
         <div className="row">
-          <FromNacos />
+          {!isEmpty && <FromNacos />}
           <button type="button" className="button plain" onClick={onHide}>
             {t('Hide')}
           </button>
@@ -161,14 +176,7 @@ export function Connect({ config, isEmpty, onHide }: { config?: ConfigName; isEm
       </div>
       {install && <Command text={install} />}
       <Command text={code(address, { ...(config ?? { ...FIRST_CONFIG, namespaceId }), exists: config !== undefined })} />
-      <p className="pad second" style={{ paddingTop: 0 }}>
-        {session.loginsRequired && <>{t('Client authentication is enabled: add a username and password.')} </>}
-        {isEmpty && (
-          <>
-            {t('Or start with your data:')} <Link to="/configs">{t('create a config or import a zip file from Nacos')}</Link>
-          </>
-        )}
-      </p>
+      {session.loginsRequired && <p className="bar second further">{t('Client authentication is enabled: add a username and password.')}</p>}
     </>
   );
 }

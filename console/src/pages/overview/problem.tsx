@@ -1,4 +1,4 @@
-// The card of one problem. Everything in it belongs to its subject, so that two problems cannot be mixed up.
+// The entry of one problem. Everything in it belongs to its subject, so that two problems cannot be mixed up.
 
 import { type ReactNode, useId } from 'react';
 
@@ -18,7 +18,7 @@ export function Problem({ title, isWarning = false, facts, actions, children }: 
     <article className={isWarning ? 'problem is-warning' : 'problem'} aria-labelledby={id}>
       <div className="row">
         <div className="grow">
-          <h2 id={id}>{title}</h2>
+          <h3 id={id}>{title}</h3>
           {facts && <p className="second">{facts}</p>}
         </div>
         {actions}

@@ -21,6 +21,7 @@ import { Notes } from './notes';
 import { Revise } from './revise';
 import { Rules } from './rules';
 import { Side } from './side';
+import { ListLink } from '../../ui/listlink';
 
 const find = async (id: string): Promise<Proposal | null> => (/^\d+$/.test(id) && (await get<Proposal[]>(PROPOSALS, { id })).find(one => String(one.id) === id)) || null;
 
@@ -35,7 +36,7 @@ export function ProposalPage() {
   if (query.data) return <One key={`${id}/${readings}`} proposal={query.data} onReadAgain={readAgain} />;
   return (
     <>
-      <Head title={t('Proposal {{number}}', { number: id })} path={<Link to="/proposals">{t('Proposals')}</Link>} />
+      <Head title={t('Proposal {{number}}', { number: id })} path={<ListLink to="/proposals">{t('Proposals')}</ListLink>} />
       <Loaded query={query}>{() => <Empty title={t('Proposal not found')} about={t('It was closed long ago, or you do not have access to its configs.')} />}</Loaded>
     </>
   );
@@ -88,7 +89,7 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
     <>
       <Head
         title={titleOf(proposal)}
-        path={<Link to="/proposals">{t('Proposals')}</Link>}
+        path={<ListLink to="/proposals">{t('Proposals')}</ListLink>}
         about={
           <>
             <ProposalState proposal={proposal} /> {t('Proposal {{number}} by {{user}}', { number: id, user: author || t('another user') })}

@@ -29,6 +29,21 @@ const listSecrets = (namespaceId: string) => get<{ secrets: Secret[]; hasKey: bo
 
 export const useSecrets = (namespaceId: string, enabled = true) => useQuery({ queryKey: ['secrets', namespaceId], queryFn: () => listSecrets(namespaceId), enabled });
 
+interface SecretsOfNamespaces {
+  rows: { namespaceId: string; secret: Secret }[];
+  hasKey: boolean;
+  warnings: string[];
+}
+
+export async function listSecretsIn(namespaceIds: string[]): Promise<SecretsOfNamespaces> {
+  const lists = await Promise.all(namespaceIds.map(async namespaceId => ({ namespaceId, ...(await listSecrets(namespaceId)) })));
+  return {
+    rows: lists.flatMap(({ namespaceId, secrets }) => secrets.map(secret => ({ namespaceId, secret }))),
+    hasKey: lists.every(list => list.hasKey),
+    warnings: [...new Set(lists.flatMap(list => list.warnings))],
+  };
+}
+
 export const setSecret = (value: NewValue, options: Partial<ReleaseOptions> = {}): Promise<Released> => postJson(SECRETS, options, value);
 
 /** The server would add a version to an existing secret, so the name is checked first. */

@@ -1,6 +1,6 @@
 // Dialogs that create a secret, set its value and delete it. A value is only in memory, and only while its dialog is open.
 
-import { type ClipboardEvent, useState } from 'react';
+import { type ClipboardEvent, type ReactNode, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { configPath } from '../../lib/paths';
@@ -42,7 +42,7 @@ export function NameField({ suggestion }: { suggestion?: string }) {
 }
 
 /** Without `secret`, creates one. A new value of a secret that configs use is a release. */
-export function SetValue({ namespaceId, secret, onClose }: Omit<Props, 'secret'> & { secret?: Secret }) {
+export function SetValue({ namespaceId, secret, children, onClose }: Omit<Props, 'secret'> & { secret?: Secret; children?: ReactNode }) {
   const { t } = useTranslation();
   const [refresh, notify] = [useRefresh(), useNotify()];
   const [value, setValue] = useState('');
@@ -76,6 +76,7 @@ export function SetValue({ namespaceId, secret, onClose }: Omit<Props, 'secret'>
   }
   return (
     <FormDialog title={title} action={needsRelease ? t('Continue') : t('Save secret')} onClose={onClose} onDo={submit}>
+      {children}
       {!secret && <NameField />}
       <Field name={t('Value')} error={error} help={t('It is never shown again. It is inserted into configs unchanged, so include any escapes that their format needs.')}>
         <input name="value" type="password" required autoFocus={Boolean(secret)} autoComplete="new-password" onPaste={rejectLineBreaks} onInput={() => setError('')} />

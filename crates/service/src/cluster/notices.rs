@@ -213,7 +213,7 @@ impl Notices {
         for peer in peers.iter().filter(|peer| peer.has_old_token) {
             add(format!(
                 "node {} still uses the old cluster token: set RNACOS_CLUSTER_TOKEN=NEW,OLD on it and restart it \
-                 (docs/operations/cluster-token.md)",
+                 (docs/operations/cluster.md)",
                 peer.id
             ));
         }
@@ -221,7 +221,7 @@ impl Notices {
             add(
                 "this node also accepts the old cluster token, because RNACOS_CLUSTER_TOKEN lists more than one: \
                  once all nodes use the new token, set only that one and restart the node \
-                 (docs/operations/cluster-token.md)"
+                 (docs/operations/cluster.md)"
                     .to_owned(),
             );
         }

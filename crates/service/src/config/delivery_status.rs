@@ -89,6 +89,12 @@ impl DeliveryStatus {
     }
 }
 
+/// Puts outdated listeners first, and then those of a gray version, so that a truncated list still has them.
+fn sort_exceptions_first(clients: &mut [ListeningClient]) {
+    clients.sort_unstable();
+    clients.sort_by_key(|client| (client.is_current, client.variant.is_empty()));
+}
+
 impl ConfigListenerReports {
     /// The listeners of a config on all nodes, with their self-reported details. Lists at most `first` of them,
     /// outdated ones first.
@@ -160,7 +166,7 @@ impl ConfigListenerReports {
             }
             all.found.clients.extend(there.clients);
         }
-        all.found.clients.sort_unstable();
+        sort_exceptions_first(&mut all.found.clients);
         all
     }
 
@@ -186,7 +192,7 @@ impl ConfigListenerReports {
                 }
             })
             .collect();
-        clients.sort_unstable();
+        sort_exceptions_first(&mut clients);
         DeliveryStatus {
             listening: clients.len(),
             current: clients.iter().filter(|client| client.is_current).count(),

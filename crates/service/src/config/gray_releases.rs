@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde::Serialize;
 
@@ -117,6 +118,18 @@ impl Configs {
 }
 
 impl ConfigListenerReports {
+    /// A publish ends the long polls of a config, and HTTP listeners cannot be counted until they poll again.
+    async fn wait_for_long_polls(&self, key: &ConfigKey) {
+        const REPOLL_MS: u64 = 500;
+        let Some(stable) = self.state.get(key) else {
+            return;
+        };
+        let age_ms = engine::clock::wall_ms().abs_diff(stable.modified_ms);
+        if age_ms < REPOLL_MS {
+            tokio::time::sleep(Duration::from_millis(REPOLL_MS - age_ms)).await;
+        }
+    }
+
     /// Computes the rule that starts or expands a gray release. Changes nothing.
     ///
     /// # Errors
@@ -128,6 +141,7 @@ impl ConfigListenerReports {
                 "the percentage must be between 1 and 100".to_owned(),
             ));
         }
+        self.wait_for_long_polls(key).await;
         let query = PeerQuery::GrayCandidates {
             namespace: key.namespace().to_owned(),
             group: key.group().to_owned(),

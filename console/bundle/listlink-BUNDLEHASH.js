@@ -1,0 +1,1 @@
+import{Link as e,require_jsx_runtime as t,useWithSelection as n}from"./index-BUNDLEHASH.js";var r=t();function i({to:t,children:i}){let a=n();return r.jsx(e,{to:a(t),children:i})}export{i as ListLink};

@@ -1,0 +1,44 @@
+// The selected namespace. The URL of a list carries it, and links pass it on to the next list.
+
+import { useEffect } from 'react';
+import { useLocation } from 'react-router';
+import { useNamespaces, useSession } from '../session';
+
+const NAMESPACED_LISTS = /^\/(configs(\/deleted)?|secrets|services|proposals|activity|ai(\/[^/?]+)?)$/;
+
+/** Whether the page at a path is filtered by the selected namespace. */
+export const hasNamespaces = (path: string): boolean => NAMESPACED_LISTS.test(path);
+
+/** An empty ID stands for all namespaces. */
+export const inNamespace = (path: string, namespaceId: string): string => (namespaceId === '' ? path : `${path}?namespaceId=${encodeURIComponent(namespaceId)}`);
+
+/** Each tab has its own selection. A new tab starts with the latest one. */
+function remember(key: string, namespaceId: string): void {
+  try {
+    sessionStorage.setItem(key, namespaceId);
+    localStorage.setItem(key, namespaceId);
+  } catch {
+    // The storage is full, so links from other pages lead to an earlier selection.
+  }
+}
+
+function useSelectedNamespace(): string {
+  const { cluster, user } = useSession();
+  const { pathname, search } = useLocation();
+  const { data: namespaces = [] } = useNamespaces();
+  const key = `namespace:${cluster}:${user ?? ''}`;
+  const inUrl = hasNamespaces(pathname) ? (new URLSearchParams(search).get('namespaceId') ?? '') : null;
+  useEffect(() => {
+    if (inUrl !== null) remember(key, inUrl);
+  }, [key, inUrl]);
+  if (inUrl !== null) return inUrl;
+
+  const remembered = sessionStorage.getItem(key) ?? localStorage.getItem(key) ?? '';
+  return namespaces.some(one => one.namespace === remembered) ? remembered : '';
+}
+
+/** Returns a function that adds the selected namespace to the path of a list. */
+export function useWithSelection(): (path: string) => string {
+  const selected = useSelectedNamespace();
+  return path => (hasNamespaces(path) ? inNamespace(path, selected) : path);
+}

@@ -1,0 +1,97 @@
+// One tile for each part of the system, with its size, its state and a link.
+
+import { useTranslation } from 'react-i18next';
+import { Link } from 'react-router';
+import type { ConfigHit, Member, Page } from '../../api';
+import { moment, short } from '../../lib/format';
+import { hasProblem, isFailed } from '../../lib/nodes';
+import { Icon, type IconName } from '../../ui/icons';
+import { type Found, emptiedOf } from './lost';
+
+interface Status {
+  level: 'good' | 'warn' | 'bad' | 'none';
+  text: string;
+}
+
+interface TileProps {
+  name: string;
+  icon: IconName;
+  to: string;
+  /** Undefined while it is unknown, as is `status`. */
+  count: number | undefined;
+  status: Status | undefined;
+}
+
+function Tile({ name, icon, to, count, status }: TileProps) {
+  const { t } = useTranslation();
+  return (
+    <li>
+      <Link to={to} className={`tile is-${status?.level ?? 'none'}`}>
+        <span className="row second">
+          <Icon name={icon} />
+          {name}
+        </span>
+        <b>{count === undefined ? '–' : short(count)}</b>
+        <span className="tile-status">{status?.text ?? t('No data')}</span>
+      </Link>
+    </li>
+  );
+}
+
+export function NodesTile({ members }: { members: Member[] | undefined }) {
+  const { t } = useTranslation();
+  const statusOf = (all: Member[]): Status => {
+    const failed = all.filter(isFailed).length;
+    if (failed > 0) return { level: 'bad', text: t('{{number}} unavailable', { number: failed }) };
+    const troubled = all.filter(hasProblem).length;
+    if (troubled > 0) return { level: 'warn', text: t('{{number}} with problems', { number: troubled }) };
+    return { level: 'good', text: t('All healthy') };
+  };
+  return <Tile name={t('Nodes')} icon="machines" to="/cluster" count={members?.length} status={members && statusOf(members)} />;
+}
+
+export function ServicesTile({ found }: { found: Found | undefined }) {
+  const { t } = useTranslation();
+  const lost = found?.lostCount ?? 0;
+  const troubled = lost + (found?.troubled ?? 0);
+  const statusOf = (known: Found): Status => {
+    if (troubled > 0) return { level: 'bad', text: t('{{number}} with problems', { number: troubled }) };
+    const emptied = emptiedOf(known).length;
+    if (emptied > 0) return { level: 'warn', text: t('{{number}} without instances', { number: emptied }) };
+    return known.totalCount > 0 ? { level: 'good', text: t('All healthy') } : { level: 'none', text: t('None yet') };
+  };
+  return <Tile name={t('Services')} icon="services" to={troubled > 0 ? '/services?state=troubled' : '/services'} count={found && found.totalCount + lost} status={found && statusOf(found)} />;
+}
+
+export function InstancesTile({ found }: { found: Found | undefined }) {
+  const { t } = useTranslation();
+  const unhealthy = found?.pageItems.reduce((sum, service) => sum + service.failing, 0) ?? 0;
+  const statusOf = ({ troubled, pageItems, out, instances }: Found): Status => {
+    // Only the first services with problems are loaded.
+    if (unhealthy > 0 && troubled > pageItems.length) return { level: 'bad', text: t('At least {{number}} unhealthy', { number: unhealthy }) };
+    if (unhealthy > 0) return { level: 'bad', text: t('{{count}} unhealthy', { count: unhealthy }) };
+    if (out > 0) return { level: 'warn', text: t('{{count}} offline', { count: out }) };
+    return instances > 0 ? { level: 'good', text: t('All healthy') } : { level: 'none', text: t('None yet') };
+  };
+  const status = found && statusOf(found);
+  const paths = { bad: '/services?state=troubled', warn: '/machines?state=out', good: '/services', none: '/services' };
+  return <Tile name={t('Instances')} icon="namespaces" to={paths[status?.level ?? 'none']} count={found?.instances} status={status} />;
+}
+
+export function ConfigsTile({ found, lacksLeader }: { found: Page<ConfigHit> | undefined; lacksLeader: boolean }) {
+  const { t, i18n } = useTranslation();
+  const statusOf = ({ pageItems: [newest] }: Page<ConfigHit>): Status =>
+    newest ? { level: 'good', text: t('Last change {{time}}', { time: moment(newest.modifiedMs, i18n.language) }) } : { level: 'none', text: t('None yet') };
+  const status: Status | undefined = lacksLeader ? { level: 'bad', text: t('Cannot be changed') } : found && statusOf(found);
+  return <Tile name={t('Configs')} icon="configs" to="/configs" count={found?.totalCount} status={status} />;
+}
+
+export function ClientsTile({ members }: { members: Member[] | undefined }) {
+  const { t } = useTranslation();
+  const count = members?.reduce((sum, member) => sum + member.clients, 0);
+  const statusOf = (all: Member[]): Status => {
+    if (all.some(member => !member.isReachable)) return { level: 'warn', text: t('On reachable nodes') };
+    return count ? { level: 'good', text: t('Connected over gRPC') } : { level: 'none', text: t('No gRPC connections') };
+  };
+  return <Tile name={t('Clients')} icon="clients" to="/clients" count={count} status={members && statusOf(members)} />;
+}

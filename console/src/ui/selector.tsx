@@ -1,0 +1,30 @@
+import { useId } from 'react';
+import { useTranslation } from 'react-i18next';
+import { useNamespaces, useReadable, useRights } from '../session';
+import { NamespaceOptions, useNamespaceColour, useNamespaceName } from './namespace';
+import { useFilters } from './parts';
+
+/** Selects the namespace of every list. */
+export function NamespaceSelector() {
+  const { t } = useTranslation();
+  const id = useId();
+  const [filter, setFilters] = useFilters();
+  const rights = useRights();
+  const readable = useReadable();
+  const { data: all = [] } = useNamespaces();
+  const offered = all.filter(one => readable.includes(one) || rights.listsSecrets(one.namespace));
+  const selected = filter('namespaceId');
+  const nameOf = useNamespaceName();
+  const colour = useNamespaceColour(selected);
+  return (
+    <div className="namespace-selector">
+      <label htmlFor={id}>{t('Namespace')}</label>
+      <select id={id} className={colour && `coloured ${colour}`} value={selected} onChange={event => setFilters({ namespaceId: event.target.value })}>
+        <option value="">{t('All namespaces')}</option>
+        <NamespaceOptions of={offered} />
+        {/* A link can name a namespace that was deleted or is not readable. */}
+        {selected !== '' && !offered.some(one => one.namespace === selected) && <option value={selected}>{nameOf(selected)}</option>}
+      </select>
+    </div>
+  );
+}
