@@ -25,7 +25,7 @@ use proto::nacos::remote::{
 use proto::nacos::{self, Message as _, Payload, SUCCESS, Text, config, naming, remote};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpSocket, TcpStream};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep};
 
 use crate::ports::GRPC_OFFSET;
@@ -72,6 +72,8 @@ pub struct ClientOptions {
     /// Whether the client acknowledges compressed instance lists without decompressing them. The push handler
     /// is then not called.
     pub skips_decompression: bool,
+    /// Whether the client keeps the last pushed list for [`SdkClient::last_list`].
+    pub keeps_last_list: bool,
 }
 
 impl ClientOptions {
@@ -81,6 +83,7 @@ impl ClientOptions {
         module: "config",
         offers_gzip: false,
         skips_decompression: false,
+        keeps_last_list: false,
     };
 
     /// A generic naming client that triggers no SDK-specific server behaviour.
@@ -95,6 +98,7 @@ impl ClientOptions {
         module: "naming",
         offers_gzip: true,
         skips_decompression: false,
+        keeps_last_list: false,
     };
 
     /// The config client of the Java SDK.
@@ -114,6 +118,8 @@ struct ConnectionState {
     lists: AtomicU64,
     /// Bytes received on the bidirectional stream.
     pushed_bytes: AtomicU64,
+    /// The last pushed instance list, and when it arrived.
+    last_list: watch::Sender<Option<(Instant, Frame)>>,
 }
 
 impl ConnectionState {
@@ -323,6 +329,14 @@ impl SdkClient {
         )
     }
 
+    /// Decodes the last pushed instance list, and returns it with the time of its arrival.
+    pub fn last_list(&self) -> Result<Option<(Instant, Payload)>, CallError> {
+        let Some((arrived, frame)) = self.progress.last_list.borrow().clone() else {
+            return Ok(None);
+        };
+        Ok(Some((arrived, decode_payload(frame, self.options)?)))
+    }
+
     async fn send_connection_setup(&mut self, stream: Uri, on_push: PushHandler) -> Result<(), CallError> {
         let (response, mut out) = self.start_request(stream).await?;
         let setup = ConnectionSetupRequest {
@@ -527,6 +541,7 @@ async fn handle_pushes(
             .fetch_add(chunk.len() as u64, Ordering::Relaxed);
         decoder.push(chunk);
         while let Some(frame) = decoder.next_frame().map_err(invalid_response_error)? {
+            let kept = manner.keeps_last_list.then(|| (Instant::now(), frame.clone()));
             let (answer, is_list) = if frame.compressed && manner.skips_decompression {
                 (Some(ack_for_compressed_push(&frame)?), true)
             } else {
@@ -537,6 +552,9 @@ async fn handle_pushes(
                     push.type_name() == naming::NotifySubscriberRequest::TYPE,
                 )
             };
+            if is_list && kept.is_some() {
+                progress.last_list.send_replace(kept);
+            }
             progress.lists.fetch_add(u64::from(is_list), Ordering::Relaxed);
             if let Some(answer) = answer {
                 out.send_data(answer, false)?;
@@ -569,9 +587,11 @@ fn ack_for_push(push: &Payload) -> Option<Bytes> {
     }
 }
 
-/// Returns the request ID if it is the first field, as it is in messages from servers.
+/// Returns the request ID if only empty headers precede it, as in messages from servers.
 fn leading_request_id(json: &[u8]) -> Option<&str> {
-    let id = json.strip_prefix(b"{\"requestId\":\"")?;
+    let fields = json.strip_prefix(b"{")?;
+    let fields = fields.strip_prefix(b"\"headers\":{},").unwrap_or(fields);
+    let id = fields.strip_prefix(b"\"requestId\":\"")?;
     let end = id.iter().position(|byte| *byte == b'"')?;
     let id = std::str::from_utf8(id.get(..end)?).ok()?;
     (!id.contains('\\')).then_some(id)

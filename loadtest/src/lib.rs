@@ -40,6 +40,7 @@ pub mod delay_proxy;
 pub mod dns;
 pub mod doc_commands;
 pub mod fanout;
+pub mod fleet;
 pub mod follow;
 pub mod footprint;
 pub mod frames;

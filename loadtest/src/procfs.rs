@@ -68,6 +68,15 @@ pub fn anonymous_rss_bytes(pids: &[u32]) -> io::Result<u64> {
     pids.iter().map(of).sum()
 }
 
+/// Number of threads of several processes.
+pub fn thread_count(pids: &[u32]) -> io::Result<u64> {
+    let of = |pid: &u32| {
+        let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
+        parse_named_number(&status, "Threads:").ok_or_else(|| unreadable_file_error("status"))
+    };
+    pids.iter().map(of).sum()
+}
+
 /// CPU time of a process's live threads, by thread name. Threads whose names differ only by a numeric suffix are
 /// summed.
 pub fn cpu_by_thread_name(pid: u32) -> io::Result<BTreeMap<String, Duration>> {

@@ -1,11 +1,12 @@
 //! Measures the published benchmarks, and writes them to the documentation.
 //!
-//! `servers` starts the compared servers. `operations`, `applications`, `push`, `memory` and `replication` measure them
+//! `servers` starts the compared servers. `operations`, `applications`, `push`, `fleet`, `memory` and `replication` measure them
 //! in alternating rounds, and record one sample per round in `results`. `tables` renders the samples, and `pages`
 //! updates the files.
 
 mod applications;
 mod environment;
+mod fleet;
 mod memory;
 mod operations;
 mod options;
@@ -81,6 +82,8 @@ async fn measure_section(
         Section::Operations => operations::measure(options, servers, Topology::SingleNode).await,
         Section::Applications => applications::measure(options, servers, Topology::SingleNode).await,
         Section::Push => push::measure(options, servers).await,
+        Section::ConfigChange => fleet::measure_config_change(options, servers).await,
+        Section::Redeployment => fleet::measure_redeployment(options, servers).await,
         Section::Memory => memory::measure(options, servers).await,
         Section::Production => operations::measure(options, servers, Topology::Production).await,
         Section::Replication => replication::measure(options).await,

@@ -70,7 +70,7 @@ impl FanoutTarget for ServiceFanoutTarget {
 }
 
 /// Reads the change sequence number from the instance metadata in a push.
-fn pushed_change_number(push: &Payload) -> Option<u32> {
+pub(crate) fn pushed_change_number(push: &Payload) -> Option<u32> {
     if push.type_name() != NotifySubscriberRequest::TYPE {
         return None;
     }

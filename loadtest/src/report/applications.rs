@@ -53,13 +53,8 @@ pub(super) async fn measure(
                 results.record(&table, server, round, sample);
             }
             let total = |count: fn(&PhaseResults) -> u64| phases.iter().map(count).sum();
-            results.add_note_if_nonzero(server, round, "rejected requests", total(|phase| phase.refusals));
-            results.add_note_if_nonzero(
-                server,
-                round,
-                "incomplete lists",
-                total(|phase| phase.short_lists),
-            );
+            results.count_errors(server, "rejected requests", total(|phase| phase.refusals));
+            results.count_errors(server, "incomplete lists", total(|phase| phase.short_lists));
             if phases.iter().any(|phase| phase.right_after_s.is_none()) {
                 let note = format!(
                     "still had stale lists at the timeout in round {}, and ran no more rounds",

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::results::{SectionResults, Server};
 use super::servers::{Servers, Topology};
+use super::tables::with_thousands_separators;
 use super::{ReportOptions, progress};
 use crate::peers::RunningServer;
 use crate::procfs::wait_until_idle;
@@ -71,9 +72,8 @@ pub(super) async fn measure(
                 continue;
             };
             progress(measured.summary_line());
-            results.add_note_if_nonzero(
+            results.count_errors(
                 server,
-                round,
                 &format!("failed requests ({label})"),
                 measured.errors.total(),
             );
@@ -91,8 +91,54 @@ pub(super) async fn measure(
                 wait_until_idle(&running.pids(), CLEANUP_TIMEOUT).await?;
             }
         }
+        if topology == Topology::SingleNode {
+            measure_at_fixed_rate(options, servers, &mut results, work, label).await?;
+        }
+    }
+    if topology == Topology::Production {
+        results.make_relative("CPU per operation, relative to default settings");
     }
     Ok(results)
+}
+
+/// Measures the CPU time of the main operations at a rate that every server sustains.
+async fn measure_at_fixed_rate(
+    options: &ReportOptions,
+    servers: &mut Servers,
+    results: &mut SectionResults,
+    work: Workload,
+    label: &str,
+) -> anyhow::Result<()> {
+    let rate = match work {
+        Workload::Write => 200,
+        Workload::Read | Workload::Register => 2_000,
+        _ => return Ok(()),
+    };
+    let label = format!("{label}, {} per second", with_thousands_separators(rate));
+    for (round, server) in servers.measurement_order(Topology::SingleNode, options.rounds) {
+        let running = servers.start_or_resume(Topology::SingleNode, server).await?;
+        let plan = LoadPlan {
+            rate: Some(rate as f64),
+            keys: 100,
+            ..load_plan(running, work, options.seconds, options.rounds + round)
+        };
+        let outcome = run(plan).await;
+        if let Some(measured) = results.ok_or_note_failure(server, round, &label, outcome) {
+            progress(measured.summary_line());
+            results.count_errors(
+                server,
+                &format!("failed requests ({label})"),
+                measured.errors.total(),
+            );
+            results.record(
+                "CPU per operation at a fixed rate",
+                server,
+                round,
+                (&label, "µs", measured.server_cpu_us_per_op),
+            );
+        }
+    }
+    Ok(())
 }
 
 /// Runs a workload until its throughput is steady. Returns false if that takes longer than `limit`.

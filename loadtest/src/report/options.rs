@@ -73,6 +73,12 @@ pub struct ReportOptions {
     /// Number of pushed changes in a round.
     #[arg(long, default_value_t = 4, value_parser = count_parser())]
     pub(super) push_changes: usize,
+    /// Number of listeners of the config that changes for a whole fleet.
+    #[arg(long, default_value_t = 10_000, value_parser = count_parser())]
+    pub(super) fleet_listeners: usize,
+    /// Number of instances of the redeployed service. It has a tenth as many subscribers.
+    #[arg(long, default_value_t = 5_000, value_parser = count_parser())]
+    pub(super) fleet_instances: usize,
     /// Number of configs, instances and listeners whose memory is measured.
     #[arg(long, default_value_t = 50_000, value_parser = count_parser())]
     pub(super) memory_items: usize,

@@ -38,13 +38,11 @@ pub(super) async fn measure(
                 continue;
             };
             progress(&measured);
-            results.add_note_if_nonzero(
-                server,
-                round,
-                &format!("missing pushes ({event})"),
-                measured.missing,
-            );
-            for (quantile, micros) in [("p50", measured.told_us.p50), ("p99", measured.told_us.p99)] {
+            results.count_errors(server, &format!("missing pushes ({event})"), measured.missing);
+            for (quantile, micros) in [
+                ("median client", measured.told_us.p50),
+                ("last client", measured.last_us.p50),
+            ] {
                 let millis = (measured.missing == 0).then_some(micros as f64 / 1e3);
                 results.record(
                     &table,

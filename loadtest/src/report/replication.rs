@@ -46,12 +46,7 @@ pub(super) async fn measure(options: &ReportOptions) -> anyhow::Result<SectionRe
             ] {
                 results.record(&column, Server::Rnacos, round, sample);
             }
-            results.add_note_if_nonzero(
-                Server::Rnacos,
-                round,
-                "failed requests",
-                one.errors + three.errors,
-            );
+            results.count_errors(Server::Rnacos, "failed requests", one.errors + three.errors);
         }
     }
     Ok(results)

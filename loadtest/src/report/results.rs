@@ -24,6 +24,8 @@ pub(super) enum Section {
     Operations,
     Applications,
     Push,
+    ConfigChange,
+    Redeployment,
     Memory,
     Production,
     Replication,
@@ -160,10 +162,33 @@ impl SectionResults {
         self.notes.push((server, text));
     }
 
-    /// Adds a note that reports `count` for this server and round, unless `count` is zero.
-    pub(super) fn add_note_if_nonzero(&mut self, server: Server, round: usize, what: &str, count: u64) {
-        if count > 0 {
-            self.add_note(server, format!("had {what} in round {}: {count}", round + 1));
+    /// Adds `count` errors of one kind to the server's total over all rounds.
+    pub(super) fn count_errors(&mut self, server: Server, what: &str, count: u64) {
+        if count == 0 {
+            return;
+        }
+        let prefix = format!("had {what}: ");
+        let earlier = self
+            .notes
+            .extract_if(.., |(noted, text)| *noted == server && text.starts_with(&prefix));
+        let earlier: u64 = earlier
+            .filter_map(|(_, text)| text.strip_prefix(&prefix)?.parse::<u64>().ok())
+            .sum();
+        self.add_note(server, format!("{prefix}{}", earlier + count));
+    }
+
+    /// Replaces each sample by its ratio to that of plain rnacos in the same round, whose figures another section has.
+    pub(super) fn make_relative(&mut self, table: &str) {
+        for row in &mut self.rows {
+            let plain = row.samples.remove(&Server::Rnacos).unwrap_or_default();
+            for (round, value) in row.samples.values_mut().flatten() {
+                let reference = plain.get(round).copied().flatten();
+                *value = value
+                    .zip(reference)
+                    .map(|(value, reference)| 100.0 * value / reference);
+            }
+            table.clone_into(&mut row.table);
+            "%".clone_into(&mut row.unit);
         }
     }
 
