@@ -29,6 +29,7 @@ mod network;
 mod node;
 mod oversized_services;
 mod record_file;
+mod rendering;
 mod response_cache;
 mod responses;
 mod watermark;
@@ -41,7 +42,8 @@ pub use node::{
     RegistryEventCallback,
 };
 pub use oversized_services::OVERSIZED_LIST_BYTES;
-pub use response_cache::{CLIENT_CACHE_TTL_MS, ResponseFormat, instance_id};
+pub use rendering::{CLIENT_CACHE_TTL_MS, ResponseFormat, instance_id};
+pub use response_cache::{RenderJob, ResponseLookup};
 
 #[cfg(test)]
 mod tests;

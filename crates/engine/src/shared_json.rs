@@ -196,7 +196,7 @@ fn append_stored_blocks(out: &mut Vec<u8>, bytes: &[u8]) {
 
 /// Runs CPU-bound work on this many bytes without delaying other tasks. Also returns `None` if the process is stopping;
 /// callers then continue without the result.
-async fn run_cpu_bound<T: Send + 'static>(
+pub(crate) async fn run_cpu_bound<T: Send + 'static>(
     bytes: usize,
     work: impl FnOnce() -> Option<T> + Send + 'static,
 ) -> Option<T> {

@@ -139,15 +139,12 @@ impl Call {
         ClientPermissions::for_client(self.gateway.access_control(), &self.client)
     }
 
-    /// Compresses JSON for [`Call::response_with_field`] if the client accepts gzip. Returns false if no compression
-    /// was needed.
-    pub(super) async fn compress(&self, json: &SharedJson) -> bool {
-        let is_needed = self.accepts_gzip && json.needs_compression();
-        if is_needed {
+    /// Compresses JSON for [`Call::response_with_field`] if the client accepts gzip.
+    pub(super) async fn compress(&self, json: &SharedJson) {
+        if self.accepts_gzip && json.needs_compression() {
             // Boxed to keep the future small, because few responses are compressed.
             Box::pin(json.compress()).await;
         }
-        is_needed
     }
 
     /// A successful response with one additional field, whose JSON is already encoded.

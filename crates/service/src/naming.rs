@@ -31,10 +31,12 @@ use crate::base::caller::Caller;
 use domain::model::{Endpoint, NamespaceId, ServiceKey, validate};
 use domain::naming::{Filter, HEARTBEAT_INTERVAL_MS, Instance, InstanceKind, Metadata, Registry};
 use domain::state::Reader;
+pub use engine::discovery::ResponseLookup;
 use engine::discovery::{Discovery, InstanceOperation, OperationKind, OperationResult, Readiness};
 pub use engine::discovery::{ResponseFormat, instance_id};
 use engine::error::{Error, NamingRejection, Result};
 use engine::settings::{self, HealthChecks};
+use engine::shared_json::SharedJson;
 
 /// The name of a service as sent by a client.
 #[derive(Clone, Copy, Debug, Default)]
@@ -453,9 +455,19 @@ impl ServiceRegistry {
     ///
     /// # Errors
     /// This node has not loaded all instances yet. The query can safely be retried.
-    pub fn query(&self, service: &ServiceKey, filter: &Filter, form: ResponseFormat) -> Result<Bytes> {
+    pub fn query(
+        &self,
+        service: &ServiceKey,
+        filter: &Filter,
+        form: ResponseFormat,
+    ) -> Result<ResponseLookup> {
         self.check_service_readable(service)?;
         Ok(self.discovery.query(service, filter, form))
+    }
+
+    /// Waits for the JSON of a list that `query` has returned. A large list is shared, not copied.
+    pub async fn render(&self, list: ResponseLookup) -> SharedJson {
+        self.discovery.render(list).await
     }
 
     /// `ip:port_healthy` for every instance of a service.

@@ -128,7 +128,8 @@ impl Services {
             .registry
             .query(&key, &filter, ResponseFormat::Http)
             .ok()?;
-        String::from_utf8(list.into()).ok()
+        let json = self.naming.registry.render(list).await;
+        String::from_utf8(json.into_bytes().into()).ok()
     }
 
     pub(crate) async fn serve_relayed_config(&self, read: RelayedConfigRead) -> Option<RelayedConfig> {

@@ -103,10 +103,5 @@ pub(crate) async fn watch_members(handle: Handle, discovery: Arc<Discovery>) {
 
 /// Notifies subscribers of changed services.
 pub(crate) async fn push_to_subscribers(push: Arc<NamingPush>, discovery: Arc<Discovery>) {
-    let render = |service: &ServiceKey, filter: &Filter, agent: &str| {
-        discovery
-            .query_shared_json(service, filter, ResponseFormat::for_grpc_client(agent))
-            .size_bytes()
-    };
-    push.run(render).await;
+    push.run(|service| discovery.begin_push(service)).await;
 }

@@ -139,8 +139,8 @@ fn queue_drains_and_stays_short_during_flood() {
         } else {
             REQUEST_SERVICE_TIME
         };
-        now = now + takes;
-        worked = worked + takes;
+        now += takes;
+        worked += takes;
         let verdict = (!has_waited).then(|| gate.admit_request(&read_request(1), now));
         ready.push(Reverse(match verdict {
             Some(AdmissionDecision::Wait(wait, _)) => (now + wait, true),

@@ -114,8 +114,6 @@ pub struct Discovery {
     /// Streams to peers; set once the cluster is running.
     hub: OnceLock<Links>,
     pub(super) forwards: PendingForwards,
-    /// Serializes the rendering of large instance lists, which takes milliseconds each.
-    pub(super) slow_render_lock: Mutex<()>,
     /// True once reads can be served. It stays true unless the registry has to restart.
     ready: AtomicBool,
     /// False while an operator has disabled the expiry of instances without heartbeats.
@@ -300,7 +298,6 @@ impl Discovery {
             ticked_ms: AtomicU64::new(CLOCK_START_MS),
             hub: OnceLock::new(),
             forwards: PendingForwards::default(),
-            slow_render_lock: Mutex::default(),
             ready: AtomicBool::new(false),
             expiry_enabled: AtomicBool::new(true),
             in_use_recorded: AtomicBool::new(expects_clients),

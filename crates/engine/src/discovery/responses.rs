@@ -1,12 +1,10 @@
 //! Instance list responses for queries and subscribers. Only a cache miss needs the registry lock, to copy the
 //! instances. Rendering takes milliseconds for a large service and is done without the lock, so that it delays only its
-//! own reader.
-
-use bytes::Bytes;
-use tokio::runtime::{Handle, RuntimeFlavor};
+//! own readers.
 
 use super::node::{Discovery, DiscoveryState};
-use super::response_cache::{RenderJob, ResponseFormat, ResponseLookup, empty_response};
+use super::rendering::{ResponseFormat, empty_response};
+use super::response_cache::{Freshness, RenderJob, ResponseLookup};
 use crate::shared_json::SharedJson;
 use domain::distro::CLOCK_START_MS;
 use domain::model::ServiceKey;
@@ -25,42 +23,38 @@ impl DiscoveryState {
             .map(|(content, _)| content)
     }
 
-    /// Returns the cached response or the job to render it.
+    /// Returns the timestamp of a version, and its response or the job to render it.
     fn find_response(
         &mut self,
         now_ms: u64,
         service: &ServiceKey,
         filter: &Filter,
         form: ResponseFormat,
-    ) -> ResponseLookup {
+        freshness: Freshness,
+    ) -> (Option<Timestamp>, ResponseLookup) {
         if seeded::is_enabled(Bug::EmptyAtOnce) && now_ms < CLOCK_START_MS + INJECTED_EMPTY_INSTANCE_LIST_MS {
-            ResponseLookup::Ready(empty_response(&self.registry, service, filter, form))
-        } else {
-            self.response_cache
-                .find(&self.registry, now_ms, service, filter, form)
+            let json = empty_response(&self.registry, service, filter, form);
+            return (self.content_timestamp(service), ResponseLookup::Ready(json));
         }
+        self.response_cache
+            .find(&self.registry, now_ms, service, filter, form, freshness)
     }
 }
 
 impl Discovery {
     /// Returns the response to a query, in the JSON format of nacos-protocol.md, "Service JSON". Cached bytes
     /// are returned while the service is unchanged.
-    pub fn query(&self, service: &ServiceKey, filter: &Filter, form: ResponseFormat) -> Bytes {
-        self.query_shared_json(service, filter, form).into_bytes()
-    }
-
-    /// Like [`Discovery::query`], without copying a large list for gRPC.
-    pub fn query_shared_json(
-        &self,
-        service: &ServiceKey,
-        filter: &Filter,
-        form: ResponseFormat,
-    ) -> SharedJson {
-        if let Some((_, json)) = self.cached_responses.find_current(service, filter, form) {
-            return json;
+    pub fn query(&self, service: &ServiceKey, filter: &Filter, form: ResponseFormat) -> ResponseLookup {
+        if let Some((_, json)) =
+            self.cached_responses
+                .find_rendered(service, filter, form, Freshness::Current)
+        {
+            return ResponseLookup::Ready(json);
         }
-        let found = self.lock().find_response(self.now_ms(), service, filter, form);
-        self.get_or_render(found)
+        let (_, found) = self
+            .lock()
+            .find_response(self.now_ms(), service, filter, form, Freshness::Current);
+        self.render_if_quick(found)
     }
 
     /// Returns the first response to a new subscriber, and the logical timestamp of the state that it reflects;
@@ -71,52 +65,63 @@ impl Discovery {
         service: &ServiceKey,
         filter: &Filter,
         form: ResponseFormat,
-    ) -> (Option<Timestamp>, SharedJson) {
+    ) -> (Option<Timestamp>, ResponseLookup) {
         let (state, found) = {
             let mut shared = self.lock();
             let now_ms = self.now_ms();
             shared.registry.raise_timestamp(now_ms, service);
-            (
-                shared.content_timestamp(service),
-                shared.find_response(now_ms, service, filter, form),
-            )
+            shared.find_response(now_ms, service, filter, form, Freshness::Current)
         };
-        (state, self.get_or_render(found))
+        (state, self.render_if_quick(found))
     }
 
-    /// Returns the instance list for a subscriber whose last list had the logical timestamp `known`; `None` if the
-    /// service has not changed since.
+    /// Makes the following pushes of a service contain all its changes so far. Returns the size of its previous list, or
+    /// 0 if that is unknown.
+    pub fn begin_push(&self, service: &ServiceKey) -> usize {
+        self.lock().response_cache.begin_push(service)
+    }
+
+    /// Returns the instance list for a subscriber whose last list had the logical timestamp `known`; `None` if there is
+    /// no newer one to push. The list may lack changes since [`Discovery::begin_push`], which cause another push.
     pub fn response_if_changed(
         &self,
         service: &ServiceKey,
         filter: &Filter,
         form: ResponseFormat,
         known: Timestamp,
-    ) -> Option<(Timestamp, SharedJson)> {
-        if known != Timestamp::default()
+    ) -> Option<(Timestamp, ResponseLookup)> {
+        let is_first = known == Timestamp::default();
+        let freshness = if is_first {
+            Freshness::Current
+        } else {
+            Freshness::SincePush
+        };
+        if !is_first
             && !seeded::is_enabled(Bug::PushedEmpty)
-            && let Some((state, json)) = self.cached_responses.find_current(service, filter, form)
+            && let Some((state, json)) = self
+                .cached_responses
+                .find_rendered(service, filter, form, freshness)
         {
-            return (state != known).then_some((state, json));
+            return (state != known).then_some((state, ResponseLookup::Ready(json)));
         }
         let (state, found) = {
             let mut shared = self.lock();
-            let state = shared.content_timestamp(service);
-            if state == Some(known) {
+            let current = shared.content_timestamp(service);
+            if current == Some(known) {
                 return None;
             }
-            if known == Timestamp::default() {
+            if is_first {
                 // This node has sent the subscriber nothing yet, but another node may have sent it a higher timestamp,
                 // so raise the local one.
                 shared.registry.raise_timestamp(self.now_ms(), service);
             }
             if seeded::is_enabled(Bug::PushedEmpty) {
                 let json = empty_response(&shared.registry, service, filter, form);
-                return Some((state.unwrap_or_default(), json));
+                return Some((current.unwrap_or_default(), ResponseLookup::Ready(json)));
             }
-            (state, shared.find_response(self.now_ms(), service, filter, form))
+            shared.find_response(self.now_ms(), service, filter, form, freshness)
         };
-        Some((state.unwrap_or_default(), self.get_or_render(found)))
+        (state != Some(known)).then(|| (state.unwrap_or_default(), self.render_if_quick(found)))
     }
 
     /// Services whose instance lists are at least [`super::OVERSIZED_LIST_BYTES`], with their sizes. A size is only
@@ -125,45 +130,34 @@ impl Discovery {
         self.lock().response_cache.oversized.list_sizes()
     }
 
-    /// Returns the response, rendering it without the lock if necessary. Two concurrent callers may both render it.
-    fn get_or_render(&self, found: ResponseLookup) -> SharedJson {
-        let job = match found {
+    /// Returns the JSON of a response. Only a large list that is not rendered yet makes the caller wait.
+    ///
+    /// # Cancel safety
+    /// If the future is dropped, the next reader completes the work.
+    pub async fn render(&self, response: ResponseLookup) -> SharedJson {
+        let job = match response {
             ResponseLookup::Ready(json) => return json,
             ResponseLookup::Job(job) => job,
         };
-        if job.is_slow() && is_on_worker_thread() {
-            return tokio::task::block_in_place(|| self.render_response_under_lock(*job));
+        if let Some(render) = job.slow_render() {
+            // Boxed to keep the future small, because few lists are large.
+            Box::pin(render.render_in_background()).await;
         }
+        self.complete(*job)
+    }
+
+    fn render_if_quick(&self, response: ResponseLookup) -> ResponseLookup {
+        match response {
+            ResponseLookup::Job(job) if job.slow_render().is_none() => {
+                ResponseLookup::Ready(self.complete(*job))
+            }
+            other => other,
+        }
+    }
+
+    fn complete(&self, job: RenderJob) -> SharedJson {
         let json = job.render_response();
-        self.cache_response(*job, &json);
+        self.lock().response_cache.store(job, &json);
         json
     }
-
-    /// Renders a large response, one at a time. Any number of clients that read large services with different filters
-    /// thus occupy a single CPU, and the other worker threads remain free.
-    fn render_response_under_lock(&self, job: RenderJob) -> SharedJson {
-        let _turn = self.slow_render_lock.lock();
-        let meanwhile = self.lock().response_cache.find_concurrently_rendered(&job);
-        meanwhile.unwrap_or_else(|| {
-            let json = job.render_response();
-            self.cache_response(job, &json);
-            json
-        })
-    }
-
-    fn cache_response(&self, job: RenderJob, json: &SharedJson) {
-        let mut shared = self.lock();
-        let DiscoveryState {
-            registry,
-            response_cache,
-            ..
-        } = &mut *shared;
-        response_cache.store(registry, job, json);
-    }
-}
-
-/// True if the runtime can move this thread's other tasks to another thread.
-fn is_on_worker_thread() -> bool {
-    let runtime = Handle::try_current();
-    runtime.is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread)
 }

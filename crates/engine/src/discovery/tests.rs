@@ -66,7 +66,9 @@ async fn instance_expires_without_heartbeats() {
     node.run_tick();
     let running = tokio::spawn(Arc::clone(&node).run());
     let hosts = || {
-        let response = node.query(&service_key(), &Filter::default(), ResponseFormat::Http);
+        let response = node
+            .query(&service_key(), &Filter::default(), ResponseFormat::Http)
+            .into_bytes();
         let response: serde_json::Value = serde_json::from_slice(&response).expect("JSON");
         let hosts = response["hosts"].as_array().expect("an array").clone();
         hosts
@@ -122,10 +124,16 @@ async fn responses_are_cached_until_service_changes() {
     let node = open_discovery(dir.path());
     node.execute(register_operation());
     let filter = Filter::default();
-    let first = node.query(&service_key(), &filter, ResponseFormat::Http);
-    let again = node.query(&service_key(), &filter, ResponseFormat::Http);
+    let first = node
+        .query(&service_key(), &filter, ResponseFormat::Http)
+        .into_bytes();
+    let again = node
+        .query(&service_key(), &filter, ResponseFormat::Http)
+        .into_bytes();
     assert_eq!(first.as_ptr(), again.as_ptr(), "the same bytes");
-    let grpc = node.query(&service_key(), &filter, ResponseFormat::Grpc);
+    let grpc = node
+        .query(&service_key(), &filter, ResponseFormat::Grpc)
+        .into_bytes();
     let name =
         |response: &[u8]| serde_json::from_slice::<serde_json::Value>(response).unwrap()["name"].clone();
     assert_eq!((name(&first), name(&grpc)), ("g@@s".into(), "s".into()));
@@ -141,7 +149,9 @@ async fn responses_are_cached_until_service_changes() {
     };
     assert_eq!(strip(&raised), strip(&first));
     node.execute(instance_operation(OperationKind::Deregister));
-    let gone = node.query(&service_key(), &filter, ResponseFormat::Http);
+    let gone = node
+        .query(&service_key(), &filter, ResponseFormat::Http)
+        .into_bytes();
     assert!(response_timestamp(&gone) > response_timestamp(&raised));
 }
 
@@ -153,6 +163,7 @@ async fn unused_responses_are_evicted() {
     let asked = |name: &str| {
         let service = ServiceKey::new(&NamespaceId::default(), "g", name);
         node.query(&service, &Filter::default(), ResponseFormat::Http)
+            .into_bytes()
     };
     for name in ["s", "t"] {
         node.update_registry(|registry, now_ms| {
@@ -187,7 +198,9 @@ fn client_supplied_strings_do_not_affect_timestamp() {
         instance: Arc::new(instance),
         healthy: true,
     }));
-    let first = node.query(&service_key(), &Filter::default(), ResponseFormat::Http);
+    let first = node
+        .query(&service_key(), &Filter::default(), ResponseFormat::Http)
+        .into_bytes();
     let raised = node
         .initial_response(&service_key(), &Filter::default(), ResponseFormat::Http)
         .1
@@ -205,7 +218,11 @@ async fn restarted_node_waits_for_clients() {
     assert_eq!(first.readiness(), Readiness::Ready, "nobody was ever here");
     let running = tokio::spawn(Arc::clone(&first).run());
     first.execute(register_operation());
-    let before = response_timestamp(&first.query(&service_key(), &Filter::default(), ResponseFormat::Http));
+    let before = response_timestamp(
+        &first
+            .query(&service_key(), &Filter::default(), ResponseFormat::Http)
+            .into_bytes(),
+    );
     // Wait for the watermark file, which is written by another thread.
     while storage::WatermarkFile::in_directory(dir.path())
         .load()
@@ -219,7 +236,11 @@ async fn restarted_node_waits_for_clients() {
     second.run_tick();
     assert_eq!(second.readiness(), Readiness::AwaitingClients);
     second.execute(register_operation());
-    let after = response_timestamp(&second.query(&service_key(), &Filter::default(), ResponseFormat::Http));
+    let after = response_timestamp(
+        &second
+            .query(&service_key(), &Filter::default(), ResponseFormat::Http)
+            .into_bytes(),
+    );
     assert!(after > before, "{after} {before}");
     tokio::time::sleep(Duration::from_secs(15)).await;
     assert_eq!(second.readiness(), Readiness::Ready);
@@ -485,7 +506,9 @@ enum RecordFileCondition {
 async fn listed_instance_count(node: &Arc<Discovery>) -> Result<usize, Readiness> {
     match node.service_readiness(&service_key()) {
         Readiness::Ready => {
-            let response = node.query(&service_key(), &Filter::default(), ResponseFormat::Http);
+            let response = node
+                .query(&service_key(), &Filter::default(), ResponseFormat::Http)
+                .into_bytes();
             let response: serde_json::Value = serde_json::from_slice(&response).expect("JSON");
             Ok(response["hosts"].as_array().expect("an array").len())
         }
@@ -865,5 +888,14 @@ fn persistent_instance(port: u16) -> ReplicatedNamingValue {
             instance: Arc::new(Instance::default()),
             healthy: true,
         }),
+    }
+}
+
+impl ResponseLookup {
+    fn into_bytes(self) -> bytes::Bytes {
+        match self {
+            ResponseLookup::Ready(json) => json.into_bytes(),
+            ResponseLookup::Job(job) => job.render_response().into_bytes(),
+        }
     }
 }

@@ -29,9 +29,6 @@ use domain::model::ServiceKey;
 use domain::naming::{Filter, RegistryEvent};
 use domain::seeded::{self, Bug};
 
-/// Maximum number of filter and SDK combinations that are rendered in advance for one change. Clients choose both.
-const PRERENDERED_LISTS_MAX: usize = 16;
-
 /// Error: the memory budget for subscriptions is exhausted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the subscription limit of this node or connection has been reached")]
@@ -154,23 +151,23 @@ impl NamingPush {
         self.fuzzy.on_reload();
     }
 
-    /// Notifies subscribers of changes; never returns. `bytes_of` renders the instance list of a service in advance, for
-    /// a filter and an SDK, and returns its size.
+    /// Notifies subscribers of changes; never returns. `begin_push` is called before the subscribers of a service wake,
+    /// and returns the approximate size of its instance list.
     ///
     /// # Cancel safety
     /// Changes that were dequeued but not delivered are lost. Drop the future only when no client is waiting any more.
-    pub async fn run(self: Arc<Self>, bytes_of: impl Fn(&ServiceKey, &Filter, &str) -> usize + Send) {
-        tokio::join!(self.run_service_push_loop(bytes_of), self.fuzzy.run());
+    pub async fn run(self: Arc<Self>, begin_push: impl Fn(&ServiceKey) -> usize + Send) {
+        tokio::join!(self.run_service_push_loop(begin_push), self.fuzzy.run());
     }
 
-    async fn run_service_push_loop(&self, bytes_of: impl Fn(&ServiceKey, &Filter, &str) -> usize + Send) {
+    async fn run_service_push_loop(&self, begin_push: impl Fn(&ServiceKey) -> usize + Send) {
         loop {
             let wakes_at = self.lock().next_deadline(&self.storm);
             tokio::select! {
                 () = self.changed.notified() => {}
                 () = sleep_until(wakes_at.unwrap_or_else(clock::now)), if wakes_at.is_some() => {}
             }
-            self.dispatch_changes(&bytes_of).await;
+            self.dispatch_changes(&begin_push).await;
             self.dispatch_postponed().await;
         }
     }
@@ -189,7 +186,7 @@ impl NamingPush {
         }
     }
 
-    async fn dispatch_changes(&self, bytes_of: &(impl Fn(&ServiceKey, &Filter, &str) -> usize + Send)) {
+    async fn dispatch_changes(&self, begin_push: &(impl Fn(&ServiceKey) -> usize + Send)) {
         let due = {
             let (mut shared, now) = (self.lock(), clock::now());
             shared.dispatching_since = Some(now);
@@ -197,19 +194,8 @@ impl NamingPush {
         };
         let mut marked = 0;
         for (service, since) in due {
-            let mut rendered = Vec::<(Arc<Filter>, Box<str>)>::new();
-            let mut bytes = 0;
-            let render = |filter: Arc<Filter>, agent: &str| {
-                if rendered.len() < PRERENDERED_LISTS_MAX
-                    && !rendered.iter().any(|it| it.0 == filter && *it.1 == *agent)
-                {
-                    bytes = bytes.max(bytes_of(&service, &filter, agent));
-                    rendered.push((filter, agent.into()));
-                }
-            };
-            let subscribers = self
-                .notify_subscribers(&service, since, &mut marked, render)
-                .await;
+            let bytes = begin_push(&service);
+            let subscribers = self.notify_subscribers(&service, since, &mut marked).await;
             let until = clock::now() + coalescing_window(subscribers, bytes);
             self.lock().pacing.record_sent(service, until);
         }
@@ -226,15 +212,8 @@ impl NamingPush {
     }
 
     /// Flags a service as changed for all its subscribers and returns their number. As for config listeners, only a few
-    /// are visited per lock acquisition. Each list is rendered before its subscribers wake, or they would all miss the
-    /// cache at once.
-    async fn notify_subscribers(
-        &self,
-        service: &ServiceKey,
-        since: Instant,
-        marked: &mut usize,
-        mut render: impl FnMut(Arc<Filter>, &str),
-    ) -> usize {
+    /// are visited per lock acquisition.
+    async fn notify_subscribers(&self, service: &ServiceKey, since: Instant, marked: &mut usize) -> usize {
         let mut below = usize::MAX;
         let mut subscribers = 0;
         while below > 0 {
@@ -245,13 +224,10 @@ impl NamingPush {
                         .listeners
                         .watches_before_position(service, below, WATCHES_PER_LOCK);
                 below = next;
-                watches
-                    .map(|(watcher, _, filter)| (Arc::clone(watcher), Arc::clone(filter)))
-                    .collect()
+                watches.map(|(watcher, _, _)| Arc::clone(watcher)).collect()
             };
             subscribers += step.len();
-            for (watcher, filter) in step {
-                render(filter, &watcher.client.agent);
+            for watcher in step {
                 watcher
                     .marks
                     .mark_dirty(WatcherTask::Service(service.clone()), since);

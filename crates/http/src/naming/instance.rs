@@ -21,7 +21,7 @@ use engine::error::{Error, Result};
 use rnacos_service::Services;
 use rnacos_service::naming::udp::UdpSubscribeRequest;
 use rnacos_service::naming::{self, Deregistration, NewInstance, ServiceName};
-use rnacos_service::naming::{ResponseFormat, instance_id};
+use rnacos_service::naming::{ResponseFormat, ResponseLookup, instance_id};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
@@ -66,15 +66,12 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
         // The client is not subscribed to UDP pushes, which would have the stale state of this node.
         let services = Arc::clone(services);
         return Ok(HandlerOutput::deferred(async move {
-            Ok(dialect.reply_json(
-                match services.relay_instance_list(&service, &filter, caller).await {
-                    Some(list) => list,
-                    None => services
-                        .naming
-                        .registry
-                        .query(&service, &filter, ResponseFormat::Http)?,
-                },
-            ))
+            if let Some(list) = services.relay_instance_list(&service, &filter, caller).await {
+                return Ok(dialect.reply_json(list));
+            }
+            let registry = &services.naming.registry;
+            let list = registry.query(&service, &filter, ResponseFormat::Http)?;
+            Ok(dialect.reply_json(registry.render(list).await.into_bytes()))
         }));
     }
     let agent = request.client_version();
@@ -92,7 +89,14 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
         .naming
         .registry
         .query(&service, &filter, ResponseFormat::Http)?;
-    Ok(HandlerOutput::Ready(dialect.reply_json(found)))
+    if let ResponseLookup::Ready(json) = found {
+        return Ok(HandlerOutput::Ready(dialect.reply_json(json.into_bytes())));
+    }
+    let services = Arc::clone(services);
+    Ok(HandlerOutput::deferred(async move {
+        let json = services.naming.registry.render(found).await;
+        Ok(dialect.reply_json(json.into_bytes()))
+    }))
 }
 
 fn udp_port(params: &Params<'_>) -> Result<u16> {

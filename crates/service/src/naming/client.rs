@@ -23,7 +23,7 @@ use domain::model::ServiceKey;
 use domain::naming::{Filter, Timestamp};
 use engine::clock;
 pub use engine::discovery::ResponseFormat;
-use engine::discovery::{Discovery, Readiness};
+use engine::discovery::{Discovery, Readiness, ResponseLookup};
 use engine::error::{Error, Result};
 use engine::metrics;
 pub use engine::push::NamingClientInfo;
@@ -87,6 +87,33 @@ struct Subscription {
     /// Nothing is pushed before this time, in µs since [`NamingClient::opened`]. Stored as an integer, which
     /// is half the size of an `Instant`.
     held_until_us: u64,
+    /// Number of subscribe responses that are being prepared. A push must not overtake them.
+    pending_responses: u16,
+    /// Whether a push must follow those responses.
+    is_push_due: bool,
+}
+
+/// The response to a subscribe request. The service is not pushed until shortly after this is dropped.
+#[derive(Debug)]
+pub struct SubscribeResponse<'a> {
+    client: &'a NamingClient,
+    service: ServiceKey,
+    list: ResponseLookup,
+    /// The version of the list; `None` for an unknown service.
+    version: Option<Timestamp>,
+}
+
+impl SubscribeResponse<'_> {
+    /// The instance list at the time of the subscription.
+    pub async fn json(&self) -> SharedJson {
+        self.client.discovery.render(self.list.clone()).await
+    }
+}
+
+impl Drop for SubscribeResponse<'_> {
+    fn drop(&mut self) {
+        self.client.resume_pushes(&self.service, self.version);
+    }
 }
 
 impl Subscribers {
@@ -102,20 +129,6 @@ impl Subscribers {
         self.registry
             .discovery
             .update_registry(|registry, now_ms| registry.on_client_connected(now_ms, id));
-    }
-
-    /// The current JSON of a service for a gRPC client. A large list is shared, not copied.
-    ///
-    /// # Errors
-    /// This node has not loaded all instances yet. The query can safely be retried.
-    pub fn service_json(
-        &self,
-        service: &ServiceKey,
-        filter: &Filter,
-        form: ResponseFormat,
-    ) -> Result<SharedJson> {
-        self.registry.check_service_readable(service)?;
-        Ok(self.registry.discovery.query_shared_json(service, filter, form))
     }
 
     /// The component that tracks service subscriptions and pushes changes to subscribers.
@@ -158,31 +171,40 @@ impl NamingClient {
     ///
     /// # Errors
     /// There are too many subscriptions.
-    pub fn subscribe(&self, service: &ServiceKey, filter: Filter) -> Result<SharedJson> {
+    pub fn subscribe(&self, service: &ServiceKey, filter: Filter) -> Result<SubscribeResponse<'_>> {
         let service = self.add_subscription(service, &filter).inspect_err(|_| {
             self.metrics().refused.fetch_add(1, Relaxed);
         })?;
         // The subscription is registered before the response is built. A change in between is therefore either in the
         // response or pushed.
-        Ok(self.subscribe_response(&service, &filter))
+        if let Some(subscription) = self.subscriptions.lock().get_mut(&service) {
+            subscription.pending_responses = subscription.pending_responses.saturating_add(1);
+        }
+        let (version, list) = self.discovery.initial_response(&service, &filter, self.format);
+        Ok(SubscribeResponse {
+            client: self,
+            service,
+            list,
+            version,
+        })
     }
 
-    /// The response to a subscribe request. It must be sent immediately, because pushes are delayed for it only
-    /// briefly.
-    pub fn subscribe_response(&self, service: &ServiceKey, filter: &Filter) -> SharedJson {
-        let (state, json) = self.discovery.initial_response(service, filter, self.format);
+    /// Records that a subscribe response with this version is being sent, and schedules the push that follows it.
+    fn resume_pushes(&self, service: &ServiceKey, state: Option<Timestamp>) {
+        let mut is_push_due = false;
         let agent = &self.watcher().client.agent;
         let needs_push = !SDKS_USING_SUBSCRIBE_RESPONSE
             .iter()
             .any(|sdk| agent.starts_with(sdk));
         if let Some(subscription) = self.subscriptions.lock().get_mut(service) {
             subscription.known = state.filter(|_| !needs_push).unwrap_or_default();
+            subscription.pending_responses = subscription.pending_responses.saturating_sub(1);
+            is_push_due = std::mem::take(&mut subscription.is_push_due);
             subscription.held_until_us = self.earliest_push_us();
         }
-        if needs_push && (state.is_some() || !self.watch.postpone_first_push(service)) {
+        if is_push_due || (needs_push && (state.is_some() || !self.watch.postpone_first_push(service))) {
             self.mark_changed(service.clone());
         }
-        json
     }
 
     /// Pushes the instance list of a subscribed service, even if the client should already have the current version.
@@ -241,6 +263,8 @@ impl NamingClient {
                     filter,
                     known: Timestamp::default(),
                     held_until_us: self.earliest_push_us(),
+                    pending_responses: 0,
+                    is_push_due: false,
                 };
                 // All subscribers of a service share its name in memory.
                 subscriptions.insert(name.clone(), subscription);
@@ -383,16 +407,32 @@ impl NamingClient {
         Some(self.opened + Duration::from_micros(held_until_us))
     }
 
-    /// The instance list to push now, with its version. `None` if the client already has that version or is not
-    /// subscribed.
-    pub(crate) fn pending_push(&self, service: &ServiceKey) -> Option<(Timestamp, SharedJson)> {
+    /// The instance list to push now, with its version. `None` if the client already has that version, is not
+    /// subscribed, or is about to get a subscribe response.
+    pub(crate) async fn pending_push(&self, service: &ServiceKey) -> Option<(Timestamp, SharedJson)> {
         let (filter, known) = {
-            let subscriptions = self.subscriptions.lock();
-            let subscription = subscriptions.get(service)?;
+            let mut subscriptions = self.subscriptions.lock();
+            let subscription = subscriptions.get_mut(service)?;
+            if subscription.pending_responses > 0 {
+                subscription.is_push_due = true;
+                return None;
+            }
             (Arc::clone(&subscription.filter), subscription.known)
         };
-        self.discovery
-            .response_if_changed(service, &filter, self.format, known)
+        let (version, list) = self
+            .discovery
+            .response_if_changed(service, &filter, self.format, known)?;
+        if let ResponseLookup::Ready(json) = list {
+            return Some((version, json));
+        }
+        let held_until = self.earliest_push_time(service);
+        let json = self.discovery.render(list).await;
+        // A client that has subscribed again in the meantime may already have a newer list.
+        if self.earliest_push_time(service) != held_until {
+            self.mark_changed(service.clone());
+            return None;
+        }
+        Some((version, json))
     }
 
     /// Records that the client has this version of the service's instance list.

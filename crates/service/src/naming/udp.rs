@@ -199,11 +199,9 @@ impl UdpPushSender {
 
     async fn build_datagram(&self, service: &ServiceKey, clusters: &str) -> Option<Bytes> {
         let filter = naming::parse_cluster_filter(clusters, false).ok()?;
-        let json = self
-            .subscribers
-            .registry
-            .query(service, &filter, ResponseFormat::Http)
-            .ok()?;
+        let registry = &self.subscribers.registry;
+        let list = registry.query(service, &filter, ResponseFormat::Http).ok()?;
+        let json = registry.render(list).await.into_bytes();
         let reference = self.reference;
         if json.len() < BLOCKING_COMPRESSION_THRESHOLD_BYTES {
             return encode_datagram(&json, reference);

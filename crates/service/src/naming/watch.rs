@@ -100,7 +100,7 @@ async fn run_push_loop(
     let mut batch_deadline = None;
     loop {
         if batch_deadline.is_none() {
-            send_due_pushes(client, pusher, &mut outbox, &mut in_flight, &may_push);
+            send_due_pushes(client, pusher, &mut outbox, &mut in_flight, &may_push).await;
             retried.fetch_add(outbox.take_retry_count(), Relaxed);
         }
         let deadline = batch_deadline.or(outbox.next_deadline());
@@ -139,7 +139,7 @@ async fn sleep_until_deadline(deadline: Option<Instant>) {
 }
 
 /// Sends all pushes that are due.
-fn send_due_pushes(
+async fn send_due_pushes(
     client: &NamingClient,
     pusher: &impl NamingPusher,
     outbox: &mut Outbox<WatcherTask>,
@@ -164,7 +164,7 @@ fn send_due_pushes(
             WatcherTask::Service(service) if !may_push() || !client.is_service_loaded(service) => {
                 let _again = outbox.on_failure(&subject, at);
             }
-            WatcherTask::Service(service) => match client.pending_push(service) {
+            WatcherTask::Service(service) => match client.pending_push(service).await {
                 Some((state, json)) => {
                     let delay = at.saturating_duration_since(since);
                     client.metrics().delay.observe(delay);

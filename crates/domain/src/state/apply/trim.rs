@@ -105,8 +105,8 @@ impl State {
                     .batch
                     .delete(row_codec::HISTORY, &row_codec::history_key(&key, head.oldest));
                 head.oldest += 1;
-                rows = rows + 1;
-                steps = steps + 1;
+                rows += 1;
+                steps += 1;
             }
             let unsure = steps >= steps_max && !head.is_empty();
             *head = head.reset_if_empty();

@@ -79,8 +79,8 @@ impl Reader {
         for row in history_sizes(&tables) {
             let (day, size) = row?;
             let (rows, bytes) = days.entry(day).or_default();
-            *rows = *rows + 1;
-            *bytes = *bytes + size;
+            *rows += 1;
+            *bytes += size;
         }
         let mut all_bytes: u64 = days.values().map(|(_, bytes)| bytes).sum();
         for table in (1..=u8::MAX)
@@ -97,15 +97,15 @@ impl Reader {
         let mut rows = 0;
         for (day, (day_rows, day_bytes)) in days {
             if day_bytes < left {
-                left = left - day_bytes;
-                rows = rows + day_rows;
+                left -= day_bytes;
+                rows += day_rows;
                 continue;
             }
             for row in history_sizes(&tables) {
                 let (of_row, size) = row?;
                 if of_row == day && left > 0 {
                     left = left.saturating_sub(size);
-                    rows = rows + 1;
+                    rows += 1;
                 }
             }
             let before_ms = day_end_ms(day);

@@ -6,6 +6,7 @@ use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 use super::*;
 use crate::clock;
 use crate::cluster::{Link, LinkKind, LinkService as _};
+use crate::discovery::response_cache::Freshness;
 use crate::discovery::response_cache::ResponseLookup;
 use domain::naming::{Owner, Timestamp};
 
@@ -39,7 +40,10 @@ async fn cached_lists_and_pushes_take_no_registry_lock_and_heartbeats_one() {
     let (pushed, json) = node
         .response_if_changed(&service, &filter, format, known)
         .unwrap();
-    assert_eq!(node.query(&service, &filter, format), json.into_bytes());
+    assert_eq!(
+        node.query(&service, &filter, format).into_bytes(),
+        json.into_bytes()
+    );
     assert!(
         node.response_if_changed(&service, &filter, format, pushed)
             .is_none()
@@ -80,9 +84,9 @@ async fn cached_lists_follow_every_change_of_the_registry() {
                 }
                 _ => drop(node.query(&service_key(), &filter, format)),
             }
-            let Some((_, cached)) = node
-                .cached_responses
-                .find_current(&service_key(), &filter, format)
+            let Some((_, cached)) =
+                node.cached_responses
+                    .find_rendered(&service_key(), &filter, format, Freshness::Current)
             else {
                 continue;
             };
@@ -93,9 +97,10 @@ async fn cached_lists_follow_every_change_of_the_registry() {
                     &service_key(),
                     &filter,
                     format,
+                    Freshness::Current,
                 )
             });
-            let ResponseLookup::Job(fresh) = fresh else {
+            let (_, ResponseLookup::Job(fresh)) = fresh else {
                 panic!("seed {seed}, step {step}: a removed service is cached");
             };
             assert_eq!(
@@ -146,5 +151,85 @@ async fn replication_of_a_backlog_does_not_wait_for_the_batch_delay() {
         round_trip().await;
         // Four batches of 256 per 10 ms would take 195 ms.
         assert!(clock::now() - start < Duration::from_millis(50));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn subscribers_share_one_render_while_a_large_service_changes() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = open_discovery(dir.path());
+    let service = service_key();
+    let filter = Filter::default();
+    (1..=1_000).for_each(|port| register(&node, &service, port));
+    let known = node
+        .initial_response(&service, &filter, ResponseFormat::Grpc)
+        .0
+        .unwrap();
+    register(&node, &service, 2_000);
+    node.begin_push(&service);
+
+    let mut pushes = Vec::new();
+    for port in 3_000..3_020 {
+        let (_, push) = node
+            .response_if_changed(&service, &filter, ResponseFormat::Grpc, known)
+            .unwrap();
+        pushes.push(push);
+        register(&node, &service, port);
+    }
+    let first = node.render(pushes.remove(0)).await;
+    for push in pushes {
+        let list = node.render(push).await;
+        assert_eq!(
+            list.shared_prefix().unwrap().as_ptr(),
+            first.shared_prefix().unwrap().as_ptr()
+        );
+    }
+}
+
+/// Instances are only added, so the length of a list is its version.
+#[tokio::test(start_paused = true)]
+async fn queries_are_current_and_pushes_never_go_back() {
+    let length = |list: ResponseLookup| {
+        let list: serde_json::Value = serde_json::from_slice(&list.into_bytes()).unwrap();
+        u16::try_from(list["hosts"].as_array().unwrap().len()).unwrap()
+    };
+    let service = service_key();
+    let filter = Filter::default();
+    for seed in 0..6 {
+        let dir = tempfile::tempdir().unwrap();
+        let node = open_discovery(dir.path());
+        let mut random = StdRng::seed_from_u64(seed);
+        let mut registered = if seed % 3 == 0 { 256 } else { 1 };
+        (1..=registered).for_each(|port| register(&node, &service, port));
+        let mut announced = 0;
+        let mut subscribers = [(Timestamp::default(), 0); 4];
+        for step in 0..150 {
+            let number = random.random_range(0..subscribers.len());
+            let format = [ResponseFormat::Grpc, ResponseFormat::Grpc3][number % 2];
+            let (known, seen) = &mut subscribers[number];
+            match random.random_range(0..8) {
+                0..3 => {
+                    registered += 1;
+                    register(&node, &service, registered);
+                }
+                3 => {
+                    node.begin_push(&service);
+                    announced = registered;
+                }
+                4 => {
+                    *seen = length(node.query(&service, &filter, format));
+                    assert_eq!(*seen, registered, "seed {seed}, step {step}");
+                }
+                _ => {
+                    let before = *seen;
+                    if let Some((version, list)) = node.response_if_changed(&service, &filter, format, *known)
+                    {
+                        *known = version;
+                        *seen = length(list);
+                    }
+                    assert!(*seen >= before.max(announced), "seed {seed}, step {step}");
+                }
+            }
+        }
     }
 }

@@ -59,7 +59,7 @@ fn take_pending_services(watch: &ClientSubscriptions) -> Vec<String> {
 /// Starts the push task. The instance list of every service has the given size.
 fn start_pusher(bytes: usize) -> Arc<NamingPush> {
     let push = NamingPush::new(Arc::default());
-    drop(tokio::spawn(Arc::clone(&push).run(move |_, _, _| bytes)));
+    drop(tokio::spawn(Arc::clone(&push).run(move |_| bytes)));
     push
 }
 
@@ -103,7 +103,7 @@ async fn backlog_is_the_age_of_the_oldest_due_change() {
     push.on_events(vec![service_changed_event("x")]);
     tokio::time::sleep(700 * MS).await;
     assert_eq!(push.backlog_age(), 700 * MS);
-    push.dispatch_changes(&|_, _, _| 0).await;
+    push.dispatch_changes(&|_| 0).await;
     assert_eq!(push.backlog_age(), Duration::ZERO);
 }
 
@@ -192,27 +192,4 @@ fn subscribers_over_limit_are_rejected_and_others_are_listed() {
     let found = push.service_subscribers(&service_key(&format!("{long}0")));
     assert_eq!((found.len(), &*found[0].0.client.id), (1, "a"));
     assert_eq!(push.service_subscribers(&service_key("none")).len(), 0);
-}
-
-#[tokio::test(start_paused = true)]
-async fn each_list_is_rendered_once_before_its_subscribers_wake() {
-    let push = NamingPush::new(Arc::default());
-    let watches = Vec::from_iter((0..100).map(|number| {
-        let watch = push.register_client(NamingClientInfo {
-            agent: ["2", "3"][number % 2].into(),
-            ..client_info(&number.to_string())
-        });
-        watch.add(&service_key("x"), Arc::default()).unwrap();
-        watch
-    }));
-    let rendered = Mutex::new(Vec::new());
-    push.on_events(vec![service_changed_event("x")]);
-    push.dispatch_changes(&|_: &ServiceKey, _: &Filter, agent: &str| {
-        let mut readers = watches.iter().filter(|it| *it.watcher().client.agent == *agent);
-        assert!(readers.all(|it| take_pending_services(it).is_empty()));
-        rendered.lock().unwrap().push(agent.to_owned());
-        1
-    })
-    .await;
-    assert_eq!(*rendered.lock().unwrap(), ["2", "3"]);
 }

@@ -152,14 +152,12 @@ impl ServiceRequest for SubscribeServiceRequest<'_> {
                 connected.client.subscribe_deferred(&key, &filter)?;
             }
             ready?;
-            let json = connected.client.subscribe(&key, filter.clone())?;
-            if !call.compress(&json).await {
-                return Ok(json);
-            }
-            // IMPORTANT: rebuild the response after compression, because a newer instance list may have been pushed
-            // meanwhile, and SDKs keep the last list that they receive. A changed list is sent uncompressed, to avoid
-            // waiting again.
-            return Ok(connected.client.subscribe_response(&key, &filter));
+            let response = connected.client.subscribe(&key, filter)?;
+            let json = response.json().await;
+            call.compress(&json).await;
+            // IMPORTANT: pushes of the service wait until here, because SDKs keep the last list that they receive.
+            drop(response);
+            return Ok(json);
         }
         ready?;
         if let Some(connected) = call.client.find_extension::<NamingClientState>() {
@@ -179,11 +177,9 @@ async fn current_instance_list(
     key: &ServiceKey,
     filter: &Filter,
 ) -> Result<SharedJson, Failure> {
-    let json = call
-        .services()
-        .naming
-        .subscribers
-        .service_json(key, filter, response_format(call))?;
+    let registry = &call.services().naming.registry;
+    let list = registry.query(key, filter, response_format(call))?;
+    let json = registry.render(list).await;
     call.compress(&json).await;
     Ok(json)
 }

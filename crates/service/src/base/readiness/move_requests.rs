@@ -72,7 +72,7 @@ impl MoveRequests {
         let backoff = 2_u32.saturating_pow((*count + 1).saturating_sub(QUICK_REQUESTS));
         if now >= *last + INTERVAL_MIN.saturating_mul(backoff).min(INTERVAL_MAX) {
             *last = now;
-            *count = *count + 1;
+            *count += 1;
         }
         *last == now
     }

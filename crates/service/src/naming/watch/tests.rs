@@ -61,13 +61,10 @@ impl TestNode {
         let discovery = discovery.expect("a folder");
         discovery.set_members([1].into());
         let running = tokio::spawn(Arc::clone(&discovery).run());
-        let rendered = Arc::clone(&discovery);
-        let bytes_of = move |key: &ServiceKey, _: &Filter, _: &str| {
-            rendered
-                .query(key, &Filter::default(), ResponseFormat::Grpc)
-                .len()
-        };
-        drop(tokio::spawn(Arc::clone(&push).run(bytes_of)));
+        let lists = Arc::clone(&discovery);
+        drop(tokio::spawn(
+            Arc::clone(&push).run(move |key| lists.begin_push(key)),
+        ));
         TestNode {
             discovery,
             push,
@@ -131,11 +128,13 @@ impl TestNode {
     }
 
     fn instance_ports(&self) -> Vec<u16> {
-        parse_instance_ports(
-            &self
-                .discovery
-                .query(&service(), &Filter::default(), ResponseFormat::Grpc),
-        )
+        let list = self
+            .discovery
+            .query(&service(), &Filter::default(), ResponseFormat::Grpc);
+        let engine::discovery::ResponseLookup::Ready(json) = list else {
+            panic!("a small list is rendered at once")
+        };
+        parse_instance_ports(&json.into_bytes())
     }
 }
 
@@ -229,7 +228,11 @@ async fn subscriber_is_notified_only_of_changes() {
     publisher.register(&service(), instance_on_port(1)).expect("room");
     let (subscriber, pusher) = world.connect_with_push_loop("s");
     pusher.set_ack_delay(Some(MILLISECOND));
-    let response = subscriber.subscribe(&service(), Filter::default()).expect("room");
+    let response = subscriber
+        .subscribe(&service(), Filter::default())
+        .expect("room")
+        .json()
+        .await;
     assert_eq!(parse_instance_ports(&response.into_bytes()), [1]);
     tokio::time::sleep(SECOND).await;
     assert_eq!(pusher.take(), [[0; 0]; 0], "it knows that");
@@ -531,7 +534,11 @@ async fn all_subscribers_converge_to_current_list() {
             let (client, pusher) = &subscribers[who];
             match next(6) {
                 0 => {
-                    let response = client.subscribe(&service(), Filter::default()).expect("room");
+                    let response = client
+                        .subscribe(&service(), Filter::default())
+                        .expect("room")
+                        .json()
+                        .await;
                     known.insert(who, parse_instance_ports(&response.into_bytes()));
                 }
                 1 => {
@@ -673,4 +680,19 @@ async fn large_batch_is_delivered_in_small_parts_during_a_storm() {
         (pusher.take().len(), in_flight_max),
         (30, STORM_UNACKED_PUSHES_MAX)
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn push_does_not_overtake_a_slow_subscribe_response() {
+    let world = TestNode::new().await;
+    let publisher = world.client("p");
+    let (subscriber, pusher) = world.connect_with_push_loop("s");
+    pusher.set_ack_delay(Some(MILLISECOND));
+    let response = subscriber.subscribe(&service(), Filter::default()).expect("room");
+    publisher.register(&service(), instance_on_port(1)).expect("room");
+    tokio::time::sleep(SECOND).await;
+    assert_eq!(pusher.take(), [[0; 0]; 0]);
+    drop(response);
+    tokio::time::sleep(2 * POST_RESPONSE_DELAY).await;
+    assert_eq!(pusher.take(), [[1]]);
 }
