@@ -14,6 +14,8 @@ mod write;
 
 use std::path::Path;
 
+use serde::Deserialize;
+
 pub(crate) use self::directory::load;
 use self::edit::edit;
 use self::plan::{DesiredConfig, PlanOptions, namespace_exists, publish_with_notes};
@@ -23,7 +25,7 @@ use crate::ai::promotion::{Promotion, adapt_content_to_target};
 use crate::arguments::config::{ConfigCommand, ConfigName, PromoteCommand};
 use crate::arguments::gray::GrayTarget;
 use crate::arguments::server::ConnectionArgs;
-use crate::output::{format_table, warn};
+use crate::output::{format_table, parse_response, warn};
 use crate::typo_hints::missing_config_message;
 use crate::watch;
 use crate::{CommandResult, Context, Failure, Output};
@@ -39,14 +41,14 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             .check_namespaces(&namespaces)
             .await
     };
-    let read = async |server: &ConnectionArgs| {
+    let read_only = async |server: &ConnectionArgs| {
         Context::read_only(server, settings)?
             .check_namespaces(&namespaces)
             .await
     };
-    let text = |text: &Option<String>| text.clone().unwrap_or_default();
+    let or_empty = |text: &Option<String>| text.clone().unwrap_or_default();
     match command {
-        ConfigCommand::Get { name, server } => get(read(server).await?, name).await,
+        ConfigCommand::Get { name, server } => get(read_only(server).await?, name).await,
         ConfigCommand::Gray(command) => Box::pin(gray::run(command, settings)).await,
         ConfigCommand::Put(command) if command.target != GrayTarget::default() => {
             Box::pin(gray::put(open(&command.server).await?, command.clone())).await
@@ -65,16 +67,16 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
                 at_ms: *at,
                 ..ReleaseOptions::default()
             };
-            let how = ChangeOptions::new(message, &route);
+            let change_options = ChangeOptions::new(message, &route);
             if *delete {
-                remove(open(server).await?, name, how).await
+                remove(open(server).await?, name, change_options).await
             } else {
-                write::propose_file(open(server).await?, name, file, how).await
+                write::propose_file(open(server).await?, name, file, change_options).await
             }
         }
         ConfigCommand::Proposals { number, server } => match number {
-            Some(number) => proposals::show(read(server).await?, *number).await,
-            None => proposals::list(read(server).await?).await,
+            Some(number) => proposals::show(read_only(server).await?, *number).await,
+            None => proposals::list(read_only(server).await?).await,
         },
         ConfigCommand::Approve {
             number,
@@ -103,7 +105,7 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             edit(
                 open(server).await?,
                 name,
-                ChangeOptions::new(&text(message), &route.release_mode()),
+                ChangeOptions::new(&or_empty(message), &route.release_mode()),
             )
             .await
         }
@@ -112,9 +114,9 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             file,
             with,
             server,
-        } => diff(read(server).await?, name, file.as_deref(), &text(with)).await,
+        } => diff(read_only(server).await?, name, file.as_deref(), &or_empty(with)).await,
         ConfigCommand::Watch { name, count, server } => {
-            watch::watch_config(read(server).await?, config_key(name), *count).await
+            watch::watch_config(read_only(server).await?, config_key(name), *count).await
         }
         ConfigCommand::Rm {
             name,
@@ -125,7 +127,7 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             remove(
                 open(server).await?,
                 name,
-                ChangeOptions::new(&text(message), &route.release_mode()),
+                ChangeOptions::new(&or_empty(message), &route.release_mode()),
             )
             .await
         }
@@ -134,26 +136,26 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             namespace,
             group,
             server,
-        } => list(read(server).await?, namespace, group, pattern).await,
+        } => list(read_only(server).await?, namespace, group, pattern).await,
         ConfigCommand::Search {
-            text: part,
+            text: search_text,
             namespace,
             server,
-        } => search(read(server).await?, part, &text(namespace)).await,
+        } => search(read_only(server).await?, search_text, &or_empty(namespace)).await,
         ConfigCommand::Compare {
             namespaces,
             name,
             all,
             server,
-        } => compare::list(read(server).await?, namespaces, name, *all).await,
+        } => compare::list(read_only(server).await?, namespaces, name, *all).await,
         ConfigCommand::History {
             name,
             version,
             existence,
             server,
-        } => history(read(server).await?, name, *version, existence.must_exist).await,
+        } => history(read_only(server).await?, name, *version, existence.must_exist).await,
         ConfigCommand::Listeners { name, server } => {
-            delivery::list_listeners(read(server).await?, name).await
+            delivery::list_listeners(read_only(server).await?, name).await
         }
         ConfigCommand::Rollback {
             name,
@@ -179,7 +181,7 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             directory::pull(open(&options.server).await?, dir, options).await
         }
         ConfigCommand::Pull { dir, options } => {
-            directory::pull(read(&options.server).await?, dir, options).await
+            directory::pull(read_only(&options.server).await?, dir, options).await
         }
         ConfigCommand::Push {
             dir,
@@ -193,7 +195,7 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
                 open(&options.server).await?,
                 dir,
                 group.as_deref(),
-                &text(message),
+                &or_empty(message),
                 &route,
                 options,
             )
@@ -205,9 +207,9 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
 async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResult {
     let from = &command.from;
     let pattern = &command.pattern;
-    let listed = context.client.configs(from, "", pattern).await?;
-    let ai = Promotion::plan(&mut context, from, &command.to, pattern).await?;
-    if listed.is_empty() && !ai.has_matches() {
+    let source_configs = context.client.configs(from, "", pattern).await?;
+    let ai_promotion = Promotion::plan(&mut context, from, &command.to, pattern).await?;
+    if source_configs.is_empty() && !ai_promotion.has_matches() {
         if !namespace_exists(&mut context, from).await? {
             return Err(Failure::Failed(format!("namespace {from} not found")));
         }
@@ -217,19 +219,23 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
             )));
         }
     }
-    let mut wanted = Vec::new();
-    for one in listed {
+    let mut desired_configs = Vec::new();
+    for source in source_configs {
         // A config that was deleted after the listing is skipped.
         if let Some(config) = context
             .client
-            .get_config((from, &one.group, &one.data_id))
+            .get_config((from, &source.group, &source.data_id))
             .await?
         {
-            let copy = (command.to.as_str(), one.group.as_str(), one.data_id.as_str());
-            let content = adapt_content_to_target(&mut context, from, copy, config.content).await?;
-            wanted.push(DesiredConfig {
-                group: one.group.to_string(),
-                data_id: one.data_id.into(),
+            let target_key = (
+                command.to.as_str(),
+                source.group.as_str(),
+                source.data_id.as_str(),
+            );
+            let content = adapt_content_to_target(&mut context, from, target_key, config.content).await?;
+            desired_configs.push(DesiredConfig {
+                group: source.group.to_string(),
+                data_id: source.data_id.into(),
                 content,
                 attributes: config.attributes,
                 file_md5: None,
@@ -237,35 +243,44 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
         }
     }
     let message = command.message.clone().unwrap_or_else(|| format!("from {from}"));
-    let how = PlanOptions {
+    let options = PlanOptions {
         message: &message,
         prune: None,
         release_options: &command.route.release_mode(),
         yes: command.yes,
     };
-    ai.validate_with_server(&mut context, &message, how.release_options)
+    ai_promotion
+        .validate_with_server(&mut context, &message, options.release_options)
         .await?;
-    let has_more = !ai.is_empty() && !how.release_options.is_dry_run;
-    if has_more {
-        context.confirm_changes(&ai.describe(), how.yes)?;
+    let has_ai_changes = !ai_promotion.is_empty() && !options.release_options.is_dry_run;
+    if has_ai_changes {
+        context.confirm_changes(&ai_promotion.describe(), options.yes)?;
     }
-    let mut second = Context {
+    let mut ai_context = Context {
         client: context.client.clone(),
         ..context
     };
-    let output = publish_with_notes(context, &command.to, wanted, how, &ai.describe()).await?;
-    if has_more {
-        if !namespace_exists(&mut second, &command.to).await? {
-            second
+    let output = publish_with_notes(
+        context,
+        &command.to,
+        desired_configs,
+        options,
+        &ai_promotion.describe(),
+    )
+    .await?;
+    if has_ai_changes {
+        if !namespace_exists(&mut ai_context, &command.to).await? {
+            ai_context
                 .client
                 .create_namespace(&command.to, &command.to, "")
                 .await?;
         }
-        let route = client::ReleaseOptions {
+        let release_options = client::ReleaseOptions {
             part_of: output.release,
-            ..how.release_options.clone()
+            ..options.release_options.clone()
         };
-        ai.execute(&mut second, &message, &route)
+        ai_promotion
+            .execute(&mut ai_context, &message, &release_options)
             .await?
             .into_iter()
             .for_each(print_error);
@@ -273,33 +288,38 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
     Ok(output)
 }
 
-async fn diff(mut context: Context, name: &ConfigName, file: Option<&Path>, with: &str) -> CommandResult {
-    let there = get_existing_config(&mut context, name).await?.content;
-    let other = match file {
+async fn diff(
+    mut context: Context,
+    name: &ConfigName,
+    file: Option<&Path>,
+    other_namespace: &str,
+) -> CommandResult {
+    let server_content = get_existing_config(&mut context, name).await?.content;
+    let other_content = match file {
         Some(file) => read_text(file)?.text,
         None => {
             let mut name = name.clone();
-            with.clone_into(&mut name.place.namespace);
+            other_namespace.clone_into(&mut name.place.namespace);
             get_existing_config(&mut context, &name).await?.content
         }
     };
-    let diff = unified_diff(&there, &other);
+    let diff = unified_diff(&server_content, &other_content);
     let output = if context.json {
         Output::json(&serde_json::json!({"isEqual": diff.is_empty(), "diff": diff}))
     } else {
         Output::text(diff)
     };
-    Ok(output.with_failure_exit_code(there != other))
+    Ok(output.with_failure_exit_code(server_content != other_content))
 }
 
 async fn list(mut context: Context, namespace: &str, group: &str, pattern: &str) -> CommandResult {
-    let found = context.client.find_configs(namespace, group, pattern).await?;
-    let head = ["GROUP", "DATA ID", "TYPE", "MD5"];
+    let configs = context.client.find_configs(namespace, group, pattern).await?;
+    let header = ["GROUP", "DATA ID", "TYPE", "MD5"];
     let output = if context.json {
-        Output::json(&found)
+        Output::json(&configs)
     } else {
-        Output::text(format_table(head, &found, |it| {
-            [&it.group, &it.data_id, &it.kind, it.md5()]
+        Output::text(format_table(header, &configs, |config| {
+            [&config.group, &config.data_id, &config.kind, config.md5()]
         }))
     };
     let matching = if group.is_empty() && pattern.is_empty() {
@@ -308,7 +328,7 @@ async fn list(mut context: Context, namespace: &str, group: &str, pattern: &str)
         "matching "
     };
     Ok(output.with_stderr_message(
-        found
+        configs
             .is_empty()
             .then(|| format!("no {matching}configs found in namespace {namespace}")),
     ))
@@ -348,27 +368,37 @@ pub(super) fn unified_diff(before: &str, after: &str) -> String {
     diffy::create_patch(before, after).to_string()
 }
 
+/// A config in the response to a content search.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct SearchHit {
+    namespace_id: String,
+    group_name: String,
+    data_id: String,
+    line: Option<MatchingLine>,
+}
+
+/// The first line of a config that contains the search text.
+#[derive(Deserialize)]
+struct MatchingLine {
+    number: u64,
+    text: String,
+}
+
 async fn search(mut context: Context, text: &str, namespace: &str) -> CommandResult {
     let params = [("content", text), ("namespaceId", namespace), ("order", "name")];
     let path = "/v3/console/rnacos/configs";
     let items = context.client.fetch_all_extension_pages(path, &params).await?;
-    let field = |item: &serde_json::Value, path: &str| match item.pointer(path) {
-        Some(serde_json::Value::String(text)) => text.clone(),
-        Some(serde_json::Value::Null) | None => String::new(),
-        Some(other) => other.to_string(),
-    };
-    let rows: Vec<_> = items
-        .iter()
-        .map(|item| {
-            let place = format!(
-                "{}/{}/{}",
-                field(item, "/namespaceId"),
-                field(item, "/groupName"),
-                field(item, "/dataId")
-            );
-            [place, field(item, "/line/number"), field(item, "/line/text")]
-        })
-        .collect();
+    let mut rows = Vec::new();
+    for item in &items {
+        let hit: SearchHit = parse_response(item)?;
+        let config_name = format!("{}/{}/{}", hit.namespace_id, hit.group_name, hit.data_id);
+        rows.push(match hit.line {
+            Some(line) => [config_name, line.number.to_string(), line.text],
+            None => [config_name, String::new(), String::new()],
+        });
+    }
+
     let output = Output::table(context.json, &items, ["CONFIG", "LINE", "TEXT"], &rows);
     Ok(output
         .with_stderr_message(items.is_empty().then(|| format!("no config contains {text:?}")))
@@ -403,7 +433,7 @@ async fn history(
     let rows: Vec<_> = versions
         .iter()
         .map(|version| {
-            let at = version
+            let time = version
                 .at
                 .parse()
                 .map_or_else(|_| version.at.clone(), format_date_time);
@@ -413,11 +443,11 @@ async fn history(
                 "D" => "delete",
                 other => other,
             };
-            let variant = if version.is_variant { " (gray version)" } else { "" };
+            let gray_suffix = if version.is_variant { " (gray version)" } else { "" };
             [
                 version.id.clone(),
-                at,
-                format!("{operation}{variant}"),
+                time,
+                format!("{operation}{gray_suffix}"),
                 version.user.clone(),
                 version.release.clone(),
                 version.message.clone(),

@@ -143,8 +143,8 @@ pub struct Proposal {
     /// Size of the content retained after the proposal finished, in bytes; 0 if there is none.
     #[serde(skip_serializing_if = "is_default")]
     pub kept_bytes: u64,
-    /// Set if the proposal rotates a secret. It then has no content, and changes the configs that use the secret when it
-    /// is published. Requires feature level 6.
+    /// Set if the proposal rotates a secret. It then has no content, and changes the configs that use the secret when
+    /// it is published. Requires feature level 6.
     #[serde(skip_serializing_if = "is_default")]
     pub rotation: Option<crate::config::Rotation>,
 }
@@ -372,17 +372,17 @@ impl fmt::Display for Proposal {
 
 impl Proposal {
     /// Opens a proposal in the log entry with this index.
-    pub fn open(id: u64, reason: String, configs: Vec<ProposedChange>, who: Actor<'_>) -> Proposal {
+    pub fn open(id: u64, reason: String, configs: Vec<ProposedChange>, actor: Actor<'_>) -> Proposal {
         let mut proposal = Proposal {
             id,
             revision: id,
-            author: who.name.to_owned(),
+            author: actor.name.to_owned(),
             reason,
-            opened_ms: who.now_ms,
+            opened_ms: actor.now_ms,
             configs,
             ..Proposal::default()
         };
-        proposal.add_editor(who);
+        proposal.add_editor(actor);
         proposal
     }
 
@@ -393,14 +393,16 @@ impl Proposal {
 
     /// Whether the proposal changes a prompt or a skill.
     pub fn changes_ai_resource(&self) -> bool {
-        self.configs.iter().any(|one| one.resource_revision.is_some())
+        self.configs
+            .iter()
+            .any(|change| change.resource_revision.is_some())
     }
 
     /// Records the actor as an editor.
-    pub fn add_editor(&mut self, who: Actor<'_>) {
-        self.editors.insert(who.name.to_owned());
-        if let Some(account) = who.account {
-            self.accounts.entry(who.name.to_owned()).or_insert(account);
+    pub fn add_editor(&mut self, actor: Actor<'_>) {
+        self.editors.insert(actor.name.to_owned());
+        if let Some(account) = actor.account {
+            self.accounts.entry(actor.name.to_owned()).or_insert(account);
         }
     }
 
@@ -419,17 +421,17 @@ impl Proposal {
     }
 
     /// Starts a new revision without approvals, and sets the scheduled time.
-    pub fn revise(&mut self, index: u64, time: Option<ScheduledTime>, who: Actor<'_>) {
+    pub fn revise(&mut self, index: u64, time: Option<ScheduledTime>, actor: Actor<'_>) {
         self.revision = index;
         self.approvals.clear();
         self.error.clear();
         self.schedule = time.map(|time| Schedule {
             time,
-            user: who.name.to_owned(),
-            account: who.account,
+            user: actor.name.to_owned(),
+            account: actor.account,
         });
-        if who.account.is_some() {
-            self.revised_ms = who.now_ms;
+        if actor.account.is_some() {
+            self.revised_ms = actor.now_ms;
         }
     }
 
@@ -437,20 +439,20 @@ impl Proposal {
     ///
     /// # Errors
     /// This actor cannot approve the proposal.
-    pub fn approve(&mut self, who: Actor<'_>, may_write: bool) -> Result<()> {
-        if !who.is_person {
+    pub fn approve(&mut self, actor: Actor<'_>, may_write: bool) -> Result<()> {
+        if !actor.is_person {
             return Err(ProposalError::NotLoggedInUser);
         }
         if !may_write {
             return Err(ProposalError::NoWritePermission);
         }
-        if self.editors.contains(who.name) {
+        if self.editors.contains(actor.name) {
             return Err(ProposalError::SelfApproval);
         }
-        if who.since > self.id {
+        if actor.since > self.id {
             return Err(ProposalError::AccountTooNew);
         }
-        self.approvals.insert(who.name.to_owned());
+        self.approvals.insert(actor.name.to_owned());
         Ok(())
     }
 
@@ -458,40 +460,40 @@ impl Proposal {
     ///
     /// # Errors
     /// The proposal has too many comments.
-    pub fn add_comment(&mut self, text: String, who: Actor<'_>) -> Result<()> {
+    pub fn add_comment(&mut self, text: String, actor: Actor<'_>) -> Result<()> {
         if self.comments.len() >= COMMENTS_MAX {
             return Err(ProposalError::TooMany);
         }
-        self.push_comment(text, who);
+        self.push_comment(text, actor);
         Ok(())
     }
 
     /// Rejects the proposal. The reason is added as a comment, regardless of the comment limit.
-    pub fn reject(&mut self, text: String, who: Actor<'_>) {
-        self.push_comment(text, who);
-        self.finish(ProposalStatus::Rejected, who);
+    pub fn reject(&mut self, text: String, actor: Actor<'_>) {
+        self.push_comment(text, actor);
+        self.finish(ProposalStatus::Rejected, actor);
     }
 
-    fn push_comment(&mut self, text: String, who: Actor<'_>) {
+    fn push_comment(&mut self, text: String, actor: Actor<'_>) {
         self.comments.push(Comment {
-            user: who.name.to_owned(),
-            at_ms: who.now_ms,
+            user: actor.name.to_owned(),
+            at_ms: actor.now_ms,
             text,
         });
     }
 
     /// Closes a stale proposal: its configs have changed, and it was not updated in time.
-    pub fn close_as_outdated(&mut self, who: Actor<'_>) {
-        self.finish(ProposalStatus::Withdrawn, who);
+    pub fn close_as_outdated(&mut self, actor: Actor<'_>) {
+        self.finish(ProposalStatus::Withdrawn, actor);
         "it was closed: it is outdated, and nobody has changed it for 30 days".clone_into(&mut self.error);
     }
 
     /// Finishes the proposal with this status.
-    pub fn finish(&mut self, phase: ProposalStatus, who: Actor<'_>) {
+    pub fn finish(&mut self, phase: ProposalStatus, actor: Actor<'_>) {
         self.phase = phase;
         self.schedule = None;
         self.error.clear();
-        self.ended_by = who.name.to_owned();
-        self.ended_ms = who.now_ms;
+        self.ended_by = actor.name.to_owned();
+        self.ended_ms = actor.now_ms;
     }
 }

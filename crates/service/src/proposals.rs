@@ -49,10 +49,10 @@ pub struct Proposals {
     log: ReplicatedLog,
     state: Arc<Reader>,
     access: Arc<Access>,
-    checks: SyntaxChecker,
+    syntax: SyntaxChecker,
     resolver: Arc<SecretResolver>,
-    schedules: Arc<ScheduleWaker>,
-    reviews: Arc<Semaphore>,
+    schedule_waker: Arc<ScheduleWaker>,
+    review_permits: Arc<Semaphore>,
 }
 
 impl Proposals {
@@ -61,16 +61,16 @@ impl Proposals {
         shared: &SharedDependencies,
         access: Arc<Access>,
         resolver: Arc<SecretResolver>,
-        schedules: Arc<ScheduleWaker>,
+        schedule_waker: Arc<ScheduleWaker>,
     ) -> Proposals {
         Proposals {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
             access,
-            checks: SyntaxChecker::new(shared),
+            syntax: SyntaxChecker::new(shared),
             resolver,
-            schedules,
-            reviews: Arc::new(Semaphore::new(REVIEW_CONCURRENCY)),
+            schedule_waker,
+            review_permits: Arc::new(Semaphore::new(REVIEW_CONCURRENCY)),
         }
     }
 
@@ -125,42 +125,42 @@ impl Proposals {
             self.log
                 .require_feature(Feature::AiProposals, "proposals for prompts and skills")?;
         }
-        let known = match change.edit.target_id_and_revision() {
+        let existing = match change.edit.target_id_and_revision() {
             (Some(id), _) => Some(self.require_proposal(id).await?),
             (None, _) => None,
         };
-        // Empty for a rotation, whose permission the release pipeline has checked.
+        // A rotation has no proposed changes here. The release pipeline has already checked its permission.
         let proposed = change.proposed_changes();
-        self.check_edit_permission(caller, &change.edit, &proposed, known.as_ref())?;
+        self.check_edit_permission(caller, &change.edit, &proposed, existing.as_ref())?;
         self.check_namespaces_writable(caller, &proposed)?;
-        let Some(known) = known else {
+        let Some(existing) = existing else {
             return self
                 .prepare_new_proposal(caller, &mut change.edit, proposed)
                 .await;
         };
         if !matches!(change.edit, Edit::Comment { .. }) {
             // Require the current proposal revision, because the permissions were checked for its contents.
-            known
+            existing
                 .ensure_open_at_revision(change.edit.target_id_and_revision().1)
                 .map_err(rejection_error)?;
         }
         match &mut change.edit {
-            Edit::Comment { .. } => self.check_comment(caller, &known),
-            Edit::Revise { .. } if known.rules.is_some() => Err(Error::Invalid(
+            Edit::Comment { .. } => self.check_comment(caller, &existing),
+            Edit::Revise { .. } if existing.rules.is_some() => Err(Error::Invalid(
                 "the approval rules in a proposal cannot be edited: open a new proposal".to_owned(),
             )),
-            Edit::Revise { .. } if known.changes_ai_resource() != change.resource.is_some() => Err(Error::Invalid(
+            Edit::Revise { .. } if existing.changes_ai_resource() != change.resource.is_some() => Err(Error::Invalid(
                 "a proposal can change either configs or one prompt or skill: withdraw it and open a new one"
                     .to_owned(),
             )),
             Edit::Revise { time: Some(time), .. } => {
-                self.prepare_schedule(caller, time, known.id, proposed).await
+                self.prepare_schedule(caller, time, existing.id, proposed).await
             }
             Edit::Schedule { time: Some(time), .. } => {
-                self.prepare_schedule(caller, time, known.id, known.configs).await
+                self.prepare_schedule(caller, time, existing.id, existing.configs).await
             }
             Edit::Publish { only_removes, .. } => {
-                *only_removes = self.check_publish(caller, &known).await?;
+                *only_removes = self.check_publish(caller, &existing).await?;
                 Ok(())
             }
             _ => Ok(()),
@@ -172,9 +172,9 @@ impl Proposals {
         caller: &Caller,
         edit: &Edit,
         proposed: &[ProposedChange],
-        known: Option<&Proposal>,
+        existing: Option<&Proposal>,
     ) -> Result<()> {
-        let (of_known, of_new) = match edit {
+        let (existing_changes_action, new_changes_action) = match edit {
             Edit::SetRules(_) | Edit::Open { rules: Some(_), .. } => {
                 return self
                     .access
@@ -183,37 +183,45 @@ impl Proposals {
             Edit::Open { time: None, .. } | Edit::Comment { .. } => (Action::Read, Action::Read),
             Edit::Revise { time: None, .. } | Edit::Withdraw { .. } => {
                 let directory = self.state.access_directory();
-                let people = self.state.approval_context(&directory, clock::wall_ms());
-                let is_own = known.is_some_and(|known| known.is_author(caller.user(), people));
-                (if is_own { Action::Read } else { Action::Write }, Action::Read)
+                let approval_context = self.state.approval_context(&directory, clock::wall_ms());
+                let is_author =
+                    existing.is_some_and(|existing| existing.is_author(caller.user(), approval_context));
+                (if is_author { Action::Read } else { Action::Write }, Action::Read)
             }
             // The state machine checks the permissions of an approver for the configs that were proposed.
-            Edit::Approve { .. } if known.is_some_and(|it| it.rotation.is_some()) => {
+            Edit::Approve { .. } if existing.is_some_and(|proposal| proposal.rotation.is_some()) => {
                 (Action::Read, Action::Read)
             }
             _ => (Action::Write, Action::Write),
         };
-        check_change_permissions(&self.access, caller, proposed, of_new)?;
-        known.map_or(Ok(()), |known| {
-            check_proposal_permission(&self.state, &self.access, caller, known, of_known)
+        check_change_permissions(&self.access, caller, proposed, new_changes_action)?;
+        existing.map_or(Ok(()), |existing| {
+            check_proposal_permission(
+                &self.state,
+                &self.access,
+                caller,
+                existing,
+                existing_changes_action,
+            )
         })
     }
 
     /// Limits comments, so that neither a single user nor read-only users together can exhaust the quota that approvers
     /// need.
-    fn check_comment(&self, caller: &Caller, known: &Proposal) -> Result<()> {
-        let own = known
+    fn check_comment(&self, caller: &Caller, existing: &Proposal) -> Result<()> {
+        let own_comments = existing
             .comments
             .iter()
-            .filter(|it| !it.user.is_empty() && it.user == caller.user());
-        let decides = || {
-            known.author == caller.user()
-                || check_proposal_permission(&self.state, &self.access, caller, known, Action::Write).is_ok()
+            .filter(|comment| !comment.user.is_empty() && comment.user == caller.user());
+        let is_author_or_publisher = || {
+            existing.author == caller.user()
+                || check_proposal_permission(&self.state, &self.access, caller, existing, Action::Write)
+                    .is_ok()
         };
-        if own.count() >= COMMENTS_PER_USER_MAX
-            || (known.comments.len() >= UNPRIVILEGED_COMMENTS_MAX && !decides())
+        if own_comments.count() >= COMMENTS_PER_USER_MAX
+            || (existing.comments.len() >= UNPRIVILEGED_COMMENTS_MAX && !is_author_or_publisher())
         {
-            let id = known.id;
+            let id = existing.id;
             return Err(Error::Invalid(format!(
                 "proposal {id} has reached the comment limit for your account"
             )));
@@ -221,9 +229,10 @@ impl Proposals {
         Ok(())
     }
 
-    fn check_namespaces_writable(&self, caller: &Caller, all: &[ProposedChange]) -> Result<()> {
-        all.iter()
-            .try_for_each(|one| self.log.check_namespace_writable(caller, &one.namespace()))
+    fn check_namespaces_writable(&self, caller: &Caller, changes: &[ProposedChange]) -> Result<()> {
+        changes
+            .iter()
+            .try_for_each(|change| self.log.check_namespace_writable(caller, &change.namespace()))
     }
 
     async fn prepare_new_proposal(
@@ -232,15 +241,16 @@ impl Proposals {
         edit: &mut Edit,
         proposed: Vec<ProposedChange>,
     ) -> Result<()> {
-        if let Edit::SetRules(wanted)
+        if let Edit::SetRules(proposed_rules)
         | Edit::Open {
-            rules: Some(wanted), ..
+            rules: Some(proposed_rules),
+            ..
         } = edit
         {
-            self.check_rules(wanted)?;
+            self.check_rules(proposed_rules)?;
             // Clear `covers_resources`: the state machine decides whether an approval rule covers prompts and skills,
             // and older nodes would drop the flag.
-            wanted
+            proposed_rules
                 .rules
                 .iter_mut()
                 .for_each(|rule| rule.covers_resources = false);
@@ -284,10 +294,10 @@ impl Proposals {
                     .to_owned(),
             ));
         }
-        let has_rights = matches!(caller.identity, Identity::User(_) | Identity::Token(_));
-        time.is_guarded = has_rights && self.access.requires_auth(ApiArea::Access);
-        let timed = self.read_storage(Reader::scheduled_proposals).await?;
-        match timed
+        let has_account = matches!(caller.identity, Identity::User(_) | Identity::Token(_));
+        time.is_guarded = has_account && self.access.requires_auth(ApiArea::Access);
+        let scheduled = self.read_storage(Reader::scheduled_proposals).await?;
+        match scheduled
             .iter()
             .find(|other| other.id != id && other.has_common_target(&proposed))
         {
@@ -303,7 +313,7 @@ impl Proposals {
                     .configs
                     .iter()
                     .chain(&proposed)
-                    .any(|one| one.subject.is_some()) =>
+                    .any(|change| change.subject.is_some()) =>
             {
                 Err(Error::Invalid(format!(
                     "proposal {} is already scheduled to change this MCP server or agent: withdraw it, or wait until \
@@ -323,24 +333,27 @@ impl Proposals {
     /// state machine cannot check. Returns whether the proposal contains only removals.
     async fn check_publish(&self, caller: &Caller, proposal: &Proposal) -> Result<bool> {
         self.check_namespaces_writable(caller, &proposal.configs)?;
-        if let Some(wanted) = &proposal.rules {
-            return self.check_rules(wanted).map(|()| false);
+        if let Some(proposed_rules) = &proposal.rules {
+            return self.check_rules(proposed_rules).map(|()| false);
         }
         let id = proposal.id;
-        let copy = proposal.clone();
-        // It is read again, because a proposal that was due at the same time may have become its base.
+        let fallback_proposal = proposal.clone();
+        // Read the proposal again: publishing another proposal that was due at the same time may have rebased it.
         if self
             .read_storage(move |state| {
-                state.is_rotation_outdated(&state.proposal(id)?.unwrap_or(copy), clock::wall_ms())
+                state.is_rotation_outdated(
+                    &state.proposal(id)?.unwrap_or(fallback_proposal),
+                    clock::wall_ms(),
+                )
             })
             .await?
         {
             return Err(rejection_error(ProposalError::RotationOutdated));
         }
-        if let Some(it) = &proposal.rotation {
+        if let Some(rotation) = &proposal.rotation {
             return self
                 .resolver
-                .check_any_member_has_key(&it.secret(), Some(it.version))
+                .check_any_member_has_key(&rotation.secret(), Some(rotation.version))
                 .await
                 .map(|()| false);
         }
@@ -349,18 +362,18 @@ impl Proposals {
             .await?
         {
             if let BatchStepOperation::Publish(mut publish) = step.change {
-                for it in publish
+                for request in publish
                     .secrets
                     .iter()
-                    .filter(|it| it.version != PinnedVersion::Current)
+                    .filter(|request| request.version != PinnedVersion::Current)
                 {
-                    let secret = SecretId::new(&publish.key.namespace_id(), &it.name);
+                    let secret = SecretId::new(&publish.key.namespace_id(), &request.name);
                     self.resolver
-                        .check_any_member_has_key(&secret, it.version.number())
+                        .check_any_member_has_key(&secret, request.version.number())
                         .await?;
                 }
-                let checked = self.checks.check_syntax(&mut publish, false).await;
-                checked.map_err(|error| match error {
+                let syntax_result = self.syntax.check_syntax(&mut publish, false).await;
+                syntax_result.map_err(|error| match error {
                     Error::Invalid(reason) => Error::Invalid(format!(
                         "{}/{}: {reason}",
                         publish.key.group(),
@@ -370,12 +383,12 @@ impl Proposals {
                 })?;
             }
         }
-        Ok(proposal.configs.iter().all(|one| one.new_md5.is_empty()))
+        Ok(proposal.configs.iter().all(|change| change.new_md5.is_empty()))
     }
 
-    fn check_rules(&self, wanted: &ProposedRules) -> Result<()> {
-        let namespace = NamespaceId::new(&wanted.namespace_id);
-        let rules = &wanted.rules;
+    fn check_rules(&self, proposed_rules: &ProposedRules) -> Result<()> {
+        let namespace = NamespaceId::new(&proposed_rules.namespace_id);
+        let rules = &proposed_rules.rules;
         // Approval rules can outlive their namespace, and must be removable then.
         if self.state.namespace(&namespace).is_none()
             && self
@@ -425,8 +438,8 @@ impl Proposals {
     }
 
     async fn require_proposal(&self, id: u64) -> Result<Proposal> {
-        let found = self.read_storage(move |state| state.proposal(id)).await?;
-        found.ok_or_else(|| rejection_error(ProposalError::Missing))
+        let proposal = self.read_storage(move |state| state.proposal(id)).await?;
+        proposal.ok_or_else(|| rejection_error(ProposalError::Missing))
     }
 
     /// Reads from storage on a blocking thread.
@@ -435,14 +448,15 @@ impl Proposals {
         read: impl FnOnce(&Reader) -> std::result::Result<T, ReadError> + Send + 'static,
     ) -> Result<T> {
         let state = Arc::clone(&self.state);
-        let found = tokio::task::spawn_blocking(move || read(&state)).await;
-        found
+        let task_result = tokio::task::spawn_blocking(move || read(&state)).await;
+        task_result
             .map_err(|error| Error::Internal(error.to_string()))?
             .map_err(table_read_error)
     }
 }
 
-/// Checks the permission for every resource that a proposal changes. For a rotation, `w` on the secret is sufficient.
+/// Checks the permission for every resource that a proposal changes. For a rotation, write permission for the secret is
+/// sufficient.
 fn check_proposal_permission(
     state: &Reader,
     access: &Access,
@@ -451,9 +465,9 @@ fn check_proposal_permission(
     action: Action,
 ) -> Result<()> {
     if let Some(rotation) = &proposal.rotation {
-        let as_owner = SecretAccess(access).check_write_permission(caller, &rotation.secret());
-        if as_owner.is_ok() || proposal.configs.is_empty() {
-            return as_owner;
+        let secret_permission = SecretAccess(access).check_write_permission(caller, &rotation.secret());
+        if secret_permission.is_ok() || proposal.configs.is_empty() {
+            return secret_permission;
         }
         if action == Action::Write && proposal.ensure_open_at_revision(None).is_ok() {
             check_change_permissions(access, caller, &state.rotation_changes(rotation), action)?;
@@ -468,11 +482,11 @@ fn check_proposal_permission(
 fn check_change_permissions(
     access: &Access,
     caller: &Caller,
-    all: &[ProposedChange],
+    changes: &[ProposedChange],
     action: Action,
 ) -> Result<()> {
-    all.iter().try_for_each(|one| {
-        one.with_permission_resource(|target| {
+    changes.iter().try_for_each(|change| {
+        change.with_permission_resource(|target| {
             access.check_caller_permission(caller, &AccessRequirement::Resource(*target, action))
         })
     })
@@ -493,14 +507,14 @@ fn validate_edit(
         rotation,
     }: &ProposalEdit,
 ) -> Result<()> {
-    let (text, takes_texts) = match edit {
+    let (text_bytes, requires_changes) = match edit {
         Edit::Open { reason, rules, .. } => (reason.len(), rules.is_none()),
         Edit::Revise { reason, .. } => (reason.len(), true),
         Edit::Reject { text, .. } | Edit::Comment { text, .. } => (text.len(), false),
         _ => (0, false),
     };
     if usize::from(!steps.is_empty()) + usize::from(resource.is_some() || rotation.is_some())
-        != usize::from(takes_texts)
+        != usize::from(requires_changes)
     {
         return Err(Error::Invalid(
             "a proposal must contain either config changes or approval rules".to_owned(),
@@ -512,7 +526,7 @@ fn validate_edit(
             steps.len()
         )));
     }
-    if text > COMMENT_BYTES_MAX {
+    if text_bytes > COMMENT_BYTES_MAX {
         return Err(Error::Invalid(format!(
             "the reason or comment exceeds the maximum length of {COMMENT_BYTES_MAX} bytes"
         )));

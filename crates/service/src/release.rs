@@ -119,12 +119,12 @@ impl Releases {
     /// # Errors
     /// See [`Error`]. All errors except `Indeterminate` mean that nothing was done.
     pub async fn execute(&self, caller: &Caller, mut release: Release) -> Result<ReleaseResult> {
-        let mut released = ReleaseResult {
+        let mut result = ReleaseResult {
             is_dry_run: caller.release_options.is_dry_run,
             ..ReleaseResult::default()
         };
         if release.is_empty() {
-            return Ok(released);
+            return Ok(result);
         }
         self.check_release_permissions(caller, &release)?;
         if caller.release_options.proposal.is_some() {
@@ -135,17 +135,17 @@ impl Releases {
         }
         let reason = attach_reason(caller, &mut release)?;
         if self.involves_gray_versions(&release) {
-            Box::pin(self.check_gray_steps(caller, &mut release, &mut released.warnings)).await?;
+            Box::pin(self.check_gray_steps(caller, &mut release, &mut result.warnings)).await?;
         }
         if self.may_involve_secrets(&release) {
-            self.pin_secrets(caller, &mut release, &mut released.warnings)
+            self.pin_secrets(caller, &mut release, &mut result.warnings)
                 .await?;
         }
-        self.validate_release(caller, &mut release, &mut released.warnings)
+        self.validate_release(caller, &mut release, &mut result.warnings)
             .await?;
         match caller.release_options.proposal {
             None => {
-                released.release = self
+                result.release = self
                     .commit(
                         caller,
                         RejectionContext::from_release(&release),
@@ -153,17 +153,17 @@ impl Releases {
                     )
                     .await?
             }
-            Some(proposing) => {
+            Some(proposal_options) => {
                 if !self.state.has_feature(Feature::AiProposals) {
                     // Older nodes check permissions only per config, not per AI registry entry.
                     release.subject = None;
                 }
-                let edit = to_proposal_edit(proposing, reason, release);
+                let edit = to_proposal_edit(proposal_options, reason, release);
                 // Boxed, so that this rare path does not enlarge the future of every ordinary publish.
-                Box::pin(self.propose(caller, edit, &mut released)).await?;
+                Box::pin(self.propose(caller, edit, &mut result)).await?;
             }
         }
-        Ok(released)
+        Ok(result)
     }
 
     /// Executes the parts of a release that may not fit into one log entry.
@@ -178,14 +178,14 @@ impl Releases {
                 self.execute(&dry_run, part.clone()).await?;
             }
         }
-        let mut released = ReleaseResult {
+        let mut result = ReleaseResult {
             is_dry_run: caller.release_options.is_dry_run,
             ..ReleaseResult::default()
         };
         for part in parts {
-            released.merge(self.execute(caller, part).await?);
+            result.merge(self.execute(caller, part).await?);
         }
-        Ok(released)
+        Ok(result)
     }
 
     /// Whether every node of the cluster supports release options.
@@ -221,25 +221,25 @@ impl Releases {
             BatchStepOperation::Publish(publish) => Some(publish),
             BatchStepOperation::Remove(_) => None,
         });
-        let added = secret_bytes
+        let added_bytes = secret_bytes
             + publishes
                 .clone()
                 .map(|publish| publish.content.len())
                 .sum::<usize>();
-        let stored = self.state.config_bytes();
-        let limit = self.memory_bytes / 4 * 3;
-        if limit == 0 || stored + added <= limit {
+        let stored_bytes = self.state.config_bytes();
+        let limit_bytes = self.memory_bytes / 4 * 3;
+        if limit_bytes == 0 || stored_bytes + added_bytes <= limit_bytes {
             return Ok(());
         }
         let replaced = publishes.filter_map(|publish| self.state.get(&publish.key));
         let replaced: usize = replaced.map(|entry| entry.content.len()).sum();
-        if added <= replaced || (stored + added).saturating_sub(replaced) <= limit {
+        if added_bytes <= replaced || (stored_bytes + added_bytes).saturating_sub(replaced) <= limit_bytes {
             return Ok(());
         }
         Err(Error::Unavailable(format!(
             "the configs would use more than {} MiB, three quarters of this node's memory: nothing was written; \
              delete configs, or add memory (RNACOS_MEMORY)",
-            limit >> 20
+            limit_bytes >> 20
         )))
     }
 
@@ -250,8 +250,8 @@ impl Releases {
         warnings: &mut Vec<String>,
     ) -> Result<()> {
         self.check_memory(release, 0)?;
-        let is_together = matches!(release.entry_kind, ReleaseEntryKind::Batch);
-        if is_together {
+        let is_batch = matches!(release.entry_kind, ReleaseEntryKind::Batch);
+        if is_batch {
             self.log
                 .require_feature(Feature::ConfigBatches, "changes to several configs together")?;
         }
@@ -263,12 +263,13 @@ impl Releases {
                 release.steps.len()
             )));
         }
-        // Deletions are allowed in a read-only synced namespace: deleting a prompt or skill that differs lets the sync
-        // fetch the other site's content.
-        if let ReleaseEntryKind::Resource(put) = &release.entry_kind
-            && put.resource.is_some()
+        // A prompt or skill may be deleted in a read-only synced namespace, so that the sync can replace it with the
+        // version of the remote registry.
+        if let ReleaseEntryKind::Resource(resource_write) = &release.entry_kind
+            && resource_write.resource.is_some()
         {
-            self.log.check_namespace_writable(caller, &put.key.namespace)?;
+            self.log
+                .check_namespace_writable(caller, &resource_write.key.namespace)?;
         }
         for step in &mut release.steps {
             // Gray versions may be removed in a read-only synced namespace, because a pre-existing one must not
@@ -280,17 +281,17 @@ impl Releases {
             let BatchStepOperation::Publish(publish) = &mut step.change else {
                 continue;
             };
-            let checked = self.syntax.check_syntax(publish, release.is_copy).await;
-            let named = |text: String| {
-                if is_together {
+            let syntax_result = self.syntax.check_syntax(publish, release.is_copy).await;
+            let with_config_name = |text: String| {
+                if is_batch {
                     format!("{}: {text}", config_display_name(&publish.key))
                 } else {
                     text
                 }
             };
-            match checked {
-                Ok(warning) => warnings.extend(warning.map(named)),
-                Err(Error::Invalid(reason)) => return Err(Error::Invalid(named(reason))),
+            match syntax_result {
+                Ok(warning) => warnings.extend(warning.map(with_config_name)),
+                Err(Error::Invalid(reason)) => return Err(Error::Invalid(with_config_name(reason))),
                 Err(error) => return Err(error),
             }
         }
@@ -301,25 +302,25 @@ impl Releases {
     async fn commit(
         &self,
         caller: &Caller,
-        names: RejectionContext,
+        rejection_context: RejectionContext,
         command: Command,
     ) -> Result<Option<u64>> {
-        let series = caller.release_options.multi_part.as_ref();
-        if let Some(id) = series.and_then(|series| series.claimed) {
+        let multi_part = caller.release_options.multi_part.as_ref();
+        if let Some(id) = multi_part.and_then(|multi_part| multi_part.continued_id) {
             Box::pin(self.check_author(caller, id)).await?;
         }
         let outcome = if caller.release_options.is_dry_run {
             Box::pin(self.log.predict_rejection(caller, &command)).await?
-        } else if let Some(series) = series.filter(|_| self.state.has_feature(Feature::ReleaseIds)) {
-            Some(Box::pin(self.log.propose_release_part(caller, series, command)).await?)
+        } else if let Some(multi_part) = multi_part.filter(|_| self.state.has_feature(Feature::ReleaseIds)) {
+            Some(Box::pin(self.log.propose_release_part(caller, multi_part, command)).await?)
         } else {
             Some(self.log.propose(caller, command).await?)
         };
         match outcome {
             Some(Outcome::Released(id)) => Ok(Some(id)),
             None => Ok(None),
-            Some(done) if done.is_change_applied() => Ok(None),
-            Some(rejection) => Err(names.error(rejection)),
+            Some(applied) if applied.is_change_applied() => Ok(None),
+            Some(rejection) => Err(rejection_context.error(rejection)),
         }
     }
 
@@ -329,22 +330,24 @@ impl Releases {
         self.log.catch_up().await?;
         let state = Arc::clone(&self.state);
         let user = caller.user().to_owned();
-        let found = tokio::task::spawn_blocking(move || {
-            let mut is_own = false;
-            let mut rows = 0;
-            let read = state.for_each_audit_row(None, |_, record| {
-                rows += 1;
-                is_own = record.release == id && record.user == user;
-                if record.release == id || rows == SCANNED_AUDIT_ROWS_MAX {
+        let audit_search = tokio::task::spawn_blocking(move || {
+            let mut is_author = false;
+            let mut scanned_rows = 0;
+            let scan_result = state.for_each_audit_row(None, |_, record| {
+                scanned_rows += 1;
+                is_author = record.release == id && record.user == user;
+                if record.release == id || scanned_rows == SCANNED_AUDIT_ROWS_MAX {
                     ControlFlow::Break(())
                 } else {
                     ControlFlow::Continue(())
                 }
             });
-            read.map(|()| is_own && id != 0)
+            scan_result.map(|()| is_author && id != 0)
         });
-        let found = found.await.map_err(|error| Error::Internal(error.to_string()))?;
-        if found.map_err(table_read_error)? {
+        let audit_search = audit_search
+            .await
+            .map_err(|error| Error::Internal(error.to_string()))?;
+        if audit_search.map_err(table_read_error)? {
             Ok(())
         } else {
             Err(Error::Invalid(
@@ -353,36 +356,36 @@ impl Releases {
         }
     }
 
-    async fn propose(&self, caller: &Caller, edit: ProposalEdit, released: &mut ReleaseResult) -> Result<()> {
+    async fn propose(&self, caller: &Caller, edit: ProposalEdit, result: &mut ReleaseResult) -> Result<()> {
         if caller.release_options.is_dry_run {
-            released
+            result
                 .warnings
                 .extend(self.proposals.dry_run_edit(caller, edit).await?);
             return Ok(());
         }
         let id = self.proposals.edit(caller, edit).await?;
-        released.proposal = Some(id);
-        released.warnings.extend(self.proposals.warnings(id).await);
+        result.proposal = Some(id);
+        result.warnings.extend(self.proposals.warnings(id).await);
         Ok(())
     }
 }
 
 /// Converts a release into a proposal edit.
-fn to_proposal_edit(proposing: ProposalOptions, reason: String, release: Release) -> ProposalEdit {
-    let time = proposing.at_ms.map(|at_ms| ScheduledTime {
+fn to_proposal_edit(proposal_options: ProposalOptions, reason: String, release: Release) -> ProposalEdit {
+    let time = proposal_options.at_ms.map(|at_ms| ScheduledTime {
         at_ms,
         ..ScheduledTime::default()
     });
-    let edit = match proposing.replaces {
+    let edit = match proposal_options.replaces {
         None => Edit::Open {
             reason,
             rules: None,
             time,
             subject: release.subject.map(|(_, name)| name),
         },
-        Some(seen) => Edit::Revise {
-            id: seen.id,
-            revision: seen.revision,
+        Some(revised) => Edit::Revise {
+            id: revised.id,
+            revision: revised.revision,
             reason,
             time,
         },
@@ -392,7 +395,7 @@ fn to_proposal_edit(proposing: ProposalOptions, reason: String, release: Release
         steps: release.steps,
         rotation: None,
         resource: match release.entry_kind {
-            ReleaseEntryKind::Resource(put) => Some(put),
+            ReleaseEntryKind::Resource(resource_write) => Some(resource_write),
             _ => None,
         },
     }
@@ -411,9 +414,9 @@ fn attach_reason(caller: &Caller, release: &mut Release) -> Result<String> {
         release.prepare_for_proposal();
         let mut reason = reason.clone();
         for step in &mut release.steps {
-            let own = std::mem::take(&mut step.authorship_mut().message);
+            let step_message = std::mem::take(&mut step.authorship_mut().message);
             if reason.is_empty() {
-                reason = own;
+                reason = step_message;
             }
         }
         return Ok(reason);
@@ -445,8 +448,8 @@ impl RejectionContext {
         let mut resource = String::new();
         match &release.entry_kind {
             ReleaseEntryKind::Batch => steps.extend(release.steps.iter().map(|step| step.key().clone())),
-            ReleaseEntryKind::Resource(put) => {
-                resource = format!("{} {}", put.key.kind.as_str(), put.key.name)
+            ReleaseEntryKind::Resource(resource_write) => {
+                resource = format!("{} {}", resource_write.key.kind.as_str(), resource_write.key.name)
             }
             ReleaseEntryKind::Single | ReleaseEntryKind::RemoveByIds(_) => {}
         }
@@ -463,7 +466,9 @@ impl RejectionContext {
                 ..
             } => gray_rejection_error(error),
             Outcome::BatchRefused { position, reason } => {
-                let key = usize::try_from(position).ok().and_then(|at| self.steps.get(at));
+                let key = usize::try_from(position)
+                    .ok()
+                    .and_then(|index| self.steps.get(index));
                 let name = key.map(config_display_name).unwrap_or_default();
                 Error::Conflict(format!("{name}: {reason}; nothing was changed"))
             }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::base::caller::Caller;
-use super::config::undo::UndoItem;
+use super::config::undo::{ConfigUndoPlan, UndoItem};
 use super::release::{Release, ReleaseResult};
 use super::services::Services;
 use domain::config::Rotation;
@@ -36,6 +36,15 @@ pub struct UndoResult {
     released: ReleaseResult,
 }
 
+/// The releases and secret rotations that an undo must execute.
+#[derive(Default)]
+struct UndoPlan {
+    /// The reverting release, split into one part for each log entry.
+    release_parts: Vec<Release>,
+    rotations: Vec<Rotation>,
+    result: UndoResult,
+}
+
 impl Services {
     /// Reverts a release, in one namespace or in all, with the caller's release options. `None` if the
     /// history has no such release. Changes made below feature level 4 belong to no release.
@@ -56,21 +65,26 @@ impl Services {
         self.configs.log.catch_up().await?;
         let services = Arc::clone(self);
         let author = caller.clone();
-        let planned =
+        let planning_task =
             tokio::task::spawn_blocking(move || services.plan_undo(&author, namespace.as_ref(), target));
-        let (parts, rotations, mut undone) = planned
+        let UndoPlan {
+            release_parts,
+            rotations,
+            mut result,
+        } = planning_task
             .await
             .map_err(|error| Error::Internal(error.to_string()))??;
-        let Some(oldest) = undone.undoes.first().filter(|_| !undone.changes.is_empty()) else {
+        let Some(oldest_id) = result.undoes.first().filter(|_| !result.changes.is_empty()) else {
             return Ok(None);
         };
         let mut caller = caller.clone();
         if caller.release_options.reason.is_empty() {
-            caller.release_options.reason = format!("undo: release {oldest}");
+            caller.release_options.reason = format!("undo: release {oldest_id}");
         }
-        undone.entries = parts.len() + rotations.len();
-        if !rotations.is_empty() && undone.entries > 1 && caller.release_options.proposal.is_some() {
-            // A rotation that is stored as copies would be outdated by the other proposals.
+        result.entries = release_parts.len() + rotations.len();
+        if !rotations.is_empty() && result.entries > 1 && caller.release_options.proposal.is_some() {
+            // Below feature level 6, a proposed rotation contains the content of its configs. Publishing the other
+            // proposals of this undo would make it outdated.
             self.configs.log.require_feature(
                 Feature::RotationIntents,
                 "proposals that undo a rotation and other changes",
@@ -79,20 +93,20 @@ impl Services {
         let authorship = self.configs.authorship(&caller);
         for rotation in &rotations {
             Box::pin(releases.rotate(&caller.with_dry_run(), rotation, authorship.clone())).await?;
-            undone
+            result
                 .released
                 .warnings
-                .extend(releases.judge_stored_value(&caller, rotation).await?);
+                .extend(releases.check_restored_secret_value(&caller, rotation).await?);
         }
-        undone
+        result
             .released
-            .merge(releases.execute_parts(&caller, parts).await?);
+            .merge(releases.execute_parts(&caller, release_parts).await?);
         for rotation in &rotations {
-            undone
+            result
                 .released
                 .merge(Box::pin(releases.rotate(&caller, rotation, authorship.clone())).await?);
         }
-        Ok(Some(undone))
+        Ok(Some(result))
     }
 
     fn plan_undo(
@@ -100,30 +114,38 @@ impl Services {
         caller: &Caller,
         namespace: Option<&NamespaceId>,
         target: UndoTarget,
-    ) -> Result<(Vec<Release>, Vec<Rotation>, UndoResult)> {
+    ) -> Result<UndoPlan> {
         let ids = match target {
             UndoTarget::Ids(ids) => ids,
             UndoTarget::Reason(reason) => {
-                let of_resources = self.ai.resources.releases_with_reason(namespace, &reason)?;
+                let ai_releases = self.ai.resources.releases_with_reason(namespace, &reason)?;
                 self.configs
-                    .latest_releases_with_reason(caller, namespace, &reason, of_resources)?
+                    .latest_releases_with_reason(caller, namespace, &reason, ai_releases)?
             }
         };
         // Changes made before release IDs existed have the ID 0.
-        if ids.first().is_none_or(|oldest| *oldest == 0) {
-            return Ok(Default::default());
+        if ids.first().is_none_or(|oldest_id| *oldest_id == 0) {
+            return Ok(UndoPlan::default());
         }
-        let (release, rotations, mut changes) = self.configs.plan_undo(caller, namespace, &ids)?;
-        let mut parts = release.into_parts_for(&caller.release_options);
+        let ConfigUndoPlan {
+            release,
+            rotations,
+            mut changes,
+        } = self.configs.plan_undo(caller, namespace, &ids)?;
+        let mut release_parts = release.into_parts_for(&caller.release_options);
         for (change, release) in self.ai.resources.plan_undo(caller, namespace, &ids)? {
             changes.push(change);
-            parts.extend(release);
+            release_parts.extend(release);
         }
-        let undone = UndoResult {
+        let result = UndoResult {
             undoes: ids,
             changes,
             ..UndoResult::default()
         };
-        Ok((parts, rotations, undone))
+        Ok(UndoPlan {
+            release_parts,
+            rotations,
+            result,
+        })
     }
 }

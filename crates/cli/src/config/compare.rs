@@ -1,27 +1,63 @@
 //! `rnacos config compare`: the configs of several namespaces side by side.
 
 use http::Method;
+use serde::Deserialize;
 use serde_json::Value;
 
-use crate::output::field_or_empty;
+use crate::output::parse_response;
 use crate::{CommandResult, Context, Output};
 
 /// Number of configs requested per page.
 const PAGE_SIZE: usize = 1_000;
 
-/// Lists the configs that differ between the namespaces, or all configs if `all` is set.
+/// The server's response to a comparison of namespaces.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Comparison {
+    /// Number of configs in the comparison state `unknown`.
+    #[serde(rename = "unknown")]
+    unknown_count: u64,
+    configs: ConfigPage,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct ConfigPage {
+    /// The configs stay JSON values, because `--json` prints them unchanged.
+    page_items: Vec<Value>,
+}
+
+/// One config across all compared namespaces.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct ComparedConfig {
+    group_name: Option<String>,
+    data_id: Option<String>,
+    state: Option<String>,
+    /// The config in each namespace; `None` where it is missing or unreadable.
+    cells: Vec<Option<ComparisonCell>>,
+    /// Positions of the namespaces in which the user may not read the config.
+    unreadable: Vec<usize>,
+}
+
+#[derive(Deserialize)]
+struct ComparisonCell {
+    md5: String,
+}
+
+/// Lists the configs that differ between the namespaces, or all configs if `includes_equal` is set.
 pub(super) async fn list(
     mut context: Context,
     namespaces: &[String],
     name: &str,
-    all: bool,
+    includes_equal: bool,
 ) -> CommandResult {
     for namespace in namespaces {
         crate::namespace::require_namespace(&mut context, namespace).await?;
     }
-    let mut found: Vec<Value> = Vec::new();
+    let mut configs: Vec<Value> = Vec::new();
     // The server returns a separate list for each comparison state.
-    let states: &[&str] = if all {
+    let states: &[&str] = if includes_equal {
         &[""]
     } else {
         &["differs", "missing", "unknown"]
@@ -43,59 +79,62 @@ pub(super) async fn list(
                 ("pageSize", size),
             ];
             let params = params.each_ref().map(|(name, value)| (*name, value.as_str()));
-            let mut response = context
+            let response = context
                 .client
                 .request_extension(Method::GET, "/v3/console/rnacos/configs/stages", &params)
                 .await?;
-            has_unknown = response.get("unknown").and_then(Value::as_u64) > Some(0);
-            let items = response.pointer_mut("/configs/pageItems").map(Value::take);
-            let Some(Value::Array(items)) = items else { break };
-            let is_last = items.len() < PAGE_SIZE;
-            found.extend(items);
-            if is_last {
+            let comparison: Comparison = parse_response(&response)?;
+            has_unknown = comparison.unknown_count > 0;
+            let items = comparison.configs.page_items;
+            let is_last_page = items.len() < PAGE_SIZE;
+            configs.extend(items);
+            if is_last_page {
                 break;
             }
         }
     }
-    let rows: Vec<_> = found
-        .iter()
-        .map(|config| comparison_row(config, namespaces))
-        .collect();
-    let head = ["GROUP", "DATA ID", "STATE", "TEXTS"];
-    Ok(Output::table(context.json, &found, head, &rows))
+
+    let mut rows = Vec::new();
+    for json in &configs {
+        let config: ComparedConfig = parse_response(json)?;
+        rows.push(comparison_row(&config, namespaces));
+    }
+    let header = ["GROUP", "DATA ID", "STATE", "TEXTS"];
+    Ok(Output::table(context.json, &configs, header, &rows))
 }
 
 /// Formats a row such as `test=A prod=B`, where equal letters mean equal content. `-` means that the config is missing,
 /// and `?` that the user may not read it.
-fn comparison_row(config: &Value, namespaces: &[String]) -> [String; 4] {
-    let cells = config.get("cells").and_then(Value::as_array);
-    let unreadable = config.get("unreadable").and_then(Value::as_array);
-    let mut known: Vec<&str> = Vec::new();
-    let texts = cells
-        .into_iter()
-        .flatten()
+fn comparison_row(config: &ComparedConfig, namespaces: &[String]) -> [String; 4] {
+    let mut distinct_md5s: Vec<&str> = Vec::new();
+    let labels = config
+        .cells
+        .iter()
         .zip(namespaces)
         .enumerate()
-        .map(|(stage, (cell, namespace))| {
-            if unreadable.is_some_and(|all| all.contains(&stage.into())) {
+        .map(|(position, (cell, namespace))| {
+            if config.unreadable.contains(&position) {
                 return format!("{namespace}=?");
             }
-            let Some(md5) = cell.get("md5").and_then(Value::as_str) else {
+            let Some(md5) = cell.as_ref().map(|cell| cell.md5.as_str()) else {
                 return format!("{namespace}=-");
             };
-            let at = known.iter().position(|one| *one == md5).unwrap_or_else(|| {
-                known.push(md5);
-                known.len() - 1
-            });
-            let letter = u8::try_from(at).map_or('?', |at| char::from(b'A'.saturating_add(at)));
+            let index = distinct_md5s
+                .iter()
+                .position(|seen_md5| *seen_md5 == md5)
+                .unwrap_or_else(|| {
+                    distinct_md5s.push(md5);
+                    distinct_md5s.len() - 1
+                });
+            let letter = u8::try_from(index).map_or('?', |index| char::from(b'A'.saturating_add(index)));
             format!("{namespace}={letter}")
         });
-    let texts: Vec<_> = texts.collect();
+    let labels: Vec<_> = labels.collect();
     [
-        field_or_empty(config, "groupName"),
-        field_or_empty(config, "dataId"),
-        field_or_empty(config, "state"),
-        texts.join(" "),
+        config.group_name.clone().unwrap_or_default(),
+        config.data_id.clone().unwrap_or_default(),
+        config.state.clone().unwrap_or_default(),
+        labels.join(" "),
     ]
 }
 
@@ -110,6 +149,7 @@ mod tests {
         let cells = json!([{"md5": "x"}, {"md5": "y"}, {"md5": "x"}, null, null]);
         let config =
             json!({"groupName": "g", "dataId": "d", "state": "missing", "cells": cells, "unreadable": [4]});
+        let config: ComparedConfig = serde_json::from_value(config).unwrap();
         assert_eq!(
             comparison_row(&config, &namespaces),
             ["g", "d", "missing", "dev=A test=B prod=A old=- closed=?"]

@@ -17,22 +17,22 @@ use engine::clock;
 
 /// Interval at which the listeners of a config are polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// Maximum number of clients of gray versions that the result of a stable publish names.
+/// Maximum number of gray version listeners that are listed in the output of a stable publish.
 const NAMED_LISTENERS_MAX: usize = 20;
 
 /// Lists the listeners of a config. Clients can listen to a config that does not exist yet.
 pub(super) async fn list_listeners(mut context: Context, name: &ConfigName) -> CommandResult {
-    let found = context.client.list_config_listeners(config_key(name)).await?;
+    let listeners = context.client.list_config_listeners(config_key(name)).await?;
     let is_missing = context.client.get_config(config_key(name)).await?.is_none();
     if is_missing {
         warn(missing_config_message(&mut context.client, config_key(name)).await);
     }
-    for node in &found.silent {
+    for node in &listeners.silent {
         warn(format!(
             "the list is incomplete: node {node} did not report its listeners"
         ));
     }
-    let row = |client: &Listener| {
+    let to_row = |client: &Listener| {
         let connection = if client.id.is_empty() { "-" } else { &client.id };
         let version = if client.is_current { "latest" } else { "outdated" };
         let gray = if client.variant.is_empty() {
@@ -42,14 +42,14 @@ pub(super) async fn list_listeners(mut context: Context, name: &ConfigName) -> C
         };
         [client.ip.as_str(), connection, version, gray].map(str::to_owned)
     };
-    let rows: Vec<_> = found.clients.iter().map(row).collect();
-    let note = match found.listening {
+    let rows: Vec<_> = listeners.clients.iter().map(to_row).collect();
+    let note = match listeners.listening {
         0 => Some(format!("{} has no listeners", full_name(name))),
-        all => (rows.len() < all).then(|| format!("showing {} of {all} listeners", rows.len())),
+        total => (rows.len() < total).then(|| format!("showing {} of {total} listeners", rows.len())),
     };
     let output = Output::table(
         context.json,
-        &found,
+        &listeners,
         ["ADDRESS", "CONNECTION", "VERSION", "GRAY"],
         &rows,
     );
@@ -68,7 +68,7 @@ pub(super) struct Delivery {
     expected: Vec<Listener>,
 }
 
-/// How far a [`Delivery`] has come.
+/// The number of listeners that have received the content of a [`Delivery`].
 struct DeliveryProgress {
     updated: usize,
     total: usize,
@@ -77,14 +77,14 @@ struct DeliveryProgress {
 }
 
 impl Delivery {
-    pub(super) fn of_stable_version(content: &str, before: Listeners) -> Delivery {
-        Delivery::new("", content, before, |client| client.variant.is_empty())
+    pub(super) fn of_stable_version(content: &str, listeners_before: Listeners) -> Delivery {
+        Delivery::new("", content, listeners_before, |client| client.variant.is_empty())
     }
 
-    pub(super) fn of_gray_step(plan: &GrayStepPlan, before: Listeners) -> Delivery {
+    pub(super) fn of_gray_step(plan: &GrayStepPlan, listeners_before: Listeners) -> Delivery {
         let is_candidate = |client: &Listener| client.variant.is_empty() || client.variant == plan.gray_name;
         if matches!(plan.action, GrayAction::Promote | GrayAction::Stop) {
-            return Delivery::new("", &plan.after, before, is_candidate);
+            return Delivery::new("", &plan.after, listeners_before, is_candidate);
         }
         let rule = GrayRule {
             kind: RuleKind::from_name(&plan.gray_type),
@@ -99,22 +99,27 @@ impl Delivery {
                 is_candidate(client) && !client.is_stable_only && rule.matches(&properties)
             }
             RuleKind::Tag => client.variant == plan.gray_name,
-            // Only gRPC clients have labels, and they stay listed.
+            // Only gRPC clients have labels. They remain in the listener list during an update, so they need not be
+            // recorded in advance.
             RuleKind::Label | RuleKind::LabelTerms | RuleKind::Other(_) => false,
         };
-        Delivery::new(&plan.gray_name, &plan.after, before, is_selected)
+        Delivery::new(&plan.gray_name, &plan.after, listeners_before, is_selected)
     }
 
     fn new(
         gray_name: &str,
         content: &str,
-        before: Listeners,
-        is_meant: impl Fn(&Listener) -> bool,
+        listeners_before: Listeners,
+        is_recipient: impl Fn(&Listener) -> bool,
     ) -> Delivery {
         Delivery {
             gray_name: gray_name.to_owned(),
             md5: Md5::of(content.as_bytes()),
-            expected: before.clients.into_iter().filter(is_meant).collect(),
+            expected: listeners_before
+                .clients
+                .into_iter()
+                .filter(is_recipient)
+                .collect(),
         }
     }
 
@@ -122,15 +127,15 @@ impl Delivery {
         self.gray_name.is_empty()
     }
 
-    fn progress(&self, now: &Listeners) -> DeliveryProgress {
-        let assigned = if self.is_stable() {
-            now.listening.saturating_sub(now.on_variant)
+    fn progress(&self, listeners: &Listeners) -> DeliveryProgress {
+        let assigned_count = if self.is_stable() {
+            listeners.listening.saturating_sub(listeners.on_variant)
         } else {
-            now.by_variant.get(&self.gray_name).copied().unwrap_or(0)
+            listeners.by_variant.get(&self.gray_name).copied().unwrap_or(0)
         };
         let md5 = self.md5.to_string();
         let is_updated = |client: &Listener| client.is_current && (self.is_stable() || client.md5 == md5);
-        let listed = now
+        let listed = listeners
             .clients
             .iter()
             .filter(|client| client.variant == self.gray_name);
@@ -141,13 +146,19 @@ impl Delivery {
             .collect();
 
         // The list can be truncated. Outdated clients come first, but there may be even more of them.
-        let listed_outdated = now.clients.iter().filter(|client| !client.is_current).count();
-        let unlisted_outdated = now.listening.saturating_sub(now.current + listed_outdated);
-        let updated = assigned.saturating_sub(pending.len() + unlisted_outdated);
-        if now.clients.len() == now.listening {
+        let listed_outdated = listeners
+            .clients
+            .iter()
+            .filter(|client| !client.is_current)
+            .count();
+        let unlisted_outdated = listeners
+            .listening
+            .saturating_sub(listeners.current + listed_outdated);
+        let updated = assigned_count.saturating_sub(pending.len() + unlisted_outdated);
+        if listeners.clients.len() == listeners.listening {
             // After a gray release ends, another one may select some of its clients.
             let present: Vec<_> = if self.is_stable() {
-                now.clients.iter().collect()
+                listeners.clients.iter().collect()
             } else {
                 listed.collect()
             };
@@ -155,63 +166,67 @@ impl Delivery {
         }
         DeliveryProgress {
             updated,
-            total: assigned.max(updated + pending.len()),
+            total: assigned_count.max(updated + pending.len()),
             pending,
         }
     }
 
     /// Whether clients listen, but the published version reaches none of them.
-    fn matches_nobody(&self, now: &Listeners, progress: &DeliveryProgress) -> bool {
-        let has_others = if self.is_stable() {
-            now.on_variant > 0
+    fn reaches_no_listener(&self, listeners: &Listeners, progress: &DeliveryProgress) -> bool {
+        let has_other_listeners = if self.is_stable() {
+            listeners.on_variant > 0
         } else {
-            now.listening > now.stable_only
+            listeners.listening > listeners.stable_only
         };
-        progress.total == 0 && has_others && now.silent.is_empty()
+        progress.total == 0 && has_other_listeners && listeners.silent.is_empty()
     }
 
-    fn is_complete(&self, now: &Listeners, progress: &DeliveryProgress) -> bool {
+    fn is_complete(&self, listeners: &Listeners, progress: &DeliveryProgress) -> bool {
         // A node that has not applied the new version yet still reports the old one as the newest.
         let is_applied =
-            !self.is_stable() || Md5::from_hex(&now.md5).unwrap_or_else(|| Md5::of(b"")) == self.md5;
+            !self.is_stable() || Md5::from_hex(&listeners.md5).unwrap_or_else(|| Md5::of(b"")) == self.md5;
         is_applied
             && progress.updated == progress.total
-            && now.silent.is_empty()
-            && !self.matches_nobody(now, progress)
+            && listeners.silent.is_empty()
+            && !self.reaches_no_listener(listeners, progress)
     }
 
-    fn summary(&self, now: &Listeners, progress: &DeliveryProgress) -> String {
-        if !self.is_stable() && self.matches_nobody(now, progress) {
+    fn summary(&self, listeners: &Listeners, progress: &DeliveryProgress) -> String {
+        if !self.is_stable() && self.reaches_no_listener(listeners, progress) {
             return "the gray rule matches no listener".to_owned();
         }
-        let mut parts = vec![format!(
+        let mut clauses = vec![format!(
             "listeners with the new version: {} of {}",
             progress.updated, progress.total
         )];
         if !progress.pending.is_empty() {
-            parts.push(format!("pending: {}", progress.pending.join(", ")));
+            clauses.push(format!("pending: {}", progress.pending.join(", ")));
         }
-        if self.is_stable() && now.on_variant > 0 {
-            let others = now.clients.iter().filter(|client| !client.variant.is_empty());
-            let mut names: Vec<_> = others
+        if self.is_stable() && listeners.on_variant > 0 {
+            let gray_listeners = listeners
+                .clients
+                .iter()
+                .filter(|client| !client.variant.is_empty());
+            let mut names: Vec<_> = gray_listeners
                 .take(NAMED_LISTENERS_MAX)
                 .map(|client| format!("{} ({})", client.ip, client.variant))
                 .collect();
-            if names.len() < now.on_variant {
+            if names.len() < listeners.on_variant {
                 names.push("...".to_owned());
             }
-            parts.push(format!(
+            clauses.push(format!(
                 "{} with a gray version instead: {}",
-                now.on_variant,
+                listeners.on_variant,
                 names.join(", ")
             ));
         }
-        parts.extend(
-            now.silent
+        clauses.extend(
+            listeners
+                .silent
                 .iter()
                 .map(|node| format!("node {node} did not report its listeners")),
         );
-        parts.join("; ")
+        clauses.join("; ")
     }
 }
 
@@ -224,20 +239,20 @@ pub(super) async fn wait(
     seconds: u64,
 ) -> Output {
     let deadline = clock::now() + Duration::from_secs(seconds);
-    let bar = Progress::new(Some(delivery.expected.len() as u64), Unit::Clients);
+    let progress_bar = Progress::new(Some(delivery.expected.len() as u64), Unit::Clients);
     loop {
-        let now = match context.client.list_config_listeners(key).await {
-            Ok(now) => now,
+        let listeners = match context.client.list_config_listeners(key).await {
+            Ok(listeners) => listeners,
             Err(error) => {
                 let message = format!("failed to list the listeners: {error}");
                 return Output::success(context.json, message).with_failure_exit_code(true);
             }
         };
-        let progress = delivery.progress(&now);
-        bar.set_position(progress.updated as u64);
-        let is_complete = delivery.is_complete(&now, &progress);
+        let progress = delivery.progress(&listeners);
+        progress_bar.set_position(progress.updated as u64);
+        let is_complete = delivery.is_complete(&listeners, &progress);
         if is_complete || clock::now() >= deadline {
-            return Output::success(context.json, delivery.summary(&now, &progress))
+            return Output::success(context.json, delivery.summary(&listeners, &progress))
                 .with_failure_exit_code(!is_complete);
         }
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -246,24 +261,24 @@ pub(super) async fn wait(
 
 /// Returns the clients that no longer listen. A reconnected client has a new ID and a long poll has none, so clients
 /// are counted by address.
-fn disconnected_listeners(before: &[Listener], now: &[&Listener]) -> Vec<String> {
-    let mut there: BTreeMap<&str, usize> = BTreeMap::new();
-    for client in now {
-        *there.entry(&client.ip).or_default() += 1;
+fn disconnected_listeners(listeners_before: &[Listener], listeners: &[&Listener]) -> Vec<String> {
+    let mut counts_by_address: BTreeMap<&str, usize> = BTreeMap::new();
+    for client in listeners {
+        *counts_by_address.entry(&client.ip).or_default() += 1;
     }
     // Clients that are still connected with the same ID are matched first, so that the right client is reported.
-    let ids: BTreeSet<&str> = now.iter().map(|client| client.id.as_str()).collect();
-    let (same, other): (Vec<_>, Vec<_>) = before
+    let ids: BTreeSet<&str> = listeners.iter().map(|client| client.id.as_str()).collect();
+    let (same_connection, other_connection): (Vec<_>, Vec<_>) = listeners_before
         .iter()
         .partition(|client| !client.id.is_empty() && ids.contains(client.id.as_str()));
-    let mut gone = Vec::new();
-    for client in same.into_iter().chain(other) {
-        match there.get_mut(client.ip.as_str()) {
-            Some(left) if *left > 0 => *left -= 1,
-            _ => gone.push(format!("{} (no longer listening)", listener_label(client))),
+    let mut disconnected = Vec::new();
+    for client in same_connection.into_iter().chain(other_connection) {
+        match counts_by_address.get_mut(client.ip.as_str()) {
+            Some(remaining) if *remaining > 0 => *remaining -= 1,
+            _ => disconnected.push(format!("{} (no longer listening)", listener_label(client))),
         }
     }
-    gone
+    disconnected
 }
 
 fn listener_label(client: &Listener) -> String {

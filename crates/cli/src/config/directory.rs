@@ -31,27 +31,31 @@ pub(super) async fn push(
     release_options: &ReleaseOptions,
     options: &DirectoryOptions,
 ) -> CommandResult {
-    let tree = group.map_or_else(
+    let listing = group.map_or_else(
         || ConfigDirListing::read(dir),
-        |it| ConfigDirListing::read_flat(dir, it),
+        |group| ConfigDirListing::read_flat(dir, group),
     );
-    let tree = tree?;
-    let list = MetadataFile::read(dir)?;
+    let listing = listing?;
+    let metadata = MetadataFile::read(dir)?;
     if options.prune {
-        check_safe_to_prune(dir, &tree)?;
+        check_safe_to_prune(dir, &listing)?;
     }
-    check_layout(dir, &tree)?;
-    let mut wanted = Vec::new();
-    let mut wrong = Vec::new();
-    let mut notes: Vec<_> = tree.misplaced.iter().map(|it| format!("! {it}\n")).collect();
-    for ConfigFile { group, data_id, path } in tree.configs {
+    check_layout(dir, &listing)?;
+    let mut desired_configs = Vec::new();
+    let mut read_errors = Vec::new();
+    let mut notes: Vec<_> = listing
+        .misplaced
+        .iter()
+        .map(|problem| format!("! {problem}\n"))
+        .collect();
+    for ConfigFile { group, data_id, path } in listing.configs {
         if options.excluded.contains(&group, &data_id) {
             continue;
         }
         let file = match read_config(&path) {
             Ok(file) => file,
             Err(failure) => {
-                wrong.push(failure.to_string());
+                read_errors.push(failure.to_string());
                 continue;
             }
         };
@@ -61,14 +65,16 @@ pub(super) async fn push(
                 file.conversion
             ));
         }
-        let listed = list.get(&format!("{group}/{data_id}")).cloned();
-        let attributes = listed
+        let descriptor = metadata.get(&format!("{group}/{data_id}")).cloned();
+        let attributes = descriptor
             .as_ref()
-            .map(|listed| attributes_from_metadata(&listed.attributes));
+            .map(|descriptor| attributes_from_metadata(&descriptor.attributes));
         // An export renames a file if the config's group or Data ID is not valid in a path, so prefer the group and
         // Data ID in the metadata file.
-        let (group, data_id) = listed.map_or((group, data_id), |listed| (listed.group, listed.data_id));
-        wanted.push(DesiredConfig {
+        let (group, data_id) = descriptor.map_or((group, data_id), |descriptor| {
+            (descriptor.group, descriptor.data_id)
+        });
+        desired_configs.push(DesiredConfig {
             attributes: attributes.unwrap_or_default(),
             group,
             data_id,
@@ -76,24 +82,31 @@ pub(super) async fn push(
             file_md5: Some(file.md5),
         });
     }
-    if !wrong.is_empty() {
+    if !read_errors.is_empty() {
         return Err(Failure::Failed(format!(
             "nothing was changed:\n{}",
-            wrong.join("\n")
+            read_errors.join("\n")
         )));
     }
-    let how = PlanOptions {
+    let plan_options = PlanOptions {
         message,
         prune: options.prune.then_some(&options.excluded),
         release_options,
         yes: options.yes,
     };
-    publish_with_notes(context, &options.namespace, wanted, how, &notes.concat()).await
+    publish_with_notes(
+        context,
+        &options.namespace,
+        desired_configs,
+        plan_options,
+        &notes.concat(),
+    )
+    .await
 }
 
-fn check_layout(dir: &Path, tree: &ConfigDirListing) -> Result<(), Failure> {
-    if tree.configs.is_empty() && !tree.misplaced.is_empty() {
-        let misplaced: Vec<_> = tree.misplaced.iter().map(String::as_str).collect();
+fn check_layout(dir: &Path, listing: &ConfigDirListing) -> Result<(), Failure> {
+    if listing.configs.is_empty() && !listing.misplaced.is_empty() {
+        let misplaced: Vec<_> = listing.misplaced.iter().map(String::as_str).collect();
         return Err(Failure::Failed(format!(
             "no configs found in {}; expected files at GROUP/DATA_ID, such as DEFAULT_GROUP/app.yaml. To push the files of \
              one group, add --group:\n{}",
@@ -106,9 +119,9 @@ fn check_layout(dir: &Path, tree: &ConfigDirListing) -> Result<(), Failure> {
 
 /// Loads a directory into a namespace of `rnacos dev`. Only warnings are printed.
 pub(crate) async fn load(mut context: Context, dir: &Path, namespace: &str) -> Result<(), Failure> {
-    let tree = ConfigDirListing::read(dir)?;
-    if !tree.broken_links.is_empty() {
-        return Err(Failure::Failed(tree.broken_links.join("\n")));
+    let listing = ConfigDirListing::read(dir)?;
+    if !listing.broken_links.is_empty() {
+        return Err(Failure::Failed(listing.broken_links.join("\n")));
     }
     // A push creates the namespace only if there is a config to publish.
     if !namespace_exists(&mut context, namespace).await? {
@@ -123,9 +136,9 @@ pub(crate) async fn load(mut context: Context, dir: &Path, namespace: &str) -> R
         yes: true,
         server: ConnectionArgs::default(),
     };
-    let pushed = push(context, dir, None, "", &ReleaseOptions::default(), &options).await?;
-    let report = String::from_utf8_lossy(&pushed.text);
-    if pushed.exit != Exit::Success {
+    let output = push(context, dir, None, "", &ReleaseOptions::default(), &options).await?;
+    let report = String::from_utf8_lossy(&output.text);
+    if output.exit != Exit::Success {
         return Err(Failure::Failed(report.into_owned()));
     }
     report
@@ -145,20 +158,20 @@ fn attributes_from_metadata(listed: &model::Attributes) -> Attributes {
 
 /// Checks that pruning against this directory is safe. If the directory has a different layout, or a failed checkout
 /// left it empty, pruning would delete configs unintentionally.
-fn check_safe_to_prune(dir: &Path, tree: &ConfigDirListing) -> Result<(), Failure> {
-    let nothing = "nothing was changed";
-    if !tree.misplaced.is_empty() {
-        let misplaced: Vec<_> = tree.misplaced.iter().map(String::as_str).collect();
+fn check_safe_to_prune(dir: &Path, listing: &ConfigDirListing) -> Result<(), Failure> {
+    let error_prefix = "nothing was changed";
+    if !listing.misplaced.is_empty() {
+        let misplaced: Vec<_> = listing.misplaced.iter().map(String::as_str).collect();
         return Err(Failure::Failed(format!(
-            "{nothing}: with --prune, {} must contain only configs at GROUP/DATA_ID, such as DEFAULT_GROUP/app.yaml. \
+            "{error_prefix}: with --prune, {} must contain only configs at GROUP/DATA_ID, such as DEFAULT_GROUP/app.yaml. \
              Move these files, or prefix their names with a dot:\n{}",
             dir.display(),
             misplaced.join("\n")
         )));
     }
-    if tree.configs.is_empty() {
+    if listing.configs.is_empty() {
         return Err(Failure::Failed(format!(
-            "{nothing}: {} contains no configs, so --prune would delete all configs in the namespace",
+            "{error_prefix}: {} contains no configs, so --prune would delete all configs in the namespace",
             dir.display()
         )));
     }
@@ -185,12 +198,12 @@ impl PullProgress {
     fn can_store_config(&mut self, (group, data_id): &GroupAndDataId) -> bool {
         let reason = if !is_valid_file_name(group) || !is_valid_file_name(data_id) {
             "not a valid file name; use --exclude to skip this config".to_owned()
-        } else if let Some(other) = self
+        } else if let Some(colliding_name) = self
             .names
             .as_mut()
-            .and_then(|it| it.reserve_names(group, data_id))
+            .and_then(|names| names.reserve_names(group, data_id))
         {
-            format!("config not written: its file name collides with {other} on this file system")
+            format!("config not written: its file name collides with {colliding_name} on this file system")
         } else {
             return true;
         };
@@ -201,16 +214,16 @@ impl PullProgress {
 }
 
 pub(super) async fn pull(mut context: Context, dir: &Path, options: &DirectoryOptions) -> CommandResult {
-    let there = context.client.configs_with_attributes(&options.namespace).await?;
-    if there.is_empty() {
+    let server_configs = context.client.configs_with_attributes(&options.namespace).await?;
+    if server_configs.is_empty() {
         check_namespace_exists(&mut context, options).await?;
     }
     let metadata = MetadataFile::read(dir)?;
-    let names = there
+    let names = server_configs
         .iter()
-        .map(|it| (it.group.to_string(), it.data_id.to_string()));
+        .map(|config| (config.group.to_string(), config.data_id.to_string()));
     let names: BTreeSet<GroupAndDataId> = names.collect();
-    let gone = if options.prune {
+    let obsolete_files = if options.prune {
         files_to_prune(&mut context, dir, options, &names).await?
     } else {
         BTreeMap::new()
@@ -227,14 +240,14 @@ pub(super) async fn pull(mut context: Context, dir: &Path, options: &DirectoryOp
         unchanged_count: 0,
         is_partial: false,
     };
-    let progress = Progress::new(Some(there.len() as u64), Unit::Configs);
-    let mut done = Ok(());
-    for one in there
+    let progress = Progress::new(Some(server_configs.len() as u64), Unit::Configs);
+    let mut pull_result = Ok(());
+    for listed_config in server_configs
         .into_iter()
-        .filter(|it| !options.excluded.contains(&it.group, &it.data_id))
+        .filter(|config| !options.excluded.contains(&config.group, &config.data_id))
     {
-        done = pull_config(&mut context, dir, options, one, &mut pulled).await;
-        if done.is_err() {
+        pull_result = pull_config(&mut context, dir, options, listed_config, &mut pulled).await;
+        if pull_result.is_err() {
             break;
         }
         progress.increment();
@@ -244,8 +257,8 @@ pub(super) async fn pull(mut context: Context, dir: &Path, options: &DirectoryOp
     if !options.dry_run {
         pulled.metadata.write(dir)?;
     }
-    done?;
-    for ((group, data_id), path) in &gone {
+    pull_result?;
+    for ((group, data_id), path) in &obsolete_files {
         pulled.report.push_str(&format!("- {group}/{data_id}\n"));
         if !options.dry_run {
             fs::remove_file(path).map_err(Failure::file_error_mapper(path))?;
@@ -255,7 +268,7 @@ pub(super) async fn pull(mut context: Context, dir: &Path, options: &DirectoryOp
         "{}: {} written, {} deleted, {} unchanged",
         options.namespace,
         pulled.written,
-        gone.len(),
+        obsolete_files.len(),
         pulled.unchanged_count
     ));
     Ok(Output::success(context.json, pulled.report).with_failure_exit_code(pulled.is_partial))
@@ -282,25 +295,25 @@ async fn pull_config(
     context: &mut Context,
     dir: &Path,
     options: &DirectoryOptions,
-    one: ListedConfig,
+    listed_config: ListedConfig,
     pulled: &mut PullProgress,
 ) -> Result<(), Failure> {
-    let name = (one.group.to_string(), one.data_id.to_string());
-    let shown = format!("{}/{}", one.group, one.data_id);
+    let name = (listed_config.group.to_string(), listed_config.data_id.to_string());
+    let config_name = format!("{}/{}", listed_config.group, listed_config.data_id);
     if !pulled.can_store_config(&name) {
         return Ok(());
     }
     let path = dir.join(&name.0).join(&name.1);
-    let here = match fs::read(&path) {
-        Ok(here) => Some(here),
+    let file_content = match fs::read(&path) {
+        Ok(file_content) => Some(file_content),
         Err(error) if error.kind() == ErrorKind::NotFound => None,
         Err(error) => return Err(Failure::file_error_mapper(&path)(error)),
     };
-    let is_equal = here
+    let is_equal = file_content
         .as_ref()
-        .is_some_and(|here| one.md5 == Some(Md5::of(here).hex()));
+        .is_some_and(|file_content| listed_config.md5 == Some(Md5::of(file_content).hex()));
     let key = (options.namespace.as_str(), name.0.as_str(), name.1.as_str());
-    let (content, attributes) = match one.attributes {
+    let (content, attributes) = match listed_config.attributes {
         Some(attributes) if is_equal => (None, *attributes),
         _ => {
             // `None`: the config was deleted after the listing. The next pull will handle this.
@@ -309,12 +322,12 @@ async fn pull_config(
             };
             if config.is_decrypted {
                 let reason = "the config is encrypted on the server, but the file contains it in plain text";
-                pulled.report.push_str(&format!("! {shown}: {reason}\n"));
+                pulled.report.push_str(&format!("! {config_name}: {reason}\n"));
             }
             (Some(config.content), config.attributes)
         }
     };
-    let Some(content) = content.filter(|content| !file_has_content(here.as_deref(), content)) else {
+    let Some(content) = content.filter(|content| !file_has_content(file_content.as_deref(), content)) else {
         let differences = pulled.metadata.record_attributes(&name.0, &name.1, &attributes);
         if differences.is_empty() {
             pulled.unchanged_count += 1;
@@ -322,19 +335,19 @@ async fn pull_config(
             pulled.written += 1;
             pulled
                 .report
-                .push_str(&format!("~ {shown} ({})\n", differences.join(", ")));
+                .push_str(&format!("~ {config_name} ({})\n", differences.join(", ")));
         }
         return Ok(());
     };
-    if fs::symlink_metadata(&path).is_ok_and(|about| about.is_symlink()) {
+    if fs::symlink_metadata(&path).is_ok_and(|metadata| metadata.is_symlink()) {
         pulled.is_partial = true;
         pulled.report.push_str(&format!(
-            "! {shown}: the content differs, but was not written because the file is a link to another file\n"
+            "! {config_name}: the content differs, but was not written because the file is a link to another file\n"
         ));
         return Ok(());
     }
-    let sign = if here.is_some() { '~' } else { '+' };
-    pulled.report.push_str(&format!("{sign} {shown}\n"));
+    let sign = if file_content.is_some() { '~' } else { '+' };
+    pulled.report.push_str(&format!("{sign} {config_name}\n"));
     pulled.written += 1;
     pulled.metadata.record_attributes(&name.0, &name.1, &attributes);
     if !options.dry_run {
@@ -353,13 +366,13 @@ async fn files_to_prune(
     context: &mut Context,
     dir: &Path,
     options: &DirectoryOptions,
-    there: &BTreeSet<GroupAndDataId>,
+    server_names: &BTreeSet<GroupAndDataId>,
 ) -> Result<BTreeMap<GroupAndDataId, PathBuf>, Failure> {
-    let mut gone = BTreeMap::new();
+    let mut obsolete_files = BTreeMap::new();
     if !dir.is_dir() {
-        return Ok(gone);
+        return Ok(obsolete_files);
     }
-    let mut shown = String::new();
+    let mut prompt = String::new();
     let files = ConfigDirListing::read(dir)?.configs;
     let names: Vec<_> = files
         .iter()
@@ -367,21 +380,21 @@ async fn files_to_prune(
         .collect();
     options
         .excluded
-        .warn_about_unmatched_patterns(names.iter().chain(there));
+        .warn_about_unmatched_patterns(names.iter().chain(server_names));
     for file in files {
         let name = (file.group, file.data_id);
-        if there.contains(&name) || options.excluded.contains(&name.0, &name.1) {
+        if server_names.contains(&name) || options.excluded.contains(&name.0, &name.1) {
             continue;
         }
         // A paginated list can miss a config if others are deleted while it is read.
         let key = (options.namespace.as_str(), name.0.as_str(), name.1.as_str());
         if context.client.get_config(key).await?.is_none() {
-            shown.push_str(&format!("- {}/{}\n", name.0, name.1));
-            gone.insert(name, file.path);
+            prompt.push_str(&format!("- {}/{}\n", name.0, name.1));
+            obsolete_files.insert(name, file.path);
         }
     }
-    if !gone.is_empty() && !options.dry_run && !options.yes {
-        confirm(&shown, ConfirmationSource::Terminal)?;
+    if !obsolete_files.is_empty() && !options.dry_run && !options.yes {
+        confirm(&prompt, ConfirmationSource::Terminal)?;
     }
-    Ok(gone)
+    Ok(obsolete_files)
 }

@@ -15,31 +15,36 @@ use engine::platform;
 
 /// Opens the config in an editor, repeatedly if there are conflicts, until the result is published or nothing was
 /// changed.
-pub(super) async fn edit(mut context: Context, name: &ConfigName, how: ChangeOptions<'_>) -> CommandResult {
-    let mut there = context.client.get_config(config_key(name)).await?;
-    // An edit of the present content would revert the releases that are scheduled before it.
-    let mut scheduled = None;
-    if let Some(at_ms) = how.release_options.at_ms
+pub(super) async fn edit(
+    mut context: Context,
+    name: &ConfigName,
+    options: ChangeOptions<'_>,
+) -> CommandResult {
+    let mut base_config = context.client.get_config(config_key(name)).await?;
+    // A scheduled edit starts from the content of the release that is scheduled before it. Starting from the published
+    // content would revert that release.
+    let mut scheduled_content = None;
+    if let Some(at_ms) = options.release_options.at_ms
         && let Some((id, content)) = super::proposals::scheduled_content(&mut context, name, at_ms).await?
     {
         crate::output::warn(format!(
             "editing the content of proposal {id}, which is scheduled earlier"
         ));
-        scheduled = Some(content);
+        scheduled_content = Some(content);
     }
     let file = EditorTempFile::new(&name.data_id)?;
-    let mut text = scheduled
+    let mut text = scheduled_content
         .as_deref()
-        .unwrap_or(content_or_empty(&there))
+        .unwrap_or(content_or_empty(&base_config))
         .to_owned();
-    let mut has_markers = false;
+    let mut has_conflict_markers = false;
     loop {
         file.write(&text)?;
         open_editor(&file.path).map_err(|failure| file.keep_after_failure(&failure.to_string()))?;
         let edited =
             read_config(&file.path).map_err(|failure| file.keep_after_failure(&failure.to_string()))?;
         text = edited.text;
-        if has_markers
+        if has_conflict_markers
             && text
                 .lines()
                 .any(|line| line.starts_with("<<<<<<<") || line.starts_with(">>>>>>>"))
@@ -47,23 +52,23 @@ pub(super) async fn edit(mut context: Context, name: &ConfigName, how: ChangeOpt
             return Err(file
                 .keep_after_failure("the content still has conflict markers; resolve them, then publish it with `rnacos config put`"));
         }
-        let merged = publish(
+        let outcome = publish(
             &mut context,
             name,
-            how,
-            &mut there,
-            scheduled.as_deref(),
+            options,
+            &mut base_config,
+            scheduled_content.as_deref(),
             &mut text,
         )
         .await;
-        match merged {
-            Ok(EditPublishOutcome::Done(sentence, released)) => {
+        match outcome {
+            Ok(EditPublishOutcome::Finished { message, result }) => {
                 file.remove();
-                return Ok(release::release_output(&context, sentence, &released));
+                return Ok(release::release_output(&context, message, &result));
             }
-            Ok(EditPublishOutcome::MergeConflict(marked)) => {
-                text = marked;
-                has_markers = true;
+            Ok(EditPublishOutcome::MergeConflict(conflict_text)) => {
+                text = conflict_text;
+                has_conflict_markers = true;
             }
             Err(failure) => return Err(file.keep_after_failure(&failure.to_string())),
         }
@@ -71,81 +76,84 @@ pub(super) async fn edit(mut context: Context, name: &ConfigName, how: ChangeOpt
 }
 
 enum EditPublishOutcome {
-    Done(String, ReleaseResult),
+    Finished {
+        message: String,
+        result: ReleaseResult,
+    },
     /// The user and a concurrent writer changed the same lines. The content has both versions between conflict markers.
     MergeConflict(String),
 }
 
-/// Publishes the edited `text`, whose base is the `scheduled` content or else `there`. Merges any changes that other users have
-/// published since.
+/// Publishes the edited `text`, and merges any changes that other users have published in the meantime. The edit
+/// started from `scheduled_content` if that is set, and from `base_config` otherwise.
 async fn publish(
     context: &mut Context,
     name: &ConfigName,
-    how: ChangeOptions<'_>,
-    there: &mut Option<Config>,
-    scheduled: Option<&str>,
+    options: ChangeOptions<'_>,
+    base_config: &mut Option<Config>,
+    scheduled_content: Option<&str>,
     text: &mut String,
 ) -> Result<EditPublishOutcome, Failure> {
     let mut was_merged = false;
     loop {
-        let base = scheduled.unwrap_or(content_or_empty(there));
+        let base = scheduled_content.unwrap_or(content_or_empty(base_config));
         if text == base {
-            return Ok(EditPublishOutcome::Done(
-                format!("{} is unchanged", full_name(name)),
-                ReleaseResult::default(),
-            ));
+            return Ok(EditPublishOutcome::Finished {
+                message: format!("{} is unchanged", full_name(name)),
+                result: ReleaseResult::default(),
+            });
         }
         context.confirm_write(&format!("{}\n{}", full_name(name), unified_diff(base, text)))?;
-        let rejection = match publish_if_unchanged(context, name, how, there.as_ref(), text).await {
-            Ok(released) => {
-                let mut sentence = how.outcome_message(name, ConfigOperation::Publish, &released);
+        let rejection = match publish_if_unchanged(context, name, options, base_config.as_ref(), text).await {
+            Ok(result) => {
+                let mut message = options.outcome_message(name, ConfigOperation::Publish, &result);
                 if was_merged {
-                    sentence.push_str(", merged with a concurrent change");
+                    message.push_str(", merged with a concurrent change");
                 }
-                return Ok(EditPublishOutcome::Done(sentence, released));
+                return Ok(EditPublishOutcome::Finished { message, result });
             }
             Err(Failure::Client(ClientError::Conflict(reason))) => reason,
             Err(failure) => return Err(failure),
         };
-        let now = context.client.get_config(config_key(name)).await?;
-        if now == *there {
+        let current = context.client.get_config(config_key(name)).await?;
+        if current == *base_config {
             return Err(ClientError::Conflict(rejection).into());
         }
-        let merged = diffy::merge(content_or_empty(there), text, content_or_empty(&now));
-        *there = now;
+        let merged = diffy::merge(content_or_empty(base_config), text, content_or_empty(&current));
+        *base_config = current;
         match merged {
             Ok(merged) => {
                 *text = merged;
                 was_merged = true;
             }
-            Err(marked) => return Ok(EditPublishOutcome::MergeConflict(marked)),
+            Err(conflict_text) => return Ok(EditPublishOutcome::MergeConflict(conflict_text)),
         }
     }
 }
 
-/// Publishes `text` if the server still has the base version (`there`).
+/// Publishes `text` if the server still has the base version (`base_config`).
 async fn publish_if_unchanged(
     context: &mut Context,
     name: &ConfigName,
-    how: ChangeOptions<'_>,
-    there: Option<&Config>,
+    options: ChangeOptions<'_>,
+    base_config: Option<&Config>,
     text: &str,
 ) -> Result<ReleaseResult, Failure> {
-    let now = context.client.get_config(config_key(name)).await?;
-    if there.map(|there| &there.md5) != now.as_ref().map(|now| &now.md5) {
+    let current = context.client.get_config(config_key(name)).await?;
+    if base_config.map(|base_config| &base_config.md5) != current.as_ref().map(|current| &current.md5) {
         return Err(ClientError::Conflict("the config was modified concurrently".into()).into());
     }
-    let mut attributes = now.map(|now| now.attributes).unwrap_or_default();
+    let mut attributes = current.map(|current| current.attributes).unwrap_or_default();
     if attributes.kind.is_empty() {
         infer_config_type_name(&name.data_id).clone_into(&mut attributes.kind);
     }
-    let new = NewConfig {
+    let new_config = NewConfig {
         content: text,
         attributes: &attributes,
-        message: how.message,
-        condition: there.map_or(Condition::Absent, |there| Condition::Md5(&there.md5)),
+        message: options.message,
+        condition: base_config.map_or(Condition::Absent, |base_config| Condition::Md5(&base_config.md5)),
     };
-    how.publish(context, name, new).await
+    options.publish(context, name, new_config).await
 }
 
 fn content_or_empty(config: &Option<Config>) -> &str {

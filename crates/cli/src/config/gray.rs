@@ -1,4 +1,4 @@
-//! `rnacos config gray`, and `config put` for some clients. The server plans and checks each step.
+//! `rnacos config gray`, and `rnacos config put` for a gray version. The server plans and checks each step.
 
 use super::delivery::{self, Delivery};
 use super::proposals::escape_lines;
@@ -47,7 +47,7 @@ pub(super) async fn run(command: &GrayCommand, settings: &Settings) -> CommandRe
 
 async fn list(mut context: Context, namespace: &str) -> CommandResult {
     let releases = context.client.running_gray_releases(namespace).await?;
-    let row = |release: &RunningGrayRelease| {
+    let to_row = |release: &RunningGrayRelease| {
         [
             release.namespace_id.clone(),
             release.group_name.clone(),
@@ -60,8 +60,8 @@ async fn list(mut context: Context, namespace: &str) -> CommandResult {
                 .map_or_else(|| "-".to_owned(), |count| count.to_string()),
         ]
     };
-    let rows: Vec<_> = releases.iter().map(row).collect();
-    let head = [
+    let rows: Vec<_> = releases.iter().map(to_row).collect();
+    let header = [
         "NAMESPACE",
         "GROUP",
         "DATA ID",
@@ -71,7 +71,7 @@ async fn list(mut context: Context, namespace: &str) -> CommandResult {
         "LISTENERS",
     ];
     let note = rows.is_empty().then(|| "no gray releases are running".to_owned());
-    Ok(Output::table(context.json, &releases, head, &rows).with_stderr_message(note))
+    Ok(Output::table(context.json, &releases, header, &rows).with_stderr_message(note))
 }
 
 pub(super) async fn put(mut context: Context, command: PutCommand) -> CommandResult {
@@ -87,7 +87,7 @@ pub(super) async fn put(mut context: Context, command: PutCommand) -> CommandRes
         target,
     } = command;
     let content = read_config(&file)?.text;
-    // Unlike the server, this suggests a similar name.
+    // Check here that the config exists, because the server's error would not suggest a similar Data ID.
     get_existing_config(&mut context, &name).await?;
 
     let args = GrayStepArgs {
@@ -131,11 +131,11 @@ async fn execute(mut context: Context, args: &GrayStepArgs, mut step: GrayStep) 
     let key = config_key(&args.name);
     if context.is_protected && !options.is_dry_run {
         let plan = send(&mut context, args, &step, &options.dry_run()).await?.gray;
-        print_share(&step, &plan);
+        print_reached_clients(&step, &plan);
         let question = format!(
             "{} {}\n{}",
-            verbs(plan.action).0,
-            subject(args, &plan),
+            action_verb(plan.action),
+            release_label(args, &plan),
             diff(&plan)
         );
         ChangeOptions::new("", &options).confirm_if_protected(&context, &question)?;
@@ -149,17 +149,18 @@ async fn execute(mut context: Context, args: &GrayStepArgs, mut step: GrayStep) 
     };
 
     let GrayStepResult { released, gray: plan } = send(&mut context, args, &step, &options).await?;
-    print_share(&step, &plan);
-    let (verb, past_tense) = verbs(plan.action);
-    let subject = subject(args, &plan);
+    print_reached_clients(&step, &plan);
+    let verb = action_verb(plan.action);
+    let past_tense = action_past_tense(plan.action);
+    let release_label = release_label(args, &plan);
     let summary = if options.is_dry_run {
-        format!("would {verb} {subject}\n{}", diff(&plan))
+        format!("would {verb} {release_label}\n{}", diff(&plan))
             .trim_end()
             .to_owned()
     } else if options.becomes_proposal() {
-        format!("{verb} {subject}")
+        format!("{verb} {release_label}")
     } else {
-        format!("{past_tense} {subject}")
+        format!("{past_tense} {release_label}")
     };
     let output =
         release_summary(&context, summary, &released, &options).with_published(options.is_immediate());
@@ -218,7 +219,8 @@ async fn print_missing_changes(context: &mut Context, args: &GrayStepArgs) -> Re
     Ok(())
 }
 
-/// A faulty release must be stoppable on every node during a rolling upgrade.
+/// Stops a gray release on a server without the gray step API, so that a faulty release can be stopped through any node
+/// during a rolling upgrade.
 async fn stop_on_older_server(
     context: &mut Context,
     args: &GrayStepArgs,
@@ -256,7 +258,7 @@ async fn stop_on_older_server(
     })
 }
 
-fn print_share(step: &GrayStep, plan: &GrayStepPlan) {
+fn print_reached_clients(step: &GrayStep, plan: &GrayStepPlan) {
     let (Some(GrayClients::Percent(percent)), Some(share)) = (&step.clients, &plan.share) else {
         return;
     };
@@ -271,18 +273,27 @@ fn print_share(step: &GrayStep, plan: &GrayStepPlan) {
     }
 }
 
-/// The verb for an action, and its past tense.
-fn verbs(action: GrayAction) -> (&'static str, &'static str) {
+fn action_verb(action: GrayAction) -> &'static str {
     match action {
-        GrayAction::Start => ("start", "started"),
-        GrayAction::Put | GrayAction::Restore => ("update", "updated"),
-        GrayAction::Expand => ("expand", "expanded"),
-        GrayAction::Promote => ("promote", "promoted"),
-        GrayAction::Stop => ("stop", "stopped"),
+        GrayAction::Start => "start",
+        GrayAction::Put | GrayAction::Restore => "update",
+        GrayAction::Expand => "expand",
+        GrayAction::Promote => "promote",
+        GrayAction::Stop => "stop",
     }
 }
 
-fn subject(args: &GrayStepArgs, plan: &GrayStepPlan) -> String {
+fn action_past_tense(action: GrayAction) -> &'static str {
+    match action {
+        GrayAction::Start => "started",
+        GrayAction::Put | GrayAction::Restore => "updated",
+        GrayAction::Expand => "expanded",
+        GrayAction::Promote => "promoted",
+        GrayAction::Stop => "stopped",
+    }
+}
+
+fn release_label(args: &GrayStepArgs, plan: &GrayStepPlan) -> String {
     format!("the gray release {} of {}", plan.gray_name, full_name(&args.name))
 }
 

@@ -39,8 +39,9 @@ impl DesiredConfig {
     /// Returns a warning if a new config looks encrypted and its data key is unknown. Client plugins decrypt every
     /// config whose Data ID has this prefix.
     fn encryption_warning(&self) -> Option<&'static str> {
-        let lacks_key = self.attributes.encrypted_data_key.is_none() && self.data_id.starts_with("cipher-");
-        lacks_key.then_some(
+        let is_key_missing =
+            self.attributes.encrypted_data_key.is_none() && self.data_id.starts_with("cipher-");
+        is_key_missing.then_some(
             "the Data ID indicates client-side encryption, but its encrypted data key is missing; clients may be \
              unable to decrypt the content",
         )
@@ -54,17 +55,17 @@ impl DesiredConfig {
     }
 
     /// Describes the difference if the content differs from the server's only in invisible characters.
-    fn describe_whitespace_diff(&self, there: Option<Md5Hex>) -> Option<&'static str> {
-        let is_there = |text: String| there == Some(Md5::of(text.as_bytes()).hex());
+    fn describe_whitespace_diff(&self, server_md5: Option<Md5Hex>) -> Option<&'static str> {
+        let matches_server = |text: String| server_md5 == Some(Md5::of(text.as_bytes()).hex());
         let with_lf = self.content.replace("\r\n", "\n");
-        if is_there(with_lf.clone()) || is_there(with_lf.replace('\n', "\r\n")) {
+        if matches_server(with_lf.clone()) || matches_server(with_lf.replace('\n', "\r\n")) {
             return Some("only the line endings differ");
         }
         let trimmed = self.content.trim_end_matches(['\r', '\n']);
-        let is_end = ["", "\n", "\r\n"]
+        let differs_only_at_end = ["", "\n", "\r\n"]
             .iter()
-            .any(|end| is_there(format!("{trimmed}{end}")));
-        is_end.then_some("only the trailing newline differs")
+            .any(|end| matches_server(format!("{trimmed}{end}")));
+        differs_only_at_end.then_some("only the trailing newline differs")
     }
 }
 
@@ -102,52 +103,64 @@ impl PublishPlan {
     async fn build(
         context: &mut Context,
         namespace: &str,
-        wanted: Vec<DesiredConfig>,
+        desired_configs: Vec<DesiredConfig>,
         prune: Option<&ExcludePatterns>,
     ) -> Result<PublishPlan, Failure> {
-        let there = context.client.configs_with_attributes(namespace).await?;
-        let there = there
+        let server_configs = context.client.configs_with_attributes(namespace).await?;
+        let server_configs = server_configs
             .into_iter()
-            .map(|it| ((it.group.to_string(), it.data_id.to_string()), it));
-        let mut there: BTreeMap<_, _> = there.collect();
+            .map(|config| ((config.group.to_string(), config.data_id.to_string()), config));
+        let mut server_configs: BTreeMap<_, _> = server_configs.collect();
         if let Some(excluded) = prune {
-            excluded.warn_about_unmatched_patterns(there.keys());
+            excluded.warn_about_unmatched_patterns(server_configs.keys());
         }
-        let firsts: BTreeMap<_, _> = wanted.iter().map(|it| (&it.group, &it.data_id)).collect();
-        for (group, data_id) in firsts {
+        let sample_data_ids: BTreeMap<_, _> = desired_configs
+            .iter()
+            .map(|config| (&config.group, &config.data_id))
+            .collect();
+        for (group, data_id) in sample_data_ids {
             crate::typo_hints::warn_about_new_group(
                 group,
                 data_id,
-                there.keys().map(|(group, data_id)| (&**group, &**data_id)),
+                server_configs
+                    .keys()
+                    .map(|(group, data_id)| (&**group, &**data_id)),
             );
         }
         let mut plan = PublishPlan::default();
-        let keeps_keys = !wanted.iter().any(|it| it.attributes.is_encrypted())
+        let can_store_data_keys = !desired_configs
+            .iter()
+            .any(|config| config.attributes.is_encrypted())
             || context.client.accepts_data_keys().await?;
         let target = NamespaceId::new(namespace);
-        for mut one in wanted {
-            if let Some(moved) = mcp::relocate_config_content(&one.group, &one.content, None, &target) {
-                one.content = moved;
-                one.file_md5 = None;
+        for mut desired in desired_configs {
+            if let Some(relocated_content) =
+                mcp::relocate_config_content(&desired.group, &desired.content, None, &target)
+            {
+                desired.content = relocated_content;
+                desired.file_md5 = None;
             }
-            let listed = there.remove(&(one.group.clone(), one.data_id.clone()));
-            if one.attributes.is_encrypted() && !keeps_keys {
+            let listed = server_configs.remove(&(desired.group.clone(), desired.data_id.clone()));
+            if desired.attributes.is_encrypted() && !can_store_data_keys {
                 plan.skipped
-                    .push(format!("{}: {DATA_KEYS_UNSUPPORTED_REASON}", one.name()));
+                    .push(format!("{}: {DATA_KEYS_UNSUPPORTED_REASON}", desired.name()));
                 continue;
             }
             match listed {
-                None => plan.new.push(one),
-                Some(listed) => plan.plan_existing_config(context, namespace, one, listed).await?,
+                None => plan.new.push(desired),
+                Some(listed) => {
+                    plan.plan_existing_config(context, namespace, desired, listed)
+                        .await?
+                }
             }
         }
         if let Some(excluded) = prune {
-            let can_be_held = |it: &ListedConfig| {
-                is_valid_file_name(&it.group)
-                    && is_valid_file_name(&it.data_id)
-                    && !excluded.contains(&it.group, &it.data_id)
+            let is_prunable = |config: &ListedConfig| {
+                is_valid_file_name(&config.group)
+                    && is_valid_file_name(&config.data_id)
+                    && !excluded.contains(&config.group, &config.data_id)
             };
-            plan.deleted = there.into_values().filter(can_be_held).collect();
+            plan.deleted = server_configs.into_values().filter(is_prunable).collect();
         }
         Ok(plan)
     }
@@ -164,25 +177,25 @@ impl PublishPlan {
         // Nacos list responses omit some fields.
         if current.md5.is_none() || (has_attributes && current.attributes.is_none()) {
             let key = (namespace, current.group.as_str(), current.data_id.as_str());
-            let known = context.client.get_config(key).await?.unwrap_or_default();
-            let md5 = if known.is_decrypted {
-                Md5::from_hex(&known.md5)
+            let stored = context.client.get_config(key).await?.unwrap_or_default();
+            let md5 = if stored.is_decrypted {
+                Md5::from_hex(&stored.md5)
             } else {
-                Some(Md5::of(known.content.as_bytes()))
+                Some(Md5::of(stored.content.as_bytes()))
             };
             current.md5 = md5.map(|md5| md5.hex());
-            current.attributes = Some(Box::new(known.attributes));
+            current.attributes = Some(Box::new(stored.attributes));
         }
-        let has_text = desired.has_same_content(&current);
+        let has_same_content = desired.has_same_content(&current);
         let differences = match &current.attributes {
-            Some(known) if has_attributes => desired
+            Some(stored) if has_attributes => desired
                 .attributes
                 .clone()
-                .with_fallback(known)
-                .differing_attribute_names(known),
+                .with_fallback(stored)
+                .differing_attribute_names(stored),
             _ => Vec::new(),
         };
-        if has_text && differences.is_empty() {
+        if has_same_content && differences.is_empty() {
             self.unchanged_count += 1;
             return Ok(());
         }
@@ -190,14 +203,14 @@ impl PublishPlan {
         let is_encrypted = current
             .attributes
             .as_ref()
-            .is_some_and(|known| known.is_encrypted());
-        let note = if has_text {
+            .is_some_and(|stored| stored.is_encrypted());
+        let note = if has_same_content {
             differences.join(", ")
         } else if is_encrypted && !has_own_key {
             "the config is encrypted; clients will decrypt the new content with the old key".to_owned()
         } else {
-            let invisible = desired.describe_whitespace_diff(current.md5);
-            invisible.unwrap_or_default().to_owned()
+            let whitespace_note = desired.describe_whitespace_diff(current.md5);
+            whitespace_note.unwrap_or_default().to_owned()
         };
         self.changed.push(ChangedConfig {
             desired,
@@ -213,20 +226,20 @@ impl PublishPlan {
 
     /// Returns one line of text for each planned write.
     fn describe(&self) -> String {
-        let new = self.new.iter().map(|it| match it.encryption_warning() {
-            None => format!("+ {}\n", it.name()),
-            Some(doubt) => format!("+ {} ({doubt})\n", it.name()),
+        let new = self.new.iter().map(|config| match config.encryption_warning() {
+            None => format!("+ {}\n", config.name()),
+            Some(warning) => format!("+ {} ({warning})\n", config.name()),
         });
-        let changed = self.changed.iter().map(|it| match it.note.as_str() {
-            "" => format!("~ {}\n", it.desired.name()),
-            note => format!("~ {} ({note})\n", it.desired.name()),
+        let changed = self.changed.iter().map(|change| match change.note.as_str() {
+            "" => format!("~ {}\n", change.desired.name()),
+            note => format!("~ {} ({note})\n", change.desired.name()),
         });
-        let gone = self
+        let deleted = self
             .deleted
             .iter()
-            .map(|it| format!("- {}/{}\n", it.group, it.data_id));
-        let left_out = self.skipped.iter().map(|it| format!("! {it}\n"));
-        new.chain(changed).chain(gone).chain(left_out).collect()
+            .map(|config| format!("- {}/{}\n", config.group, config.data_id));
+        let skipped = self.skipped.iter().map(|reason| format!("! {reason}\n"));
+        new.chain(changed).chain(deleted).chain(skipped).collect()
     }
 
     fn format_counts(&self, namespace: &str) -> String {
@@ -248,24 +261,31 @@ impl PublishPlan {
         &self,
         context: &mut Context,
         namespace: &str,
-        how: PlanOptions<'_>,
+        options: PlanOptions<'_>,
     ) -> Result<Vec<String>, Failure> {
         let limits = context.client.fetch_limits().await?;
-        let mut rejected: Vec<_> = limits.check_message(how.message).err().into_iter().collect();
-        for one in self.new.iter().chain(self.changed.iter().map(|it| &it.desired)) {
-            if let Err(reason) = limits.check_config(&one.content, &one.attributes) {
-                rejected.push(format!("{}: {reason}", one.name()));
+        let mut rejected: Vec<_> = limits.check_message(options.message).err().into_iter().collect();
+        for desired in self
+            .new
+            .iter()
+            .chain(self.changed.iter().map(|change| &change.desired))
+        {
+            if let Err(reason) = limits.check_config(&desired.content, &desired.attributes) {
+                rejected.push(format!("{}: {reason}", desired.name()));
             }
         }
-        let published = self.new.iter().chain(self.changed.iter().map(|it| &it.desired));
-        let published = published.map(|it| (it.group.as_str(), it.data_id.as_str()));
+        let published = self
+            .new
+            .iter()
+            .chain(self.changed.iter().map(|change| &change.desired));
+        let published = published.map(|config| (config.group.as_str(), config.data_id.as_str()));
         let deleted = self
             .deleted
             .iter()
-            .map(|it| (it.group.as_str(), it.data_id.as_str()));
+            .map(|config| (config.group.as_str(), config.data_id.as_str()));
         let written: Vec<_> = published.chain(deleted).collect();
         // A proposal requires only read permission.
-        let written = if how.release_options.is_proposed {
+        let written = if options.release_options.is_proposed {
             &[]
         } else {
             written.as_slice()
@@ -278,16 +298,16 @@ impl PublishPlan {
         );
         // Validation rules differ between servers, so a group or Data ID that is invalid locally is checked with the
         // server.
-        for one in &self.new {
-            if validate::group(&one.group).is_ok() && validate::data_id(&one.data_id).is_ok() {
+        for desired in &self.new {
+            if validate::group(&desired.group).is_ok() && validate::data_id(&desired.data_id).is_ok() {
                 continue;
             }
             match context
                 .client
-                .get_config((namespace, &one.group, &one.data_id))
+                .get_config((namespace, &desired.group, &desired.data_id))
                 .await
             {
-                Err(ClientError::Refused(reason)) => rejected.push(format!("{}: {reason}", one.name())),
+                Err(ClientError::Refused(reason)) => rejected.push(format!("{}: {reason}", desired.name())),
                 found => drop(found?),
             }
         }
@@ -298,32 +318,35 @@ impl PublishPlan {
     /// deletions if a publish fails, because the failed config may be the replacement for one to be deleted.
     async fn apply_one_by_one(self, context: &mut Context, namespace: &str, message: &str) -> Vec<String> {
         let progress = Progress::new(Some(self.write_count() as u64), Unit::Configs);
-        let mut failed = Vec::new();
-        let new = self.new.into_iter().map(|it| (it, None));
-        let changed = self.changed.into_iter().map(|it| (it.desired, Some(it.current)));
-        for (one, there) in new.chain(changed) {
+        let mut failures = Vec::new();
+        let new = self.new.into_iter().map(|desired| (desired, None));
+        let changed = self
+            .changed
+            .into_iter()
+            .map(|change| (change.desired, Some(change.current)));
+        for (config, current) in new.chain(changed) {
             if let Err(error) =
-                publish_planned_config(context, namespace, &one, there.as_ref(), message).await
+                publish_planned_config(context, namespace, &config, current.as_ref(), message).await
             {
-                failed.push(format!("{}: {error}", one.name()));
+                failures.push(format!("{}: {error}", config.name()));
             }
             progress.increment();
         }
-        let may_delete = failed.is_empty();
-        for one in self.deleted {
-            let done = if may_delete {
-                delete_planned_config(context, namespace, &one).await
+        let may_delete = failures.is_empty();
+        for config in self.deleted {
+            let result = if may_delete {
+                delete_planned_config(context, namespace, &config).await
             } else {
                 Err(ClientError::Refused(
                     "config not deleted because other configs failed to publish".into(),
                 ))
             };
-            if let Err(error) = done {
-                failed.push(format!("{}/{}: {error}", one.group, one.data_id));
+            if let Err(error) = result {
+                failures.push(format!("{}/{}: {error}", config.group, config.data_id));
             }
             progress.increment();
         }
-        failed
+        failures
     }
 }
 
@@ -331,31 +354,31 @@ impl PublishPlan {
 pub(crate) async fn publish(
     context: Context,
     namespace: &str,
-    wanted: Vec<DesiredConfig>,
-    how: PlanOptions<'_>,
+    desired_configs: Vec<DesiredConfig>,
+    options: PlanOptions<'_>,
 ) -> CommandResult {
-    publish_with_notes(context, namespace, wanted, how, "").await
+    publish_with_notes(context, namespace, desired_configs, options, "").await
 }
 
 /// Like [`publish`], but also shows `notes`, which are messages about the source of the configs.
 pub(crate) async fn publish_with_notes(
     mut context: Context,
     namespace: &str,
-    wanted: Vec<DesiredConfig>,
-    how: PlanOptions<'_>,
+    desired_configs: Vec<DesiredConfig>,
+    options: PlanOptions<'_>,
     notes: &str,
 ) -> CommandResult {
-    let plan = PublishPlan::build(&mut context, namespace, wanted, how.prune).await?;
-    execute_plan(context, namespace, plan, how, notes).await
+    let plan = PublishPlan::build(&mut context, namespace, desired_configs, options.prune).await?;
+    execute_plan(context, namespace, plan, options, notes).await
 }
 
 /// The changes that revert a release.
 #[derive(Default)]
 pub(crate) struct RevertPlan {
     /// Configs as they were before the release.
-    pub(crate) before: Vec<DesiredConfig>,
+    pub(crate) to_restore: Vec<DesiredConfig>,
     /// Configs that did not exist before the release.
-    pub(crate) new: Vec<ListedConfig>,
+    pub(crate) to_delete: Vec<ListedConfig>,
     /// Configs that are not reverted, with the reasons.
     pub(crate) skipped: Vec<String>,
 }
@@ -364,38 +387,38 @@ pub(crate) struct RevertPlan {
 pub(crate) async fn revert_release(
     mut context: Context,
     namespace: &str,
-    back: RevertPlan,
-    how: PlanOptions<'_>,
+    revert_plan: RevertPlan,
+    options: PlanOptions<'_>,
 ) -> CommandResult {
-    let mut plan = PublishPlan::build(&mut context, namespace, back.before, None).await?;
-    plan.deleted = back.new;
-    plan.skipped.extend(back.skipped);
+    let mut plan = PublishPlan::build(&mut context, namespace, revert_plan.to_restore, None).await?;
+    plan.deleted = revert_plan.to_delete;
+    plan.skipped.extend(revert_plan.skipped);
     if plan.write_count() == 0 && plan.skipped.is_empty() {
         return Err(Failure::Failed("nothing to revert: the last release with this message changed nothing; use `rnacos config rollback` to \
              restore a version".to_owned()));
     }
-    execute_plan(context, namespace, plan, how, "").await
+    execute_plan(context, namespace, plan, options, "").await
 }
 
 async fn execute_plan(
     mut context: Context,
     namespace: &str,
     plan: PublishPlan,
-    how: PlanOptions<'_>,
+    options: PlanOptions<'_>,
     notes: &str,
 ) -> CommandResult {
-    let all = plan.write_count();
+    let write_count = plan.write_count();
     let mut counts = plan.format_counts(namespace);
-    let shown = format!("{notes}{}", plan.describe());
+    let description = format!("{notes}{}", plan.describe());
     // Servers accept configs in a nonexistent namespace, but do not show that namespace in the namespace list.
-    let is_new = all > 0 && !namespace_exists(&mut context, namespace).await?;
-    if is_new {
-        let allowed = validate::namespace_id(namespace);
-        allowed.map_err(|reason| Failure::Failed(format!("nothing was changed: {reason}")))?;
+    let is_new_namespace = write_count > 0 && !namespace_exists(&mut context, namespace).await?;
+    if is_new_namespace {
+        let validation = validate::namespace_id(namespace);
+        validation.map_err(|reason| Failure::Failed(format!("nothing was changed: {reason}")))?;
         counts.push_str("; the namespace does not exist yet");
     }
-    if all > 0 {
-        ensure_none_rejected(&plan.rejected_changes(&mut context, namespace, how).await?)?;
+    if write_count > 0 {
+        ensure_none_rejected(&plan.rejected_changes(&mut context, namespace, options).await?)?;
     }
     if plan.batch_count() > 1 {
         counts.push_str(&format!(
@@ -403,44 +426,56 @@ async fn execute_plan(
             plan.batch_count()
         ));
     }
-    let route = how.release_options;
+    let release_options = options.release_options;
     let is_partial = !plan.skipped.is_empty();
-    let done = |context: &Context, released: &ReleaseResult| {
-        release_summary(context, format!("{shown}{counts}"), released, route)
-            .with_failure_exit_code(is_partial)
+    let to_output = |context: &Context, released: &ReleaseResult| {
+        release_summary(
+            context,
+            format!("{description}{counts}"),
+            released,
+            release_options,
+        )
+        .with_failure_exit_code(is_partial)
     };
     // Validate with a server-side dry run first. This is unnecessary if the real publish is a single request with no
     // confirmation prompt or other write before it.
-    if route.is_dry_run || is_new || !how.yes || plan.batch_count() > 1 {
-        let foreseen = plan
-            .publish_in_batches(&mut context, namespace, how.message, &route.dry_run())
+    if release_options.is_dry_run || is_new_namespace || !options.yes || plan.batch_count() > 1 {
+        let dry_run_result = plan
+            .publish_in_batches(
+                &mut context,
+                namespace,
+                options.message,
+                &release_options.dry_run(),
+            )
             .await?;
-        if all == 0 || route.is_dry_run {
-            return Ok(done(
+        if write_count == 0 || release_options.is_dry_run {
+            return Ok(to_output(
                 &context,
-                &foreseen.map_or_else(|| local_dry_run_result(route), Ok)?,
+                &dry_run_result.map_or_else(|| local_dry_run_result(release_options), Ok)?,
             ));
         }
-    } else if all == 0 {
-        return Ok(done(&context, &ReleaseResult::default()));
+    } else if write_count == 0 {
+        return Ok(to_output(&context, &ReleaseResult::default()));
     }
-    context.confirm_changes(&format!("{shown}{counts}"), how.yes)?;
-    if is_new {
+    context.confirm_changes(&format!("{description}{counts}"), options.yes)?;
+    if is_new_namespace {
         context.client.create_namespace(namespace, namespace, "").await?;
     }
     match plan
-        .publish_in_batches(&mut context, namespace, how.message, route)
+        .publish_in_batches(&mut context, namespace, options.message, release_options)
         .await?
     {
-        Some(released) => return Ok(done(&context, &released)),
-        None if route.needs_login() => return Err(unsupported_release_mode_error()),
+        Some(released) => return Ok(to_output(&context, &released)),
+        None if release_options.needs_login() => return Err(unsupported_release_mode_error()),
         None => {}
     }
-    let failed = plan.apply_one_by_one(&mut context, namespace, how.message).await;
-    if failed.is_empty() {
-        return Ok(done(&context, &ReleaseResult::default()));
+    let failures = plan
+        .apply_one_by_one(&mut context, namespace, options.message)
+        .await;
+    if failures.is_empty() {
+        return Ok(to_output(&context, &ReleaseResult::default()));
     }
-    Err(failed_writes_error(&failed, all))
+    Err(failed_writes_error(&failures, write_count))
 }
 
 /// Fails with the reasons if the server would reject any change.
@@ -454,14 +489,14 @@ fn ensure_none_rejected(rejected: &[String]) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Returns the error for a partly or fully failed plan. `all` is the total number of writes; `failed` has one line for
-/// each failed write.
-fn failed_writes_error(failed: &[String], all: usize) -> Failure {
+/// Returns the error for a partly or fully failed plan. `write_count` is the total number of writes; `failures` has one
+/// line for each failed write.
+fn failed_writes_error(failures: &[String], write_count: usize) -> Failure {
     Failure::Failed(format!(
         "failed to write {} of {}; it is safe to run the command again:\n{}",
-        failed.len(),
-        crate::output::format_count(all, "config"),
-        failed.join("\n")
+        failures.len(),
+        crate::output::format_count(write_count, "config"),
+        failures.join("\n")
     ))
 }
 
@@ -470,9 +505,9 @@ pub(crate) async fn namespace_exists(context: &mut Context, namespace: &str) -> 
     if matches!(namespace, "public" | "") {
         return Ok(true);
     }
-    let all = context.client.namespaces().await?;
-    let all: BTreeSet<_> = all.iter().map(|known| known.id.as_str()).collect();
-    Ok(all.contains(namespace))
+    let namespaces = context.client.namespaces().await?;
+    let namespaces: BTreeSet<_> = namespaces.iter().map(|existing| existing.id.as_str()).collect();
+    Ok(namespaces.contains(namespace))
 }
 
 /// Returns the current server version of a config and the attributes to publish. Fails if the config has changed on the
@@ -480,54 +515,58 @@ pub(crate) async fn namespace_exists(context: &mut Context, namespace: &str) -> 
 async fn prepare_publish(
     context: &mut Context,
     namespace: &str,
-    one: &DesiredConfig,
+    desired: &DesiredConfig,
     planned: Option<&ListedConfig>,
 ) -> client::Result<(Option<Config>, Attributes)> {
-    let key = (namespace, one.group.as_str(), one.data_id.as_str());
-    let changed = |what: &str| ClientError::Conflict(format!("the config was {what} concurrently").into());
+    let key = (namespace, desired.group.as_str(), desired.data_id.as_str());
+    let conflict_error =
+        |verb: &str| ClientError::Conflict(format!("the config was {verb} concurrently").into());
     // Read the config again: the request must include all attributes, and another user may have changed them.
-    let known = match planned {
+    let stored = match planned {
         None => None,
         Some(planned) => {
-            let known = context
+            let stored = context
                 .client
                 .get_config(key)
                 .await?
-                .ok_or_else(|| changed("deleted"))?;
-            if planned.md5.is_some() && !known.is_version(planned.md5()) {
-                return Err(changed("changed"));
+                .ok_or_else(|| conflict_error("deleted"))?;
+            if planned.md5.is_some() && !stored.is_version(planned.md5()) {
+                return Err(conflict_error("changed"));
             }
-            Some(known)
+            Some(stored)
         }
     };
-    let there = known.as_ref().map(|known| known.attributes.clone());
-    let mut attributes = one.attributes.clone().with_fallback(&there.unwrap_or_default());
+    let current_attributes = stored.as_ref().map(|stored| stored.attributes.clone());
+    let mut attributes = desired
+        .attributes
+        .clone()
+        .with_fallback(&current_attributes.unwrap_or_default());
     if attributes.kind.is_empty() {
-        infer_config_type_name(&one.data_id).clone_into(&mut attributes.kind);
+        infer_config_type_name(&desired.data_id).clone_into(&mut attributes.kind);
     }
-    Ok((known, attributes))
+    Ok((stored, attributes))
 }
 
 /// Publishes a config, unless it has changed on the server since planning.
 async fn publish_planned_config(
     context: &mut Context,
     namespace: &str,
-    one: &DesiredConfig,
+    desired: &DesiredConfig,
     planned: Option<&ListedConfig>,
     message: &str,
 ) -> client::Result<()> {
-    let (known, attributes) = prepare_publish(context, namespace, one, planned).await?;
-    let condition = match &known {
+    let (stored, attributes) = prepare_publish(context, namespace, desired, planned).await?;
+    let condition = match &stored {
         None => Condition::Absent,
-        Some(known) => Condition::Md5(&known.md5),
+        Some(stored) => Condition::Md5(&stored.md5),
     };
     let new = NewConfig {
-        content: &one.content,
+        content: &desired.content,
         attributes: &attributes,
         message,
         condition,
     };
-    let key = (namespace, one.group.as_str(), one.data_id.as_str());
+    let key = (namespace, desired.group.as_str(), desired.data_id.as_str());
     context.client.publish(key, new).await
 }
 
@@ -535,14 +574,14 @@ async fn publish_planned_config(
 async fn delete_planned_config(
     context: &mut Context,
     namespace: &str,
-    one: &ListedConfig,
+    listed: &ListedConfig,
 ) -> client::Result<()> {
-    let key = (namespace, one.group.as_str(), one.data_id.as_str());
+    let key = (namespace, listed.group.as_str(), listed.data_id.as_str());
     match context.client.get_config(key).await? {
         None => Ok(()),
-        Some(there) if one.md5.is_some() && !there.is_version(one.md5()) => Err(ClientError::Conflict(
-            "not deleted because the config was modified concurrently".into(),
-        )),
+        Some(current) if listed.md5.is_some() && !current.is_version(listed.md5()) => Err(
+            ClientError::Conflict("not deleted because the config was modified concurrently".into()),
+        ),
         Some(_) => context.client.delete_config(key).await,
     }
 }

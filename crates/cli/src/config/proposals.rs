@@ -36,19 +36,20 @@ async fn fetch_review(context: &mut Context, id: u64) -> Result<Review, Failure>
 async fn fetch_review_json(context: &mut Context, id: u64) -> Result<Value, Failure> {
     let (proposal, proposal_json) = fetch_proposal(context, id).await?;
     let path = format!("{PROPOSALS_API_PATH}/texts");
-    let number = id.to_string();
-    let texts = context
+    let id_param = id.to_string();
+    let contents = context
         .client
-        .request_extension(Method::GET, &path, &[("id", &number)])
+        .request_extension(Method::GET, &path, &[("id", &id_param)])
         .await?;
     let (current, _) = fetch_proposal(context, id).await?;
     if current.revision != proposal.revision {
         return Err(concurrent_change_error(id));
     }
-    Ok(json!({"proposal": proposal_json, "texts": texts}))
+    Ok(json!({"proposal": proposal_json, "texts": contents}))
 }
 
-/// The content that the last release scheduled until `at_ms` gives the stable version, with the ID of its proposal.
+/// Finds the last proposal that is scheduled to change the stable version at or before `at_ms`. Returns its ID and its
+/// content.
 pub(super) async fn scheduled_content(
     context: &mut Context,
     name: &ConfigName,
@@ -67,12 +68,12 @@ pub(super) async fn scheduled_content(
                 &config.data_id,
             ) == key
     };
-    let all = context
+    let proposals = context
         .client
         .request_extension(Method::GET, PROPOSALS_API_PATH, &[])
         .await?;
-    let all: Vec<Proposal> = parse_response(&all)?;
-    let pending = all
+    let proposals: Vec<Proposal> = parse_response(&proposals)?;
+    let pending = proposals
         .iter()
         .filter(|proposal| proposal.is_open() && !proposal.is_outdated && proposal.rotation.is_none());
     let earlier = pending.filter_map(|proposal| {
@@ -98,15 +99,15 @@ fn concurrent_change_error(id: u64) -> Failure {
     ))
 }
 
-/// Also returns the JSON of the proposal, which `--json` prints unchanged.
+/// Fetches a proposal. Returns it both parsed and as JSON, which `--json` prints unchanged.
 async fn fetch_proposal(context: &mut Context, id: u64) -> Result<(Proposal, Value), Failure> {
-    let number = id.to_string();
-    let found = context
+    let id_param = id.to_string();
+    let response = context
         .client
-        .request_extension(Method::GET, PROPOSALS_API_PATH, &[("id", &number)])
+        .request_extension(Method::GET, PROPOSALS_API_PATH, &[("id", &id_param)])
         .await?;
     // rnacos 0.3 ignores the `id` parameter and returns all proposals.
-    for json in parse_response::<Vec<Value>>(&found)? {
+    for json in parse_response::<Vec<Value>>(&response)? {
         let proposal: Proposal = parse_response(&json)?;
         if proposal.id == id {
             return Ok((proposal, json));
@@ -116,11 +117,11 @@ async fn fetch_proposal(context: &mut Context, id: u64) -> Result<(Proposal, Val
 }
 
 pub(super) async fn list(mut context: Context) -> CommandResult {
-    let found = context
+    let response = context
         .client
         .request_extension(Method::GET, PROPOSALS_API_PATH, &[])
         .await?;
-    let proposals: Vec<Proposal> = parse_response(&found)?;
+    let proposals: Vec<Proposal> = parse_response(&response)?;
     let rows = proposals.into_iter().filter(Proposal::is_open).map(|proposal| {
         let configs = Vec::from_iter(proposal.configs.into_iter().map(|config| config.data_id));
         let mut state = if proposal.is_outdated {
@@ -146,8 +147,8 @@ pub(super) async fn list(mut context: Context) -> CommandResult {
         ]
     });
     let rows: Vec<_> = rows.collect();
-    let head = ["NUMBER", "WHO", "CONFIGS", "STATE", "WHY"];
-    Ok(Output::table(context.json, &found, head, &rows))
+    let header = ["NUMBER", "WHO", "CONFIGS", "STATE", "WHY"];
+    Ok(Output::table(context.json, &response, header, &rows))
 }
 
 /// Approves a proposal if it is still at the revision that the user reviewed.
@@ -242,10 +243,10 @@ async fn send_proposal_action(
     context: &mut Context,
     action: &str,
     id: u64,
-    more: &[(&str, &str)],
+    extra_params: &[(&str, &str)],
 ) -> Result<(), Failure> {
     let id = id.to_string();
-    let params = [&[("id", &*id), ("action", action)], more].concat();
+    let params = [&[("id", &*id), ("action", action)], extra_params].concat();
     context
         .client
         .request_extension(Method::PUT, PROPOSALS_API_PATH, &params)

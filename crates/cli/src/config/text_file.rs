@@ -14,7 +14,7 @@ const FILE_BYTES_MAX: u64 = CONTENT_BYTES_MAX;
 /// with a byte order mark.
 pub(crate) fn read_text(path: &Path) -> Result<TextFile, Failure> {
     let mut bytes = Vec::new();
-    let read = if path.as_os_str() == "-" {
+    let read_result = if path.as_os_str() == "-" {
         std::io::stdin()
             .lock()
             .take(FILE_BYTES_MAX + 1)
@@ -22,15 +22,15 @@ pub(crate) fn read_text(path: &Path) -> Result<TextFile, Failure> {
     } else {
         std::fs::File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes))
     };
-    read.map_err(Failure::file_error_mapper(path))?;
-    let wrong = |reason: String| Failure::Failed(format!("{}: {reason}", path.display()));
+    read_result.map_err(Failure::file_error_mapper(path))?;
+    let file_error = |reason: String| Failure::Failed(format!("{}: {reason}", path.display()));
     if bytes.len() as u64 > FILE_BYTES_MAX {
-        return Err(wrong(format!(
+        return Err(file_error(format!(
             "the file exceeds the maximum config size of {} MiB",
             FILE_BYTES_MAX >> 20
         )));
     }
-    decode(&bytes).map_err(wrong)
+    decode(&bytes).map_err(file_error)
 }
 
 /// Reads the content of a config from a file. Fails for an empty file, which servers reject without giving a reason.

@@ -40,24 +40,24 @@ impl ConfigDirListing {
     /// # Errors
     /// The directory or a subdirectory cannot be read.
     pub(super) fn read(dir: &Path) -> Result<ConfigDirListing, Failure> {
-        let mut tree = ConfigDirListing::default();
+        let mut listing = ConfigDirListing::default();
         for (path, group) in list_config_entries(dir)? {
             if !path.is_dir() {
-                tree.record_misplaced(dir, &path);
+                listing.record_misplaced(dir, &path);
                 continue;
             }
-            tree.add_group(dir, &path, &group)?;
+            listing.add_group(dir, &path, &group)?;
         }
-        tree.configs.sort();
-        Ok(tree)
+        listing.configs.sort();
+        Ok(listing)
     }
 
     /// Scans a directory whose files are the configs of one group.
     pub(super) fn read_flat(dir: &Path, group: &str) -> Result<ConfigDirListing, Failure> {
-        let mut tree = ConfigDirListing::default();
-        tree.add_group(dir, dir, group)?;
-        tree.configs.sort();
-        Ok(tree)
+        let mut listing = ConfigDirListing::default();
+        listing.add_group(dir, dir, group)?;
+        listing.configs.sort();
+        Ok(listing)
     }
 
     fn add_group(&mut self, root: &Path, dir: &Path, group: &str) -> Result<(), Failure> {
@@ -77,30 +77,31 @@ impl ConfigDirListing {
         if self.misplaced.len() >= MISPLACED_FILES_MAX {
             return;
         }
-        let shown = path.strip_prefix(dir).unwrap_or(path).display();
-        let Ok(about) = fs::symlink_metadata(path) else {
-            self.misplaced.insert(format!("{shown}: cannot be read"));
+        let relative_path = path.strip_prefix(dir).unwrap_or(path).display();
+        let Ok(metadata) = fs::symlink_metadata(path) else {
+            self.misplaced.insert(format!("{relative_path}: cannot be read"));
             return;
         };
         // Symlinks to directories are not followed here, because they may form a cycle.
-        if about.is_dir() {
+        if metadata.is_dir() {
             match list_config_entries(path) {
                 Ok(entries) => entries
                     .iter()
                     .for_each(|(path, _)| self.record_misplaced(dir, path)),
-                Err(failure) => drop(self.misplaced.insert(format!("{shown}: {failure}"))),
+                Err(failure) => drop(self.misplaced.insert(format!("{relative_path}: {failure}"))),
             }
             return;
         }
         let reason = if path.is_file() || path.is_dir() {
             "not at GROUP/DATA_ID"
-        } else if about.is_symlink() {
-            self.broken_links.push(format!("{shown}: broken symbolic link"));
+        } else if metadata.is_symlink() {
+            self.broken_links
+                .push(format!("{relative_path}: broken symbolic link"));
             "broken symbolic link"
         } else {
             "not a regular file or directory"
         };
-        self.misplaced.insert(format!("{shown}: {reason}"));
+        self.misplaced.insert(format!("{relative_path}: {reason}"));
     }
 }
 
@@ -141,18 +142,18 @@ impl CaseInsensitiveNames {
         [group.to_owned(), format!("{group}/{data_id}")]
             .into_iter()
             .find_map(|name| {
-                let first = self
+                let existing_spelling = self
                     .by_lowercase
                     .entry(name.to_lowercase())
                     .or_insert_with(|| name.clone());
-                (*first != name).then(|| first.clone())
+                (*existing_spelling != name).then(|| existing_spelling.clone())
             })
     }
 }
 
 /// Returns the directory entries that can be a group or a config.
 fn list_config_entries(dir: &Path) -> Result<Vec<(PathBuf, String)>, Failure> {
-    let mut found = Vec::new();
+    let mut entries = Vec::new();
     for entry in fs::read_dir(dir).map_err(Failure::file_error_mapper(dir))? {
         let entry = entry.map_err(Failure::file_error_mapper(dir))?;
         let name = entry.file_name().into_string();
@@ -163,10 +164,10 @@ fn list_config_entries(dir: &Path) -> Result<Vec<(PathBuf, String)>, Failure> {
             ))
         })?;
         if is_valid_file_name(&name) {
-            found.push((entry.path(), name));
+            entries.push((entry.path(), name));
         }
     }
-    Ok(found)
+    Ok(entries)
 }
 
 /// Writes a file atomically.

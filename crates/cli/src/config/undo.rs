@@ -24,102 +24,113 @@ struct ReleasedConfig {
 
 pub(super) async fn undo(mut context: Context, command: &UndoCommand) -> CommandResult {
     let namespace = command.namespace.as_deref();
-    let route = command.route.release_mode();
+    let release_options = command.route.release_mode();
     let message = command.message.as_deref();
     let ids = command.release.as_slice();
-    let wanted = message.map_or(UndoTarget::Ids(ids), UndoTarget::Reason);
+    let target = message.map_or(UndoTarget::Ids(ids), UndoTarget::Reason);
     let reason = message
         .map(|message| format!("undo: {message}"))
         .unwrap_or_default();
-    let unknown = || {
+    let not_found_error = || {
         Failure::Failed(
             "nothing to revert: the history has no changes from this release; list release IDs with `rnacos config \
              history`"
                 .to_owned(),
         )
     };
-    let Some(mut undone) = context
+    let Some(mut undo_result) = context
         .client
-        .revert_releases(namespace, wanted, &reason, &route.dry_run())
+        .revert_releases(namespace, target, &reason, &release_options.dry_run())
         .await?
     else {
-        let (namespace, message) = namespace.zip(message).ok_or_else(unknown)?;
+        let (namespace, message) = namespace.zip(message).ok_or_else(not_found_error)?;
         return undo_by_message(context, namespace, message, command).await;
     };
-    if !route.is_dry_run && undone.entries > 0 {
+    if !release_options.is_dry_run && undo_result.entries > 0 {
         if !command.yes {
-            undone.released.warnings.iter().for_each(crate::output::warn);
+            undo_result.released.warnings.iter().for_each(crate::output::warn);
         }
-        context.confirm_changes(&describe_revert(&undone), command.yes)?;
-        let done = context
+        context.confirm_changes(&describe_revert(&undo_result), command.yes)?;
+        let response = context
             .client
-            .revert_releases(namespace, UndoTarget::Ids(&undone.undoes), &reason, &route)
+            .revert_releases(
+                namespace,
+                UndoTarget::Ids(&undo_result.undoes),
+                &reason,
+                &release_options,
+            )
             .await?;
-        undone = done.ok_or_else(unknown)?;
+        undo_result = response.ok_or_else(not_found_error)?;
     }
-    let is_partial = undone
+    let is_partial = undo_result
         .changes
         .iter()
         .any(|change| ["keep", "final"].contains(&&*change.action));
-    Ok(
-        release_summary(&context, describe_revert(&undone), &undone.released, &route)
-            .with_failure_exit_code(is_partial),
+    Ok(release_summary(
+        &context,
+        describe_revert(&undo_result),
+        &undo_result.released,
+        &release_options,
     )
+    .with_failure_exit_code(is_partial))
 }
 
 /// Returns one line for each change, followed by the counts.
-fn describe_revert(undone: &UndoResult) -> String {
-    let namespaces: BTreeSet<_> = undone
+fn describe_revert(undo_result: &UndoResult) -> String {
+    let namespaces: BTreeSet<_> = undo_result
         .changes
         .iter()
-        .map(|one| one.namespace_id.as_str())
+        .map(|change| change.namespace_id.as_str())
         .collect();
-    let mut shown = String::new();
-    let mut count = |action: &str, sign: char, note: &str| {
-        let chosen = undone.changes.iter().filter(|one| one.action == action);
-        let lines = chosen.map(|one| {
-            let place = if namespaces.len() > 1 {
-                format!("{}/", one.namespace_id)
+    let mut report = String::new();
+    let mut report_and_count = |action: &str, sign: char, note: &str| {
+        let matching = undo_result
+            .changes
+            .iter()
+            .filter(|change| change.action == action);
+        let lines = matching.map(|change| {
+            let namespace_prefix = if namespaces.len() > 1 {
+                format!("{}/", change.namespace_id)
             } else {
                 String::new()
             };
-            let variant = if one.gray_name.is_empty() {
+            let gray_label = if change.gray_name.is_empty() {
                 ""
             } else {
                 " gray version "
             };
             format!(
-                "{sign} {place}{}/{}{variant}{}{note}\n",
-                one.group_name, one.data_id, one.gray_name
+                "{sign} {namespace_prefix}{}/{}{gray_label}{}{note}\n",
+                change.group_name, change.data_id, change.gray_name
             )
         });
         let lines: Vec<_> = lines.collect();
-        shown.push_str(&lines.concat());
+        report.push_str(&lines.concat());
         lines.len()
     };
-    let new = count("create", '+', "");
-    let changed = count("change", '~', "");
-    let deleted = count("remove", '-', "");
-    let left_out = count("keep", '!', ": skipped because it was modified after the release")
-        + count(
+    let new = report_and_count("create", '+', "");
+    let changed = report_and_count("change", '~', "");
+    let deleted = report_and_count("remove", '-', "");
+    let skipped = report_and_count("keep", '!', ": skipped because it was modified after the release")
+        + report_and_count(
             "final",
             '!',
             ": cannot be reverted; only online/offline changes of a prompt or skill version can be undone",
         );
     let namespaces = Vec::from_iter(namespaces).join(", ");
-    shown.push_str(&format!(
+    report.push_str(&format!(
         "{namespaces}: {new} new, {changed} changed, {deleted} deleted, 0 unchanged"
     ));
-    if left_out > 0 {
-        shown.push_str(&format!(", {left_out} skipped"));
+    if skipped > 0 {
+        report.push_str(&format!(", {skipped} skipped"));
     }
-    if undone.entries > 1 {
-        shown.push_str(&format!(
+    if undo_result.entries > 1 {
+        report.push_str(&format!(
             "; clients receive the changes in {} batches",
-            undone.entries
+            undo_result.entries
         ));
     }
-    shown
+    report
 }
 
 async fn undo_by_message(
@@ -128,27 +139,31 @@ async fn undo_by_message(
     message: &str,
     command: &UndoCommand,
 ) -> CommandResult {
-    let released = last_release(&mut context, namespace, message).await?;
-    if released.is_empty() {
+    let released_configs = last_release(&mut context, namespace, message).await?;
+    if released_configs.is_empty() {
         return Err(Failure::Failed(format!(
             "no config in namespace {namespace} was changed with the message {message:?}"
         )));
     }
-    let mut back = RevertPlan::default();
-    for one in released {
-        let name = format!("{}/{}", one.listed.group, one.listed.data_id);
-        if !one.is_newest {
-            back.skipped.push(format!(
+    let mut revert_plan = RevertPlan::default();
+    for config in released_configs {
+        let name = format!("{}/{}", config.listed.group, config.listed.data_id);
+        if !config.is_newest {
+            revert_plan.skipped.push(format!(
                 "{name}: skipped because it was modified after the release"
             ));
             continue;
         }
-        let key = (namespace, one.listed.group.as_str(), one.listed.data_id.as_str());
-        match context.client.content_before_change(key, &one.change).await? {
-            None => back.new.push(one.listed),
-            Some((content, attributes)) => back.before.push(DesiredConfig {
-                group: one.listed.group.to_string(),
-                data_id: one.listed.data_id.to_string(),
+        let key = (
+            namespace,
+            config.listed.group.as_str(),
+            config.listed.data_id.as_str(),
+        );
+        match context.client.content_before_change(key, &config.change).await? {
+            None => revert_plan.to_delete.push(config.listed),
+            Some((content, attributes)) => revert_plan.to_restore.push(DesiredConfig {
+                group: config.listed.group.to_string(),
+                data_id: config.listed.data_id.to_string(),
                 content,
                 attributes,
                 file_md5: None,
@@ -156,13 +171,13 @@ async fn undo_by_message(
         }
     }
     let message = format!("undo: {message}");
-    let how = PlanOptions {
+    let options = PlanOptions {
         message: &message,
         prune: None,
         release_options: &command.route.release_mode(),
         yes: command.yes,
     };
-    revert_release(context, namespace, back, how).await
+    revert_release(context, namespace, revert_plan, options).await
 }
 
 /// Returns the configs changed by the most recent release with this message.
@@ -171,7 +186,7 @@ async fn last_release(
     namespace: &str,
     message: &str,
 ) -> Result<Vec<ReleasedConfig>, Failure> {
-    let mut released = Vec::new();
+    let mut released_configs = Vec::new();
     for listed in context.client.configs_with_attributes(namespace).await? {
         let key = (namespace, listed.group.as_str(), listed.data_id.as_str());
         let changes = context.client.fetch_config_history(key).await?;
@@ -182,16 +197,16 @@ async fn last_release(
         else {
             continue;
         };
-        released.push(ReleasedConfig {
+        released_configs.push(ReleasedConfig {
             listed,
             at_ms: change.at.parse().unwrap_or_default(),
             change,
             is_newest: position == 0,
         });
     }
-    released.sort_by_key(|one| std::cmp::Reverse(one.at_ms));
-    let mut pairs = released.windows(2);
-    let end = pairs.position(|pair| pair[0].at_ms - pair[1].at_ms > RELEASE_CHANGE_GAP_MAX_MS);
-    released.truncate(end.map_or(released.len(), |last| last + 1));
-    Ok(released)
+    released_configs.sort_by_key(|config| std::cmp::Reverse(config.at_ms));
+    let mut pairs = released_configs.windows(2);
+    let gap_position = pairs.position(|pair| pair[0].at_ms - pair[1].at_ms > RELEASE_CHANGE_GAP_MAX_MS);
+    released_configs.truncate(gap_position.map_or(released_configs.len(), |last| last + 1));
+    Ok(released_configs)
 }

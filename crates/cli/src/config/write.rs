@@ -103,17 +103,21 @@ impl<'a> ChangeOptions<'a> {
     }
 
     /// Asks for confirmation before a change if the profile sets `RNACOS_PROTECTED`.
-    pub(super) fn confirm_if_protected(self, context: &Context, shown: &str) -> Result<(), Failure> {
+    pub(super) fn confirm_if_protected(self, context: &Context, description: &str) -> Result<(), Failure> {
         match (
             self.release_options.is_dry_run,
             self.release_options.becomes_proposal(),
         ) {
             (true, _) => Ok(()),
             (false, true) => {
-                let when = proposal_message_suffix(&ReleaseResult::default(), self.release_options);
-                context.confirm_write(&format!("propose{when}: {}", escape_lines(shown)))
+                let schedule_suffix =
+                    proposal_message_suffix(&ReleaseResult::default(), self.release_options);
+                context.confirm_write(&format!(
+                    "propose{schedule_suffix}: {}",
+                    escape_lines(description)
+                ))
             }
-            (false, false) => context.confirm_write(shown),
+            (false, false) => context.confirm_write(description),
         }
     }
 }
@@ -125,7 +129,7 @@ struct NewContent<'a> {
     /// Unset attributes keep their current values.
     attributes: Attributes,
     /// Whether unset attributes are removed instead of keeping their current values.
-    is_exact: bool,
+    replaces_all_attributes: bool,
     if_md5: Option<&'a str>,
     /// Describes the conversion applied to the file's bytes; empty if there was none.
     conversion: &'a str,
@@ -134,8 +138,8 @@ struct NewContent<'a> {
 pub(super) async fn put_file(mut context: Context, command: &PutCommand) -> CommandResult {
     let name = &command.name;
     let file = read_config(&command.file)?;
-    let route = command.route.release_mode();
-    let how = ChangeOptions::new(command.message.as_deref().unwrap_or_default(), &route);
+    let release_options = command.route.release_mode();
+    let options = ChangeOptions::new(command.message.as_deref().unwrap_or_default(), &release_options);
     let types = domain::model::ConfigType::ALL.map(domain::model::ConfigType::as_str);
     if let Some(unknown) = command
         .kind
@@ -153,16 +157,16 @@ pub(super) async fn put_file(mut context: Context, command: &PutCommand) -> Comm
             kind: command.kind.clone().unwrap_or_default(),
             ..Attributes::default()
         },
-        is_exact: false,
+        replaces_all_attributes: false,
         if_md5: command.if_md5.as_deref(),
         conversion: file.conversion,
     };
     let Some(seconds) = command.wait else {
-        return put(&mut context, name, &new, how).await;
+        return put(&mut context, name, &new, options).await;
     };
-    let before = context.client.list_config_listeners(config_key(name)).await?;
-    let output = put(&mut context, name, &new, how).await?;
-    let delivery = delivery::Delivery::of_stable_version(&file.text, before);
+    let listeners_before = context.client.list_config_listeners(config_key(name)).await?;
+    let output = put(&mut context, name, &new, options).await?;
+    let delivery = delivery::Delivery::of_stable_version(&file.text, listeners_before);
     Ok(output.followed_by(delivery::wait(context, config_key(name), &delivery, seconds).await))
 }
 
@@ -170,20 +174,20 @@ pub(super) async fn propose_file(
     mut context: Context,
     name: &ConfigName,
     file: &Path,
-    how: ChangeOptions<'_>,
+    options: ChangeOptions<'_>,
 ) -> CommandResult {
     let new = NewContent {
         content: &read_config(file)?.text,
         ..NewContent::default()
     };
-    put(&mut context, name, &new, how).await
+    put(&mut context, name, &new, options).await
 }
 
 pub(super) async fn rollback(
     mut context: Context,
     name: &ConfigName,
     version: Option<u64>,
-    how: ChangeOptions<'_>,
+    options: ChangeOptions<'_>,
 ) -> CommandResult {
     let (content, attributes) = match version {
         Some(version) => {
@@ -197,11 +201,11 @@ pub(super) async fn rollback(
     let new = NewContent {
         content: &content,
         // Nacos before 2.5 keeps neither the type nor the description in its history.
-        is_exact: !attributes.kind.is_empty(),
+        replaces_all_attributes: !attributes.kind.is_empty(),
         attributes,
         ..NewContent::default()
     };
-    put(&mut context, name, &new, how).await
+    put(&mut context, name, &new, options).await
 }
 
 /// Returns the content and attributes that the stable version had before the latest change other than a rotation. For a
@@ -212,7 +216,7 @@ async fn previous_version(context: &mut Context, name: &ConfigName) -> Result<(S
         .client
         .get_config(config_key(name))
         .await?
-        .map(|it| (it.content, it.attributes));
+        .map(|config| (config.content, config.attributes));
     let mut newer_gray_changes = Vec::new();
     for change in &history {
         if change.is_variant {
@@ -225,10 +229,13 @@ async fn previous_version(context: &mut Context, name: &ConfigName) -> Result<(S
             .content_before_change(config_key(name), change)
             .await?;
         let is_rotation = before.as_ref().zip(after.as_ref()).is_some_and(|(old, new)| {
-            let [old_pins, new_pins] = [old, new].map(|it| &it.1.secret_versions);
-            old.0 == new.0 && old_pins != new_pins && old_pins.names().eq(new_pins.names())
+            let (old_content, old_attributes) = old;
+            let (new_content, new_attributes) = new;
+            let old_pins = &old_attributes.secret_versions;
+            let new_pins = &new_attributes.secret_versions;
+            old_content == new_content && old_pins != new_pins && old_pins.names().eq(new_pins.names())
         });
-        // A repeated publish of the same content is no change.
+        // Skip rotations, and publishes that changed nothing.
         if is_rotation || (before.is_some() && before == after) {
             newer_gray_changes.retain(|gray| gray.release != change.release);
         } else if let Some(version) = before {
@@ -269,13 +276,13 @@ async fn check_no_running_gray_release(
     }
     let running = context.client.list_gray_versions(config_key(name)).await?;
     for change in changes {
-        let changed = context
+        let gray_name = context
             .client
             .gray_name_of_change(config_key(name), change)
             .await?;
         if let Some(gray) = running
             .iter()
-            .find(|gray| changed.is_empty() || gray.name == changed)
+            .find(|gray| gray_name.is_empty() || gray.name == gray_name)
         {
             return Err(Failure::Failed(format!(
                 "nothing was changed: the newest change of {} is the gray release {}; to revert that, run `rnacos config gray stop` instead of this command. To revert the stable version, name one from `rnacos config history`",
@@ -287,19 +294,23 @@ async fn check_no_running_gray_release(
     Ok(())
 }
 
-pub(super) async fn remove(mut context: Context, name: &ConfigName, how: ChangeOptions<'_>) -> CommandResult {
-    let known = get_existing_config(&mut context, name).await?;
-    how.confirm_if_protected(&context, &format!("delete {}", full_name(name)))?;
-    let change = ConfigChange::delete(&name.place.group, &name.data_id, &known.md5);
-    let is_plain = *how.release_options == ReleaseOptions::default();
-    let released = if is_plain && how.message.is_empty() {
+pub(super) async fn remove(
+    mut context: Context,
+    name: &ConfigName,
+    options: ChangeOptions<'_>,
+) -> CommandResult {
+    let existing = get_existing_config(&mut context, name).await?;
+    options.confirm_if_protected(&context, &format!("delete {}", full_name(name)))?;
+    let change = ConfigChange::delete(&name.place.group, &name.data_id, &existing.md5);
+    let has_default_options = *options.release_options == ReleaseOptions::default();
+    let released = if has_default_options && options.message.is_empty() {
         None
     } else {
-        how.send_as_release(&mut context, name, change).await?
+        options.send_as_release(&mut context, name, change).await?
     };
     let released = match released {
         Some(released) => released,
-        None if is_plain => context
+        None if has_default_options => context
             .client
             .delete_config(config_key(name))
             .await
@@ -308,7 +319,7 @@ pub(super) async fn remove(mut context: Context, name: &ConfigName, how: ChangeO
     };
     Ok(release::release_output(
         &context,
-        how.outcome_message(name, ConfigOperation::Delete, &released),
+        options.outcome_message(name, ConfigOperation::Delete, &released),
         &released,
     ))
 }
@@ -319,22 +330,22 @@ async fn put(
     context: &mut Context,
     name: &ConfigName,
     new: &NewContent<'_>,
-    how: ChangeOptions<'_>,
+    options: ChangeOptions<'_>,
 ) -> CommandResult {
-    let mut known = context.client.get_config(config_key(name)).await?;
+    let mut existing = context.client.get_config(config_key(name)).await?;
     for _ in 0..PUBLISH_ATTEMPTS_MAX {
-        match try_put(context, name, new, known.as_ref(), how).await {
+        match try_put(context, name, new, existing.as_ref(), options).await {
             Err(Failure::Client(ClientError::Conflict(reason)))
                 if new.if_md5.is_none() && !context.is_protected =>
             {
                 let before =
-                    std::mem::replace(&mut known, context.client.get_config(config_key(name)).await?);
+                    std::mem::replace(&mut existing, context.client.get_config(config_key(name)).await?);
                 // Proposals can also fail with other conflicts, which a retry does not resolve.
-                if how.release_options.becomes_proposal() && before == known {
+                if options.release_options.becomes_proposal() && before == existing {
                     return Err(ClientError::Conflict(reason).into());
                 }
             }
-            done => return Ok(done?.with_published(how.release_options.is_immediate())),
+            result => return Ok(result?.with_published(options.release_options.is_immediate())),
         }
     }
     Err(ClientError::Conflict(
@@ -351,60 +362,66 @@ async fn try_put(
     context: &mut Context,
     name: &ConfigName,
     new: &NewContent<'_>,
-    known: Option<&Config>,
-    how: ChangeOptions<'_>,
+    existing: Option<&Config>,
+    options: ChangeOptions<'_>,
 ) -> CommandResult {
-    let nothing = Config::default();
-    let there = known.unwrap_or(&nothing);
-    let mut attributes = new.attributes.clone().with_fallback(if new.is_exact {
-        &nothing.attributes
-    } else {
-        &there.attributes
-    });
+    let empty_config = Config::default();
+    let current = existing.unwrap_or(&empty_config);
+    let mut attributes = new
+        .attributes
+        .clone()
+        .with_fallback(if new.replaces_all_attributes {
+            &empty_config.attributes
+        } else {
+            &current.attributes
+        });
     // A proposal is created even for unchanged content, because the config may change before the proposal is published.
-    if known.is_some()
-        && there.content == new.content
-        && !how.release_options.becomes_proposal()
-        && let Some(hint) = unchanged_hint(context, name, &attributes, there).await
+    if existing.is_some()
+        && current.content == new.content
+        && !options.release_options.becomes_proposal()
+        && let Some(hint) = unchanged_hint(context, name, &attributes, current).await
     {
         return Ok(Output::success(
             context.json,
             format!("{} is unchanged{hint}", full_name(name)),
         ));
     }
-    check_md5(name, new, known, how.release_options.becomes_proposal())?;
-    if known.is_none() {
+    check_md5(name, new, existing, options.release_options.becomes_proposal())?;
+    if existing.is_none() {
         crate::typo_hints::warn_if_config_group_mistyped(&mut context.client, config_key(name)).await;
     }
     if attributes.kind.is_empty() {
         infer_config_type_name(&name.data_id).clone_into(&mut attributes.kind);
     }
-    let others = match &*attributes.differing_attribute_names(&there.attributes) {
-        changed if known.is_none() || changed.is_empty() => String::new(),
+    let attribute_note = match &*attributes.differing_attribute_names(&current.attributes) {
+        changed if existing.is_none() || changed.is_empty() => String::new(),
         changed => format!(" (also changes: {})", changed.join(", ")),
     };
-    let shown = format!("{others}\n{}", unified_diff(&there.content, new.content));
-    how.confirm_if_protected(context, &format!("{}{shown}", full_name(name)))?;
+    let diff = format!(
+        "{attribute_note}\n{}",
+        unified_diff(&current.content, new.content)
+    );
+    options.confirm_if_protected(context, &format!("{}{diff}", full_name(name)))?;
     let config = NewConfig {
         content: new.content,
         attributes: &attributes,
-        message: how.message,
-        condition: match (new.if_md5, known) {
-            (Some(md5), Some(known)) if known.is_version(md5) => Condition::Md5(&known.md5),
+        message: options.message,
+        condition: match (new.if_md5, existing) {
+            (Some(md5), Some(existing)) if existing.is_version(md5) => Condition::Md5(&existing.md5),
             (Some(md5), _) => Condition::Md5(md5),
-            (None, Some(known)) => Condition::Md5(&known.md5),
+            (None, Some(existing)) => Condition::Md5(&existing.md5),
             (None, None) => Condition::Absent,
         },
     };
-    let released = how.publish(context, name, config).await?;
-    let mut done = how.outcome_message(name, ConfigOperation::Publish, &released);
+    let released = options.publish(context, name, config).await?;
+    let mut message = options.outcome_message(name, ConfigOperation::Publish, &released);
     if !new.conversion.is_empty() {
-        done.push_str(&format!(" {}", new.conversion));
+        message.push_str(&format!(" {}", new.conversion));
     }
-    if how.release_options.is_dry_run {
-        done.push_str(shown.trim_end());
+    if options.release_options.is_dry_run {
+        message.push_str(diff.trim_end());
     }
-    Ok(release::release_output(context, done, &released))
+    Ok(release::release_output(context, message, &released))
 }
 
 /// Checks whether republishing the current content is a no-op. If so, returns a suffix for the result message; `None`
@@ -412,24 +429,24 @@ async fn try_put(
 async fn unchanged_hint(
     context: &mut Context,
     name: &ConfigName,
-    new: &Attributes,
-    there: &Config,
+    new_attributes: &Attributes,
+    current: &Config,
 ) -> Option<&'static str> {
-    let pins = &there.attributes.secret_versions;
-    let mut with_current_pins = new.clone();
+    let pins = &current.attributes.secret_versions;
+    let mut with_current_pins = new_attributes.clone();
     with_current_pins.secret_versions.clone_from(pins);
-    if with_current_pins != there.attributes {
+    if with_current_pins != current.attributes {
         return None;
     }
-    if pins.is_empty() && reference::is_in(there.content.as_bytes()) {
+    if pins.is_empty() && reference::is_in(current.content.as_bytes()) {
         // A reference that was published before its secret was created stays unresolved until the config is published
         // again.
         let list = context.client.list_secrets(&name.place.namespace).await;
-        let may_resolve =
-            matches!(list, Err(ClientError::NotAllowed(_))) || list.is_ok_and(|it| !it.secrets.is_empty());
+        let may_resolve = matches!(list, Err(ClientError::NotAllowed(_)))
+            || list.is_ok_and(|list| !list.secrets.is_empty());
         return (!may_resolve).then_some("");
     }
-    Some(if new.secret_versions == *pins {
+    Some(if new_attributes.secret_versions == *pins {
         ""
     } else {
         ": a rollback keeps the current values of secrets; to revert those, use `rnacos config undo`"
@@ -441,21 +458,21 @@ async fn unchanged_hint(
 fn check_md5(
     name: &ConfigName,
     new: &NewContent<'_>,
-    known: Option<&Config>,
+    existing: Option<&Config>,
     is_proposal: bool,
 ) -> Result<(), ClientError> {
-    match (new.if_md5, known) {
+    match (new.if_md5, existing) {
         (Some(_), None) => Err(ClientError::Conflict(
             format!("{} does not exist", full_name(name)).into(),
         )),
-        (Some(md5), Some(known))
-            if (is_proposal || md5.trim().is_empty()) && !known.has_md5(&md5.to_ascii_lowercase()) =>
+        (Some(md5), Some(existing))
+            if (is_proposal || md5.trim().is_empty()) && !existing.has_md5(&md5.to_ascii_lowercase()) =>
         {
             Err(ClientError::Conflict(
                 format!(
                     "MD5 mismatch for {}: found {}, expected {md5}",
                     full_name(name),
-                    known.md5
+                    existing.md5
                 )
                 .into(),
             ))

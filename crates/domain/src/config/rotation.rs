@@ -1,4 +1,5 @@
-//! A rotation as its intent: "release this version of this secret". It holds no content, so it cannot revert any.
+//! A rotation releases one version of a secret to all configs that use it. It contains no config content, so it cannot
+//! revert a concurrent content change.
 
 use serde::{Deserialize, Serialize};
 
@@ -38,28 +39,29 @@ impl Rotation {
         }
     }
 
-    /// Recognizes a proposal of feature level 5, which stores a rotation as copies of its configs.
-    pub fn from_copies(steps: &[BatchStep], opened_ms: i64, secrets: &Secrets) -> Option<Rotation> {
-        let mut all = steps.iter().map(|step| {
+    /// Returns the rotation that the steps of a proposal perform, if any. At feature level 5, a proposed rotation is
+    /// stored as one publish for each config, with unchanged content and a new pin.
+    pub fn from_republish_steps(steps: &[BatchStep], opened_ms: i64, secrets: &Secrets) -> Option<Rotation> {
+        let mut step_rotations = steps.iter().map(|step| {
             let BatchStepOperation::Publish(publish) = &step.change else {
                 return None;
             };
-            let mut pinned = publish
+            let mut changed_pins = publish
                 .secrets
                 .iter()
-                .filter(|it| it.version != PinnedVersion::Current);
-            let request = pinned.next()?;
+                .filter(|request| request.version != PinnedVersion::Current);
+            let request = changed_pins.next()?;
             let keeps_content = step.expected == BatchStepPrecondition::Content(publish.md5);
             let version = request
                 .version
                 .number()
-                .filter(|_| keeps_content && pinned.next().is_none())?;
+                .filter(|_| keeps_content && changed_pins.next().is_none())?;
             let id = SecretId::new(&publish.key.namespace_id(), &request.name);
             Some(Rotation::new(&id, version, None, publish.authorship.history_max))
         });
-        let mut rotation = all
+        let mut rotation = step_rotations
             .next()?
-            .filter(|first| all.all(|it| it.as_ref() == Some(first)))?;
+            .filter(|first| step_rotations.all(|other| other.as_ref() == Some(first)))?;
         // Only an undo proposes a version that is already older than the released one.
         let secret = secrets.get(&rotation.secret())?;
         let released = secret.version(secret.released)?;
@@ -81,7 +83,7 @@ impl Rotation {
         })
     }
 
-    /// Whether the release of this version outdates the rotation.
+    /// Whether the rotation is outdated once the secret version `released` has been released.
     pub fn is_superseded_by(&self, released: u64) -> bool {
         self.replaces
             .map_or((1..released).contains(&self.version), |replaced| {
@@ -89,9 +91,9 @@ impl Rotation {
             })
     }
 
-    /// The change of one config version.
-    pub fn step(&self, user: &SelectedVersion, authorship: &Authorship) -> BatchStep {
-        let secrets = PinRequest::for_pins(user.pins(), |name, _| {
+    /// Returns the batch step that republishes one config version with the rotated secret.
+    pub fn step(&self, config_version: &SelectedVersion, authorship: &Authorship) -> BatchStep {
+        let secrets = PinRequest::for_pins(config_version.pins(), |name, _| {
             if name == self.name && self.version != 0 {
                 PinnedVersion::Exact(self.version)
             } else {
@@ -99,7 +101,7 @@ impl Rotation {
             }
         });
         BatchStep::republish(
-            user,
+            config_version,
             secrets,
             Authorship {
                 history_max: self.history_max,

@@ -41,142 +41,151 @@ pub struct ApprovalContext<'a> {
     /// Time of the check, as Unix time in milliseconds.
     pub now_ms: i64,
     /// Whether accounts are identified by ID. True from feature level 4.
-    pub has_ids: bool,
+    pub has_account_ids: bool,
 }
 
 impl ApprovalContext<'_> {
     /// The ID of an account, as stored in a proposal; `None` below feature level 4.
     pub fn account_id(self, name: &str) -> Option<u64> {
-        self.has_ids.then(|| self.directory.account_id(name))
+        self.has_account_ids.then(|| self.directory.account_id(name))
     }
 
     /// Whether `name` still refers to the same account: one that has the given ID and existed at the log
     /// index `index`.
     fn is_same_account(self, name: &str, id: Option<u64>, index: u64) -> bool {
         let existed = self.directory.user(name).is_none_or(|user| user.created <= index);
-        !self.has_ids || existed && id.is_none_or(|id| id == self.directory.account_id(name))
+        !self.has_account_ids || existed && id.is_none_or(|id| id == self.directory.account_id(name))
     }
 }
 
 impl Proposal {
     /// The approvals that the current approval rules require, and those that are currently valid.
-    pub fn current_approvals(&self, rules: &Rules, people: ApprovalContext<'_>) -> Approvals {
-        let asked = match &self.rules {
-            Some(wanted) => rules
-                .required_approvals_for_rule_change(&NamespaceId::new(&wanted.namespace_id), &wanted.rules),
+    pub fn current_approvals(&self, rules: &Rules, context: ApprovalContext<'_>) -> Approvals {
+        let required_by_rules = match &self.rules {
+            Some(proposed_rules) => rules.required_approvals_for_rule_change(
+                &NamespaceId::new(&proposed_rules.namespace_id),
+                &proposed_rules.rules,
+            ),
             None => {
-                let needed = self.configs.iter().map(|one| one.required_approvals(rules));
+                let needed = self.configs.iter().map(|change| change.required_approvals(rules));
                 needed.max().unwrap_or_default()
             }
         };
         // Only accounts that are older than the proposal can approve it.
-        let counts = |user: &&String| {
-            people.is_same_account(user, None, self.id) && self.user_may_still_publish(user, people, false)
+        let is_valid_approver = |user: &&String| {
+            context.is_same_account(user, None, self.id) && self.user_may_still_publish(user, context, false)
         };
-        let given = self.approvals.iter().filter(counts).count();
+        let given = self.approvals.iter().filter(is_valid_approver).count();
         Approvals {
-            needed: asked + u32::from(asked > 0 && !self.is_edited_only_by_users(people)),
+            needed: required_by_rules
+                + u32::from(required_by_rules > 0 && !self.is_edited_only_by_users(context)),
             given: u32::try_from(given).unwrap_or(u32::MAX),
         }
     }
 
-    /// Whether the proposal is approved for its own configs, but not for one of these.
+    /// Whether the proposal has enough approvals for its own configs, but too few for at least one of `changes`.
     pub fn misses_approvals_for(
         &self,
         changes: Vec<ProposedChange>,
         rules: &Rules,
-        people: ApprovalContext<'_>,
+        context: ApprovalContext<'_>,
     ) -> bool {
-        let is_approved = |it: &Proposal| it.current_approvals(rules, people).meets_required_count();
-        let mut single = self.clone();
+        let is_approved =
+            |proposal: &Proposal| proposal.current_approvals(rules, context).meets_required_count();
+        let mut single_change_proposal = self.clone();
         is_approved(self)
             && changes.into_iter().any(|change| {
-                single.configs = vec![change];
-                !is_approved(&single)
+                single_change_proposal.configs = vec![change];
+                !is_approved(&single_change_proposal)
             })
     }
 
     /// Whether all editors are users. Otherwise one additional approval is required: an API token or an
     /// unauthenticated local request does not identify the person behind it, who may be one of the approvers.
-    fn is_edited_only_by_users(&self, people: ApprovalContext<'_>) -> bool {
+    fn is_edited_only_by_users(&self, context: ApprovalContext<'_>) -> bool {
         self.editors.iter().all(|name| {
-            people.directory.user(name).is_some()
-                && people.is_same_account(name, self.accounts.get(name).copied(), self.revision)
+            context.directory.user(name).is_some()
+                && context.is_same_account(name, self.accounts.get(name).copied(), self.revision)
         })
     }
 
     /// Whether the account with this name opened the proposal.
-    pub fn is_author(&self, name: &str, people: ApprovalContext<'_>) -> bool {
-        self.author == name && people.is_same_account(name, self.accounts.get(name).copied(), self.id)
+    pub fn is_author(&self, name: &str, context: ApprovalContext<'_>) -> bool {
+        self.author == name && context.is_same_account(name, self.accounts.get(name).copied(), self.id)
     }
 
     /// Whether the user who scheduled the proposal may publish it.
-    pub fn is_scheduling_user_authorized(&self, people: ApprovalContext<'_>) -> bool {
+    pub fn is_scheduling_user_authorized(&self, context: ApprovalContext<'_>) -> bool {
         let guarded = self.schedule.as_ref().filter(|schedule| schedule.time.is_guarded);
         guarded.is_none_or(|schedule| {
-            people.is_same_account(&schedule.user, schedule.account, self.revision)
-                && self.user_may_still_publish(&schedule.user, people, true)
+            context.is_same_account(&schedule.user, schedule.account, self.revision)
+                && self.user_may_still_publish(&schedule.user, context, true)
         })
     }
 
     /// Whether the calling user or API token has write permission for every config, prompt, skill or rule that the
     /// proposal changes.
-    pub fn has_publish_permission(&self, name: &str, people: ApprovalContext<'_>) -> bool {
-        self.user_may_publish(name, people, false, |_| true)
+    pub fn has_publish_permission(&self, name: &str, context: ApprovalContext<'_>) -> bool {
+        self.user_may_publish(name, context, false, |_| true)
     }
 
     /// Whether a user who approved or scheduled the proposal earlier still has permission to publish it. That user must
     /// have been logged in after this revision was created, so the revision time counts as a login for the expiry of
     /// external roles. Below feature level 4, the revision time and individual logins were not stored, so roles never
     /// expire for such a revision.
-    fn user_may_still_publish(&self, name: &str, people: ApprovalContext<'_>, accepts_owner: bool) -> bool {
-        self.user_may_publish(name, people, accepts_owner, |login_ms| {
-            let seen_ms = login_ms.max(self.revised_ms);
-            self.revised_ms == 0 || people.now_ms.saturating_sub(seen_ms) <= EXTERNAL_ROLES_TTL_MS
+    fn user_may_still_publish(
+        &self,
+        name: &str,
+        context: ApprovalContext<'_>,
+        accepts_secret_permission: bool,
+    ) -> bool {
+        self.user_may_publish(name, context, accepts_secret_permission, |login_ms| {
+            let last_seen_ms = login_ms.max(self.revised_ms);
+            self.revised_ms == 0 || context.now_ms.saturating_sub(last_seen_ms) <= EXTERNAL_ROLES_TTL_MS
         })
     }
 
-    /// Returns whether a user may publish the proposal. `is_recent` returns whether the roles from an external login
-    /// are still valid. With `accepts_owner`, the permission for a rotated secret is sufficient.
+    /// Returns whether a user may publish the proposal. `is_login_recent` returns whether the roles from an external
+    /// login are still valid. With `accepts_secret_permission`, the permission for a rotated secret is sufficient.
     fn user_may_publish(
         &self,
         name: &str,
-        people: ApprovalContext<'_>,
-        accepts_owner: bool,
-        is_recent: impl Fn(i64) -> bool,
+        context: ApprovalContext<'_>,
+        accepts_secret_permission: bool,
+        is_login_recent: impl Fn(i64) -> bool,
     ) -> bool {
-        let directory = people.directory;
-        let is_old = |user: &User| {
+        let directory = context.directory;
+        let has_expired_roles = |user: &User| {
             user.external
                 .as_ref()
-                .is_some_and(|company| !is_recent(company.login_ms))
+                .is_some_and(|external| !is_login_recent(external.login_ms))
         };
         let roles: Vec<&str> = match (directory.user(name), directory.token_by_user_name(name)) {
             (Some(user), _) if !user.is_active() => return false,
-            (Some(user), _) if is_old(user) => directory.bound_roles(name).collect(),
+            (Some(user), _) if has_expired_roles(user) => directory.bound_roles(name).collect(),
             (Some(_), _) => directory.user_roles(name).collect(),
-            (None, Some(token)) if people.now_ms < token.expires_ms => vec![&token.role],
+            (None, Some(token)) if context.now_ms < token.expires_ms => vec![&token.role],
             (None, _) => return false,
         };
         if let Some(id) = self
             .rotation
             .as_ref()
-            .filter(|_| accepts_owner)
-            .map(|it| it.secret())
+            .filter(|_| accepts_secret_permission)
+            .map(|rotation| rotation.secret())
         {
-            let is_owner = directory.permits_action(
+            let may_write_secret = directory.permits_action(
                 roles.iter().copied(),
                 &Resource::secret(id.namespace.as_str(), &id.name),
                 Action::Write,
             );
-            if is_owner || self.configs.is_empty() {
-                return is_owner;
+            if may_write_secret || self.configs.is_empty() {
+                return may_write_secret;
             }
         }
         match &self.rules {
             Some(_) => roles.contains(&ADMINISTRATOR_ROLE),
-            None => self.configs.iter().all(|one| {
-                one.with_permission_resource(|target| {
+            None => self.configs.iter().all(|change| {
+                change.with_permission_resource(|target| {
                     directory.permits_action(roles.iter().copied(), target, Action::Write)
                 })
             }),

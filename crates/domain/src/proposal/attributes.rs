@@ -74,7 +74,7 @@ pub(super) fn attribute_changes(live: Option<&PublishedVersion>, publish: &Publi
         &publish.attributes(live.map(|live| &live.attributes)),
         gray_rule(publish),
     );
-    let all = after.into_iter().map(|(name, proposed)| AttributeChange {
+    let changes = after.into_iter().map(|(name, proposed)| AttributeChange {
         name,
         live: before.next().unwrap_or_default(),
         proposed,
@@ -95,7 +95,8 @@ pub(super) fn attribute_changes(live: Option<&PublishedVersion>, publish: &Publi
         live: pins.to_string(),
         proposed: proposed.collect::<Vec<_>>().join(","),
     };
-    all.chain([secrets])
+    changes
+        .chain([secrets])
         .filter(|change| change.live != change.proposed)
         .collect()
 }
@@ -122,19 +123,19 @@ pub(super) fn attribute_values(attributes: &Attributes, rule: Option<&GrayRule>)
         // outdated.
         secret_versions: _,
     } = attributes;
-    let given = |text: &Option<Box<str>>| text.as_deref().unwrap_or_default().to_owned();
-    let of_rule = |part: fn(&GrayRule) -> String| rule.map(part).unwrap_or_default();
+    let text_or_empty = |text: &Option<Box<str>>| text.as_deref().unwrap_or_default().to_owned();
+    let rule_field = |read_field: fn(&GrayRule) -> String| rule.map(read_field).unwrap_or_default();
     [
         ("type", kind.as_str().to_owned()),
         ("appName", app_name.to_string()),
         ("configTags", attributes.tag_list()),
-        ("desc", given(description)),
-        ("use", given(purpose)),
-        ("effect", given(effect)),
-        ("schema", given(schema)),
+        ("desc", text_or_empty(description)),
+        ("use", text_or_empty(purpose)),
+        ("effect", text_or_empty(effect)),
+        ("schema", text_or_empty(schema)),
         ("encryptedDataKey", encrypted_data_key.to_string()),
-        ("grayType", of_rule(|rule| rule.kind.as_str().to_owned())),
-        ("grayRuleExp", of_rule(|rule| rule.expression.to_string())),
-        ("grayPriority", of_rule(|rule| rule.priority.to_string())),
+        ("grayType", rule_field(|rule| rule.kind.as_str().to_owned())),
+        ("grayRuleExp", rule_field(|rule| rule.expression.to_string())),
+        ("grayPriority", rule_field(|rule| rule.priority.to_string())),
     ]
 }

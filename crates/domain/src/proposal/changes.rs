@@ -68,18 +68,23 @@ pub struct PublishedVersion {
 impl PublishedVersion {
     /// The gray version with this name, or the stable version for an empty name.
     pub fn from_stored_versions(stored: &StoredConfigVersions, gray_name: &str) -> Option<PublishedVersion> {
-        let live = |md5, content: &Bytes, all: &Attributes, rule| PublishedVersion {
+        let new_version = |md5, content: &Bytes, stored_attributes: &Attributes, rule| PublishedVersion {
             md5,
             content: content.clone(),
-            attributes: all.clone(),
-            values: attributes::attribute_values(all, rule),
+            attributes: stored_attributes.clone(),
+            values: attributes::attribute_values(stored_attributes, rule),
         };
         if gray_name.is_empty() {
             let entry = stored.formal.as_ref()?;
-            return Some(live(entry.md5, &entry.content, &entry.attributes, None));
+            return Some(new_version(entry.md5, &entry.content, &entry.attributes, None));
         }
         let gray = stored.grays.by_name(gray_name)?;
-        Some(live(gray.md5, &gray.content, &gray.attributes, Some(&gray.rule)))
+        Some(new_version(
+            gray.md5,
+            &gray.content,
+            &gray.attributes,
+            Some(&gray.rule),
+        ))
     }
 
     /// MD5 of the attributes. It is stored with proposals, so its definition is part of the Raft log format.
@@ -123,17 +128,17 @@ impl ProposedChange {
 
     /// Describes the proposed change of a prompt or a skill. The new MD5 is derived from the MD5s of its
     /// versions.
-    pub fn from_ai_resource_write(put: &AiResourceWrite) -> ProposedChange {
-        let new_md5 = put.resource.as_ref().map(|resource| {
+    pub fn from_ai_resource_write(resource_write: &AiResourceWrite) -> ProposedChange {
+        let new_md5 = resource_write.resource.as_ref().map(|resource| {
             let versions = resource.versions.iter().map(|version| version.md5.to_string());
             Md5::of(versions.collect::<String>().as_bytes()).to_string()
         });
         ProposedChange {
-            namespace_id: put.key.namespace.as_public_str().to_owned(),
-            group_name: put.key.kind.as_str().to_owned(),
-            data_id: put.key.name.to_string(),
+            namespace_id: resource_write.key.namespace.as_public_str().to_owned(),
+            group_name: resource_write.key.kind.as_str().to_owned(),
+            data_id: resource_write.key.name.to_string(),
             new_md5: new_md5.unwrap_or_default(),
-            resource_revision: Some(put.expected),
+            resource_revision: Some(resource_write.expected),
             ..ProposedChange::default()
         }
     }
@@ -165,12 +170,12 @@ impl ProposedChange {
         })
     }
 
-    /// Calls `ask` with the resource against which permissions for this proposed change are checked.
-    pub fn with_permission_resource<Answer>(&self, ask: impl FnOnce(&Resource<'_>) -> Answer) -> Answer {
+    /// Calls `check` with the resource against which permissions for this proposed change are checked.
+    pub fn with_permission_resource<T>(&self, check: impl FnOnce(&Resource<'_>) -> T) -> T {
         match (self.ai_resource_key(), &self.subject) {
-            (Some(key), _) => ask(&Resource::for_ai_resource(&key.namespace, Some(&key.name))),
-            (None, Some(name)) => ask(&Resource::for_ai_resource(&self.namespace(), Some(name))),
-            (None, None) => ask(&Resource::config(&self.key())),
+            (Some(key), _) => check(&Resource::for_ai_resource(&key.namespace, Some(&key.name))),
+            (None, Some(name)) => check(&Resource::for_ai_resource(&self.namespace(), Some(name))),
+            (None, None) => check(&Resource::config(&self.key())),
         }
     }
 
@@ -210,30 +215,31 @@ impl ProposedChange {
     /// based on the other's content.
     pub fn depends_on_change(&self, earlier: &ProposedChange) -> bool {
         let attributes = [&self.old_attributes, &earlier.old_attributes];
-        let is_alike = attributes[0] == attributes[1] || attributes.iter().any(|md5| md5.is_empty());
+        let has_same_base_attributes =
+            attributes[0] == attributes[1] || attributes.iter().any(|md5| md5.is_empty());
         self.resource_revision.is_none()
             && self.has_same_target(earlier)
-            && is_alike
+            && has_same_base_attributes
             && [&earlier.old_md5, &earlier.new_md5].contains(&&self.old_md5)
     }
 }
 
 impl Proposal {
-    /// Whether any change names the version of a secret, as a rotation of feature level 5 does.
+    /// Whether any change pins an explicit secret version. Rotations that were proposed at feature level 5 do so.
     pub fn pins_secret_version(&self) -> bool {
         self.configs
             .iter()
-            .any(|it| it.secret_versions.iter().any(|(_, version)| version > 0))
+            .any(|change| change.secret_versions.iter().any(|(_, version)| version > 0))
     }
 
     /// The versions of a secret that the proposal pins; 0 stands for whichever is current.
     pub fn secret_versions(&self, id: &SecretId) -> Vec<u64> {
         match &self.rotation {
-            Some(it) => Vec::from_iter((it.secret() == *id).then_some(it.version)),
+            Some(rotation) => Vec::from_iter((rotation.secret() == *id).then_some(rotation.version)),
             None => self
                 .configs
                 .iter()
-                .filter_map(|it| it.secret_version(id))
+                .filter_map(|change| change.secret_version(id))
                 .collect(),
         }
     }
@@ -257,6 +263,6 @@ impl Proposal {
     /// Whether both proposals are scheduled, and this one is published first.
     pub fn is_scheduled_earlier(&self, other: &Proposal) -> bool {
         let times = self.scheduled_time_ms().zip(other.scheduled_time_ms());
-        times.is_some_and(|(own, others)| (own, self.id) < (others, other.id))
+        times.is_some_and(|(own_ms, other_ms)| (own_ms, self.id) < (other_ms, other.id))
     }
 }

@@ -53,13 +53,14 @@ impl Proposal {
                 && !other.is_gray()
                 && other.new_md5 != change.stable_md5
         };
-        let others = earlier.scheduled_contents();
+        let earlier_changes = earlier.scheduled_contents();
         self.scheduled_contents()
             .iter()
-            .any(|change| others.iter().any(|other| conflicts(change, other)))
+            .any(|change| earlier_changes.iter().any(|other| conflicts(change, other)))
     }
 
-    /// Whether a gray step was rebased onto other content than it was proposed for, which happens below level 7.
+    /// Whether an earlier scheduled proposal has replaced the content that this gray step was proposed for. Only
+    /// feature levels below 7 rebase a gray step in that case.
     pub fn was_rebased_onto_other_content(&self, change: &ProposedChange, step: &BatchStep) -> bool {
         if change.after == 0 {
             return false;
@@ -77,8 +78,9 @@ impl Proposal {
         if change.has_gray_base {
             return Md5::from_hex(&change.stable_md5).is_some_and(|md5| md5 != stored.stable_md5());
         }
-        let is_own_stable = |other: &ProposedChange| !other.is_gray() && other.has_same_config(change);
-        if !change.is_gray() || !change.is_publish() || self.configs.iter().any(is_own_stable) {
+        let changes_stable_version =
+            |other: &ProposedChange| !other.is_gray() && other.has_same_config(change);
+        if !change.is_gray() || !change.is_publish() || self.configs.iter().any(changes_stable_version) {
             return false;
         }
         // The step was proposed below level 7, so any publish since the gray release began counts as a change.

@@ -27,7 +27,7 @@ type Author = (Arc<str>, u64);
 struct ProposalSummary {
     author: Author,
     is_open: bool,
-    is_timed_rotation: bool,
+    is_scheduled_rotation: bool,
     due_ms: Option<i64>,
     kept_bytes: u64,
 }
@@ -40,15 +40,15 @@ impl ProposalIndex {
     /// Adds a proposal to the index, or updates its entry.
     pub fn record_proposal(&mut self, proposal: &Proposal) {
         let account = proposal.accounts.get(&proposal.author).copied();
-        let known = ProposalSummary {
+        let summary = ProposalSummary {
             author: (proposal.author.as_str().into(), account.unwrap_or_default()),
             is_open: proposal.phase == ProposalStatus::Open,
-            is_timed_rotation: (proposal.rotation.is_some() || proposal.pins_secret_version())
+            is_scheduled_rotation: (proposal.rotation.is_some() || proposal.pins_secret_version())
                 && (proposal.schedule.is_some() || !proposal.error.is_empty()),
             due_ms: proposal.scheduled_time_ms(),
             kept_bytes: proposal.kept_bytes,
         };
-        self.0.insert(proposal.id, known);
+        self.0.insert(proposal.id, summary);
     }
 
     /// Removes a proposal.
@@ -58,17 +58,20 @@ impl ProposalIndex {
 
     /// Scheduled times and IDs of the scheduled proposals, in publishing order.
     pub fn scheduled_proposals(&self) -> Vec<(i64, u64)> {
-        let timed = self.0.iter().filter_map(|(id, known)| Some((known.due_ms?, *id)));
-        let mut timed: Vec<_> = timed.collect();
-        timed.sort_unstable();
-        timed
+        let scheduled = self
+            .0
+            .iter()
+            .filter_map(|(id, summary)| Some((summary.due_ms?, *id)));
+        let mut scheduled: Vec<_> = scheduled.collect();
+        scheduled.sort_unstable();
+        scheduled
     }
 
     /// The open rotations that are scheduled, or have failed at their scheduled time.
     pub fn timed_rotations(&self) -> impl Iterator<Item = u64> {
         self.0
             .iter()
-            .filter(|(_, it)| it.is_open && it.is_timed_rotation)
+            .filter(|(_, summary)| summary.is_open && summary.is_scheduled_rotation)
             .map(|(id, _)| *id)
     }
 
@@ -77,62 +80,67 @@ impl ProposalIndex {
     /// # Errors
     /// A limit is reached.
     pub fn check_open_proposal_limit(&self, name: &str, account: Option<u64>) -> Result<(), ProposalError> {
-        let open = self.counts_by_author(|known| known.is_open);
+        let open_counts = self.counts_by_author(|summary| summary.is_open);
         let Some(account) = account else {
-            let has_room = open.values().sum::<usize>() < OPEN_PROPOSALS_MAX;
-            return has_room.then_some(()).ok_or(ProposalError::TooMany);
+            let is_below_limit = open_counts.values().sum::<usize>() < OPEN_PROPOSALS_MAX;
+            return is_below_limit.then_some(()).ok_or(ProposalError::TooMany);
         };
-        let own = open.get(&(Arc::from(name), account));
-        if own.is_some_and(|own| *own >= OPEN_PROPOSALS_PER_AUTHOR_MAX) {
+        let author_count = open_counts.get(&(Arc::from(name), account));
+        if author_count.is_some_and(|author_count| *author_count >= OPEN_PROPOSALS_PER_AUTHOR_MAX) {
             return Err(ProposalError::TooManyOwn);
         }
         // Count at most the per-author limit for each author, so that proposals opened before that limit existed do not
         // block other authors.
-        let counted = open
+        let capped_counts = open_counts
             .values()
             .map(|count| OPEN_PROPOSALS_PER_AUTHOR_MAX.min(*count));
-        let has_room = counted.sum::<usize>() < OPEN_PROPOSALS_MAX;
-        has_room.then_some(()).ok_or(ProposalError::TooManyOpen)
+        let is_below_limit = capped_counts.sum::<usize>() < OPEN_PROPOSALS_MAX;
+        is_below_limit.then_some(()).ok_or(ProposalError::TooManyOpen)
     }
 
     /// Returns the finished proposal to evict after the proposal `newest` has finished. `newest` itself is retained, so
     /// that its author can read the outcome. With `by_author`, evicts the oldest proposal of the author who has the
     /// most finished proposals, so that no author can push out other authors' proposals.
     pub fn next_to_evict(&self, newest: u64, by_author: bool) -> Option<u64> {
-        let others = || {
+        let candidates = || {
             self.0
                 .iter()
-                .filter(|(id, known)| !known.is_open && **id != newest)
+                .filter(|(id, summary)| !summary.is_open && **id != newest)
         };
-        if others().count() < FINISHED_PROPOSALS_MAX {
+        if candidates().count() < FINISHED_PROPOSALS_MAX {
             return None;
         }
-        let counts = self.counts_by_author(|known| !known.is_open);
-        let count = |known: &ProposalSummary| counts.get(&known.author).filter(|_| by_author).copied();
-        let max = others().map(|(_, known)| count(known)).max()?;
-        others().find(|(_, known)| count(known) == max).map(|(id, _)| *id)
+        let counts = self.counts_by_author(|summary| !summary.is_open);
+        let count = |summary: &ProposalSummary| counts.get(&summary.author).filter(|_| by_author).copied();
+        let max = candidates().map(|(_, summary)| count(summary)).max()?;
+        candidates()
+            .find(|(_, summary)| count(summary) == max)
+            .map(|(id, _)| *id)
     }
 
     /// The next proposal whose content must be dropped, now that `newest` has finished. The content of `newest` is
     /// dropped last.
     pub fn next_content_to_drop(&self, newest: u64) -> Option<u64> {
         let author = &self.0.get(&newest)?.author;
-        let oldest_beyond = |bytes_max: u64, of: Option<&Author>| {
-            let keeps =
-                |known: &ProposalSummary| known.kept_bytes > 0 && of.is_none_or(|of| *of == known.author);
-            let kept = || self.0.iter().filter(|(_, known)| keeps(known));
-            let bytes: u64 = kept().map(|(_, known)| known.kept_bytes).sum();
-            let oldest = kept().map(|(id, _)| *id).min_by_key(|id| (*id == newest, *id));
+        let oldest_if_over_limit = |bytes_max: u64, only_author: Option<&Author>| {
+            let retains_content = |summary: &ProposalSummary| {
+                summary.kept_bytes > 0 && only_author.is_none_or(|only_author| *only_author == summary.author)
+            };
+            let retained = || self.0.iter().filter(|(_, summary)| retains_content(summary));
+            let bytes: u64 = retained().map(|(_, summary)| summary.kept_bytes).sum();
+            let oldest = retained()
+                .map(|(id, _)| *id)
+                .min_by_key(|id| (*id == newest, *id));
             oldest.filter(|_| bytes > bytes_max)
         };
-        oldest_beyond(RETAINED_BYTES_PER_AUTHOR_MAX, Some(author))
-            .or_else(|| oldest_beyond(RETAINED_BYTES_MAX, None))
+        oldest_if_over_limit(RETAINED_BYTES_PER_AUTHOR_MAX, Some(author))
+            .or_else(|| oldest_if_over_limit(RETAINED_BYTES_MAX, None))
     }
 
     fn counts_by_author(&self, is_counted: impl Fn(&ProposalSummary) -> bool) -> BTreeMap<Author, usize> {
         let mut counts = BTreeMap::new();
-        for known in self.0.values().filter(|known| is_counted(known)) {
-            *counts.entry(known.author.clone()).or_default() += 1;
+        for summary in self.0.values().filter(|summary| is_counted(summary)) {
+            *counts.entry(summary.author.clone()).or_default() += 1;
         }
         counts
     }

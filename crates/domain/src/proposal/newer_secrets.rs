@@ -1,5 +1,5 @@
-//! References stay literal text in a proposal that is older than the first secret of its namespace. Publishing it once the
-//! secret exists would give applications the reference instead of the value.
+//! References stay literal text in a proposal that is older than the first secret of its namespace. Publishing it once
+//! the secret exists would give applications the reference instead of the value.
 
 use super::Proposal;
 use crate::config::batch::BatchStep;
@@ -18,13 +18,13 @@ impl Proposal {
     pub(crate) fn refers_to_newer_secret(&self, step: &BatchStep, secrets: &Secrets) -> bool {
         let Some(publish) = step
             .as_publish()
-            .filter(|it| it.secrets.is_empty() && !it.is_encrypted_by_client())
+            .filter(|publish| publish.secrets.is_empty() && !publish.is_encrypted_by_client())
         else {
             return false;
         };
         let namespace = publish.key.namespace_id();
         reference::find_all(&publish.content)
-            .filter_map(|found| secrets.get(&SecretId::new(&namespace, found.name)))
+            .filter_map(|secret_reference| secrets.get(&SecretId::new(&namespace, secret_reference.name)))
             .any(|secret| self.is_older_than(secret))
     }
 }

@@ -93,28 +93,34 @@ impl ResourceView {
         } = resource;
         let labels = resource.labels_with_latest();
         let other_labels = other.map(Resource::labels_with_latest).unwrap_or_default();
-        let differs = |one: &&StoredVersion| {
-            let mut own = labels.iter().filter(|(_, version)| **version == one.version);
-            own.any(|(label, version)| other_labels.get(label) != Some(version))
-                || other.and_then(|other| other.version(&one.version)) != Some(*one)
+        let differs = |stored_version: &&StoredVersion| {
+            let mut version_labels = labels
+                .iter()
+                .filter(|(_, version)| **version == stored_version.version);
+            version_labels.any(|(label, version)| other_labels.get(label) != Some(version))
+                || other.and_then(|other| other.version(&stored_version.version)) != Some(*stored_version)
         };
         let latest = resource.latest_version();
-        let others = versions
+        let changed_versions = versions
             .iter()
             .rev()
             .filter(differs)
-            .filter(|one| Some(*one) != latest);
+            .filter(|stored_version| Some(*stored_version) != latest);
         let mut contents = Vec::new();
-        for one in latest.into_iter().chain(others).take(VERSIONS_SHOWN_MAX) {
+        for stored_version in latest
+            .into_iter()
+            .chain(changed_versions)
+            .take(VERSIONS_SHOWN_MAX)
+        {
             contents.push(ResourceContentView {
-                version: one.version.clone(),
-                content: Content::read(kind, &content(&one.version)?.unwrap_or_default()),
+                version: stored_version.version.clone(),
+                content: Content::read(kind, &content(&stored_version.version)?.unwrap_or_default()),
             });
         }
-        let versions = versions.iter().map(|one| ResourceVersionView {
-            version: one.version.clone(),
-            state: one.state,
-            md5: one.md5.to_string(),
+        let versions = versions.iter().map(|stored_version| ResourceVersionView {
+            version: stored_version.version.clone(),
+            state: stored_version.state,
+            md5: stored_version.md5.to_string(),
         });
         let labels = labels
             .iter()
@@ -134,24 +140,24 @@ impl ResourceView {
 
 impl Content {
     fn read(kind: Kind, stored: &[u8]) -> Content {
-        let read = match kind {
+        let parsed = match kind {
             Kind::Prompt => Prompt::from_json(stored)
                 .map(Content::Prompt)
                 .map_err(|error| error.to_string()),
             Kind::Skill => skill_file_views(stored).map(Content::Files),
         };
-        read.unwrap_or_else(Content::Error)
+        parsed.unwrap_or_else(Content::Error)
     }
 }
 
 fn skill_file_views(packed: &[u8]) -> Result<Vec<SkillFileView>, String> {
     let files = skill::unpack(packed).map_err(|error| error.to_string())?;
-    let mut room = SHOWN_FILE_BYTES_MAX;
-    let shown = files.iter().map(|(path, file)| {
+    let mut remaining_bytes = SHOWN_FILE_BYTES_MAX;
+    let views = files.iter().map(|(path, file)| {
         let text = std::str::from_utf8(&file.content)
             .ok()
-            .filter(|text| text.len() <= room);
-        room -= text.map_or(0, str::len);
+            .filter(|text| text.len() <= remaining_bytes);
+        remaining_bytes -= text.map_or(0, str::len);
         SkillFileView {
             path: path.to_string(),
             bytes: file.content.len(),
@@ -160,7 +166,7 @@ fn skill_file_views(packed: &[u8]) -> Result<Vec<SkillFileView>, String> {
             text: text.map(str::to_owned),
         }
     });
-    Ok(shown.collect())
+    Ok(views.collect())
 }
 
 /// A text listing, suitable for a line-by-line diff.

@@ -126,13 +126,13 @@ impl ProposedContent {
         live: Option<&PublishedVersion>,
     ) -> ProposedContent {
         let content = publish.map(|publish| lossy_text(&publish.content));
-        let is_plain = |publish: &&Publish| {
+        let is_unencrypted = |publish: &&Publish| {
             publish.encrypted_data_key.is_empty() && !proposed.data_id.starts_with("cipher-")
         };
         let format = publish
-            .filter(is_plain)
+            .filter(is_unencrypted)
             .and_then(|publish| Format::for_config(publish.kind, &proposed.data_id));
-        let checked = format.zip(content.as_deref()).map(|(format, text)| {
+        let syntax_result = format.zip(content.as_deref()).map(|(format, text)| {
             if proposed.secret_versions.is_empty() {
                 syntax::check(format, text)
             } else {
@@ -143,7 +143,7 @@ impl ProposedContent {
             }
         });
         ProposedContent {
-            syntax_error: checked.and_then(Result::err).map(|error| error.to_string()),
+            syntax_error: syntax_result.and_then(Result::err).map(|error| error.to_string()),
             content,
             r#type: publish.map(|publish| publish.kind.as_str()),
             live: live.map(|live| lossy_text(&live.content)),

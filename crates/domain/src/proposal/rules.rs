@@ -73,17 +73,17 @@ pub struct RulesPreview {
 impl RulesPreview {
     /// Computes the effect of a namespace's rules with the current users.
     pub fn for_namespace(namespace: &NamespaceId, rules: &[Rule], directory: &Directory) -> RulesPreview {
-        let users = |may: &dyn Fn(&str) -> bool| -> Vec<String> {
-            let found = directory
+        let find_users = |is_eligible: &dyn Fn(&str) -> bool| -> Vec<String> {
+            let eligible_users = directory
                 .users()
-                .filter(|(name, user)| user.is_active() && may(name));
-            found
+                .filter(|(name, user)| user.is_active() && is_eligible(name));
+            eligible_users
                 .take(PREVIEW_NAMES_MAX)
                 .map(|(name, _)| name.to_owned())
                 .collect()
         };
-        let mut outlook = RulesPreview {
-            administrators: users(&|name| directory.has_role(name, ADMINISTRATOR_ROLE)),
+        let mut preview = RulesPreview {
+            administrators: find_users(&|name| directory.has_role(name, ADMINISTRATOR_ROLE)),
             ..RulesPreview::default()
         };
         for rule in rules {
@@ -98,9 +98,10 @@ impl RulesPreview {
                     ..Resource::all_in_namespace(access::Kind::Config, namespace.as_str())
                 }
             };
-            let found =
-                users(&|user| directory.permits_action(directory.user_roles(user), &target, Action::Write));
-            let count = found.len();
+            let eligible_users = find_users(&|user| {
+                directory.permits_action(directory.user_roles(user), &target, Action::Write)
+            });
+            let count = eligible_users.len();
             let needed = rule.approvals as usize + 1;
             if rule.approvals > 0 && count < needed {
                 let text = format!(
@@ -108,46 +109,46 @@ impl RulesPreview {
                      write permission, including the author, and the cluster has {count}. Grant write permission to \
                      more users"
                 );
-                outlook.warnings.push(text);
+                preview.warnings.push(text);
             }
             if rule.approvals > 0 && !rule.covers_resources && Kind::parse(group).is_some() {
                 let text = format!(
                     "the approval rule for group {group} applies only to configs. To include prompts and skills, set \
                      the rule again after the cluster reaches feature level 4"
                 );
-                outlook.warnings.push(text);
+                preview.warnings.push(text);
             }
-            outlook.approvers.push(found);
+            preview.approvers.push(eligible_users);
         }
         let strictest = rules.iter().map(|rule| rule.approvals).max().unwrap_or_default();
-        let count = outlook.administrators.len();
+        let count = preview.administrators.len();
         let needed = strictest as usize + 1;
         if strictest > 0 && count < needed {
             let text = format!(
                 "relaxing these rules later requires {needed} administrators, and the cluster has {count}. To add one, \
                  assign the role {ADMINISTRATOR_ROLE} in the console, or run `rnacos role add {ADMINISTRATOR_ROLE} USER`"
             );
-            outlook.warnings.push(text);
+            preview.warnings.push(text);
         }
         let is_named = |group: &str| {
             let covers =
                 |rule: &&Rule| rule.approvals > 0 && rule.covers_resources == Kind::parse(group).is_some();
             rules.iter().filter(covers).any(|rule| rule.group_name == group)
         };
-        outlook.left_open = GROUPS_EXCLUDED_FROM_WILDCARDS
+        preview.left_open = GROUPS_EXCLUDED_FROM_WILDCARDS
             .into_iter()
             .filter(|group| !is_named(group))
             .collect();
-        outlook
+        preview
     }
 }
 
 impl Rule {
     /// The stored form of the approval rule, which depends on whether feature level 4 is active.
     #[must_use]
-    pub fn to_stored_form(&self, has_checks: bool) -> Rule {
+    pub fn to_stored_form(&self, has_proposal_checks: bool) -> Rule {
         Rule {
-            covers_resources: has_checks && Kind::parse(&self.group_name).is_some(),
+            covers_resources: has_proposal_checks && Kind::parse(&self.group_name).is_some(),
             ..self.clone()
         }
     }
@@ -218,25 +219,29 @@ impl Rules {
             .any(|rule| rule.approvals > 0)
     }
 
-    /// Whether `wanted` is at least as strict as the current rules of a namespace.
-    pub fn is_at_least_as_strict(&self, namespace: &NamespaceId, wanted: &[Rule]) -> bool {
-        self.required_approvals_for_rule_change(namespace, wanted) == 0
+    /// Whether `new_rules` is at least as strict as the current rules of a namespace.
+    pub fn is_at_least_as_strict(&self, namespace: &NamespaceId, new_rules: &[Rule]) -> bool {
+        self.required_approvals_for_rule_change(namespace, new_rules) == 0
     }
 
     /// Number of approvals required to replace the rules: 0 if all current rules are preserved, otherwise as
     /// many as the strictest current rule requires.
-    pub(super) fn required_approvals_for_rule_change(&self, namespace: &NamespaceId, wanted: &[Rule]) -> u32 {
-        let keeps = |rule: &Rule| {
-            let mut same = wanted
+    pub(super) fn required_approvals_for_rule_change(
+        &self,
+        namespace: &NamespaceId,
+        new_rules: &[Rule],
+    ) -> u32 {
+        let is_preserved = |rule: &Rule| {
+            let mut same_pattern_rules = new_rules
                 .iter()
                 .filter(|other| other.group_name == rule.group_name && other.data_id == rule.data_id);
-            rule.approvals == 0 || same.any(|other| other.approvals >= rule.approvals)
+            rule.approvals == 0 || same_pattern_rules.any(|other| other.approvals >= rule.approvals)
         };
-        let present = self.for_namespace(namespace);
-        if present.iter().all(keeps) {
+        let current_rules = self.for_namespace(namespace);
+        if current_rules.iter().all(is_preserved) {
             return 0;
         }
-        let needed = present.iter().map(|rule| rule.approvals);
+        let needed = current_rules.iter().map(|rule| rule.approvals);
         needed.max().unwrap_or_default()
     }
 }

@@ -7,7 +7,7 @@ use std::ops::ControlFlow;
 use super::resources::AiResources;
 use crate::base::caller::Caller;
 use crate::base::error_mapping::table_read_error;
-use crate::config::undo::{ReleasesByLogIndex, UndoEffect, UndoItem};
+use crate::config::undo::{ReleaseSummary, ReleasesByLogIndex, UndoEffect, UndoItem};
 use crate::release::Release;
 use domain::ai::change::VersionChange;
 use domain::ai::resource::{AiResourceWrite, Key, Kind, Resource, State};
@@ -28,14 +28,18 @@ impl AiResources {
         namespace: Option<&NamespaceId>,
         reason: &str,
     ) -> Result<ReleasesByLogIndex> {
-        let mut found = ReleasesByLogIndex::new();
+        let mut releases = ReleasesByLogIndex::new();
         self.for_each_change(namespace, |_, record| {
             if record.release != 0 && message_contains_reason(&record.reason, reason) {
-                let release = (record.release, record.at_ms, record.user.clone());
-                found.entry(record.release).or_insert(release);
+                let release = ReleaseSummary {
+                    id: record.release,
+                    at_ms: record.at_ms,
+                    author: record.user.clone(),
+                };
+                releases.entry(record.release).or_insert(release);
             }
         })?;
-        Ok(found)
+        Ok(releases)
     }
 
     /// Each prompt and skill that these releases changed, with the release that reverts the change. Blocks the thread.
@@ -45,14 +49,14 @@ impl AiResources {
         namespace: Option<&NamespaceId>,
         ids: &BTreeSet<u64>,
     ) -> Result<Vec<(UndoItem, Option<Release>)>> {
-        let mut changed: BTreeMap<Key, Vec<Record>> = BTreeMap::new();
+        let mut changes_by_key: BTreeMap<Key, Vec<Record>> = BTreeMap::new();
         self.for_each_change(namespace, |key, record| {
             if ids.contains(&record.release) {
-                changed.entry(key).or_default().push(record.clone());
+                changes_by_key.entry(key).or_default().push(record.clone());
             }
         })?;
-        let mut planned = Vec::new();
-        for (key, changes) in changed {
+        let mut reverts = Vec::new();
+        for (key, changes) in changes_by_key {
             self.store
                 .check_read_permission(caller, &key.namespace, &key.name)?;
             let before = self.applied.find(&key).unwrap_or_default();
@@ -68,38 +72,38 @@ impl AiResources {
                 is_resource: true,
                 action,
             };
-            let put = after.map(|after| AiResourceWrite {
+            let resource_write = after.map(|after| AiResourceWrite {
                 resource: Some(self.applied.with_current_description(&key, &before, after)),
                 key,
                 expected: before.revision,
                 contents: Vec::new(),
             });
-            planned.push((change, put.map(Release::from)));
+            reverts.push((change, resource_write.map(Release::from)));
         }
-        Ok(planned)
+        Ok(reverts)
     }
 
-    /// Calls `found` with the recent audit rows of prompts and skills, newest first.
+    /// Calls `visit` with the recent audit rows of prompts and skills, newest first.
     fn for_each_change(
         &self,
         namespace: Option<&NamespaceId>,
-        mut found: impl FnMut(Key, &Record),
+        mut visit: impl FnMut(Key, &Record),
     ) -> Result<()> {
-        let mut rows = 0;
-        let read = self.store.configs.state.for_each_audit_row(None, |_, record| {
+        let mut scanned_rows = 0;
+        let scan_result = self.store.configs.state.for_each_audit_row(None, |_, record| {
             let key = resource_key_from_record(&record)
                 .filter(|key| namespace.is_none_or(|wanted| *wanted == key.namespace));
             if let Some(key) = key {
-                found(key, &record);
+                visit(key, &record);
             }
-            rows += 1;
-            if rows < SCANNED_ROWS_MAX {
+            scanned_rows += 1;
+            if scanned_rows < SCANNED_ROWS_MAX {
                 ControlFlow::Continue(())
             } else {
                 ControlFlow::Break(())
             }
         });
-        read.map_err(table_read_error)
+        scan_result.map_err(table_read_error)
     }
 }
 
@@ -119,8 +123,8 @@ fn resource_key_from_record(record: &Record) -> Option<Key> {
 
 /// Reverts these changes, newest first, and returns the resulting prompt or skill, or the reason why it is left
 /// unchanged.
-fn revert(now: &Resource, changes: &[Record]) -> std::result::Result<Resource, UndoEffect> {
-    let mut back = now.clone();
+fn revert(current: &Resource, changes: &[Record]) -> std::result::Result<Resource, UndoEffect> {
+    let mut reverted = current.clone();
     let now_ms = clock::wall_ms();
     for change in changes {
         let Some(VersionChange {
@@ -131,21 +135,21 @@ fn revert(now: &Resource, changes: &[Record]) -> std::result::Result<Resource, U
             return Err(UndoEffect::Final);
         };
         // Do not match a version that was deleted and recreated under the same version number.
-        let same = back
+        let same_version = reverted
             .version(version)
             .filter(|stored| stored.created_ms <= change.at_ms);
-        let turned = match (state, same.map(|stored| stored.state)) {
+        let transition = match (state, same_version.map(|stored| stored.state)) {
             (State::Draft, _) => return Err(UndoEffect::Final),
             // Keep a labelled version online: otherwise clients that request the label would get no version,
             // or a different one than before the release.
-            (State::Online, _) if back.labels.values().any(|labelled| labelled == version) => {
+            (State::Online, _) if reverted.labels.values().any(|labelled| labelled == version) => {
                 return Err(UndoEffect::Keep);
             }
-            (State::Online, Some(State::Online)) => back.take_offline(version, now_ms),
-            (State::Offline, Some(State::Offline)) => back.publish(version, now_ms),
+            (State::Online, Some(State::Online)) => reverted.take_offline(version, now_ms),
+            (State::Offline, Some(State::Offline)) => reverted.publish(version, now_ms),
             _ => return Err(UndoEffect::Keep),
         };
-        turned.map_err(|_changed_since| UndoEffect::Keep)?;
+        transition.map_err(|_changed_since| UndoEffect::Keep)?;
     }
-    Ok(back)
+    Ok(reverted)
 }

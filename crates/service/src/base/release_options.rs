@@ -62,7 +62,7 @@ pub struct ProposalRevision {
 pub struct MultiPartRelease {
     pub(crate) id: Arc<Mutex<Option<u64>>>,
     /// The ID of an earlier release that the caller wants to continue.
-    pub(crate) claimed: Option<u64>,
+    pub(crate) continued_id: Option<u64>,
 }
 
 impl MultiPartRelease {
@@ -75,7 +75,7 @@ impl MultiPartRelease {
     pub fn from_id(id: Option<u64>) -> MultiPartRelease {
         MultiPartRelease {
             id: Arc::new(Mutex::new(id)),
-            claimed: id,
+            continued_id: id,
         }
     }
 }

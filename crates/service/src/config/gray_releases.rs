@@ -36,7 +36,7 @@ pub struct RunningGrayRelease {
     listeners: Option<usize>,
 }
 
-fn shrinking_error(running: &PercentRule<'_>) -> Error {
+fn percent_decrease_error(running: &PercentRule<'_>) -> Error {
     Error::Invalid(format!(
         "the gray release already reaches {}% and can only expand; to reach fewer clients, stop it first",
         running.percent
@@ -52,7 +52,7 @@ impl Configs {
     ) -> Vec<RunningGrayRelease> {
         let mut keys = self.state.keys_with_gray_versions();
         keys.retain(|key| {
-            namespace.is_none_or(|it| it.as_str() == key.namespace())
+            namespace.is_none_or(|namespace| namespace.as_str() == key.namespace())
                 && visible.is_visible(&Resource::config(key))
         });
         let mut grays = Vec::from_iter(
@@ -73,7 +73,8 @@ impl Configs {
         grays.iter().map(|gray| describe(gray)).collect()
     }
 
-    /// Rejects an outdated percent rule. Returns the running version by percent that the rule was compared with.
+    /// Checks that a new percent rule selects all clients of the running one. Returns the running gray version, or
+    /// `None` unless both rules select by percent.
     ///
     /// # Errors
     /// The rule would return clients to the stable version.
@@ -88,13 +89,14 @@ impl Configs {
             .and_then(|running| running.rule.as_percent())
             .zip(PercentRule::parse(gray.expression))
         {
-            Some((running, new)) if !new.includes(&running) => Err(shrinking_error(&running)),
+            Some((running, new)) if !new.includes(&running) => Err(percent_decrease_error(&running)),
             Some(_) => Ok(running),
             None => Ok(None),
         }
     }
 
-    /// Checks a percent rule, and extends the precondition to the running rule, which a concurrent request can expand.
+    /// Checks a percent rule, and returns a precondition that also fails if a concurrent request expands the running
+    /// gray release.
     ///
     /// # Errors
     /// Same as [`Configs::check_gray_expansion`].
@@ -105,28 +107,33 @@ impl Configs {
         expected: BatchStepPrecondition,
         caller: &Caller,
     ) -> Result<BatchStepPrecondition> {
-        let id = self
+        let expansion_id = self
             .check_gray_expansion(key, gray)?
-            .filter(|it| {
-                [BatchStepPrecondition::Any, BatchStepPrecondition::Content(it.md5)].contains(&expected)
+            .filter(|running| {
+                [
+                    BatchStepPrecondition::Any,
+                    BatchStepPrecondition::Content(running.md5),
+                ]
+                .contains(&expected)
             })
-            // A proposal becomes outdated if the rule changes.
+            // A proposal does not need this precondition, because any change of the rule makes it outdated.
             .filter(|_| caller.release_options.proposal.is_none())
-            .and_then(|it| it.expansion_id());
-        Ok(id.map_or(expected, BatchStepPrecondition::Content))
+            .and_then(|running| running.expansion_id());
+        Ok(expansion_id.map_or(expected, BatchStepPrecondition::Content))
     }
 }
 
 impl ConfigListenerReports {
-    /// A publish ends the long polls of a config, and HTTP listeners cannot be counted until they poll again.
+    /// Waits briefly after a recent publish. A publish ends the long polls of a config, and HTTP listeners cannot be
+    /// counted until they poll again.
     async fn wait_for_long_polls(&self, key: &ConfigKey) {
-        const REPOLL_MS: u64 = 500;
+        const REPOLL_DELAY_MS: u64 = 500;
         let Some(stable) = self.state.get(key) else {
             return;
         };
         let age_ms = engine::clock::wall_ms().abs_diff(stable.modified_ms);
-        if age_ms < REPOLL_MS {
-            tokio::time::sleep(Duration::from_millis(REPOLL_MS - age_ms)).await;
+        if age_ms < REPOLL_DELAY_MS {
+            tokio::time::sleep(Duration::from_millis(REPOLL_DELAY_MS - age_ms)).await;
         }
     }
 
@@ -162,7 +169,7 @@ impl ConfigListenerReports {
                     "the gray release {name} does not select clients by percent"
                 )));
             }
-            Some(Some(rule)) if rule.percent > percent => return Err(shrinking_error(&rule)),
+            Some(Some(rule)) if rule.percent > percent => return Err(percent_decrease_error(&rule)),
             Some(Some(rule)) => rule,
         };
         let addresses: BTreeSet<String> = listeners.iter().cloned().collect();
@@ -171,7 +178,7 @@ impl ConfigListenerReports {
 
         let clients = listeners.len();
         let reached_clients = listeners.iter().filter(|ip| rule.matches(ip)).count();
-        let share = (clients * usize::from(percent)).div_ceil(100);
+        let target_client_count = (clients * usize::from(percent)).div_ceil(100);
         Ok(PercentPlan {
             expression: rule.to_string(),
             listening: addresses.len(),
@@ -180,7 +187,7 @@ impl ConfigListenerReports {
             clients,
             reached_clients,
             exceeds_share: reached_clients > reached
-                && reached_clients > 2 * share
+                && reached_clients > 2 * target_client_count
                 && 2 * reached_clients > clients,
         })
     }
@@ -203,7 +210,8 @@ impl ConfigListenerReports {
             .collect()
     }
 
-    /// Adds the number of listeners to each release. Stops if a node does not respond, because each count would wait.
+    /// Adds the number of listeners to each gray release. Stops if a node does not respond, because every remaining
+    /// query would wait for its timeout too.
     pub async fn count_gray_listeners(&self, releases: &mut [RunningGrayRelease]) {
         for release in releases {
             let key = ConfigKey::new(

@@ -1,4 +1,5 @@
-//! Turns a step of a gray release into a release. The release pipeline then checks its base.
+//! Converts a step of a gray release, such as start, expand or promote, into a release. The release pipeline then
+//! checks that it reverts no stable change.
 
 mod clients;
 mod restore;
@@ -26,7 +27,7 @@ pub struct GrayStepResult {
     gray: GrayStepPlan,
 }
 
-/// A step, and the versions of its config when it was requested.
+/// Plans one gray step against the config versions that were stored when it was requested.
 struct StepPlanner<'a> {
     configs: &'a Configs,
     caller: &'a Caller,
@@ -109,41 +110,45 @@ fn text(content: &[u8]) -> String {
 impl StepPlanner<'_> {
     /// The running gray version that the step names. The name can be omitted if only one is possible.
     fn running(&self) -> Result<&Arc<GrayVersion>> {
-        let all = self.stored.grays.as_slice();
-        let selected = match (&self.step.gray_name, all) {
+        let gray_versions = self.stored.grays.as_slice();
+        let selected = match (&self.step.gray_name, gray_versions) {
             (Some(name), _) => self.stored.grays.by_name(name),
             (None, [only]) => Some(only),
             (None, _) if self.step.action == GrayAction::Expand => {
                 // An undo can restore a second release by percent.
-                let mut by_percent = all.iter().filter(|gray| gray.rule.as_percent().is_some());
+                let mut by_percent = gray_versions
+                    .iter()
+                    .filter(|gray| gray.rule.as_percent().is_some());
                 by_percent.next().filter(|_| by_percent.next().is_none())
             }
             (None, _) => None,
         };
         selected.ok_or_else(|| {
-            let config = config_display_name(&self.key);
-            let names = Vec::from_iter(all.iter().map(|gray| &*gray.name)).join(", ");
+            let config_name = config_display_name(&self.key);
+            let names = Vec::from_iter(gray_versions.iter().map(|gray| &*gray.name)).join(", ");
             Error::Invalid(match &self.step.gray_name {
-                _ if all.is_empty() => {
-                    format!("{config} has no gray release; start one with `rnacos config put --percent`")
+                _ if gray_versions.is_empty() => {
+                    format!("{config_name} has no gray release; start one with `rnacos config put --percent`")
                 }
-                Some(name) => format!("{config} has no gray release named {name}, but only: {names}"),
-                None => format!("select a gray release of {config} with --gray: {names}"),
+                Some(name) => format!("{config_name} has no gray release named {name}, but only: {names}"),
+                None => format!("select a gray release of {config_name} with --gray: {names}"),
             })
         })
     }
 
-    fn check_md5(&self, found: Md5) -> Result<()> {
+    fn check_md5(&self, actual: Md5) -> Result<()> {
         match &self.step.md5 {
-            Some(expected) if Md5::from_hex(expected.trim()) != Some(found) => Err(Error::Conflict(format!(
-                "MD5 mismatch for {}: found {found}; somebody has changed it meanwhile",
-                config_display_name(&self.key)
-            ))),
+            Some(expected) if Md5::from_hex(expected.trim()) != Some(actual) => {
+                Err(Error::Conflict(format!(
+                    "MD5 mismatch for {}: found {actual}; somebody has changed it meanwhile",
+                    config_display_name(&self.key)
+                )))
+            }
             _ => Ok(()),
         }
     }
 
-    fn stable_text(&self) -> String {
+    fn stable_content(&self) -> String {
         self.stored
             .formal
             .as_ref()
@@ -162,25 +167,28 @@ impl StepPlanner<'_> {
         } = self;
         let selection = self.select_clients().await?;
         let running = stored.grays.by_name(&selection.name);
-        let config = config_display_name(key);
+        let config_name = config_display_name(key);
         if step.action == GrayAction::Start && running.is_some() {
             return Err(Error::Invalid(format!(
-                "{config} already has a gray release named {}",
+                "{config_name} already has a gray release named {}",
                 selection.name
             )));
         }
-        let source = match (running, &stored.formal) {
+        let source_version = match (running, &stored.formal) {
             (Some(gray), _) => SelectedVersion::Gray(Arc::clone(gray)),
             (None, Some(stable)) => SelectedVersion::Formal(Arc::clone(stable)),
             (None, None) => {
                 return Err(Error::Invalid(format!(
-                    "{config} has no stable version; publish one first"
+                    "{config_name} has no stable version; publish one first"
                 )));
             }
         };
-        self.check_md5(source.md5())?;
+        self.check_md5(source_version.md5())?;
 
-        let content = step.content.clone().unwrap_or_else(|| text(source.content()));
+        let content = step
+            .content
+            .clone()
+            .unwrap_or_else(|| text(source_version.content()));
         let gray = NewGrayVersion {
             name: &selection.name,
             kind: selection.rule.kind.as_str(),
@@ -192,7 +200,7 @@ impl StepPlanner<'_> {
         let mut request = PublishRequest::with_attributes(
             RawConfigName::from_key(key),
             (&content).into(),
-            source.attributes(),
+            source_version.attributes(),
         );
         request.gray = Some(gray);
         request.kind = step
@@ -203,7 +211,7 @@ impl StepPlanner<'_> {
         let mut publication = configs.prepare_publish(request, caller)?;
         publication.publish.gray_base = match (&step.base_md5, running) {
             (Some(base), _) => BaseUpdate::Set(parse_md5(base)?),
-            (None, None) => BaseUpdate::Set(source.md5()),
+            (None, None) => BaseUpdate::Set(source_version.md5()),
             (None, Some(_)) => BaseUpdate::Keep,
         };
         let expected = running.map_or(BatchStepPrecondition::Absent, |gray| {
@@ -223,11 +231,11 @@ impl StepPlanner<'_> {
             gray_type: gray.kind.to_owned(),
             gray_rule_exp: gray.expression.to_owned(),
             gray_name: selection.name,
-            md5: source.md5().to_string(),
+            md5: source_version.md5().to_string(),
             before: if step.action == GrayAction::Expand {
-                self.stable_text()
+                self.stable_content()
             } else {
-                text(source.content())
+                text(source_version.content())
             },
             after: content,
             share: selection.share,
@@ -238,7 +246,7 @@ impl StepPlanner<'_> {
         let gray = self.running()?;
         self.check_md5(gray.md5)?;
         let stable = self.stored.formal.as_ref();
-        // These attributes belong to the content, and the others to the config.
+        // Attributes that describe the content come from the gray version. The others keep their stable values.
         let attributes = Attributes {
             kind: gray.attributes.kind,
             encrypted_data_key: gray.attributes.encrypted_data_key.clone(),
@@ -258,14 +266,14 @@ impl StepPlanner<'_> {
         });
         release.publish(self.configs.prepare_publish(request, self.caller)?, expected);
         release.remove(self.removal(gray), BatchStepPrecondition::Content(gray.md5));
-        Ok(self.plan_of_end(gray, self.stable_text(), content))
+        Ok(self.plan_for_promote_or_stop(gray, self.stable_content(), content))
     }
 
     fn stop(&self, release: &mut Release) -> Result<GrayStepPlan> {
         let gray = self.running()?;
         // A proposal gets its precondition when it is opened.
         release.remove(self.removal(gray), BatchStepPrecondition::Any);
-        Ok(self.plan_of_end(gray, text(&gray.content), self.stable_text()))
+        Ok(self.plan_for_promote_or_stop(gray, text(&gray.content), self.stable_content()))
     }
 
     fn removal(&self, gray: &GrayVersion) -> Removal {
@@ -276,7 +284,7 @@ impl StepPlanner<'_> {
         }
     }
 
-    fn plan_of_end(&self, gray: &GrayVersion, before: String, after: String) -> GrayStepPlan {
+    fn plan_for_promote_or_stop(&self, gray: &GrayVersion, before: String, after: String) -> GrayStepPlan {
         GrayStepPlan {
             action: self.step.action,
             gray_name: gray.name.to_string(),

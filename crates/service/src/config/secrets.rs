@@ -203,7 +203,7 @@ impl SecretStore<'_> {
         })?;
         let releases = &self.0.releases;
         let step = Rotation::new(id, 0, None, 0).step(user, &self.0.authorship(caller));
-        let config = releases.visible_name(caller, user.key());
+        let config = releases.config_name_for_caller(caller, user.key());
         if let BatchStepOperation::Publish(publish) = step.change
             && let Some(warning) = releases
                 .syntax
@@ -212,7 +212,9 @@ impl SecretStore<'_> {
         {
             return Ok(Some(warning));
         }
-        releases.judge_value(caller, &id.name, value, user).await
+        releases
+            .check_secret_value_in_config(caller, &id.name, value, user)
+            .await
     }
 
     /// Warnings for a secret that no config uses: a requested proposal is skipped, or configs contain a reference to

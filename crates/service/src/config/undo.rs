@@ -35,8 +35,23 @@ use engine::error::{Error, Result};
 /// publish configs one at a time.
 const RELEASE_GAP_MAX_MS: i64 = 2_000;
 
-/// Releases that share a change message, by log index: release ID, time and author.
-pub(crate) type ReleasesByLogIndex = BTreeMap<u64, (u64, i64, String)>;
+/// Releases that share a change message, by log index.
+pub(crate) type ReleasesByLogIndex = BTreeMap<u64, ReleaseSummary>;
+
+/// The ID, time and author of a release.
+pub(crate) struct ReleaseSummary {
+    pub(crate) id: u64,
+    pub(crate) at_ms: i64,
+    pub(crate) author: String,
+}
+
+/// The release and the secret rotations that revert a set of config changes.
+pub(crate) struct ConfigUndoPlan {
+    pub(crate) release: Release,
+    pub(crate) rotations: Vec<Rotation>,
+    /// The effect on each config version, as reported to the caller.
+    pub(crate) changes: Vec<UndoItem>,
+}
 
 /// A config version, prompt or skill that the release changed.
 #[derive(Debug, Serialize, schemars::JsonSchema)]
@@ -80,23 +95,23 @@ struct VersionChanges {
     newest: HistoryId,
 }
 
-/// By config and gray name.
+/// The changes of each config version, by config key and gray name. The name is empty for the stable version.
 type ChangesByVersion = BTreeMap<(ConfigKey, String), VersionChanges>;
 
-/// If the stable version of a promotion or a deletion is skipped, so are its gray versions. Restoring only those would take
-/// the newer stable change away from their clients.
-fn skip_outdated_gray_versions(all: &mut ChangesByVersion) {
-    let skipped: BTreeSet<ConfigKey> = all
+/// If the undo skips the stable version of a config, also skips the gray versions that the release removed. Their
+/// clients would otherwise lose the newer stable change.
+fn skip_outdated_gray_versions(changes_by_version: &mut ChangesByVersion) {
+    let skipped: BTreeSet<ConfigKey> = changes_by_version
         .iter()
-        .filter(|((_, gray_name), changed)| gray_name.is_empty() && changed.is_superseded)
+        .filter(|((_, gray_name), version_changes)| gray_name.is_empty() && version_changes.is_superseded)
         .map(|((key, _), _)| key.clone())
         .collect();
-    for ((key, _), changed) in all {
-        let was_removed = changed
+    for ((key, _), version_changes) in changes_by_version {
+        let was_removed = version_changes
             .first
             .as_ref()
             .is_some_and(|row| row.operation == Operation::Delete);
-        changed.is_superseded |= was_removed && skipped.contains(key);
+        version_changes.is_superseded |= was_removed && skipped.contains(key);
     }
 }
 
@@ -107,16 +122,20 @@ impl Configs {
         caller: &Caller,
         namespace: Option<&NamespaceId>,
         ids: &BTreeSet<u64>,
-    ) -> Result<(Release, Vec<Rotation>, Vec<UndoItem>)> {
-        let (mut all, rotated) = self.collect_version_changes(namespace, ids)?;
-        let kept_grays = self.protect_gray_versions(&mut all);
-        all.retain(|_, changed| {
-            let first = changed.first.as_ref();
-            first.is_some_and(|first| changed.is_superseded || !self.matches_state_before_change(first))
+    ) -> Result<ConfigUndoPlan> {
+        let (mut changes_by_version, rotated_secrets) = self.collect_version_changes(namespace, ids)?;
+        let kept_grays = self.protect_gray_versions(&mut changes_by_version);
+        changes_by_version.retain(|_, version_changes| {
+            let first = version_changes.first.as_ref();
+            first.is_some_and(|first| {
+                version_changes.is_superseded || !self.matches_state_before_change(first)
+            })
         });
-        skip_outdated_gray_versions(&mut all);
-        let firsts = all.values().flat_map(|changed| &changed.first);
-        let subject = self.owning_mcp_server_or_agent(caller, firsts);
+        skip_outdated_gray_versions(&mut changes_by_version);
+        let first_rows = changes_by_version
+            .values()
+            .flat_map(|version_changes| &version_changes.first);
+        let subject = self.owning_mcp_server_or_agent(caller, first_rows);
         let mut release = subject
             .as_ref()
             .map_or_else(Release::default, |(namespace, name)| {
@@ -125,30 +144,35 @@ impl Configs {
         release.is_undo = true;
         let mut changes = Vec::new();
         // The configs of an MCP server or an agent refer to each other, so they are only reverted together.
-        let is_of_ai = |key: &ConfigKey| StoredKind::is_ai_group(key.group());
-        let keeps_ai = all
+        let is_ai_config = |key: &ConfigKey| StoredKind::is_ai_group(key.group());
+        let skips_ai_configs = changes_by_version
             .iter()
-            .any(|((key, _), changed)| changed.is_superseded && is_of_ai(key));
+            .any(|((key, _), version_changes)| version_changes.is_superseded && is_ai_config(key));
         // Versions with secrets come first: they take their pins from versions that later steps may replace.
-        let mut all = Vec::from_iter(all);
+        let mut changes_by_version = Vec::from_iter(changes_by_version);
         let restores_pins = |row: &ConfigHistoryRow| {
             row.operation != Operation::Insert && !row.attributes.secret_versions.is_empty()
         };
-        all.sort_by_cached_key(|((key, _), changed)| {
-            (key.clone(), !changed.first.as_ref().is_some_and(restores_pins))
+        changes_by_version.sort_by_cached_key(|((key, _), version_changes)| {
+            (
+                key.clone(),
+                !version_changes.first.as_ref().is_some_and(restores_pins),
+            )
         });
-        for ((key, gray_name), changed) in all {
-            let Some(first) = changed.first else { continue };
+        for ((key, gray_name), version_changes) in changes_by_version {
+            let Some(first) = version_changes.first else {
+                continue;
+            };
             if subject.is_none() {
                 self.releases
                     .check_permission(caller, Resource::config(&key), Action::Read)?;
             }
-            let action = if changed.is_superseded || keeps_ai && is_of_ai(&key) {
+            let action = if version_changes.is_superseded || skips_ai_configs && is_ai_config(&key) {
                 UndoEffect::Keep
             } else {
                 self.add_revert_step(caller, &first, &mut release)?
             };
-            self.check_unchanged(&key, changed.newest)?;
+            self.check_unchanged(&key, version_changes.newest)?;
             changes.push(UndoItem {
                 namespace_id: key.public_namespace().to_owned(),
                 group_name: key.group().to_owned(),
@@ -159,49 +183,59 @@ impl Configs {
             });
         }
         for gray in kept_grays {
-            release.keep(&gray, self.authorship(caller));
+            release.keep_gray_version(&gray, self.authorship(caller));
         }
-        let rotations = self.plan_rotation_undo(caller, rotated, &mut changes)?;
-        Ok((release, rotations, changes))
+        let rotations = self.plan_rotation_undo(caller, rotated_secrets, &mut changes)?;
+        Ok(ConfigUndoPlan {
+            release,
+            rotations,
+            changes,
+        })
     }
 
-    /// Undoing a creation deletes the config, which would delete its gray versions. A newer gray version therefore blocks
-    /// the undo. Returns the older ones, which must be kept.
-    fn protect_gray_versions(&self, all: &mut ChangesByVersion) -> Vec<SelectedVersion> {
-        let is_creation = |it: &VersionChanges| {
-            !it.is_superseded
-                && it
+    /// Undoing the creation of a config deletes it together with its gray versions. Skips that deletion if a gray
+    /// version has changed since the release. Otherwise returns the older gray versions, which the undo must keep.
+    fn protect_gray_versions(&self, changes_by_version: &mut ChangesByVersion) -> Vec<SelectedVersion> {
+        let is_creation = |version_changes: &VersionChanges| {
+            !version_changes.is_superseded
+                && version_changes
                     .first
                     .as_ref()
-                    .is_some_and(|it| it.operation == Operation::Insert)
+                    .is_some_and(|row| row.operation == Operation::Insert)
         };
-        let created = all
+        let created = changes_by_version
             .iter()
-            .filter(|((key, name), it)| name.is_empty() && is_creation(it) && self.state.get(key).is_some());
-        let created = Vec::from_iter(created.map(|(it, _)| it.clone()));
-        let mut kept = Vec::new();
-        for stable in created
+            .filter(|((key, name), version_changes)| {
+                name.is_empty() && is_creation(version_changes) && self.state.get(key).is_some()
+            });
+        let created = Vec::from_iter(created.map(|(version_key, _)| version_key.clone()));
+        let mut kept_grays = Vec::new();
+        for stable_key in created
             .into_iter()
             .filter(|_| self.state.has_feature(Feature::GrayRemoval))
         {
-            let mut grays = Vec::from_iter(self.state.all_versions(&stable.0).iter().skip(1));
-            let changes = |gray: &SelectedVersion| all.get(&(stable.0.clone(), gray.gray_name().to_owned()));
+            let mut grays = Vec::from_iter(self.state.all_versions(&stable_key.0).iter().skip(1));
+            let changes_of = |gray: &SelectedVersion| {
+                changes_by_version.get(&(stable_key.0.clone(), gray.gray_name().to_owned()))
+            };
             if grays
                 .iter()
-                .filter_map(changes)
-                .any(|it| it.is_superseded || it.next.is_some())
+                .filter_map(changes_of)
+                .any(|version_changes| version_changes.is_superseded || version_changes.next.is_some())
             {
-                all.entry(stable).and_modify(|it| it.is_superseded = true);
+                changes_by_version
+                    .entry(stable_key)
+                    .and_modify(|version_changes| version_changes.is_superseded = true);
                 continue;
             }
             grays.retain(|gray| {
-                changes(gray)
-                    .and_then(|it| it.first.as_ref())
-                    .is_none_or(|it| self.matches_state_before_change(it))
+                changes_of(gray)
+                    .and_then(|version_changes| version_changes.first.as_ref())
+                    .is_none_or(|row| self.matches_state_before_change(row))
             });
-            kept.extend(grays);
+            kept_grays.extend(grays);
         }
-        kept
+        kept_grays
     }
 
     /// The MCP server or agent that all these changes belong to, if the caller has permission to revert changes to it.
@@ -210,21 +244,22 @@ impl Configs {
         caller: &Caller,
         changes: impl Iterator<Item = &'a ConfigHistoryRow>,
     ) -> Option<(NamespaceId, String)> {
-        let mut subjects = BTreeSet::new();
+        let mut owners = BTreeSet::new();
         for change in changes {
             let key = &change.key;
             let name = ai_config_owner(change.key.group(), &change.attributes)?;
-            let is_other = |now: Arc<Entry>| ai_config_owner(key.group(), &now.attributes) != Some(name);
-            if self.state.get(key).is_some_and(is_other)
+            let has_other_owner =
+                |current: Arc<Entry>| ai_config_owner(key.group(), &current.attributes) != Some(name);
+            if self.state.get(key).is_some_and(has_other_owner)
                 || !self.has_reference_permissions(caller, change, name)
             {
                 return None;
             }
-            subjects.insert((key.namespace_id(), name.to_owned()));
+            owners.insert((key.namespace_id(), name.to_owned()));
         }
-        subjects.pop_first().filter(|(namespace, name)| {
+        owners.pop_first().filter(|(namespace, name)| {
             let entry = Resource::for_ai_resource(namespace, Some(name));
-            subjects.is_empty()
+            owners.is_empty()
                 && self
                     .releases
                     .check_permission(caller, entry, caller.release_options.required_action())
@@ -242,45 +277,49 @@ impl Configs {
             .flatten()
             .iter()
             .flat_map(mcp::service_references)
-            .all(|it| {
-                let service = ServiceKey::new(&NamespaceId::new(&it.namespace), &it.group, &it.service);
-                let is_own = service.namespace() == change.key.namespace()
+            .all(|reference| {
+                let service = ServiceKey::new(
+                    &NamespaceId::new(&reference.namespace),
+                    &reference.group,
+                    &reference.service,
+                );
+                let is_own_service = service.namespace() == change.key.namespace()
                     && mcp::owning_server_name(&service).as_deref() == Some(name);
                 let is_allowed = |action| {
                     self.releases
                         .check_permission(caller, Resource::service(&service), action)
                         .is_ok()
                 };
-                is_own || is_allowed(Action::Read) || is_allowed(Action::Write)
+                is_own_service || is_allowed(Action::Read) || is_allowed(Action::Write)
             })
     }
 
     /// The most recent releases with this change message. Releases that the caller may revert are preferred, because
-    /// several teams may use the same message. `times` contains the matching prompt and skill releases.
+    /// several teams may use the same message. `candidates` contains the matching prompt and skill releases.
     pub(crate) fn latest_releases_with_reason(
         &self,
         caller: &Caller,
         namespace: Option<&NamespaceId>,
         reason: &str,
-        mut times: ReleasesByLogIndex,
+        mut candidates: ReleasesByLogIndex,
     ) -> Result<BTreeSet<u64>> {
-        let mut of_others = ReleasesByLogIndex::new();
-        let mut newer = Vec::<ConfigHistoryRow>::new();
+        let mut forbidden_releases = ReleasesByLogIndex::new();
+        let mut newer_rows = Vec::<ConfigHistoryRow>::new();
         // For each config, select only the latest edit (`None`) and the latest rotation of each secret.
-        let mut matched = BTreeSet::new();
-        let read = self.state.for_each_history_row(namespace, |row| {
-            newer.retain(|next| next.key == row.key);
-            if newer.is_empty() {
-                matched.clear();
+        let mut matched_changes = BTreeSet::new();
+        let scan_result = self.state.for_each_history_row(namespace, |row| {
+            newer_rows.retain(|next| next.key == row.key);
+            if newer_rows.is_empty() {
+                matched_changes.clear();
             }
-            let next = newer
+            let next = newer_rows
                 .extract_if(.., |next| next.version.gray_name() == row.version.gray_name())
                 .last();
             if !message_contains_reason(&row.message, reason) || self.is_noop_publish(&row, next.as_ref()) {
-                newer.push(row);
+                newer_rows.push(row);
                 return ControlFlow::Continue(());
             }
-            let is_own = StoredKind::is_ai_group(row.key.group())
+            let may_revert = StoredKind::is_ai_group(row.key.group())
                 || self
                     .releases
                     .check_permission(
@@ -289,32 +328,45 @@ impl Configs {
                         caller.release_options.required_action(),
                     )
                     .is_ok();
-            let uses = if is_own { &mut times } else { &mut of_others };
+            let releases = if may_revert {
+                &mut candidates
+            } else {
+                &mut forbidden_releases
+            };
             let after = next
-                .map(|it| (it.md5, it.attributes.secret_versions.clone()))
-                .or_else(|| self.current_state(&row));
-            if matched.insert(rotations::rotated_by(&row, after).into_keys().next()) {
-                uses.insert(row.id.log_index(), (row.release, row.at_ms, row.user.to_string()));
+                .map(|next_row| (next_row.md5, next_row.attributes.secret_versions.clone()))
+                .or_else(|| self.current_md5_and_pins(&row));
+            if matched_changes.insert(rotations::secrets_rotated_by(&row, after).into_keys().next()) {
+                releases.insert(
+                    row.id.log_index(),
+                    ReleaseSummary {
+                        id: row.release,
+                        at_ms: row.at_ms,
+                        author: row.user.to_string(),
+                    },
+                );
             }
-            newer.push(row);
+            newer_rows.push(row);
             ControlFlow::Continue(())
         });
-        read.map_err(table_read_error)?;
-        if times.is_empty() {
-            times = of_others;
+        scan_result.map_err(table_read_error)?;
+        if candidates.is_empty() {
+            candidates = forbidden_releases;
         }
         let mut ids = BTreeSet::new();
         let mut later_ms = None;
-        let author = times.last_key_value().map(|(_, (.., user))| user.clone());
-        for (release, at_ms, _) in times
+        let author = candidates
+            .last_key_value()
+            .map(|(_, release)| release.author.clone());
+        for ReleaseSummary { id, at_ms, .. } in candidates
             .into_values()
             .rev()
-            .filter(|(.., user)| Some(user) == author.as_ref())
+            .filter(|release| Some(&release.author) == author.as_ref())
         {
             if later_ms.is_some_and(|later_ms: i64| later_ms - at_ms > RELEASE_GAP_MAX_MS) {
                 break;
             }
-            ids.insert(release);
+            ids.insert(id);
             later_ms = Some(at_ms);
         }
         Ok(ids)
@@ -326,22 +378,22 @@ impl Configs {
         namespace: Option<&NamespaceId>,
         ids: &BTreeSet<u64>,
     ) -> Result<(ChangesByVersion, RotatedSecrets)> {
-        let mut results = BTreeMap::new();
-        let mut rotated = RotatedSecrets::new();
-        let mut found = BTreeMap::new();
+        let mut newer_states = BTreeMap::new();
+        let mut rotated_secrets = RotatedSecrets::new();
+        let mut changes_by_version = BTreeMap::new();
         let mut newest = BTreeMap::new();
-        let read = self.state.for_each_history_row(namespace, |row| {
+        let scan_result = self.state.for_each_history_row(namespace, |row| {
             if ids.first().is_none_or(|oldest| row.id.log_index() < *oldest) {
                 return ControlFlow::Break(());
             }
             let version = (row.key.clone(), row.version.gray_name().to_owned());
             // Rows are read newest first, and each has the state from before its change.
             let before = (row.md5, row.attributes.secret_versions.clone());
-            let after = results
+            let after = newer_states
                 .insert(version.clone(), before)
-                .or_else(|| self.current_state(&row));
-            let rotations = rotations::rotated_by(&row, after);
-            let changed = found.entry(version).or_insert(VersionChanges {
+                .or_else(|| self.current_md5_and_pins(&row));
+            let rotations = rotations::secrets_rotated_by(&row, after);
+            let version_changes = changes_by_version.entry(version).or_insert(VersionChanges {
                 first: None,
                 next: None,
                 is_superseded: false,
@@ -349,33 +401,34 @@ impl Configs {
             });
             if !rotations.is_empty() {
                 if ids.contains(&row.release) {
-                    rotations::merge(&mut rotated, rotations);
+                    rotations::merge(&mut rotated_secrets, rotations);
                 }
             } else if ids.contains(&row.release) {
-                if let Some(next) = changed.next.take() {
+                if let Some(next) = version_changes.next.take() {
                     // Later changes do not block the undo if they were themselves reverted.
-                    changed.is_superseded =
-                        changed.first.is_some() || !self.matches_state_before_change(&next);
+                    version_changes.is_superseded =
+                        version_changes.first.is_some() || !self.matches_state_before_change(&next);
                 }
-                changed.first = Some(row);
+                version_changes.first = Some(row);
             } else {
-                changed.next = Some(row);
+                version_changes.next = Some(row);
             }
             ControlFlow::Continue(())
         });
-        read.map_err(table_read_error)?;
-        Ok((found, rotated))
+        scan_result.map_err(table_read_error)?;
+        Ok((changes_by_version, rotated_secrets))
     }
 
-    fn current_state(&self, row: &ConfigHistoryRow) -> Option<(Md5, SecretPins)> {
-        self.current_version(row).map(|it| (it.md5(), it.pins().clone()))
+    fn current_md5_and_pins(&self, row: &ConfigHistoryRow) -> Option<(Md5, SecretPins)> {
+        self.current_version(row)
+            .map(|version| (version.md5(), version.pins().clone()))
     }
 
     fn current_version(&self, row: &ConfigHistoryRow) -> Option<SelectedVersion> {
         self.state
             .all_versions(&row.key)
             .iter()
-            .find(|it| it.gray_name() == row.version.gray_name())
+            .find(|version| version.gray_name() == row.version.gray_name())
     }
 
     /// Whether a history row records a publish that changed nothing. `next` is the following row of its
@@ -391,7 +444,7 @@ impl Configs {
                     self.matches_state_before_change(row)
                         && self
                             .current_version(row)
-                            .is_some_and(|it| *it.pins() == row.attributes.secret_versions)
+                            .is_some_and(|version| *version.pins() == row.attributes.secret_versions)
                 },
                 is_same,
             )
@@ -399,26 +452,28 @@ impl Configs {
 
     /// Whether a config version is currently the same as before this change, apart from rotations.
     fn matches_state_before_change(&self, change: &ConfigHistoryRow) -> bool {
-        let unpinned = |it: &Attributes| Attributes {
-            secret_versions: it
+        let without_secret_versions = |attributes: &Attributes| Attributes {
+            secret_versions: attributes
                 .secret_versions
                 .names()
                 .map(|name| (name.to_owned(), 0))
                 .collect(),
-            ..it.clone()
+            ..attributes.clone()
         };
         let key = &change.key;
-        let before = (change.md5, unpinned(&change.attributes));
+        let before = (change.md5, without_secret_versions(&change.attributes));
         let is_same = match &change.version {
             VersionSelector::Formal => self
                 .state
                 .get(key)
-                .map(|now| (now.md5, unpinned(&now.attributes)) == before),
+                .map(|current| (current.md5, without_secret_versions(&current.attributes)) == before),
             VersionSelector::Gray { name, rule } => {
-                let now = self.state.gray_version(key, name);
-                now.map(|now| {
-                    let has_same_base = change.gray_base.is_none() || now.base == change.gray_base;
-                    (now.md5, unpinned(&now.attributes)) == before && now.rule == *rule && has_same_base
+                let current = self.state.gray_version(key, name);
+                current.map(|current| {
+                    let has_same_base = change.gray_base.is_none() || current.base == change.gray_base;
+                    (current.md5, without_secret_versions(&current.attributes)) == before
+                        && current.rule == *rule
+                        && has_same_base
                 })
             }
         };
@@ -430,9 +485,9 @@ impl Configs {
 
     /// Checks that the config has not changed since its history was read. This is needed because the preconditions of
     /// the undo steps use content that was read after the history.
-    fn check_unchanged(&self, key: &ConfigKey, seen: HistoryId) -> Result<()> {
+    fn check_unchanged(&self, key: &ConfigKey, expected_row_id: HistoryId) -> Result<()> {
         let newest = self.history.page(key, PageRequest { number: 1, size: 1 })?;
-        if newest.items.first().is_some_and(|row| row.id == seen) {
+        if newest.items.first().is_some_and(|row| row.id == expected_row_id) {
             return Ok(());
         }
         Err(Error::Conflict(format!(
@@ -443,14 +498,14 @@ impl Configs {
         )))
     }
 
-    /// The publish of the version that a history row contains.
+    /// Builds the publish request that restores the config version in a history row.
     pub(super) fn restored_version(&self, caller: &Caller, row: &ConfigHistoryRow) -> ValidatedPublish {
         let content = String::from_utf8_lossy(&row.content);
         let request =
             PublishRequest::with_attributes(RawConfigName::from_key(&row.key), content, &row.attributes);
         let mut publication = self.build_publication(row.key.clone(), request, caller);
         publication.publish.version = row.version.clone();
-        // The old password is usually revoked, so the content returns with the current one.
+        // The restored content uses the current secret values, because the old ones are usually revoked.
         let stored = self.state.all_versions(&row.key);
         let secrets = PinRequest::for_pins(&row.attributes.secret_versions, |name, _| {
             if stored.pins_secret(name) {
@@ -470,11 +525,11 @@ impl Configs {
         release: &mut Release,
     ) -> Result<UndoEffect> {
         let key = &change.key;
-        let now = match &change.version {
+        let current_md5 = match &change.version {
             VersionSelector::Formal => self.state.get(key).map(|entry| entry.md5),
             VersionSelector::Gray { name, .. } => self.state.gray_version(key, name).map(|gray| gray.md5),
         };
-        let expected = now.map_or(BatchStepPrecondition::Absent, BatchStepPrecondition::Content);
+        let expected = current_md5.map_or(BatchStepPrecondition::Absent, BatchStepPrecondition::Content);
         if change.operation == Operation::Insert {
             let removal = self.removal_step(key.clone(), &change.version, caller);
             release.remove(removal, expected);
@@ -486,7 +541,7 @@ impl Configs {
             publication.publish.gray_base = BaseUpdate::Set(base);
         }
         release.publish(publication, expected);
-        Ok(if now.is_some() {
+        Ok(if current_md5.is_some() {
             UndoEffect::Change
         } else {
             UndoEffect::Create

@@ -35,9 +35,9 @@ pub struct ScheduleWaker {
 impl ScheduleWaker {
     /// Wakes the scheduler after relevant state changes. Called on the Raft apply thread; never blocks.
     pub fn on_change(&self, events: &[Event]) {
-        let concerns =
+        let affects_schedule =
             |event: &Event| matches!(event, Event::ProposalsChanged { .. } | Event::Reloaded { .. });
-        if events.iter().any(concerns) {
+        if events.iter().any(affects_schedule) {
             self.changed.notify_one();
         }
     }
@@ -45,12 +45,15 @@ impl ScheduleWaker {
 
 /// Publishes proposals at their scheduled time while this node is the leader. Runs until the node stops.
 pub async fn run_scheduled_publisher(proposals: Arc<Proposals>, wall_clock: Arc<WallClock>) {
-    let reading = FailureLog::new("reading scheduled proposals that are due");
-    let publishing = FailureLog::new("publishing a scheduled proposal");
+    let read_failures = FailureLog::new("reading scheduled proposals that are due");
+    let publish_failures = FailureLog::new("publishing a scheduled proposal");
     while proposals.wait_until_due_as_leader().await {
         let state = Arc::clone(&proposals.state);
-        if let Some(all) = reading.run_blocking(move || state.scheduled_proposals()).await {
-            publishing.record_result(proposals.publish_all_due(all, &wall_clock).await);
+        if let Some(scheduled) = read_failures
+            .run_blocking(move || state.scheduled_proposals())
+            .await
+        {
+            publish_failures.record_result(proposals.publish_all_due(scheduled, &wall_clock).await);
         }
         if time_until_due(proposals.state.next_scheduled_time_ms(), clock::wall_ms()) == Some(Duration::ZERO)
         {
@@ -62,21 +65,23 @@ pub async fn run_scheduled_publisher(proposals: Arc<Proposals>, wall_clock: Arc<
 /// Closes proposals that have been out of date for a long time, and removes the contents of those that ended
 /// long ago. Runs until its task is cancelled.
 pub async fn run_proposal_cleanup(proposals: Arc<Proposals>, wall_clock: Arc<WallClock>, interval: Duration) {
-    let clearing = FailureLog::new("removing old proposals");
+    let cleanup_failures = FailureLog::new("removing old proposals");
     loop {
         sleep(interval).await;
-        let may_clear = proposals.log.consensus().status().leads()
+        let may_clean_up = proposals.log.consensus().status().leads()
             && proposals.state.has_feature(Feature::ProposalChecks);
-        if may_clear && let Some(now_ms) = wall_clock.now_ms_if_stable_for(interval) {
-            clearing.record_result(proposals.clean_up_old_proposals(now_ms).await);
+        if may_clean_up && let Some(now_ms) = wall_clock.now_ms_if_stable_for(interval) {
+            cleanup_failures.record_result(proposals.clean_up_old_proposals(now_ms).await);
         }
     }
 }
 
 /// Time until the next proposal is published; `None` if none is scheduled.
 fn time_until_due(due_ms: Option<i64>, now_ms: i64) -> Option<Duration> {
-    let left_ms = due_ms?.saturating_sub(now_ms);
-    Some(Duration::from_millis(u64::try_from(left_ms).unwrap_or_default()))
+    let remaining_ms = due_ms?.saturating_sub(now_ms);
+    Some(Duration::from_millis(
+        u64::try_from(remaining_ms).unwrap_or_default(),
+    ))
 }
 
 impl Proposals {
@@ -85,7 +90,7 @@ impl Proposals {
         let mut status = self.log.consensus().status_changes();
         loop {
             // `Notify` keeps a notification that was sent after the state was read, so no change is missed.
-            let changed = self.schedules.changed.notified();
+            let changed = self.schedule_waker.changed.notified();
             match time_until_due(self.state.next_scheduled_time_ms(), clock::wall_ms()) {
                 None => changed.await,
                 Some(Duration::ZERO) => tokio::select! {
@@ -95,8 +100,8 @@ impl Proposals {
                     () = changed => {}
                 },
                 // Wait until the schedule changes or the scheduled time may have been reached.
-                Some(left) => {
-                    let _changed = timeout(left.min(CHECK_INTERVAL), changed).await;
+                Some(remaining) => {
+                    let _changed = timeout(remaining.min(CHECK_INTERVAL), changed).await;
                 }
             }
         }
@@ -104,37 +109,37 @@ impl Proposals {
 
     /// Publishes all proposals that are due. If some must be retried, returns the last error, and postpones later
     /// proposals for the same configs.
-    async fn publish_all_due(&self, timed: Vec<Proposal>, wall_clock: &WallClock) -> Result<()> {
+    async fn publish_all_due(&self, scheduled: Vec<Proposal>, wall_clock: &WallClock) -> Result<()> {
         let Some(now_ms) = wall_clock.trusted_now_ms() else {
             return Ok(());
         };
         let mut result = Ok(());
-        let mut waiting = Vec::new();
-        for proposal in timed {
+        let mut postponed_changes = Vec::new();
+        for proposal in scheduled {
             let Some(due_ms) = proposal.scheduled_time_ms().filter(|due_ms| *due_ms <= now_ms) else {
                 break;
             };
             // After a clock jump, a scheduled time may only appear to be missed. Cancelling the schedule
             // would be irreversible.
-            let is_in_doubt = now_ms - due_ms > SCHEDULED_PUBLISH_DELAY_MAX_MS
+            let is_delay_uncertain = now_ms - due_ms > SCHEDULED_PUBLISH_DELAY_MAX_MS
                 && wall_clock.now_ms_if_no_recent_jump().is_none();
-            if !is_in_doubt && !proposal.has_common_target(&waiting) {
+            if !is_delay_uncertain && !proposal.has_common_target(&postponed_changes) {
                 match self.publish_now(&proposal, now_ms - due_ms).await {
                     Ok(()) => continue,
                     Err(error) => result = Err(error),
                 }
             }
-            waiting.extend(proposal.configs);
+            postponed_changes.extend(proposal.configs);
         }
         result
     }
 
     /// Publishes a proposal, or records in the proposal why it was rejected. After an error, the proposal remains
     /// scheduled.
-    async fn publish_now(&self, proposal: &Proposal, late_ms: i64) -> Result<()> {
+    async fn publish_now(&self, proposal: &Proposal, delay_ms: i64) -> Result<()> {
         let id = proposal.id;
         let revision = proposal.revision;
-        let Err(error) = self.try_to_publish(proposal, late_ms).await else {
+        let Err(error) = self.try_to_publish(proposal, delay_ms).await else {
             tracing::info!(proposal = id, "published scheduled proposal");
             return Ok(());
         };
@@ -161,8 +166,8 @@ impl Proposals {
         Ok(())
     }
 
-    async fn try_to_publish(&self, proposal: &Proposal, late_ms: i64) -> Result<u64> {
-        if late_ms > SCHEDULED_PUBLISH_DELAY_MAX_MS {
+    async fn try_to_publish(&self, proposal: &Proposal, delay_ms: i64) -> Result<u64> {
+        if delay_ms > SCHEDULED_PUBLISH_DELAY_MAX_MS {
             let reason = "the scheduled time was missed by more than an hour: publish the proposal now, or reschedule it";
             return Err(Error::Invalid(reason.to_owned()));
         }
@@ -191,7 +196,7 @@ impl Proposals {
     async fn edit_unless_changed(&self, edit: Edit) -> Result<bool> {
         match self.commit(&Caller::default(), edit.into()).await {
             Err(Error::Conflict(_) | Error::NotFound(_)) => Ok(false),
-            done => done.map(|_| true),
+            result => result.map(|_| true),
         }
     }
 }

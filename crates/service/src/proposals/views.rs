@@ -58,18 +58,18 @@ impl Proposals {
         let access = Arc::clone(&self.access);
         let caller = caller.clone();
         self.read_storage(move |state| {
-            let mut found = match id {
+            let mut proposals = match id {
                 Some(id) => Vec::from_iter(state.proposal(id)?),
                 None => state.proposals()?,
             };
-            found.retain(|proposal| {
+            proposals.retain(|proposal| {
                 check_proposal_permission(state, &access, &caller, proposal, Action::Read).is_ok()
             });
             let now_ms = clock::wall_ms();
-            let all = state.proposal_views(found, now_ms)?.into_iter().rev();
-            let listed = all.map(|shown| {
-                let is_changed = id.map(|_| is_changed_by_others(state, &shown.proposal, caller.user()));
-                let warnings = id.map(|_| state.proposal_warnings(&shown, now_ms));
+            let views = state.proposal_views(proposals, now_ms)?.into_iter().rev();
+            let listed = views.map(|view| {
+                let is_changed = id.map(|_| is_changed_by_others(state, &view.proposal, caller.user()));
+                let warnings = id.map(|_| state.proposal_warnings(&view, now_ms));
                 Ok(ListedProposal {
                     is_changed_by_others: is_changed.transpose()?,
                     warnings: warnings.transpose()?.unwrap_or_default(),
@@ -77,13 +77,13 @@ impl Proposals {
                         state,
                         &access,
                         &caller,
-                        &shown.proposal,
+                        &view.proposal,
                         Action::Write,
                     )
                     .is_ok(),
                     shown: ProposalView {
-                        proposal: as_visible(state, &access, &caller, shown.proposal),
-                        ..shown
+                        proposal: with_visible_configs(state, &access, &caller, view.proposal),
+                        ..view
                     },
                 })
             });
@@ -95,15 +95,15 @@ impl Proposals {
     /// Problems that would block a proposal that was just opened or changed. If they cannot be determined, a warning
     /// says so.
     pub async fn warnings(&self, id: u64) -> Vec<String> {
-        let found = self.read_storage(move |state| {
+        let warnings = self.read_storage(move |state| {
             let now_ms = clock::wall_ms();
-            let shown = state.proposal_views(Vec::from_iter(state.proposal(id)?), now_ms)?;
-            let Some(shown) = shown.first() else {
+            let view = state.proposal_views(Vec::from_iter(state.proposal(id)?), now_ms)?;
+            let Some(view) = view.first() else {
                 return Ok(Vec::new());
             };
-            state.submission_warnings(shown, now_ms)
+            state.submission_warnings(view, now_ms)
         });
-        found.await.unwrap_or_else(|error| vec![error.to_string()])
+        warnings.await.unwrap_or_else(|error| vec![error.to_string()])
     }
 
     /// The contents of a proposal, in the order of its configs.
@@ -111,19 +111,19 @@ impl Proposals {
     /// # Errors
     /// The proposal does not exist, the caller may not read it, or reading from storage fails.
     pub async fn proposed_contents(&self, caller: &Caller, id: u64) -> Result<Vec<ProposedContent>> {
-        let turn = Arc::clone(&self.reviews).acquire_owned().await;
+        let permit = Arc::clone(&self.review_permits).acquire_owned().await;
         let proposal = self.require_proposal(id).await?;
         check_proposal_permission(&self.state, &self.access, caller, &proposal, Action::Read)?;
-        let proposal = as_visible(&self.state, &self.access, caller, proposal);
+        let proposal = with_visible_configs(&self.state, &self.access, caller, proposal);
         self.read_storage(move |state| {
-            let _turn = turn;
+            let _permit = permit;
             state.contents_for_review(&proposal)
         })
         .await
     }
 
     /// The approval rules of a namespace. Administrators also see their effect, or the effect that the
-    /// `wanted` rules would have.
+    /// `proposed_rules` rules would have.
     ///
     /// # Errors
     /// The requested rules would be rejected, or reading from storage fails.
@@ -131,7 +131,7 @@ impl Proposals {
         &self,
         caller: &Caller,
         namespace: NamespaceId,
-        wanted: Option<ProposedRules>,
+        proposed_rules: Option<ProposedRules>,
     ) -> Result<ApprovalRulesView> {
         let rules = self.state.approval_rules().for_namespace(&namespace).to_vec();
         if self
@@ -144,14 +144,14 @@ impl Proposals {
                 ..ApprovalRulesView::default()
             });
         }
-        let mut meant = rules.clone();
-        if let Some(wanted) = wanted {
-            self.check_rules(&wanted)?;
-            let has_checks = self.state.has_feature(Feature::ProposalChecks);
-            meant = wanted
+        let mut previewed_rules = rules.clone();
+        if let Some(proposed_rules) = proposed_rules {
+            self.check_rules(&proposed_rules)?;
+            let has_proposal_checks = self.state.has_feature(Feature::ProposalChecks);
+            previewed_rules = proposed_rules
                 .rules
                 .iter()
-                .map(|rule| rule.to_stored_form(has_checks))
+                .map(|rule| rule.to_stored_form(has_proposal_checks))
                 .collect();
         }
         self.read_storage(move |state| {
@@ -160,7 +160,7 @@ impl Proposals {
                 programs: automated_writers(state, &namespace)?,
                 outlook: Some(RulesPreview::for_namespace(
                     &namespace,
-                    &meant,
+                    &previewed_rules,
                     &state.access_directory(),
                 )),
             })
@@ -174,19 +174,25 @@ impl Proposals {
     }
 
     /// Whether a client can change configs without an approval in an emergency.
-    pub fn can_bypass_approval(&self, who: &Identity) -> bool {
-        matches!(who, Identity::User(name) if self.state.access_directory().has_role(name, EMERGENCY_ROLE))
+    pub fn can_bypass_approval(&self, identity: &Identity) -> bool {
+        matches!(identity, Identity::User(name) if self.state.access_directory().has_role(name, EMERGENCY_ROLE))
     }
 }
 
-/// A rotation shows the configs that it would change now, as far as the caller may read them.
-fn as_visible(state: &Reader, access: &Access, caller: &Caller, mut proposal: Proposal) -> Proposal {
+/// For a proposed rotation, lists only the affected configs that the caller may read. Returns other proposals
+/// unchanged.
+fn with_visible_configs(
+    state: &Reader,
+    access: &Access,
+    caller: &Caller,
+    mut proposal: Proposal,
+) -> Proposal {
     if let Some(rotation) = &proposal.rotation {
         if proposal.ensure_open_at_revision(None).is_ok() {
             proposal.configs = state.rotation_changes(rotation);
         }
-        proposal.configs.retain(|it| {
-            check_change_permissions(access, caller, std::slice::from_ref(it), Action::Read).is_ok()
+        proposal.configs.retain(|change| {
+            check_change_permissions(access, caller, std::slice::from_ref(change), Action::Read).is_ok()
         });
     }
     proposal
@@ -196,22 +202,23 @@ fn as_visible(state: &Reader, access: &Access, caller: &Caller, mut proposal: Pr
 /// if the audit log does not reach back that far, or if the account is newer than the proposal, because its name may
 /// have belonged to another user.
 fn is_changed_by_others(state: &Reader, proposal: &Proposal, user: &str) -> ReadResult<bool> {
-    let is_newer = state
+    let is_account_newer = state
         .access_directory()
         .user(user)
         .is_some_and(|user| user.created > proposal.id);
-    if proposal.revision == proposal.id || is_newer {
+    if proposal.revision == proposal.id || is_account_newer {
         return Ok(proposal.revision != proposal.id);
     }
     let mut is_changed = true;
-    let mut rows = 0;
+    let mut scanned_rows = 0;
     state.for_each_audit_row(None, |_, record| {
-        rows += 1;
-        let is_about_it = Record::parse_proposal_id(&record.target).is_some_and(|(id, _)| id == proposal.id);
+        scanned_rows += 1;
+        let is_about_proposal =
+            Record::parse_proposal_id(&record.target).is_some_and(|(id, _)| id == proposal.id);
         match &*record.action {
-            "proposal.open" if is_about_it => is_changed = false,
-            "proposal.change" | "proposal.schedule" if is_about_it && record.user != user => {}
-            _ if rows < SCANNED_ROWS_MAX => return ControlFlow::Continue(()),
+            "proposal.open" if is_about_proposal => is_changed = false,
+            "proposal.change" | "proposal.schedule" if is_about_proposal && record.user != user => {}
+            _ if scanned_rows < SCANNED_ROWS_MAX => return ControlFlow::Continue(()),
             _ => {}
         }
         ControlFlow::Break(())
@@ -224,20 +231,22 @@ fn is_changed_by_others(state: &Reader, proposal: &Proposal, user: &str) -> Read
 fn automated_writers(state: &Reader, namespace: &NamespaceId) -> ReadResult<BTreeMap<String, u64>> {
     let directory = state.access_directory();
     let since_ms = clock::wall_ms() - LOOKBACK_MS;
-    let begin = format!("{}:", namespace.as_public_str());
-    let mut found = BTreeMap::new();
-    let mut rows = 0;
+    let target_prefix = format!("{}:", namespace.as_public_str());
+    let mut changes_by_writer = BTreeMap::new();
+    let mut scanned_rows = 0;
     state.for_each_audit_row(None, |_, record| {
-        rows += 1;
-        if record.at_ms < since_ms || rows > SCANNED_ROWS_MAX {
+        scanned_rows += 1;
+        if record.at_ms < since_ms || scanned_rows > SCANNED_ROWS_MAX {
             return ControlFlow::Break(());
         }
-        let is_config = record.action.starts_with("config.") && record.target.starts_with(&begin);
+        let is_config = record.action.starts_with("config.") && record.target.starts_with(&target_prefix);
         if is_config && directory.user(&record.user).is_none() {
             let name = Some(record.user).filter(|user| !user.is_empty());
-            *found.entry(name.unwrap_or(record.address)).or_default() += 1;
+            *changes_by_writer
+                .entry(name.unwrap_or(record.address))
+                .or_default() += 1;
         }
         ControlFlow::Continue(())
     })?;
-    Ok(found)
+    Ok(changes_by_writer)
 }

@@ -1,5 +1,5 @@
-//! Finds the [base](domain::config::gray_base) of a gray version. It is derived from the history for versions that
-//! were started below feature level 7.
+//! Finds the [base](domain::config::gray_base) of a gray version: the stable content that its author started from. Gray
+//! versions that were started below feature level 7 store no base, so it is derived from the config history.
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ pub struct GrayBase {
     md5: Option<String>,
     /// Whether the gray version can be promoted without reverting a stable change.
     is_current: bool,
-    /// The content of a base that is not current, if the history still has it.
+    /// The content of the base, if the stable version has changed since and the history still contains it.
     content: Option<String>,
 }
 
@@ -66,8 +66,8 @@ impl Releases {
         read: impl FnOnce(&Reader) -> std::result::Result<T, ReadError> + Send + 'static,
     ) -> Result<T> {
         let state = Arc::clone(&self.state);
-        let finished = tokio::task::spawn_blocking(move || read(&state)).await;
-        finished
+        let task_result = tokio::task::spawn_blocking(move || read(&state)).await;
+        task_result
             .map_err(|error| Error::Internal(error.to_string()))?
             .map_err(table_read_error)
     }
@@ -92,7 +92,8 @@ pub(crate) fn history_rows<'a>(
     })
 }
 
-/// Follows the stable version back to the request that started the gray release which was running at `as_of`.
+/// Derives the base of the gray release that was running at the history row `as_of`. Reads the history backward to find
+/// the stable content at the time when that gray release was requested.
 fn derive_base(
     state: &Reader,
     key: &ConfigKey,
@@ -108,11 +109,11 @@ fn derive_base(
         }
         let is_creation = row.operation == Operation::Insert;
         if row.version == VersionSelector::Formal {
-            // Other rows have the version from before their change.
+            // The row of an update or a deletion contains the content from before that change.
             base = if is_creation { stable_md5(None) } else { row.md5 };
             continue;
         }
-        // An undo resumes a gray release, which keeps its earlier base.
+        // A gray version that an undo has recreated keeps its original base, so that row is not the start.
         let is_start = is_creation && row.version.gray_name() == gray_name && !row.message.contains("undo: ");
         if is_start && row.id <= as_of && start_index.is_none() {
             start_index = Some(request_index(state, &row)?);
@@ -123,13 +124,13 @@ fn derive_base(
 
 /// The log index at which a change was requested. For a proposal, that is long before it took effect.
 fn request_index(state: &Reader, row: &ConfigHistoryRow) -> std::result::Result<u64, ReadError> {
-    let is_recorded =
+    let matches_row =
         |change: &ProposedChange| change.gray_name == row.version.gray_name() && change.key() == row.key;
-    let is_source = |proposal: &Proposal| {
+    let published_row = |proposal: &Proposal| {
         proposal.phase == ProposalStatus::Published
             && proposal.ended_ms == row.at_ms
-            && proposal.configs.iter().any(is_recorded)
+            && proposal.configs.iter().any(matches_row)
     };
-    let proposal = state.proposals()?.into_iter().find(is_source);
+    let proposal = state.proposals()?.into_iter().find(published_row);
     Ok(proposal.map_or(row.id.log_index(), |proposal| proposal.id))
 }

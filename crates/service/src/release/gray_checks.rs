@@ -1,7 +1,8 @@
-//! Keeps a release from taking a stable change away through a gray version, whichever route it came from.
+//! Checks that publishing or promoting a gray version does not revert a newer change of the stable version. The checks
+//! apply to releases from every API.
 //!
-//! The checks here produce the error messages. They also add preconditions, with which the state repeats them when the
-//! release takes effect.
+//! These checks produce the error messages. They also add preconditions to the release, so that the state machine
+//! detects a concurrent change.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -45,9 +46,9 @@ impl GrayPublish<'_> {
 impl Releases {
     /// Whether [`Releases::check_gray_steps`] must run. This is the only overhead for a config without gray versions.
     pub(super) fn involves_gray_versions(&self, release: &Release) -> bool {
-        let is_involved =
+        let involves_gray_version =
             |step: &BatchStep| step.gray_name().is_some() || !self.state.gray_versions(step.key()).is_empty();
-        !release.is_rotation && release.steps.iter().any(is_involved)
+        !release.is_rotation && release.steps.iter().any(involves_gray_version)
     }
 
     pub(super) async fn check_gray_steps(
@@ -59,14 +60,14 @@ impl Releases {
         let is_copy = release.is_copy || caller.identity == Identity::RegistrySync;
         let is_proposal = caller.release_options.proposal.is_some();
         let is_single = matches!(release.entry_kind, ReleaseEntryKind::Single);
-        // A proposal reports this with its other warnings.
+        // A proposal computes these warnings itself, in `Reader::proposal_warnings`.
         if !is_copy && !is_proposal {
             let changes: Vec<_> = release
                 .steps
                 .iter()
                 .map(ProposedChange::from_batch_step)
                 .collect();
-            warnings.extend(self.state.hidden_change_warnings(&changes));
+            warnings.extend(self.state.gray_override_warnings(&changes));
         }
         if !is_copy && !release.is_undo {
             self.check_promotions(&mut release.steps).await?;
@@ -92,9 +93,9 @@ impl Releases {
             if release.is_undo {
                 warnings.extend(undo_warnings(&gray));
             } else if !is_copy {
-                // Nacos tools know nothing of bases, so they could not resolve a refusal.
+                // Nacos tools cannot set the base of a gray version, so they get a warning instead of an error.
                 let is_nacos_route = is_single && rule.kind != RuleKind::Percent;
-                self.check_claimed_base(caller, &gray).await?;
+                self.check_requested_base(caller, &gray).await?;
                 warnings.extend(self.check_expansion(&gray, is_nacos_route).await?);
             }
 
@@ -114,13 +115,14 @@ impl Releases {
         Ok(())
     }
 
-    /// Checks each step that makes the content of a gray version stable while the release ends that version.
+    /// Rejects the promotion of a gray version whose base is outdated. A promotion publishes the gray content as the
+    /// stable version, and removes the gray version in the same release.
     async fn check_promotions(&self, steps: &mut [BatchStep]) -> Result<()> {
         let removals = steps.iter().filter(|step| step.removes_gray_version());
-        let ended: Vec<_> = removals
+        let ended_grays: Vec<_> = removals
             .filter_map(|step| self.state.gray_version(step.key(), step.gray_name()?))
             .collect();
-        for gray in ended {
+        for gray in ended_grays {
             let is_promotion = |step: &&mut BatchStep| {
                 step.gray_name().is_none()
                     && *step.key() == gray.key
@@ -144,20 +146,20 @@ impl Releases {
         Ok(())
     }
 
-    /// A base that the request names must be the current stable version.
-    async fn check_claimed_base(&self, caller: &Caller, gray: &GrayPublish<'_>) -> Result<()> {
+    /// If the request sets the base of the gray version, checks that it is the current stable version.
+    async fn check_requested_base(&self, caller: &Caller, gray: &GrayPublish<'_>) -> Result<()> {
         let config = config_display_name(&gray.publish.key);
-        let BaseUpdate::Set(claimed) = gray.publish.gray_base else {
-            return self.check_revised_start(caller, gray).await;
+        let BaseUpdate::Set(requested_base) = gray.publish.gray_base else {
+            return self.check_revised_gray_proposal(caller, gray).await;
         };
-        if claimed != gray.stable {
+        if requested_base != gray.stable {
             return Err(Error::Conflict(format!(
                 "{config}: the base is not the current stable version; somebody has changed it meanwhile; nothing was changed"
             )));
         }
         if let Some(running) = &gray.running
             && !self.state.has_feature(Feature::GrayBases)
-            && self.gray_base(running).await? != claimed
+            && self.gray_base(running).await? != requested_base
         {
             return Err(Error::Invalid(format!(
                 "{config}: a new base needs feature level 7; stop the gray release, and start it again with the merged content"
@@ -166,8 +168,9 @@ impl Releases {
         Ok(())
     }
 
-    /// Revising a proposed start must not move its base to a newer stable version.
-    async fn check_revised_start(&self, caller: &Caller, gray: &GrayPublish<'_>) -> Result<()> {
+    /// Rejects the revision of a proposal that starts a gray release, if the stable version has changed since the
+    /// proposal was opened. The gray content may be missing that change.
+    async fn check_revised_gray_proposal(&self, caller: &Caller, gray: &GrayPublish<'_>) -> Result<()> {
         let revised = caller
             .release_options
             .proposal
@@ -191,7 +194,8 @@ impl Releases {
         Ok(())
     }
 
-    /// Checks an update that keeps the base. Returns a warning if it cannot be refused.
+    /// Rejects adding clients to a gray version whose base is outdated. Returns only a warning if the base is unknown,
+    /// or if the request uses a Nacos API.
     async fn check_expansion(&self, gray: &GrayPublish<'_>, is_nacos_route: bool) -> Result<Option<String>> {
         let Some(running) = &gray.running else {
             return Ok(None);
@@ -248,7 +252,8 @@ fn new_stable_versions(steps: &[BatchStep]) -> HashMap<ConfigKey, Md5> {
     stable_steps.map(|step| (step.key().clone(), md5(step))).collect()
 }
 
-/// An undo is never refused for its base, because the user has chosen exactly that version.
+/// Returns the warnings for a gray version that an undo restores. An outdated base is not an error here, because the
+/// user has chosen exactly that version.
 fn undo_warnings(gray: &GrayPublish<'_>) -> Vec<String> {
     let mut warnings = Vec::new();
     if gray.running.is_none() {

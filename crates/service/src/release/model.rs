@@ -39,8 +39,8 @@ pub(crate) enum References {
 
 impl ValidatedPublish {
     /// Attaches the config's history from another registry.
-    pub(crate) fn with_history(mut self, earlier: Vec<ImportedChange>) -> ValidatedPublish {
-        self.publish.imported_history = earlier;
+    pub(crate) fn with_history(mut self, history: Vec<ImportedChange>) -> ValidatedPublish {
+        self.publish.imported_history = history;
         self
     }
 
@@ -117,10 +117,13 @@ impl From<Removal> for Release {
 }
 
 impl From<AiResourceWrite> for Release {
-    fn from(put: AiResourceWrite) -> Release {
+    fn from(resource_write: AiResourceWrite) -> Release {
         Release {
-            subject: Some((put.key.namespace.clone(), put.key.name.to_string())),
-            entry_kind: ReleaseEntryKind::Resource(Box::new(put)),
+            subject: Some((
+                resource_write.key.namespace.clone(),
+                resource_write.key.name.to_string(),
+            )),
+            entry_kind: ReleaseEntryKind::Resource(Box::new(resource_write)),
             ..Release::default()
         }
     }
@@ -140,8 +143,9 @@ impl Release {
     }
 
     /// Removes configs that were selected from a list. A config that has been deleted and recreated since is kept.
-    pub(crate) fn from_selected_removals(chosen: impl Iterator<Item = (Removal, ConfigId)>) -> Release {
-        let steps = chosen.map(|(removal, id)| (BatchStep::remove(removal, BatchStepPrecondition::Any), id));
+    pub(crate) fn from_selected_removals(selected: impl Iterator<Item = (Removal, ConfigId)>) -> Release {
+        let steps =
+            selected.map(|(removal, id)| (BatchStep::remove(removal, BatchStepPrecondition::Any), id));
         let (steps, ids) = steps.unzip();
         Release {
             steps,
@@ -178,7 +182,7 @@ impl Release {
     }
 
     /// Keeps a gray version although the release deletes its stable version.
-    pub(crate) fn keep(&mut self, gray: &SelectedVersion, authorship: Authorship) {
+    pub(crate) fn keep_gray_version(&mut self, gray: &SelectedVersion, authorship: Authorship) {
         self.references.insert(self.steps.len(), References::Planned);
         let secrets = PinRequest::for_pins(gray.pins(), |_, _| PinnedVersion::Current);
         self.steps.push(BatchStep::republish(gray, secrets, authorship));
@@ -200,18 +204,18 @@ impl Release {
     /// Splits a large release into parts that fit one log entry each.
     pub(crate) fn into_parts(self) -> Vec<Release> {
         let mut parts = Vec::<Release>::new();
-        let mut bytes = 0;
+        let mut part_bytes = 0;
         for (position, step) in self.steps.into_iter().enumerate() {
-            let size = match &step.change {
+            let step_bytes = match &step.change {
                 BatchStepOperation::Publish(publish) => publish.content.len(),
                 BatchStepOperation::Remove(_) => 0,
             };
-            bytes += size;
+            part_bytes += step_bytes;
             if parts
                 .last()
-                .is_none_or(|part| part.steps.len() >= BATCH_STEPS_MAX || bytes > PART_BYTES_MAX)
+                .is_none_or(|part| part.steps.len() >= BATCH_STEPS_MAX || part_bytes > PART_BYTES_MAX)
             {
-                bytes = size;
+                part_bytes = step_bytes;
                 parts.push(Release {
                     is_copy: self.is_copy,
                     subject: self.subject.clone(),
@@ -257,7 +261,7 @@ impl Release {
     /// Converts the release into a command for the Raft log.
     pub(super) fn into_command(mut self) -> Command {
         match self.entry_kind {
-            ReleaseEntryKind::Resource(put) => Command::Resource(put),
+            ReleaseEntryKind::Resource(resource_write) => Command::Resource(resource_write),
             ReleaseEntryKind::Batch => Command::ConfigBatch(self.steps),
             ReleaseEntryKind::Single => match self.steps.pop().map(|step| step.change) {
                 Some(BatchStepOperation::Publish(publish)) => Command::ConfigPut(publish),
@@ -265,11 +269,11 @@ impl Release {
                 None => Command::ConfigBatch(Vec::new()),
             },
             ReleaseEntryKind::RemoveByIds(ids) => {
-                let first = self.steps.first_mut().map(|step| step.authorship_mut().clone());
+                let first_authorship = self.steps.first_mut().map(|step| step.authorship_mut().clone());
                 let keys = self.steps.iter().map(|step| step.key().clone());
                 Command::ConfigRemoveBatch {
                     configs: keys.zip(ids).collect(),
-                    authorship: first.unwrap_or_default(),
+                    authorship: first_authorship.unwrap_or_default(),
                 }
             }
         }

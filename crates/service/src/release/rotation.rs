@@ -22,54 +22,62 @@ impl Releases {
         rotation: &Rotation,
         mut authorship: Authorship,
     ) -> Result<ReleaseResult> {
-        let id = rotation.secret();
+        let secret_id = rotation.secret();
         let options = &caller.release_options;
-        SecretAccess(&self.access).check_write_permission(caller, &id)?;
-        self.log.check_namespace_writable(caller, &id.namespace)?;
+        SecretAccess(&self.access).check_write_permission(caller, &secret_id)?;
+        self.log.check_namespace_writable(caller, &secret_id.namespace)?;
         self.resolver
-            .check_any_member_has_key(&id, Some(rotation.version))
+            .check_any_member_has_key(&secret_id, Some(rotation.version))
             .await?;
         let reason = attach_reason(caller, &mut Release::default())?;
         self.check_rotation(rotation)?;
         let steps = self.state.rotation_steps(rotation, &authorship);
         if !self.state.has_feature(Feature::RotationIntents) || steps.len() > VERSIONS_PER_ENTRY_MAX {
-            return self.rotate_by_copies(caller, rotation, &authorship).await;
+            return self.rotate_by_republishing(caller, rotation, &authorship).await;
         }
-        let mut released = ReleaseResult {
+        let mut result = ReleaseResult {
             is_dry_run: options.is_dry_run,
             ..ReleaseResult::default()
         };
-        if let Some(proposing) = options.proposal {
+        if let Some(proposal_options) = options.proposal {
             let edit = ProposalEdit {
                 rotation: Some(rotation.clone()),
-                ..to_proposal_edit(proposing, reason, Release::default())
+                ..to_proposal_edit(proposal_options, reason, Release::default())
             };
-            self.propose(caller, edit, &mut released).await?;
+            self.propose(caller, edit, &mut result).await?;
         } else if options.is_dry_run {
-            // The contents are not part of the log entry, so only the approval rules can reject it.
+            // The log entry of a rotation contains no config content, so only an approval rule can reject it. A dry run
+            // of one protected config is enough to detect that.
             let rules = self.state.approval_rules();
-            let protected = steps
+            let protected_step = steps
                 .into_iter()
-                .find(|it| rules.required_approvals(it.key()) > 0);
+                .find(|step| rules.required_approvals(step.key()) > 0);
             self.commit(
                 caller,
                 RejectionContext::default(),
-                Command::ConfigBatch(Vec::from_iter(protected)),
+                Command::ConfigBatch(Vec::from_iter(protected_step)),
             )
             .await?;
         } else {
             authorship.message.clone_from(&options.reason);
-            let command = Command::Secret(Box::new((id, SecretEdit::Release(rotation.clone(), authorship))));
+            let command = Command::Secret(Box::new((
+                secret_id,
+                SecretEdit::Release(rotation.clone(), authorship),
+            )));
             let blocked_before = self.resolver.blocked_rotations();
-            released.release = self.commit(caller, RejectionContext::default(), command).await?;
+            result.release = self.commit(caller, RejectionContext::default(), command).await?;
             let blocked = self.resolver.blocked_rotations().into_iter();
-            released.warnings.extend(
-                blocked.filter(|it| !blocked_before.contains(it)).map(|it| {
-                    format!("the rotation scheduled as proposal {it} is now outdated; withdraw it")
-                }),
+            result.warnings.extend(
+                blocked
+                    .filter(|proposal_id| !blocked_before.contains(proposal_id))
+                    .map(|proposal_id| {
+                        format!(
+                            "the rotation scheduled as proposal {proposal_id} is now outdated; withdraw it"
+                        )
+                    }),
             );
         }
-        Ok(released)
+        Ok(result)
     }
 
     fn check_rotation(&self, rotation: &Rotation) -> Result<()> {
@@ -80,30 +88,33 @@ impl Releases {
 
     /// Republishes the configs, including those that start to use the secret in the meantime. This is needed below
     /// feature level 6, and for more configs than one log entry can change.
-    async fn rotate_by_copies(
+    async fn rotate_by_republishing(
         &self,
         caller: &Caller,
         rotation: &Rotation,
         authorship: &Authorship,
     ) -> Result<ReleaseResult> {
         let options = &caller.release_options;
-        let mut released = ReleaseResult::default();
-        let is_final = options.is_dry_run || options.proposal.is_some() || rotation.replaces.is_some();
+        let mut result = ReleaseResult::default();
+        let is_single_attempt =
+            options.is_dry_run || options.proposal.is_some() || rotation.replaces.is_some();
         for _ in 0..ATTEMPTS_MAX {
             self.check_rotation(rotation)?;
             let mut steps = self.state.rotation_steps(rotation, authorship);
-            for step in steps.iter_mut().filter(|_| !is_final) {
+            for step in steps.iter_mut().filter(|_| !is_single_attempt) {
                 if let BatchStepOperation::Publish(publish) = &mut step.change {
                     // A concurrent newer rotation must not be overwritten.
                     publish
                         .secrets
                         .iter_mut()
-                        .filter(|it| it.name == rotation.name)
-                        .for_each(|it| it.version = PinnedVersion::AtLeast(rotation.version));
+                        .filter(|request| request.name == rotation.name)
+                        .for_each(|request| request.version = PinnedVersion::AtLeast(rotation.version));
                 }
             }
-            let references = (0..steps.len()).map(|at| (at, References::Planned)).collect();
-            let is_last = is_final || steps.is_empty();
+            let references = (0..steps.len())
+                .map(|position| (position, References::Planned))
+                .collect();
+            let is_last_attempt = is_single_attempt || steps.is_empty();
             let release = Release {
                 steps,
                 references,
@@ -111,13 +122,14 @@ impl Releases {
                 ..Release::default()
             };
             match Box::pin(self.execute_parts(caller, release.into_parts_for(options))).await {
-                Err(Error::Conflict(_)) if !is_last => {}
-                part => released.merge(part?),
+                Err(Error::Conflict(_)) if !is_last_attempt => {}
+                part => result.merge(part?),
             }
-            // Other warnings are about the stored content, which the caller may not be allowed to read.
-            released.warnings.retain(|_| options.proposal.is_some());
-            if is_last {
-                return Ok(released);
+            // Keep warnings only for a proposal. The warnings of a direct release describe config content, which the
+            // caller may not be allowed to read.
+            result.warnings.retain(|_| options.proposal.is_some());
+            if is_last_attempt {
+                return Ok(result);
             }
         }
         Err(Error::Conflict(format!(

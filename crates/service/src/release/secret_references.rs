@@ -61,7 +61,7 @@ impl Releases {
                         .await?;
                 }
                 if caller.identity != Identity::RegistrySync && !release.is_rotation {
-                    warnings.extend(removed_references(publish, &stored));
+                    warnings.extend(removed_references_warning(publish, &stored));
                     warnings.extend(self.check_new_references(caller, publish, &stored).await?);
                 }
                 if !caller.release_options.is_forced && may_expose_secret_to_new_listeners(publish, &stored) {
@@ -99,22 +99,22 @@ impl Releases {
         };
         let was_literal = !is_required && had_pins == Some(false);
         let namespace = publish.key.namespace_id();
-        let resolves = is_required
+        let resolves_references = is_required
             || had_pins == Some(true)
             || stored.uses_secrets()
             || self.state.secrets().in_namespace(&namespace).next().is_some();
-        let changes_only_attributes =
-            current.is_some_and(|now| publish.attributes(Some(now.attributes())) != *now.attributes());
-        let literal = |reason: &dyn std::fmt::Display| {
+        let changes_only_attributes = current
+            .is_some_and(|version| publish.attributes(Some(version.attributes())) != *version.attributes());
+        let literal_text_warning = |reason: &dyn std::fmt::Display| {
             format!(
                 "{}: references to secrets stay literal text: {reason}",
                 config_display_name(&publish.key)
             )
         };
-        if !resolves || (was_literal && changes_only_attributes) {
+        if !resolves_references || (was_literal && changes_only_attributes) {
             warnings.extend(
-                (!resolves && self.state.has_secrets())
-                    .then(|| literal(&format!("namespace {namespace} has no secrets"))),
+                (!resolves_references && self.state.has_secrets())
+                    .then(|| literal_text_warning(&format!("namespace {namespace} has no secrets"))),
             );
             return Ok(Vec::new());
         }
@@ -122,7 +122,7 @@ impl Releases {
             // Content whose references were literal text can always be published again, because applications may
             // resolve such references on their own.
             Err(error) if was_literal => {
-                warnings.push(literal(&error));
+                warnings.push(literal_text_warning(&error));
                 Ok(Vec::new())
             }
             Err(Error::Invalid(reason)) => Err(Error::Invalid(format!(
@@ -155,7 +155,8 @@ impl Releases {
         Ok(requests)
     }
 
-    /// Whether a publish restores exactly the version that the caller has replaced or deleted last, with its reference.
+    /// Whether the publish reverts the caller's own latest change of this config version, and the restored version
+    /// referred to the requested secret. Such a publish needs no permission for the secret.
     async fn restores_own_removal(
         &self,
         caller: &Caller,
@@ -173,14 +174,15 @@ impl Releases {
             .map_err(|error| Error::Internal(error.to_string()))?
             .map_err(table_read_error)?
             .items;
-        let newest = rows
+        let newest_row = rows
             .iter()
-            .find(|it| it.version.gray_name() == publish.version.gray_name());
+            .find(|row| row.version.gray_name() == publish.version.gray_name());
         Ok(request.version == PinnedVersion::CurrentOrReleased
             && !caller.user().is_empty()
-            && newest.is_some_and(|it| {
-                (&*it.user, &it.content, &it.version) == (caller.user(), &publish.content, &publish.version)
-                    && it.attributes.secret_versions.get(&request.name).is_some()
+            && newest_row.is_some_and(|row| {
+                (&*row.user, &row.content, &row.version)
+                    == (caller.user(), &publish.content, &publish.version)
+                    && row.attributes.secret_versions.get(&request.name).is_some()
             }))
     }
 
@@ -197,7 +199,9 @@ impl Releases {
             return Ok(());
         }
         self.log.require_feature(Feature::Secrets, "secrets")?;
-        if reference::find_all(&publish.content).any(|it| it.escape != Escape::None) {
+        if reference::find_all(&publish.content)
+            .any(|secret_reference| secret_reference.escape != Escape::None)
+        {
             self.log
                 .require_feature(Feature::SecretEscapes, "escapes in references")?;
         }
@@ -217,21 +221,21 @@ impl Releases {
             .iter()
             .filter(|request| request.version != PinnedVersion::Current)
         {
-            let id = SecretId::new(&namespace, &request.name);
-            if let Err(denied) = SecretAccess(&self.access).check_write_permission(caller, &id)
+            let secret_id = SecretId::new(&namespace, &request.name);
+            if let Err(denied) = SecretAccess(&self.access).check_write_permission(caller, &secret_id)
                 && !self.restores_own_removal(caller, publish, request).await?
             {
                 return Err(denied);
             }
             if caller.identity != Identity::RegistrySync {
                 self.resolver
-                    .check_any_member_has_key(&id, request.version.number())
+                    .check_any_member_has_key(&secret_id, request.version.number())
                     .await?;
             }
-            if secrets.get(&id).is_none() {
+            if secrets.get(&secret_id).is_none() {
                 return Err(Error::Invalid(format!(
                     "secret {} does not exist in namespace {namespace}; create it with `rnacos secret set`",
-                    id.name
+                    secret_id.name
                 )));
             }
         }
@@ -248,20 +252,22 @@ impl Releases {
         let secrets = self.state.secrets();
         let namespace = publish.key.namespace_id();
         check_resolved_size(&publish.content, |name| {
-            let id = SecretId::new(&namespace, name);
+            let secret_id = SecretId::new(&namespace, name);
             let access = SecretAccess(&self.access);
             // Assume the maximum size: the actual size would reveal the length of the secret's value to a caller
             // without permission.
-            if !access.may_read(&caller.identity, &id) && access.check_write_permission(caller, &id).is_err()
+            if !access.may_read(&caller.identity, &secret_id)
+                && access.check_write_permission(caller, &secret_id).is_err()
             {
                 return VALUE_BYTES_MAX;
             }
-            let exact = requests
+            let requested_version = requests
                 .iter()
                 .find(|request| request.name == name)
                 .and_then(|request| request.version.number());
-            let number = exact.or_else(|| stored.iter().find_map(|version| version.pins().get(name)));
-            let secret = secrets.get(&id);
+            let number =
+                requested_version.or_else(|| stored.iter().find_map(|version| version.pins().get(name)));
+            let secret = secrets.get(&secret_id);
             let version = secret.and_then(|secret| secret.version(number.unwrap_or(secret.released)));
             version.map_or(0, |version| version.value.plaintext_len())
         })
@@ -282,10 +288,10 @@ impl Releases {
             .chain(publish.secrets.iter().map(|request| request.name.as_str()))
             .collect();
         for name in names {
-            let id = SecretId::new(&publish.key.namespace_id(), name);
-            let may_read = SecretAccess(&self.access).may_read(&caller.identity, &id);
+            let secret_id = SecretId::new(&publish.key.namespace_id(), name);
+            let may_read = SecretAccess(&self.access).may_read(&caller.identity, &secret_id);
             for version in secrets
-                .get(&id)
+                .get(&secret_id)
                 .filter(|_| may_read)
                 .iter()
                 .flat_map(|secret| &secret.versions)
@@ -293,20 +299,27 @@ impl Releases {
                 let is_pinned = versions
                     .iter()
                     .any(|config| config.pins().get(name) == Some(version.number));
-                let value = match self.resolver.decrypt(&id, &version.value) {
+                let value = match self.resolver.decrypt(&secret_id, &version.value) {
                     // The encryption key of an old secret version may have been retired.
                     Err(_) if !is_pinned => continue,
                     value => value?,
                 };
                 let is_added = |escape: Escape| {
-                    let mut served = Vec::new();
-                    escape.append(&value, &mut served);
-                    // A weak value such as `postgres` can also be a harmless part of the stored content, or of a reference.
-                    let count = |content: &[u8]| {
-                        memmem::find_iter(&reference::replace(content, |_| Some(b"\0")), &served).count()
+                    let mut escaped_value = Vec::new();
+                    escape.append(&value, &mut escaped_value);
+                    // A weak value such as `postgres` can also be a harmless part of the stored content, or of a
+                    // reference.
+                    let count_occurrences = |content: &[u8]| {
+                        memmem::find_iter(&reference::replace(content, |_| Some(b"\0")), &escaped_value)
+                            .count()
                     };
-                    let allowed = versions.iter().filter(|config| config.pins().get(name).is_some());
-                    count(&publish.content) > allowed.map(|config| count(config.content())).max().unwrap_or(0)
+                    let versions_using_secret =
+                        versions.iter().filter(|config| config.pins().get(name).is_some());
+                    count_occurrences(&publish.content)
+                        > versions_using_secret
+                            .map(|config| count_occurrences(config.content()))
+                            .max()
+                            .unwrap_or(0)
                 };
                 if Escape::ALL.into_iter().any(is_added) {
                     return Err(Error::Invalid(format!(
@@ -336,15 +349,17 @@ fn may_expose_secret_to_new_listeners(publish: &Publish, stored: &StoredConfigVe
     publish.secrets.iter().any(is_new)
 }
 
-/// A warning if a publish drops references, as a rollback to a version with a revoked password does.
-fn removed_references(publish: &Publish, stored: &StoredConfigVersions) -> Option<String> {
-    let old = stored
+/// Returns a warning if the publish removes references to secrets. A rollback to content with a hard-coded password
+/// does that, for example.
+fn removed_references_warning(publish: &Publish, stored: &StoredConfigVersions) -> Option<String> {
+    let replaced_version = stored
         .iter()
-        .find(|it| it.gray_name() == publish.version.gray_name())?;
+        .find(|version| version.gray_name() == publish.version.gray_name())?;
     let names = Vec::from_iter(
-        old.pins()
+        replaced_version
+            .pins()
             .names()
-            .filter(|name| publish.secrets.iter().all(|it| it.name != *name)),
+            .filter(|name| publish.secrets.iter().all(|request| request.name != *name)),
     )
     .join(", ");
     (!names.is_empty()).then(|| {

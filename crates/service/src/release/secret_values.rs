@@ -1,5 +1,5 @@
-//! Warns if applications would not read exactly the value of a secret. `domain::syntax::place` explains why this reveals
-//! no value.
+//! Warns if an application's config parser would change or reject the value of a secret. `domain::syntax::place`
+//! explains why the warnings do not reveal the value.
 
 use std::collections::BTreeSet;
 
@@ -16,8 +16,8 @@ use domain::syntax::{Format, Mode};
 use engine::error::{Error, Result};
 
 impl Releases {
-    /// Judges the released and the pending values of each reference that a publish adds or moves, if the caller may set
-    /// the secret.
+    /// For each secret reference that a publish adds or moves, checks that a parser would read the secret's released
+    /// and pending values unchanged. Skips secrets that the caller may not write. Returns the warnings.
     pub(super) async fn check_new_references(
         &self,
         caller: &Caller,
@@ -31,46 +31,45 @@ impl Releases {
         else {
             return Ok(Vec::new());
         };
-        let mut places = find_places(key, publish.kind, &publish.content).await?;
-        for old in stored
+        let mut places = find_reference_places(key, publish.kind, &publish.content).await?;
+        for stored_version in stored
             .iter()
-            .filter(|it| !it.pins().is_empty() && it.attributes().kind == publish.kind)
+            .filter(|version| !version.pins().is_empty() && version.attributes().kind == publish.kind)
         {
-            places = &places - &find_places(key, publish.kind, old.content()).await?;
+            places = &places - &find_reference_places(key, publish.kind, stored_version.content()).await?;
         }
         let secrets = self.state.secrets();
-        let mode = self
+        let syntax_mode = self
             .syntax
             .rules(&key.namespace_id())?
             .mode_for_data_id(key.data_id());
         for (name, place) in places {
-            let id = SecretId::new(&key.namespace_id(), &name);
+            let secret_id = SecretId::new(&key.namespace_id(), &name);
             let may_write = SecretAccess(&self.access)
-                .check_write_permission(caller, &id)
+                .check_write_permission(caller, &secret_id)
                 .is_ok();
-            let Some(secret) = secrets.get(&id).filter(|_| may_write) else {
+            let Some(secret) = secrets.get(&secret_id).filter(|_| may_write) else {
                 continue;
             };
-            for version in secret
-                .versions
-                .iter()
-                .filter(|it| it.number == secret.released || it.number > secret.released.max(secret.reverted))
-            {
-                let Ok(value) = self.resolver.decrypt(&id, &version.value) else {
+            for version in secret.versions.iter().filter(|version| {
+                version.number == secret.released || version.number > secret.released.max(secret.reverted)
+            }) {
+                let Ok(value) = self.resolver.decrypt(&secret_id, &version.value) else {
                     warnings.insert(format!(
                         "this node cannot decrypt secret {name}, so its value was not checked"
                     ));
                     continue;
                 };
                 let fidelity = place.judge(format, &String::from_utf8_lossy(&value));
-                let warning = describe(fidelity, &config_display_name(key), format, &name);
-                // Like any syntax error, this does not block a rollback.
-                if (fidelity, mode, version.number) == (Fidelity::Invalid, Mode::Refuse, secret.released)
+                let warning = value_warning(fidelity, &config_display_name(key), format, &name);
+                // A rollback to content from the history only gets a warning, as for any other syntax error.
+                if (fidelity, syntax_mode, version.number)
+                    == (Fidelity::Invalid, Mode::Refuse, secret.released)
                     && self
                         .syntax
                         .attributes_in_history(publish)
                         .await?
-                        .is_none_or(|it| it.secret_versions.is_empty())
+                        .is_none_or(|attributes| attributes.secret_versions.is_empty())
                 {
                     return Err(Error::Invalid(warning.unwrap_or_default()));
                 }
@@ -80,50 +79,58 @@ impl Releases {
         Ok(Vec::from_iter(warnings))
     }
 
-    /// Judges a value of a secret in a config that uses it. Returns a warning, if any.
-    pub(crate) async fn judge_value(
+    /// Returns a warning if a parser would change or reject this secret value in the given config version.
+    pub(crate) async fn check_secret_value_in_config(
         &self,
         caller: &Caller,
         name: &str,
         value: &str,
-        user: &SelectedVersion,
+        config_version: &SelectedVersion,
     ) -> Result<Option<String>> {
-        let key = user.key();
-        let kind = user.attributes().kind;
+        let key = config_version.key();
+        let kind = config_version.attributes().kind;
         let Some(format) = Format::for_config(kind, key.data_id()) else {
             return Ok(None);
         };
-        let places = find_places(key, kind, user.content()).await?;
-        let config = self.visible_name(caller, key);
+        let places = find_reference_places(key, kind, config_version.content()).await?;
+        let config_name = self.config_name_for_caller(caller, key);
         Ok(places
             .iter()
-            .filter(|it| it.0 == name)
-            .find_map(|(_, place)| describe(place.judge(format, value), &config, format, name)))
+            .filter(|(secret_name, _)| secret_name == name)
+            .find_map(|(_, place)| value_warning(place.judge(format, value), &config_name, format, name)))
     }
 
-    /// Judges the value to which an undo returns. Its configs may have changed since it was last used.
-    pub(crate) async fn judge_stored_value(
+    /// Checks the secret value that an undo restores against each config that uses the secret, and returns the
+    /// warnings. The configs may have changed since that value was last used.
+    pub(crate) async fn check_restored_secret_value(
         &self,
         caller: &Caller,
         rotation: &Rotation,
     ) -> Result<Vec<String>> {
-        let id = rotation.secret();
+        let secret_id = rotation.secret();
         let secrets = self.state.secrets();
         let mut warnings = Vec::new();
-        let version = secrets.get(&id).and_then(|it| it.version(rotation.version));
-        if let Some(Ok(value)) = version.map(|it| self.resolver.decrypt(&id, &it.value)) {
-            for user in self.state.versions_using_secret(&id) {
+        let version = secrets
+            .get(&secret_id)
+            .and_then(|secret| secret.version(rotation.version));
+        if let Some(Ok(value)) = version.map(|version| self.resolver.decrypt(&secret_id, &version.value)) {
+            for config_version in self.state.versions_using_secret(&secret_id) {
                 warnings.extend(
-                    self.judge_value(caller, &id.name, &String::from_utf8_lossy(&value), &user)
-                        .await?,
+                    self.check_secret_value_in_config(
+                        caller,
+                        &secret_id.name,
+                        &String::from_utf8_lossy(&value),
+                        &config_version,
+                    )
+                    .await?,
                 );
             }
         }
         Ok(warnings)
     }
 
-    /// The name of a config in a message for the owner of a secret.
-    pub(crate) fn visible_name(&self, caller: &Caller, key: &ConfigKey) -> String {
+    /// Returns the name of a config for a message, or a placeholder if the caller may not read the config.
+    pub(crate) fn config_name_for_caller(&self, caller: &Caller, key: &ConfigKey) -> String {
         let may_read = self
             .check_permission(caller, Resource::config(key), Action::Read)
             .is_ok();
@@ -135,7 +142,7 @@ impl Releases {
     }
 }
 
-async fn find_places(
+async fn find_reference_places(
     key: &ConfigKey,
     kind: ConfigType,
     content: &bytes::Bytes,
@@ -144,22 +151,22 @@ async fn find_places(
     let content = content.clone();
     crate::syntax::run_parser(move || {
         format
-            .map(|it| place::find_all(it, &String::from_utf8_lossy(&content)))
+            .map(|format| place::find_all(format, &String::from_utf8_lossy(&content)))
             .unwrap_or_default()
     })
     .await
 }
 
-fn describe(fidelity: Fidelity, config: &str, format: Format, name: &str) -> Option<String> {
-    let safe = place::safe_reference(format, name);
+fn value_warning(fidelity: Fidelity, config_name: &str, format: Format, name: &str) -> Option<String> {
+    let safe_reference = place::safe_reference(format, name);
     let format = format.as_str();
     match fidelity {
         Fidelity::Exact => None,
         Fidelity::Changed => Some(format!(
-            "{config}: a {format} parser would change the value of secret {name}; refer to it as {safe}"
+            "{config_name}: a {format} parser would change the value of secret {name}; refer to it as {safe_reference}"
         )),
         Fidelity::Invalid => Some(format!(
-            "{config}: the value of secret {name} is not valid {format} in this place; refer to it as {safe}"
+            "{config_name}: the value of secret {name} is not valid {format} in this place; refer to it as {safe_reference}"
         )),
     }
 }

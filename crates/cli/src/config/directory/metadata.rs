@@ -52,22 +52,25 @@ impl MetadataFile {
         attributes: &client::Attributes,
     ) -> Vec<&'static str> {
         let path = format!("{group}/{data_id}");
-        let plain = Attributes {
+        let default_attributes = Attributes {
             kind: ConfigType::from_file_name(data_id),
             ..Attributes::default()
         };
         let attributes = attributes.to_stored_attributes(data_id);
-        let before = self.configs.get(&path).map_or(&plain, |about| &about.attributes);
+        let before = self
+            .configs
+            .get(&path)
+            .map_or(&default_attributes, |descriptor| &descriptor.attributes);
         let differences = client::Attributes::from(&attributes).differing_attribute_names(&before.into());
-        if attributes == plain {
+        if attributes == default_attributes {
             self.configs.remove(&path);
         } else if !differences.is_empty() || attributes.secret_versions != before.secret_versions {
-            let about = ConfigDescriptor {
+            let descriptor = ConfigDescriptor {
                 group: group.to_owned(),
                 data_id: data_id.to_owned(),
                 attributes,
             };
-            self.configs.insert(path, about);
+            self.configs.insert(path, descriptor);
         }
         differences
     }

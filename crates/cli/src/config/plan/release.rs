@@ -23,36 +23,39 @@ struct ReleaseBatch<'a> {
 
 /// Returns the last batch, or a new one if a change of this size does not fit in it.
 fn current_or_new_batch<'p, 'a>(
-    parts: &'p mut Vec<ReleaseBatch<'a>>,
+    batches: &'p mut Vec<ReleaseBatch<'a>>,
     bytes: usize,
 ) -> &'p mut ReleaseBatch<'a> {
-    let has_room = |part: &ReleaseBatch<'_>| {
-        part.published.len() + part.deleted.len() < BATCH_CONFIGS_MAX
-            && part.bytes + bytes <= BATCH_CONTENT_BYTES_MAX
+    let has_capacity = |batch: &ReleaseBatch<'_>| {
+        batch.published.len() + batch.deleted.len() < BATCH_CONFIGS_MAX
+            && batch.bytes + bytes <= BATCH_CONTENT_BYTES_MAX
     };
-    if !parts.last().is_some_and(has_room) {
-        parts.push(ReleaseBatch::default());
+    if !batches.last().is_some_and(has_capacity) {
+        batches.push(ReleaseBatch::default());
     }
-    let last = parts.len() - 1;
-    parts[last].bytes += bytes;
-    &mut parts[last]
+    let last = batches.len() - 1;
+    batches[last].bytes += bytes;
+    &mut batches[last]
 }
 
 impl PublishPlan {
     /// Splits the plan into batches. Deletions come last, because a new config may replace a deleted one.
     fn batches(&self) -> Vec<ReleaseBatch<'_>> {
-        let mut parts = Vec::new();
-        let new = self.new.iter().map(|it| (it, None));
-        let changed = self.changed.iter().map(|it| (&it.desired, Some(&it.current)));
-        for one in new.chain(changed) {
-            current_or_new_batch(&mut parts, one.0.content.len())
+        let mut batches = Vec::new();
+        let new = self.new.iter().map(|desired| (desired, None));
+        let changed = self
+            .changed
+            .iter()
+            .map(|change| (&change.desired, Some(&change.current)));
+        for (desired, current) in new.chain(changed) {
+            current_or_new_batch(&mut batches, desired.content.len())
                 .published
-                .push(one);
+                .push((desired, current));
         }
-        for one in &self.deleted {
-            current_or_new_batch(&mut parts, 0).deleted.push(one);
+        for config in &self.deleted {
+            current_or_new_batch(&mut batches, 0).deleted.push(config);
         }
-        parts
+        batches
     }
 
     /// Number of batches in which clients receive the changes.
@@ -67,36 +70,39 @@ impl PublishPlan {
         context: &mut Context,
         namespace: &str,
         message: &str,
-        route: &ReleaseOptions,
+        options: &ReleaseOptions,
     ) -> Result<Option<ReleaseResult>, Failure> {
-        let parts = self.batches();
-        if route.becomes_proposal() && parts.len() > 1 {
+        let batches = self.batches();
+        if options.becomes_proposal() && batches.len() > 1 {
             return Err(Failure::Failed(format!(
                 "nothing was changed: a proposal is limited to {BATCH_CONFIGS_MAX} configs and {} MiB; propose fewer \
                  configs at a time",
                 BATCH_CONTENT_BYTES_MAX >> 20
             )));
         }
-        let mut route = route.clone();
-        let mut all = ReleaseResult::default();
-        all.is_dry_run = route.is_dry_run && !parts.is_empty();
-        for (position, part) in parts.iter().enumerate() {
-            let is_alone = parts.len() == 1;
-            let mut released = match part.send(context, namespace, message, &route, is_alone).await {
+        let mut options = options.clone();
+        let mut combined_result = ReleaseResult::default();
+        combined_result.is_dry_run = options.is_dry_run && !batches.is_empty();
+        for (position, batch) in batches.iter().enumerate() {
+            let is_only_batch = batches.len() == 1;
+            let mut released = match batch
+                .send(context, namespace, message, &options, is_only_batch)
+                .await
+            {
                 Ok(Some(released)) => released,
                 Ok(None) if position == 0 => return Ok(None),
                 Ok(None) => {
                     return Err(partial_publish_error(
                         position,
-                        parts.len(),
+                        batches.len(),
                         "the server accepted the first batch of config changes but now reports that it does not \
                          support batch publishing",
                     ));
                 }
-                Err(error) if position > 0 && !route.is_dry_run => {
-                    return Err(partial_publish_error(position, parts.len(), &error.to_string()));
+                Err(error) if position > 0 && !options.is_dry_run => {
+                    return Err(partial_publish_error(position, batches.len(), &error.to_string()));
                 }
-                Err(error @ ClientError::Unreachable(_)) if is_alone && !route.is_dry_run => {
+                Err(error @ ClientError::Unreachable(_)) if is_only_batch && !options.is_dry_run => {
                     return Err(Failure::Failed(format!(
                         "{error}. Either all changes were applied or none; it is safe to run the command again"
                     )));
@@ -104,18 +110,18 @@ impl PublishPlan {
                 Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
                 Err(error) => return Err(Failure::Failed(format!("nothing was changed: {error}"))),
             };
-            all.warnings.append(&mut released.warnings);
-            all.release = released.release;
-            all.proposal = released.proposal;
-            route.part_of = released.release;
+            combined_result.warnings.append(&mut released.warnings);
+            combined_result.release = released.release;
+            combined_result.proposal = released.proposal;
+            options.part_of = released.release;
         }
-        Ok(Some(all))
+        Ok(Some(combined_result))
     }
 }
 
-fn partial_publish_error(created: usize, parts: usize, reason: &str) -> Failure {
+fn partial_publish_error(written_count: usize, batch_count: usize, reason: &str) -> Failure {
     Failure::Failed(format!(
-        "wrote only {created} of {parts} batches; it is safe to run the command again: {reason}"
+        "wrote only {written_count} of {batch_count} batches; it is safe to run the command again: {reason}"
     ))
 }
 
@@ -125,44 +131,46 @@ impl ReleaseBatch<'_> {
         context: &mut Context,
         namespace: &str,
         message: &str,
-        route: &ReleaseOptions,
-        is_alone: bool,
+        options: &ReleaseOptions,
+        is_only_batch: bool,
     ) -> client::Result<Option<ReleaseResult>> {
-        let mut ready: Vec<(&DesiredConfig, Option<Config>, Attributes)> = Vec::new();
-        for (one, there) in &self.published {
-            let found = prepare_publish(context, namespace, one, *there).await;
-            let (known, attributes) = found.map_err(|error| with_config_name(&one.name(), error))?;
-            ready.push((one, known, attributes));
+        let mut prepared: Vec<(&DesiredConfig, Option<Config>, Attributes)> = Vec::new();
+        for (config, listed) in &self.published {
+            let result = prepare_publish(context, namespace, config, *listed).await;
+            let (current, attributes) = result.map_err(|error| with_config_name(&config.name(), error))?;
+            prepared.push((config, current, attributes));
         }
-        let published = ready.iter().map(|(one, known, attributes)| {
-            let condition = match known {
+        let published = prepared.iter().map(|(config, current, attributes)| {
+            let condition = match current {
                 None => Condition::Absent,
-                Some(known) => Condition::Md5(&known.md5),
+                Some(current) => Condition::Md5(&current.md5),
             };
             let new = NewConfig {
-                content: &one.content,
+                content: &config.content,
                 attributes,
                 message,
                 condition,
             };
-            ConfigChange::publish(&one.group, &one.data_id, new)
+            ConfigChange::publish(&config.group, &config.data_id, new)
         });
         let deleted = self.deleted.iter();
-        let deleted = deleted.map(|one| ConfigChange::delete(&one.group, &one.data_id, one.md5()));
+        let deleted =
+            deleted.map(|config| ConfigChange::delete(&config.group, &config.data_id, config.md5()));
         let changes: Vec<_> = published.chain(deleted).collect();
         let released = context
             .client
-            .publish_release(namespace, &changes, message, route)
+            .publish_release(namespace, &changes, message, options)
             .await?;
-        if released.is_some() || *route != ReleaseOptions::default() || !is_alone || changes.len() < 2 {
+        if released.is_some() || *options != ReleaseOptions::default() || !is_only_batch || changes.len() < 2
+        {
             return Ok(released);
         }
         // rnacos 0.3 has no release API, but can change several configs atomically.
-        let is_done = context
+        let is_applied = context
             .client
             .change_atomically(namespace, &changes, message)
             .await?;
-        Ok(is_done.then(ReleaseResult::default))
+        Ok(is_applied.then(ReleaseResult::default))
     }
 }
 

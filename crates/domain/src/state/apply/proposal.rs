@@ -31,6 +31,14 @@ pub(super) enum ApprovalRequirement {
     Missing,
 }
 
+/// The changes that a revision gives to a proposal. Other edits have none.
+struct RevisedChanges {
+    configs: Vec<ProposedChange>,
+    /// The encoded row for the table of proposal contents.
+    contents: Bytes,
+    rotation: Option<Rotation>,
+}
+
 impl Rules {
     /// Whether a command would change an object that is protected by an approval rule.
     pub fn command_requires_approval(&self, command: &Command) -> bool {
@@ -41,12 +49,15 @@ impl Rules {
                 configs.iter().any(|(key, _)| self.required_approvals(key) > 0)
             }
             Command::ConfigBatch(steps) => steps.iter().any(|step| self.required_approvals(step.key()) > 0),
-            Command::Resource(put) => self.required_approvals_for_resource(&put.key) > 0,
+            Command::Resource(resource_write) => {
+                self.required_approvals_for_resource(&resource_write.key) > 0
+            }
             Command::NamespaceDelete(id) => self.namespace_requires_approval(id),
             Command::Proposal(edit) => match &edit.edit {
-                Edit::SetRules(wanted) => {
-                    !self.is_at_least_as_strict(&NamespaceId::new(&wanted.namespace_id), &wanted.rules)
-                }
+                Edit::SetRules(proposed_rules) => !self.is_at_least_as_strict(
+                    &NamespaceId::new(&proposed_rules.namespace_id),
+                    &proposed_rules.rules,
+                ),
                 _ => false,
             },
             _ => false,
@@ -92,31 +103,27 @@ impl State {
     }
 
     /// Queries users and permissions, including changes made by the log entries being applied.
-    fn with_user_directory<Answer>(
-        &self,
-        pending: &PendingChanges,
-        question: impl FnOnce(&Directory) -> Answer,
-    ) -> Answer {
+    fn with_user_directory<T>(&self, pending: &PendingChanges, query: impl FnOnce(&Directory) -> T) -> T {
         match &pending.access {
-            Some(access) => question(access),
-            None => question(&self.reader.access_directory()),
+            Some(access) => query(access),
+            None => query(&self.reader.access_directory()),
         }
     }
 
     /// Queries users and permissions for the checks of a proposal, including changes made by the log entries being
     /// applied.
-    fn with_approval_context<Answer>(
+    fn with_approval_context<T>(
         &self,
         pending: &PendingChanges,
         now_ms: i64,
-        question: impl FnOnce(ApprovalContext<'_>) -> Answer,
-    ) -> Answer {
-        let has_ids = Feature::ProposalChecks.is_enabled_at_level(self.level);
+        query: impl FnOnce(ApprovalContext<'_>) -> T,
+    ) -> T {
+        let has_account_ids = Feature::ProposalChecks.is_enabled_at_level(self.level);
         self.with_user_directory(pending, |directory| {
-            question(ApprovalContext {
+            query(ApprovalContext {
                 directory,
                 now_ms,
-                has_ids,
+                has_account_ids,
             })
         })
     }
@@ -128,25 +135,26 @@ impl State {
         author: &Author,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
-        let (created, account) = self.with_approval_context(pending, author.now_ms, |people| {
-            let user = people.directory.user(&author.user);
-            (user.map(|user| user.created), people.account_id(&author.user))
+        let (created, account) = self.with_approval_context(pending, author.now_ms, |context| {
+            let user = context.directory.user(&author.user);
+            (user.map(|user| user.created), context.account_id(&author.user))
         });
-        let login = pending.read(rows::CREDENTIAL_CHANGE_INDEXES, author.user.clone().into_bytes())?;
-        let who = Actor {
+        let credential_change_row =
+            pending.read(rows::CREDENTIAL_CHANGE_INDEXES, author.user.clone().into_bytes())?;
+        let actor = Actor {
             name: &author.user,
             account,
             address: &author.address,
             is_person: author.author_type == AuthorType::Person && created.is_some(),
             since: created
-                .max(login.map(rows::read_credential_change_index))
+                .max(credential_change_row.map(rows::read_credential_change_index))
                 .unwrap_or_default(),
             now_ms: author.now_ms,
         };
         let mut configs = self.reader.proposed_changes(&edit);
         if Feature::ProposalChecks.is_enabled_at_level(self.level) && edit.resource.is_none() {
-            for one in &mut configs {
-                one.old_attributes = self.attributes_md5(pending, one);
+            for change in &mut configs {
+                change.old_attributes = self.attributes_md5(pending, change);
             }
         }
         let ProposalEdit {
@@ -155,28 +163,40 @@ impl State {
             resource,
             rotation,
         } = edit;
-        let texts = rows::encode_contents(&steps, resource.as_deref());
+        let contents = rows::encode_contents(&steps, resource.as_deref());
         let Edit::Open {
             reason, rules, time, ..
         } = edit
         else {
             return match edit {
-                Edit::SetRules(wanted) => self.set_rules(pending, &wanted),
-                edit => self.update_existing_proposal(pending, edit, (configs, texts, rotation), who, index),
+                Edit::SetRules(proposed_rules) => self.set_rules(pending, &proposed_rules),
+                edit => self.update_existing_proposal(
+                    pending,
+                    edit,
+                    RevisedChanges {
+                        configs,
+                        contents,
+                        rotation,
+                    },
+                    actor,
+                    index,
+                ),
             };
         };
-        if let Err(rejection) = self.proposals.check_open_proposal_limit(who.name, account) {
+        if let Err(rejection) = self.proposals.check_open_proposal_limit(actor.name, account) {
             return Ok(Outcome::ProposalRefused(rejection));
         }
-        let mut proposal = Proposal::open(index.0, reason, configs, who);
-        if let Some(wanted) = &rules {
-            let present = self.rules.for_namespace(&NamespaceId::new(&wanted.namespace_id));
-            proposal.old_rules = present.to_vec();
+        let mut proposal = Proposal::open(index.0, reason, configs, actor);
+        if let Some(proposed_rules) = &rules {
+            let current_rules = self
+                .rules
+                .for_namespace(&NamespaceId::new(&proposed_rules.namespace_id));
+            proposal.old_rules = current_rules.to_vec();
         }
         proposal.rules = rules;
         proposal.rotation = rotation;
-        proposal.revise(index.0, time, who);
-        pending.write(rows::PROPOSAL_CONTENTS, rows::key(proposal.id), Some(texts))?;
+        proposal.revise(index.0, time, actor);
+        pending.write(rows::PROPOSAL_CONTENTS, rows::key(proposal.id), Some(contents))?;
         self.write_proposal(pending, &proposal)?;
         Ok(Outcome::ProposalDone(proposal.id))
     }
@@ -203,8 +223,12 @@ impl State {
         &mut self,
         pending: &mut PendingChanges,
         edit: Edit,
-        (configs, texts, rotation): (Vec<ProposedChange>, Bytes, Option<Rotation>),
-        who: Actor<'_>,
+        RevisedChanges {
+            configs,
+            contents,
+            rotation,
+        }: RevisedChanges,
+        actor: Actor<'_>,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
         let id = edit.target_id_and_revision().0.unwrap_or_default();
@@ -213,13 +237,13 @@ impl State {
         };
         let due_ms = proposal.scheduled_time_ms();
         let was_open = proposal.phase == ProposalStatus::Open;
-        let has_texts = !configs.is_empty();
+        let has_contents = !configs.is_empty();
         // Save the scheduled changes before the edit, because later proposals are based on them. Revising a proposal
         // requires only read permission, so a revision must not affect those later proposals.
-        let timed_configs = proposal.scheduled_contents().to_vec();
-        let changed = match edit {
+        let scheduled_changes = proposal.scheduled_contents().to_vec();
+        let edit_result = match edit {
             Edit::Publish { revision, is_due, .. } => {
-                match self.publish_proposal(pending, &mut proposal, revision, is_due, who, index)? {
+                match self.publish_proposal(pending, &mut proposal, revision, is_due, actor, index)? {
                     Some(rejected) => return Ok(rejected),
                     None => Ok(()),
                 }
@@ -228,7 +252,9 @@ impl State {
                 self.drop_proposal_contents(pending, id)?;
                 return Ok(Outcome::ProposalDone(id));
             }
-            Edit::Revise { .. } if !has_texts || proposal.rules.is_some() => Err(ProposalError::Superseded),
+            Edit::Revise { .. } if !has_contents || proposal.rules.is_some() => {
+                Err(ProposalError::Superseded)
+            }
             Edit::Revise {
                 revision,
                 reason,
@@ -238,30 +264,30 @@ impl State {
                 proposal.reason = reason;
                 proposal.configs = configs;
                 proposal.rotation = rotation;
-                proposal.add_editor(who);
-                proposal.revise(index.0, time, who);
+                proposal.add_editor(actor);
+                proposal.revise(index.0, time, actor);
             }),
             Edit::Approve { revision, .. } => {
-                let may_write = self.with_approval_context(pending, who.now_ms, |people| {
-                    proposal.has_publish_permission(who.name, people)
+                let may_write = self.with_approval_context(pending, actor.now_ms, |context| {
+                    proposal.has_publish_permission(actor.name, context)
                 });
                 proposal
                     .ensure_open_at_revision(Some(revision))
-                    .and_then(|()| proposal.approve(who, may_write))
+                    .and_then(|()| proposal.approve(actor, may_write))
             }
-            edit => apply_proposal_edit(&mut proposal, edit, who, index),
+            edit => apply_proposal_edit(&mut proposal, edit, actor, index),
         };
-        if let Err(rejection) = changed {
+        if let Err(rejection) = edit_result {
             return Ok(Outcome::ProposalRefused(rejection));
         }
-        if has_texts {
-            pending.write(rows::PROPOSAL_CONTENTS, rows::key(id), Some(texts))?;
+        if has_contents {
+            pending.write(rows::PROPOSAL_CONTENTS, rows::key(id), Some(contents))?;
         }
         self.store_proposal(pending, &mut proposal, was_open)?;
         if let Some(due_ms) = due_ms.filter(|_| {
             Feature::ProposalChecks.is_enabled_at_level(self.level) && proposal.schedule.is_none()
         }) {
-            proposal.configs = timed_configs;
+            proposal.configs = scheduled_changes;
             self.rebase_later_proposals(pending, &proposal, due_ms)?;
         }
         Ok(Outcome::ProposalDone(id))
@@ -291,27 +317,27 @@ impl State {
         was_open: bool,
     ) -> Result<(), ApplyError> {
         let key = rows::key(proposal.id);
-        let has_checks = Feature::ProposalChecks.is_enabled_at_level(self.level);
+        let has_proposal_checks = Feature::ProposalChecks.is_enabled_at_level(self.level);
         if proposal.phase == ProposalStatus::Open {
             return self.write_proposal(pending, proposal);
         }
-        if has_checks && was_open {
-            let texts = pending.read(rows::PROPOSAL_CONTENTS, key.clone())?;
-            proposal.kept_bytes = texts.map_or(0, |texts| texts.len() as u64);
+        if has_proposal_checks && was_open {
+            let contents = pending.read(rows::PROPOSAL_CONTENTS, key.clone())?;
+            proposal.kept_bytes = contents.map_or(0, |contents| contents.len() as u64);
         }
         self.write_proposal(pending, proposal)?;
         if proposal.kept_bytes == 0 {
             pending.write(rows::PROPOSAL_CONTENTS, key, None)?;
         }
-        if let Some(surplus) = self.proposals.next_to_evict(proposal.id, has_checks) {
-            if has_checks {
-                pending.write(rows::PROPOSAL_CONTENTS, rows::key(surplus), None)?;
+        if let Some(evicted_id) = self.proposals.next_to_evict(proposal.id, has_proposal_checks) {
+            if has_proposal_checks {
+                pending.write(rows::PROPOSAL_CONTENTS, rows::key(evicted_id), None)?;
             }
-            self.proposals.remove(surplus);
-            pending.write(rows::PROPOSALS, rows::key(surplus), None)?;
+            self.proposals.remove(evicted_id);
+            pending.write(rows::PROPOSALS, rows::key(evicted_id), None)?;
         }
-        while let Some(surplus) = self.proposals.next_content_to_drop(proposal.id) {
-            self.drop_proposal_contents(pending, surplus)?;
+        while let Some(evicted_id) = self.proposals.next_content_to_drop(proposal.id) {
+            self.drop_proposal_contents(pending, evicted_id)?;
         }
         Ok(())
     }
@@ -335,8 +361,8 @@ impl State {
         earlier: &Proposal,
         due_ms: i64,
     ) -> Result<(), ApplyError> {
-        let timetable = self.proposals.scheduled_proposals().into_iter();
-        for (_, id) in timetable.filter(|later| *later > (due_ms, earlier.id)) {
+        let scheduled = self.proposals.scheduled_proposals().into_iter();
+        for (_, id) in scheduled.filter(|later| *later > (due_ms, earlier.id)) {
             let Some(mut later) = read_proposal(pending, id)? else {
                 continue;
             };
@@ -347,23 +373,23 @@ impl State {
             }
             let has_gray_bases = Feature::GrayBases.is_enabled_at_level(self.level);
             let original = later.clone();
-            for before in &earlier.configs {
-                for one in later
+            for earlier_change in &earlier.configs {
+                for change in later
                     .configs
                     .iter_mut()
-                    .filter(|one| one.depends_on_change(before))
-                    .filter(|one| !has_gray_bases || original.may_rebase(one, before))
+                    .filter(|change| change.depends_on_change(earlier_change))
+                    .filter(|change| !has_gray_bases || original.may_rebase(change, earlier_change))
                 {
-                    one.old_md5.clone_from(&before.new_md5);
+                    change.old_md5.clone_from(&earlier_change.new_md5);
                     if is_published {
-                        one.old_attributes = self.attributes_md5(pending, before);
-                    } else if one.old_attributes.is_empty()
+                        change.old_attributes = self.attributes_md5(pending, earlier_change);
+                    } else if change.old_attributes.is_empty()
                         && Feature::RotationIntents.is_enabled_at_level(self.level)
                     {
                         // An empty digest would match any config that is created with this content in the meantime.
-                        one.old_attributes = Md5([0; 16]).to_string();
+                        change.old_attributes = Md5([0; 16]).to_string();
                     }
-                    one.after = earlier.id;
+                    change.after = earlier.id;
                     is_changed = true;
                 }
             }
@@ -381,48 +407,58 @@ impl State {
         proposal: &mut Proposal,
         revision: u64,
         is_due: bool,
-        who: Actor<'_>,
+        actor: Actor<'_>,
         index: Index,
     ) -> Result<Option<Outcome>, ApplyError> {
-        let checked = proposal.ensure_open_at_revision(Some(revision));
-        if let Err(rejection) =
-            checked.and_then(|()| self.check_proposal_publishable(pending, proposal, is_due, who.now_ms))
+        let revision_check = proposal.ensure_open_at_revision(Some(revision));
+        if let Err(rejection) = revision_check
+            .and_then(|()| self.check_proposal_publishable(pending, proposal, is_due, actor.now_ms))
         {
             return Ok(Some(Outcome::ProposalRefused(rejection)));
         }
         let schedule = proposal.schedule.clone().filter(|_| is_due);
-        let by = schedule.map_or_else(|| who.name.to_owned(), |schedule| schedule.user);
-        let who = Actor { name: &by, ..who };
-        let texts = pending
+        let publisher = schedule.map_or_else(|| actor.name.to_owned(), |schedule| schedule.user);
+        let actor = Actor {
+            name: &publisher,
+            ..actor
+        };
+        let contents = pending
             .read(rows::PROPOSAL_CONTENTS, rows::key(proposal.id))?
             .unwrap_or_default();
         let outcome = match &proposal.rules {
-            Some(wanted) => self.set_rules(pending, wanted)?,
+            Some(proposed_rules) => self.set_rules(pending, proposed_rules)?,
             None if proposal.rotation.is_some() => {
-                self.publish_rotation(pending, proposal, is_due, who, index)?
+                self.publish_rotation(pending, proposal, is_due, actor, index)?
             }
             None if proposal.changes_ai_resource() => {
                 let author = Author {
-                    now_ms: who.now_ms,
-                    user: by.clone(),
-                    address: who.address.to_owned(),
+                    now_ms: actor.now_ms,
+                    user: publisher.clone(),
+                    address: actor.address.to_owned(),
                     reason: proposal.reason.clone(),
                     ..Author::default()
                 };
-                let put =
-                    super::resource::with_publish_time(pending, rows::read_resource(texts)?, who.now_ms)?;
-                let put = Command::Resource(Box::new(put));
+                let resource_write = super::resource::with_publish_time(
+                    pending,
+                    rows::read_resource(contents)?,
+                    actor.now_ms,
+                )?;
+                let resource_write = Command::Resource(Box::new(resource_write));
                 self.execute_and_audit(
                     pending,
-                    put,
+                    resource_write,
                     Some(author),
                     ApprovalRequirement::NotRequired,
                     index,
                 )?
             }
-            None => {
-                self.publish_proposed_configs(pending, proposal, rows::read_contents(texts)?, who, index)?
-            }
+            None => self.publish_proposed_configs(
+                pending,
+                proposal,
+                rows::read_contents(contents)?,
+                actor,
+                index,
+            )?,
         };
         if matches!(
             outcome,
@@ -430,7 +466,7 @@ impl State {
         ) {
             return Ok(Some(outcome));
         }
-        proposal.finish(ProposalStatus::Published, who);
+        proposal.finish(ProposalStatus::Published, actor);
         Ok(None)
     }
 
@@ -439,26 +475,26 @@ impl State {
         pending: &mut PendingChanges,
         proposal: &mut Proposal,
         is_due: bool,
-        who: Actor<'_>,
+        actor: Actor<'_>,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
         let (Some(rotation), false) = (
             proposal.rotation.clone(),
-            self.reader.is_rotation_outdated(proposal, who.now_ms)?,
+            self.reader.is_rotation_outdated(proposal, actor.now_ms)?,
         ) else {
             return Ok(Outcome::ProposalRefused(ProposalError::RotationOutdated));
         };
         let mut steps = self.reader.rotation_steps(&rotation, &Authorship::default());
         proposal.configs = steps.iter().map(ProposedChange::from_batch_step).collect();
         if is_due
-            && !self.with_approval_context(pending, who.now_ms, |it| {
-                proposal.is_scheduling_user_authorized(it)
+            && !self.with_approval_context(pending, actor.now_ms, |context| {
+                proposal.is_scheduling_user_authorized(context)
             })
         {
             return Ok(Outcome::ProposalRefused(ProposalError::NotAllowed));
         }
         for step in &mut steps {
-            add_proposal_details_to_step(step, proposal, who);
+            add_proposal_details_to_step(step, proposal, actor);
         }
         let outcome = self.apply_config_batch(pending, steps, index)?;
         if let Outcome::ConfigsChanged(_) = outcome {
@@ -476,7 +512,7 @@ impl State {
         pending: &mut PendingChanges,
         proposal: &Proposal,
         mut steps: Vec<BatchStep>,
-        who: Actor<'_>,
+        actor: Actor<'_>,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
         for (position, (step, proposed)) in (0..).zip(steps.iter_mut().zip(&proposal.configs)) {
@@ -504,7 +540,7 @@ impl State {
                 step.expected = Md5::from_hex(&proposed.old_md5)
                     .map_or(BatchStepPrecondition::Absent, BatchStepPrecondition::Content);
             }
-            add_proposal_details_to_step(step, proposal, who);
+            add_proposal_details_to_step(step, proposal, actor);
         }
         self.apply_config_batch(pending, steps, index)
     }
@@ -518,21 +554,23 @@ impl State {
         is_due: bool,
         now_ms: i64,
     ) -> Result<(), ProposalError> {
-        let are_rules_changed = |wanted: &ProposedRules| {
-            self.rules.for_namespace(&NamespaceId::new(&wanted.namespace_id)) != proposal.old_rules
+        let are_rules_changed = |proposed_rules: &ProposedRules| {
+            self.rules
+                .for_namespace(&NamespaceId::new(&proposed_rules.namespace_id))
+                != proposal.old_rules
         };
         // Reject a scheduled publish if the schedule has been cancelled, and a rule change if the rules have changed.
         if is_due && proposal.schedule.is_none() || proposal.rules.as_ref().is_some_and(are_rules_changed) {
             return Err(ProposalError::Superseded);
         }
-        self.with_approval_context(pending, now_ms, |people| {
+        self.with_approval_context(pending, now_ms, |context| {
             if !proposal
-                .current_approvals(&self.rules, people)
+                .current_approvals(&self.rules, context)
                 .meets_required_count()
             {
                 return Err(ProposalError::NotApproved);
             }
-            if is_due && !proposal.is_scheduling_user_authorized(people) {
+            if is_due && !proposal.is_scheduling_user_authorized(context) {
                 Err(ProposalError::NotAllowed)
             } else {
                 Ok(())
@@ -543,10 +581,10 @@ impl State {
     fn set_rules(
         &mut self,
         pending: &mut PendingChanges,
-        wanted: &ProposedRules,
+        proposed_rules: &ProposedRules,
     ) -> Result<Outcome, ApplyError> {
-        let namespace = NamespaceId::new(&wanted.namespace_id);
-        let stored = wanted
+        let namespace = NamespaceId::new(&proposed_rules.namespace_id);
+        let stored = proposed_rules
             .rules
             .iter()
             .map(|rule| rule.to_stored_form(Feature::AiProposals.is_enabled_at_level(self.level)));
@@ -559,14 +597,15 @@ impl State {
     }
 }
 
-/// A scheduled step by percent keeps the clients that an earlier step of its series has added.
+/// Merges the running percent rule into a scheduled gray step, so that the clients that an earlier step added keep the
+/// gray version.
 fn keep_selected_clients(step: &mut BatchStep, running: &GrayVersions) {
     if let BatchStepOperation::Publish(publish) = &mut step.change
         && let VersionSelector::Gray { name, rule } = &mut publish.version
         && let Some(current) = running.by_name(name).and_then(|gray| gray.rule.as_percent())
-        && let Some(both) = rule.as_percent().and_then(|proposed| proposed.union(&current))
+        && let Some(merged_rule) = rule.as_percent().and_then(|proposed| proposed.union(&current))
     {
-        rule.expression = both.to_string().into();
+        rule.expression = merged_rule.to_string().into();
     }
 }
 
@@ -629,23 +668,23 @@ pub(super) fn add_proposal_to_audit_row(
 fn apply_proposal_edit(
     proposal: &mut Proposal,
     edit: Edit,
-    who: Actor<'_>,
+    actor: Actor<'_>,
     index: Index,
 ) -> Result<(), ProposalError> {
     match edit {
         Edit::Schedule { revision, time, .. } => {
             proposal.ensure_open_at_revision(Some(revision))?;
-            proposal.revise(index.0, time, who);
+            proposal.revise(index.0, time, actor);
         }
         Edit::Reject { text, .. } => {
             proposal.ensure_open_at_revision(None)?;
-            proposal.reject(text, who);
+            proposal.reject(text, actor);
         }
         Edit::Withdraw { .. } => {
             proposal.ensure_open_at_revision(None)?;
-            proposal.finish(ProposalStatus::Withdrawn, who);
+            proposal.finish(ProposalStatus::Withdrawn, actor);
         }
-        Edit::Comment { text, .. } => proposal.add_comment(text, who)?,
+        Edit::Comment { text, .. } => proposal.add_comment(text, actor)?,
         Edit::Fail { revision, why, .. } => {
             proposal.ensure_open_at_revision(Some(revision))?;
             proposal.schedule = None;
@@ -653,7 +692,7 @@ fn apply_proposal_edit(
         }
         Edit::Close { revision, .. } => {
             proposal.ensure_open_at_revision(Some(revision))?;
-            proposal.close_as_outdated(who);
+            proposal.close_as_outdated(actor);
         }
         // The contents of an open proposal cannot be dropped.
         Edit::DropTexts { .. } => return Err(ProposalError::Superseded),
@@ -669,21 +708,21 @@ fn apply_proposal_edit(
 
 /// Annotates a batch step with the publish time and publisher, and with the reason, proposer and approvers of
 /// the proposal.
-fn add_proposal_details_to_step(step: &mut BatchStep, proposal: &Proposal, who: Actor<'_>) {
+fn add_proposal_details_to_step(step: &mut BatchStep, proposal: &Proposal, actor: Actor<'_>) {
     let authorship = step.authorship_mut();
-    authorship.now_ms = who.now_ms;
-    who.name.clone_into(&mut authorship.user);
-    who.address.clone_into(&mut authorship.ip);
+    authorship.now_ms = actor.now_ms;
+    actor.name.clone_into(&mut authorship.user);
+    actor.address.clone_into(&mut authorship.ip);
     let names = |names: &BTreeSet<String>| names.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
-    let proposed = proposal.editors.iter().any(|name| name != who.name);
-    let others = [
-        proposed.then(|| format!("proposed by {}", names(&proposal.editors))),
+    let has_other_editors = proposal.editors.iter().any(|name| name != actor.name);
+    let attributions = [
+        has_other_editors.then(|| format!("proposed by {}", names(&proposal.editors))),
         (!proposal.approvals.is_empty()).then(|| format!("approved by {}", names(&proposal.approvals))),
     ];
-    let others: Vec<_> = others.into_iter().flatten().collect();
-    let reason = match &*others {
+    let attributions: Vec<_> = attributions.into_iter().flatten().collect();
+    let reason = match &*attributions {
         [] => proposal.reason.clone(),
-        some => format!("{} ({})", proposal.reason, some.join(", ")),
+        attributions => format!("{} ({})", proposal.reason, attributions.join(", ")),
     };
     authorship.message = match &*authorship.message {
         "" => reason,

@@ -39,7 +39,7 @@ impl State {
         pending: &mut PendingChanges,
     ) -> Result<(), ApplyError> {
         for mut proposal in self.reader.proposals()? {
-            if let Some(rotation) = self.reader.copied_rotation(&proposal)? {
+            if let Some(rotation) = self.reader.legacy_rotation(&proposal)? {
                 proposal.rotation = Some(rotation);
                 self.write_proposal(pending, &proposal)?;
             }

@@ -26,11 +26,11 @@ impl Reader {
     /// # Errors
     /// See [`ReadError`].
     pub fn proposals(&self) -> Result<Vec<Proposal>, ReadError> {
-        let mut found = Vec::new();
+        let mut proposals = Vec::new();
         for row in self.tables()?.scan(rows::PROPOSALS, &[]) {
-            found.push(rows::read_proposal(row?.1)?);
+            proposals.push(rows::read_proposal(row?.1)?);
         }
-        self.check_not_reloading(found)
+        self.check_not_reloading(proposals)
     }
 
     /// Returns the proposal with this ID.
@@ -56,7 +56,7 @@ impl Reader {
         ApprovalContext {
             directory,
             now_ms,
-            has_ids: self.has_feature(Feature::ProposalChecks),
+            has_account_ids: self.has_feature(Feature::ProposalChecks),
         }
     }
 
@@ -65,8 +65,8 @@ impl Reader {
     /// # Errors
     /// See [`ReadError`].
     pub fn scheduled_proposals(&self) -> Result<Vec<Proposal>, ReadError> {
-        let timetable = self.proposal_index().scheduled_proposals().into_iter();
-        timetable
+        let scheduled = self.proposal_index().scheduled_proposals().into_iter();
+        scheduled
             .filter_map(|(_, id)| self.proposal(id).transpose())
             .collect()
     }
@@ -82,19 +82,19 @@ impl Reader {
     ) -> Result<Vec<ProposalView>, ReadError> {
         let rules = self.approval_rules();
         let directory = self.access_directory();
-        let timed = self.scheduled_proposals()?;
-        let show = |proposal: Proposal| -> Result<ProposalView, ReadError> {
+        let scheduled = self.scheduled_proposals()?;
+        let to_view = |proposal: Proposal| -> Result<ProposalView, ReadError> {
             // A finished proposal shows its recorded approvals, because rules and permissions may have changed since.
             let mut approvals = Approvals::for_finished_proposal(&proposal);
             let mut is_outdated = false;
             if proposal.phase == ProposalStatus::Open {
                 approvals = proposal.current_approvals(&rules, self.approval_context(&directory, now_ms));
                 is_outdated = self.is_rotation_outdated(&proposal, now_ms)?;
-                for one in proposal.configs.iter().filter(|_| proposal.rotation.is_none()) {
-                    is_outdated = is_outdated || self.is_change_outdated(&proposal, one, &timed)?;
+                for change in proposal.configs.iter().filter(|_| proposal.rotation.is_none()) {
+                    is_outdated = is_outdated || self.is_change_outdated(&proposal, change, &scheduled)?;
                 }
-                is_outdated |= proposal.rules.as_ref().is_some_and(|wanted| {
-                    rules.for_namespace(&NamespaceId::new(&wanted.namespace_id)) != proposal.old_rules
+                is_outdated |= proposal.rules.as_ref().is_some_and(|proposed_rules| {
+                    rules.for_namespace(&NamespaceId::new(&proposed_rules.namespace_id)) != proposal.old_rules
                 });
             }
             Ok(ProposalView {
@@ -105,7 +105,7 @@ impl Reader {
                 proposal,
             })
         };
-        proposals.into_iter().map(show).collect()
+        proposals.into_iter().map(to_view).collect()
     }
 
     /// Returns the cleanup edits, which close proposals that have stayed outdated and drop the contents of proposals
@@ -114,23 +114,27 @@ impl Reader {
     /// # Errors
     /// See [`ReadError`].
     pub fn proposal_cleanup_edits(&self, now_ms: i64) -> Result<Vec<Edit>, ReadError> {
-        let mut old = self.proposals()?;
-        old.retain(|one| {
-            one.opened_ms.max(one.revised_ms).max(one.ended_ms) < now_ms - PROPOSAL_RETENTION_MS
+        let mut expired = self.proposals()?;
+        expired.retain(|proposal| {
+            proposal.opened_ms.max(proposal.revised_ms).max(proposal.ended_ms)
+                < now_ms - PROPOSAL_RETENTION_MS
         });
-        let edits = self.proposal_views(old, now_ms)?.into_iter().filter_map(|shown| {
-            let Proposal {
-                id,
-                revision,
-                kept_bytes,
-                ..
-            } = shown.proposal;
-            if shown.is_outdated {
-                Some(Edit::Close { id, revision })
-            } else {
-                (kept_bytes > 0).then_some(Edit::DropTexts { id })
-            }
-        });
+        let edits = self
+            .proposal_views(expired, now_ms)?
+            .into_iter()
+            .filter_map(|view| {
+                let Proposal {
+                    id,
+                    revision,
+                    kept_bytes,
+                    ..
+                } = view.proposal;
+                if view.is_outdated {
+                    Some(Edit::Close { id, revision })
+                } else {
+                    (kept_bytes > 0).then_some(Edit::DropTexts { id })
+                }
+            });
         Ok(edits.collect())
     }
 
@@ -143,28 +147,28 @@ impl Reader {
     fn is_change_outdated(
         &self,
         proposal: &Proposal,
-        one: &ProposedChange,
-        timed: &[Proposal],
+        change: &ProposedChange,
+        scheduled: &[Proposal],
     ) -> Result<bool, ReadError> {
-        if let Some(key) = one.ai_resource_key() {
+        if let Some(key) = change.ai_resource_key() {
             let revision = self
                 .current_resource(&key)?
                 .map_or(0, |resource| resource.revision);
-            return Ok(one.resource_revision != Some(revision));
+            return Ok(change.resource_revision != Some(revision));
         }
-        if self.deletes_newer_gray_version(proposal, one)
-            || self.keeps_removed_reference(proposal, one)?
-            || self.is_gray_step_outdated(proposal, one)?
-            || self.refers_to_newer_secret(proposal, one)?
+        if self.deletes_newer_gray_version(proposal, change)
+            || self.keeps_removed_reference(proposal, change)?
+            || self.is_gray_step_outdated(proposal, change)?
+            || self.refers_to_newer_secret(proposal, change)?
         {
             return Ok(true);
         }
-        let live = self.current_version(one);
-        let is_awaited = |(_, before): (u64, &ProposedChange)| before.base_version_matches(live.as_ref());
-        Ok(!one.base_version_matches(live.as_ref())
+        let live = self.current_version(change);
+        let is_publishable = |(_, before): (u64, &ProposedChange)| before.base_version_matches(live.as_ref());
+        Ok(!change.base_version_matches(live.as_ref())
             && !self
-                .earlier_scheduled_changes(proposal, one, timed)
-                .any(is_awaited))
+                .earlier_scheduled_changes(proposal, change, scheduled)
+                .any(is_publishable))
     }
 
     fn refers_to_newer_secret(
@@ -207,45 +211,53 @@ impl Reader {
     pub(in crate::state) fn deletes_newer_gray_version(
         &self,
         proposal: &Proposal,
-        one: &ProposedChange,
+        change: &ProposedChange,
     ) -> bool {
-        let is_named = |name: &str| {
+        let is_in_proposal = |name: &str| {
             proposal
                 .configs
                 .iter()
-                .any(|it| it.gray_name == name && it.key() == one.key())
+                .any(|other| other.gray_name == name && other.key() == change.key())
         };
         let first_id = crate::state::first_id_for_log_index(raft::Index(proposal.id));
-        one.deletes_config()
+        change.deletes_config()
             && self.has_feature(Feature::GrayRemoval)
-            && (self.get(&one.key()).is_some() || self.has_feature(Feature::GrayOnlyRemoval))
-            && self
-                .gray_versions(&one.key())
-                .as_slice()
-                .iter()
-                .any(|it| (it.id.0 > first_id || it.modified_ms > proposal.opened_ms) && !is_named(&it.name))
+            && (self.get(&change.key()).is_some() || self.has_feature(Feature::GrayOnlyRemoval))
+            && self.gray_versions(&change.key()).as_slice().iter().any(|gray| {
+                (gray.id.0 > first_id || gray.modified_ms > proposal.opened_ms) && !is_in_proposal(&gray.name)
+            })
     }
 
     /// Whether a proposed change relies on a reference to a secret that the config no longer has.
-    fn keeps_removed_reference(&self, proposal: &Proposal, one: &ProposedChange) -> Result<bool, ReadError> {
-        let stored = self.all_versions(&one.key());
-        if one.secret_versions.names().all(|name| stored.pins_secret(name)) {
+    fn keeps_removed_reference(
+        &self,
+        proposal: &Proposal,
+        change: &ProposedChange,
+    ) -> Result<bool, ReadError> {
+        let stored = self.all_versions(&change.key());
+        if change
+            .secret_versions
+            .names()
+            .all(|name| stored.pins_secret(name))
+        {
             return Ok(false);
         }
         let steps = self.proposal_contents(proposal.id)?;
         let mut requests = steps
             .iter()
-            .filter(|it| *it.key() == one.key())
+            .filter(|step| *step.key() == change.key())
             .flat_map(BatchStep::pin_requests);
-        Ok(requests
-            .any(|it| it.version == crate::secret::PinnedVersion::Current && !stored.pins_secret(&it.name)))
+        Ok(requests.any(|request| {
+            request.version == crate::secret::PinnedVersion::Current && !stored.pins_secret(&request.name)
+        }))
     }
 
     /// The configs, prompt or skill that an edit proposes to change.
     pub fn proposed_changes(&self, edit: &ProposalEdit) -> Vec<ProposedChange> {
-        edit.rotation
-            .as_ref()
-            .map_or_else(|| edit.proposed_changes(), |it| self.rotation_changes(it))
+        edit.rotation.as_ref().map_or_else(
+            || edit.proposed_changes(),
+            |rotation| self.rotation_changes(rotation),
+        )
     }
 
     /// Returns the earlier scheduled changes that a change builds on, with their proposal IDs, earliest
@@ -253,22 +265,23 @@ impl Reader {
     fn earlier_scheduled_changes<'a>(
         &self,
         proposal: &'a Proposal,
-        one: &'a ProposedChange,
-        timed: &'a [Proposal],
+        change: &'a ProposedChange,
+        scheduled: &'a [Proposal],
     ) -> impl Iterator<Item = (u64, &'a ProposedChange)> + use<'a> {
-        let has_checks = self.has_feature(Feature::ProposalChecks) && proposal.rotation.is_none();
-        let before = timed
+        let can_build_on_others = self.has_feature(Feature::ProposalChecks) && proposal.rotation.is_none();
+        let earlier_proposals = scheduled
             .iter()
-            .filter(move |other| has_checks && other.is_scheduled_earlier(proposal));
-        let changes = before.flat_map(|other| {
+            .filter(move |other| can_build_on_others && other.is_scheduled_earlier(proposal));
+        let changes = earlier_proposals.flat_map(|other| {
             other
                 .scheduled_contents()
                 .iter()
-                .map(move |change| (other.id, change))
+                .map(move |earlier_change| (other.id, earlier_change))
         });
         let has_gray_bases = self.has_feature(Feature::GrayBases);
-        changes.filter(move |(_, change)| {
-            one.depends_on_change(change) && (!has_gray_bases || proposal.may_rebase(one, change))
+        changes.filter(move |(_, earlier_change)| {
+            change.depends_on_change(earlier_change)
+                && (!has_gray_bases || proposal.may_rebase(change, earlier_change))
         })
     }
 
@@ -283,15 +296,15 @@ impl Reader {
     /// See [`ReadError`].
     pub fn contents_for_review(&self, proposal: &Proposal) -> Result<Vec<ProposedContent>, ReadError> {
         if let Some(rotation) = &proposal.rotation {
-            let review = |one: &ProposedChange| {
+            let review = |change: &ProposedChange| {
                 let stored = self
-                    .all_versions(&one.key())
+                    .all_versions(&change.key())
                     .iter()
-                    .find(|it| it.gray_name() == one.gray_name)?;
+                    .find(|version| version.gray_name() == change.gray_name)?;
                 let step = rotation.step(&stored, &Default::default());
-                let live = self.current_version(one);
+                let live = self.current_version(change);
                 Some(ProposedContent::from_config_change(
-                    one,
+                    change,
                     step_publish_request(&step),
                     live.as_ref(),
                 ))
@@ -308,43 +321,46 @@ impl Reader {
             return self.resource_review_content(row, proposal).map(Vec::from_iter);
         }
         let steps = rows::read_contents(row)?;
-        let timed = self.scheduled_proposals()?;
-        let mut texts = Vec::new();
-        for (step, one) in steps.iter().zip(&proposal.configs) {
+        let scheduled = self.scheduled_proposals()?;
+        let mut contents = Vec::new();
+        for (step, change) in steps.iter().zip(&proposal.configs) {
             // Stop if the proposal was revised since it was read: permissions were checked only for the configs in
             // `proposal`.
-            if !ProposedChange::from_batch_step(step).has_same_target(one) {
+            if !ProposedChange::from_batch_step(step).has_same_target(change) {
                 break;
             }
-            let live = self.current_version(one);
-            let mut text =
-                ProposedContent::from_config_change(one, step_publish_request(step), live.as_ref());
-            text.is_outdated = self.is_change_outdated(proposal, one, &timed)?;
-            if live.is_none() && !one.gray_name.is_empty() {
-                text.stable = self.get(step.key()).map(|stable| lossy_text(&stable.content));
+            let live = self.current_version(change);
+            let mut proposed_content =
+                ProposedContent::from_config_change(change, step_publish_request(step), live.as_ref());
+            proposed_content.is_outdated = self.is_change_outdated(proposal, change, &scheduled)?;
+            if live.is_none() && !change.gray_name.is_empty() {
+                proposed_content.stable = self.get(step.key()).map(|stable| lossy_text(&stable.content));
             }
-            if let Some(md5) = Md5::from_hex(&one.old_md5) {
+            if let Some(md5) = Md5::from_hex(&change.old_md5) {
                 let base = match live.filter(|live| live.md5 == md5) {
                     // If only the attributes have changed, the proposal is outdated but the published content still
                     // equals its base version.
-                    Some(live) => Some(live.content).filter(|_| text.is_outdated),
+                    Some(live) => Some(live.content).filter(|_| proposed_content.is_outdated),
                     None => self.history_content(step.key(), md5)?,
                 };
-                text.base = base.map(|content| lossy_text(&content));
+                proposed_content.base = base.map(|content| lossy_text(&content));
             }
-            if let Some((id, _)) = self.earlier_scheduled_changes(proposal, one, &timed).last() {
+            if let Some((id, _)) = self
+                .earlier_scheduled_changes(proposal, change, &scheduled)
+                .last()
+            {
                 let steps = self.proposal_contents(id)?;
-                let same = steps
+                let earlier_step = steps
                     .iter()
-                    .rfind(|other| ProposedChange::from_batch_step(other).has_same_target(one));
-                let content = same
+                    .rfind(|other| ProposedChange::from_batch_step(other).has_same_target(change));
+                let content = earlier_step
                     .and_then(step_publish_request)
                     .map(|publish| lossy_text(&publish.content));
-                text.earlier = Some(EarlierScheduledChange { id, content });
+                proposed_content.earlier = Some(EarlierScheduledChange { id, content });
             }
-            texts.push(text);
+            contents.push(proposed_content);
         }
-        self.check_not_reloading(texts)
+        self.check_not_reloading(contents)
     }
 
     fn resource_review_content(
@@ -352,35 +368,39 @@ impl Reader {
         row: Bytes,
         proposal: &Proposal,
     ) -> Result<Option<ProposedContent>, ReadError> {
-        let put = rows::read_resource(row)?;
+        let resource_write = rows::read_resource(row)?;
         if !proposal
             .configs
             .iter()
-            .all(|one| ProposedChange::from_ai_resource_write(&put).has_same_target(one))
+            .all(|change| ProposedChange::from_ai_resource_write(&resource_write).has_same_target(change))
         {
             return Ok(None);
         }
-        let kind = put.key.kind;
-        let live = self.current_resource(&put.key)?;
-        let stored = |version: &str| self.resource_content(&put.key, version);
-        let proposed = |version: &str| match put.contents.iter().rfind(|(name, _)| **name == *version) {
+        let kind = resource_write.key.kind;
+        let live = self.current_resource(&resource_write.key)?;
+        let stored = |version: &str| self.resource_content(&resource_write.key, version);
+        let proposed = |version: &str| match resource_write
+            .contents
+            .iter()
+            .rfind(|(name, _)| **name == *version)
+        {
             Some((_, content)) => Ok(content.clone()),
             None => stored(version),
         };
         let before = live.as_ref();
-        let after = put.resource.as_ref();
-        let shown = after
+        let after = resource_write.resource.as_ref();
+        let view = after
             .map(|after| ResourceView::for_comparison(kind, after, before, proposed))
             .transpose()?;
         let live_resource = before
             .map(|before| ResourceView::for_comparison(kind, before, after, stored))
             .transpose()?;
         Ok(Some(ProposedContent {
-            content: shown.as_ref().map(ToString::to_string),
+            content: view.as_ref().map(ToString::to_string),
             live: live_resource.as_ref().map(ToString::to_string),
-            resource: shown,
+            resource: view,
             live_resource,
-            is_outdated: before.map_or(0, |before| before.revision) != put.expected,
+            is_outdated: before.map_or(0, |before| before.revision) != resource_write.expected,
             ..ProposedContent::default()
         }))
     }
@@ -389,37 +409,41 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn proposal_warnings(&self, shown: &ProposalView, now_ms: i64) -> Result<Vec<String>, ReadError> {
-        let proposal = &shown.proposal;
+    pub fn proposal_warnings(&self, view: &ProposalView, now_ms: i64) -> Result<Vec<String>, ReadError> {
+        let proposal = &view.proposal;
         let directory = self.access_directory();
         if proposal.phase != ProposalStatus::Open {
             return Ok(Vec::new());
         }
         let mut warnings = Vec::new();
-        if shown.is_outdated {
+        if view.is_outdated {
             warnings.push(Warning::Outdated);
         }
-        if self.has_too_few_approvers(shown, now_ms)? {
+        if self.has_too_few_approvers(view, now_ms)? {
             warnings.push(match proposal.rules {
                 Some(_) => Warning::NoAdministrator,
                 None => Warning::TooFewApprovers,
             });
         }
         if let Some(due_ms) = proposal.scheduled_time_ms() {
-            let then = self.approval_context(&directory, due_ms);
-            let given = proposal.current_approvals(&self.approval_rules(), then).given;
-            if !proposal.is_scheduling_user_authorized(then) || given < shown.given.min(shown.needed) {
+            let context_when_due = self.approval_context(&directory, due_ms);
+            let given = proposal
+                .current_approvals(&self.approval_rules(), context_when_due)
+                .given;
+            if !proposal.is_scheduling_user_authorized(context_when_due)
+                || given < view.given.min(view.needed)
+            {
                 warnings.push(Warning::PermissionsExpire);
             }
-            let timed = self.scheduled_proposals()?;
-            let own = proposal.scheduled_contents();
+            let scheduled = self.scheduled_proposals()?;
+            let own_changes = proposal.scheduled_contents();
             let outdates = |earlier: &Proposal, later: &Proposal| {
                 self.has_feature(Feature::GrayBases)
                     && earlier.id != later.id
                     && earlier.is_scheduled_earlier(later)
                     && later.is_outdated_by(earlier)
             };
-            for other in &timed {
+            for other in &scheduled {
                 warnings.extend(outdates(other, proposal).then_some(Warning::OutdatedBy(other.id)));
                 warnings.extend(outdates(proposal, other).then_some(Warning::Outdates(other.id)));
             }
@@ -428,24 +452,25 @@ impl Reader {
                     && proposal.is_scheduled_earlier(later)
                     && later.revision < proposal.revision
                     && !outdates(proposal, later)
-                    && !own.is_empty()
+                    && !own_changes.is_empty()
                     && proposal.has_common_target(later.scheduled_contents())
             };
             warnings.extend(
-                timed
+                scheduled
                     .iter()
                     .filter(is_replaced_by)
-                    .map(|it| Warning::ReplacedBy(it.id)),
+                    .map(|later| Warning::ReplacedBy(later.id)),
             );
-            let earlier = own
-                .iter()
-                .filter_map(|one| self.earlier_scheduled_changes(proposal, one, &timed).last());
+            let earlier = own_changes.iter().filter_map(|change| {
+                self.earlier_scheduled_changes(proposal, change, &scheduled)
+                    .last()
+            });
             let ids: BTreeSet<_> = earlier.map(|(id, _)| id).collect();
             warnings.extend(ids.into_iter().map(Warning::DependsOn));
         }
         let mut warnings: Vec<String> = warnings.iter().map(Warning::to_string).collect();
         if proposal.rotation.is_none() {
-            warnings.extend(self.hidden_change_warnings(&proposal.configs));
+            warnings.extend(self.gray_override_warnings(&proposal.configs));
         }
         Ok(warnings)
     }
@@ -458,7 +483,7 @@ impl Reader {
         let directory = self.access_directory();
         let index = self.applied_index().0 + 1;
         let configs = self.proposed_changes(&change);
-        let who = Actor {
+        let actor = Actor {
             name: &author.user,
             account: self
                 .approval_context(&directory, author.now_ms)
@@ -472,11 +497,11 @@ impl Reader {
             Edit::Open {
                 reason, rules, time, ..
             } => {
-                let mut proposal = Proposal::open(index, reason, configs, who);
-                if let Some(wanted) = &rules {
+                let mut proposal = Proposal::open(index, reason, configs, actor);
+                if let Some(proposed_rules) = &rules {
                     proposal.old_rules = self
                         .approval_rules()
-                        .for_namespace(&NamespaceId::new(&wanted.namespace_id))
+                        .for_namespace(&NamespaceId::new(&proposed_rules.namespace_id))
                         .to_vec();
                 }
                 (Proposal { rules, ..proposal }, time)
@@ -491,11 +516,11 @@ impl Reader {
             _ => return Ok(Vec::new()),
         };
         proposal.rotation = change.rotation;
-        proposal.add_editor(who);
-        proposal.revise(index, time, who);
-        let shown = self.proposal_views(vec![proposal], author.now_ms)?;
-        shown.first().map_or(Ok(Vec::new()), |shown| {
-            self.submission_warnings(shown, author.now_ms)
+        proposal.add_editor(actor);
+        proposal.revise(index, time, actor);
+        let view = self.proposal_views(vec![proposal], author.now_ms)?;
+        view.first().map_or(Ok(Vec::new()), |view| {
+            self.submission_warnings(view, author.now_ms)
         })
     }
 
@@ -503,11 +528,11 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn submission_warnings(&self, shown: &ProposalView, now_ms: i64) -> Result<Vec<String>, ReadError> {
-        let mut warnings = self.proposal_warnings(shown, now_ms)?;
-        if shown.proposal.schedule.is_some() && !shown.is_approved {
-            let given = shown.given;
-            let needed = shown.needed;
+    pub fn submission_warnings(&self, view: &ProposalView, now_ms: i64) -> Result<Vec<String>, ReadError> {
+        let mut warnings = self.proposal_warnings(view, now_ms)?;
+        if view.proposal.schedule.is_some() && !view.is_approved {
+            let given = view.given;
+            let needed = view.needed;
             warnings.push(format!(
                 "the proposal has {given} of {needed} required approvals, and is published at the scheduled time only if it is fully approved by then"
             ));
@@ -516,30 +541,32 @@ impl Reader {
     }
 
     /// Whether an open proposal has too few eligible approvers to ever be approved.
-    fn has_too_few_approvers(&self, shown: &ProposalView, now_ms: i64) -> Result<bool, ReadError> {
-        let proposal = &shown.proposal;
+    fn has_too_few_approvers(&self, view: &ProposalView, now_ms: i64) -> Result<bool, ReadError> {
+        let proposal = &view.proposal;
         let directory = self.access_directory();
-        let people = self.approval_context(&directory, now_ms);
-        let mut missing = shown.needed;
+        let context = self.approval_context(&directory, now_ms);
+        let mut missing_approvers = view.needed;
         for (name, user) in directory.users() {
-            if missing == 0 {
+            if missing_approvers == 0 {
                 break;
             }
             if user.created > proposal.id
                 || proposal.editors.contains(name)
-                || !proposal.has_publish_permission(name, people)
+                || !proposal.has_publish_permission(name, context)
             {
                 continue;
             }
-            let since = self
+            let credential_change_index = self
                 .tables
                 .get(rows::CREDENTIAL_CHANGE_INDEXES, name.as_bytes())?
                 .map(rows::read_credential_change_index);
-            missing -= u32::from(
-                since.is_none_or(|since| since <= proposal.id) || proposal.approvals.contains(name),
+            missing_approvers -= u32::from(
+                credential_change_index
+                    .is_none_or(|credential_change_index| credential_change_index <= proposal.id)
+                    || proposal.approvals.contains(name),
             );
         }
-        self.check_not_reloading(missing > 0)
+        self.check_not_reloading(missing_approvers > 0)
     }
 
     /// Makes the approval rules and the proposal index visible to readers.

@@ -14,7 +14,7 @@ use crate::state::outcome::Outcome;
 use crate::state::row_codec;
 
 impl Reader {
-    /// Calls `found` with the history rows of all configs, including deleted ones, in one namespace or in all. The rows
+    /// Calls `visit` with the history rows of all configs, including deleted ones, in one namespace or in all. The rows
     /// of a config are visited newest first, and `Break` skips to the next config. The row that created a config may be
     /// missing its content.
     ///
@@ -23,18 +23,18 @@ impl Reader {
     pub fn for_each_history_row(
         &self,
         namespace: Option<&NamespaceId>,
-        mut found: impl FnMut(ConfigHistoryRow) -> ControlFlow<()>,
+        mut visit: impl FnMut(ConfigHistoryRow) -> ControlFlow<()>,
     ) -> Result<(), ReadError> {
         let tables = self.tables()?;
-        for head in tables.scan(row_codec::HISTORY_RANGES, &[]) {
-            let (key, head) = head?;
+        for row_range in tables.scan(row_codec::HISTORY_RANGES, &[]) {
+            let (key, row_range) = row_range?;
             let key = ConfigKey::from_bytes(&key).ok_or_else(|| history_error("malformed row key".into()))?;
             if namespace.is_some_and(|namespace| namespace.as_str() != key.namespace()) {
                 continue;
             }
-            let head = row_codec::read_history_row_range(head)?;
-            for stored in read_history_rows(&tables, &key, (head.oldest..head.next).rev()) {
-                if found(stored?.1.row).is_break() {
+            let row_range = row_codec::read_history_row_range(row_range)?;
+            for stored in read_history_rows(&tables, &key, (row_range.oldest..row_range.next).rev()) {
+                if visit(stored?.1.row).is_break() {
                     break;
                 }
             }
@@ -43,7 +43,7 @@ impl Reader {
     }
 
     /// Warns of each gray version whose clients will not get a change of the stable content.
-    pub fn hidden_change_warnings(&self, changes: &[ProposedChange]) -> Vec<String> {
+    pub fn gray_override_warnings(&self, changes: &[ProposedChange]) -> Vec<String> {
         let mut warnings = Vec::new();
         for change in changes
             .iter()
@@ -83,7 +83,7 @@ impl Reader {
     /// Returns the outcome with which the current state would reject a config change; `None` if the change would be
     /// applied.
     pub fn predict_rejection(&self, command: &Command) -> Option<Outcome> {
-        let decide = |steps: &[BatchStep]| {
+        let find_rejection = |steps: &[BatchStep]| {
             batch::evaluate_batch(
                 steps,
                 &self.secrets(),
@@ -95,17 +95,19 @@ impl Reader {
         match command {
             Command::ConfigPut(publish) => {
                 let step = BatchStep::publish((**publish).clone(), BatchStepPrecondition::Any);
-                decide(&[step]).map(|(_, reason)| match reason {
+                find_rejection(&[step]).map(|(_, reason)| match reason {
                     BatchStepError::Gray(error) => Outcome::GrayRefused(error),
                     BatchStepError::Secret(error) => Outcome::SecretRefused(error),
                     BatchStepError::PreconditionFailed | BatchStepError::TooLarge => Outcome::CasMismatch,
                 })
             }
-            Command::ConfigBatch(steps) => decide(&[&steps[..], &self.implied_gray_removals(steps)].concat())
-                .map(|(position, reason)| Outcome::BatchRefused {
-                    position: u32::try_from(position).unwrap_or(u32::MAX),
-                    reason,
-                }),
+            Command::ConfigBatch(steps) => find_rejection(
+                &[&steps[..], &self.implied_gray_removals(steps)].concat(),
+            )
+            .map(|(position, reason)| Outcome::BatchRefused {
+                position: u32::try_from(position).unwrap_or(u32::MAX),
+                reason,
+            }),
             _ => None,
         }
     }

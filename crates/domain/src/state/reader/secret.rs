@@ -49,7 +49,7 @@ impl Reader {
         let secrets = self.secrets();
         match secrets
             .get(&rotation.secret())
-            .and_then(|it| it.version(rotation.version))
+            .and_then(|secret| secret.version(rotation.version))
         {
             _ if rotation.is_superseded(&secrets) => Err(SecretError::Superseded),
             None if rotation.version != 0 => Err(SecretError::Missing),
@@ -59,9 +59,12 @@ impl Reader {
 
     /// The changes that a rotation would make now.
     pub fn rotation_steps(&self, rotation: &Rotation, authorship: &Authorship) -> Vec<BatchStep> {
-        let mut users = self.versions_using_secret(&rotation.secret());
-        users.retain(|it| it.pins().get(&rotation.name) != Some(rotation.version));
-        users.iter().map(|it| rotation.step(it, authorship)).collect()
+        let mut config_versions = self.versions_using_secret(&rotation.secret());
+        config_versions.retain(|version| version.pins().get(&rotation.name) != Some(rotation.version));
+        config_versions
+            .iter()
+            .map(|version| rotation.step(version, authorship))
+            .collect()
     }
 
     /// Like [`Reader::rotation_steps`], without the contents.
@@ -72,8 +75,9 @@ impl Reader {
             .collect()
     }
 
-    /// The rotation that an open proposal stores as copies of configs, as feature level 5 does.
-    pub(in crate::state) fn copied_rotation(
+    /// Returns the rotation of an open proposal in the format of feature level 5, which stores one publish for each
+    /// config that uses the secret.
+    pub(in crate::state) fn legacy_rotation(
         &self,
         proposal: &Proposal,
     ) -> Result<Option<Rotation>, ReadError> {
@@ -83,7 +87,7 @@ impl Reader {
         {
             return Ok(None);
         }
-        Ok(Rotation::from_copies(
+        Ok(Rotation::from_republish_steps(
             &self.proposal_contents(proposal.id)?,
             proposal.opened_ms,
             &self.secrets(),
@@ -98,48 +102,56 @@ impl Reader {
         if let Some(rotation) = &proposal.rotation {
             let rules = self.approval_rules();
             let directory = self.access_directory();
-            let people = self.approval_context(&directory, now_ms);
+            let context = self.approval_context(&directory, now_ms);
             return Ok(self.check_rotation(rotation).is_err()
                 || self.was_superseded(proposal, rotation)?
-                || proposal.misses_approvals_for(self.rotation_changes(rotation), &rules, people));
+                || proposal.misses_approvals_for(self.rotation_changes(rotation), &rules, context));
         }
-        let Some(rotation) = self.copied_rotation(proposal)? else {
+        let Some(rotation) = self.legacy_rotation(proposal)? else {
             return Ok(false);
         };
-        let is_copied = |it: &ProposedChange| proposal.has_common_target(std::slice::from_ref(it));
+        let is_in_proposal =
+            |change: &ProposedChange| proposal.has_common_target(std::slice::from_ref(change));
         Ok(rotation.is_superseded(&self.secrets())
             || self.was_superseded(proposal, &rotation)?
-            || proposal.configs.iter().any(|it| it.old_md5 != it.new_md5)
-            || self.copies_revert_attributes(proposal)?
-            || !self.rotation_changes(&rotation).iter().all(is_copied))
+            || proposal
+                .configs
+                .iter()
+                .any(|change| change.old_md5 != change.new_md5)
+            || self.legacy_rotation_reverts_attributes(proposal)?
+            || !self.rotation_changes(&rotation).iter().all(is_in_proposal))
     }
 
-    /// Whether a scheduled release that has become the base of a copied rotation has changed an attribute.
-    fn copies_revert_attributes(&self, proposal: &Proposal) -> Result<bool, ReadError> {
-        if proposal.configs.iter().all(|it| it.after == 0) {
+    /// Whether a rotation in the format of feature level 5 would revert a config attribute that an earlier scheduled
+    /// release has changed.
+    fn legacy_rotation_reverts_attributes(&self, proposal: &Proposal) -> Result<bool, ReadError> {
+        if proposal.configs.iter().all(|change| change.after == 0) {
             return Ok(false);
         }
-        let mut changed = self
+        let mut changed_attributes = self
             .contents_for_review(proposal)?
             .into_iter()
-            .flat_map(|it| it.changed_attributes);
-        Ok(changed.any(|it| it.name != "secretVersions"))
+            .flat_map(|content| content.changed_attributes);
+        Ok(changed_attributes.any(|attribute| attribute.name != "secretVersions"))
     }
 
     /// Whether the history shows a rotation after the proposal that has been undone since. The secret does not record
     /// that at feature level 5, or for a proposed undo.
     fn was_superseded(&self, proposal: &Proposal, rotation: &Rotation) -> Result<bool, ReadError> {
         let tables = self.tables()?;
-        let users = self.versions_using_secret(&rotation.secret());
-        let current = users.iter().take(HISTORIES_MAX).map(|it| it.key().clone());
-        let original = proposal
+        let config_versions = self.versions_using_secret(&rotation.secret());
+        let current_keys = config_versions
+            .iter()
+            .take(HISTORIES_MAX)
+            .map(|version| version.key().clone());
+        let proposed_keys = proposal
             .configs
             .iter()
             .take(HISTORIES_MAX)
             .map(ProposedChange::key);
-        for key in BTreeSet::from_iter(original.chain(current)) {
-            let head = read_history_row_range(&tables, &key)?;
-            for stored in read_history_rows(&tables, &key, (head.oldest..head.next).rev()) {
+        for key in BTreeSet::from_iter(proposed_keys.chain(current_keys)) {
+            let row_range = read_history_row_range(&tables, &key)?;
+            for stored in read_history_rows(&tables, &key, (row_range.oldest..row_range.next).rev()) {
                 let row = stored?.1.row;
                 if row.id.log_index() < proposal.revision {
                     break;
@@ -148,7 +160,7 @@ impl Reader {
                     .attributes
                     .secret_versions
                     .get(&rotation.name)
-                    .is_some_and(|it| rotation.is_superseded_by(it))
+                    .is_some_and(|pinned_version| rotation.is_superseded_by(pinned_version))
                 {
                     return self.check_not_reloading(true);
                 }

@@ -1,4 +1,4 @@
-//! Chooses the name and the rule for the clients that a gray step names.
+//! Converts the client selection of a gray step into the name and the rule of a gray version.
 
 use super::StepPlanner;
 use domain::config::gray::{BETA_GRAY_NAME, LABEL_PRIORITY, TAG_PREFIX};
@@ -6,10 +6,10 @@ use domain::config::{GrayRule, RULE_VERSION, RuleKind};
 use domain::model::gray_step::{GrayAction, GrayClients, PercentPlan};
 use engine::error::{Error, Result};
 
-/// Rules that name their clients take precedence.
+/// Priority of a percent rule. Rules that select clients by address, tag or label take precedence.
 const PERCENT_PRIORITY: i32 = LABEL_PRIORITY - 1;
 
-pub(super) struct Selection {
+pub(super) struct ClientSelection {
     pub(super) name: String,
     pub(super) rule: GrayRule,
     pub(super) share: Option<PercentPlan>,
@@ -25,13 +25,13 @@ fn new_rule(kind: RuleKind, expression: &str, priority: i32) -> GrayRule {
 }
 
 impl StepPlanner<'_> {
-    pub(super) async fn select_clients(&self) -> Result<Selection> {
+    pub(super) async fn select_clients(&self) -> Result<ClientSelection> {
         let (default_name, rule) = match &self.step.clients {
             None => {
                 let running = self.running()?;
                 (running.name.to_string(), running.rule.clone())
             }
-            Some(GrayClients::Percent(percent)) => return self.select_share(*percent).await,
+            Some(GrayClients::Percent(percent)) => return self.select_by_percent(*percent).await,
             Some(GrayClients::Beta(ips)) => (BETA_GRAY_NAME.to_owned(), GrayRule::beta(ips)),
             Some(GrayClients::Tag(tag)) => (format!("{TAG_PREFIX}{tag}"), GrayRule::tag(tag)),
             Some(GrayClients::Label(labels)) => (
@@ -41,14 +41,14 @@ impl StepPlanner<'_> {
         };
         let name = self.step.gray_name.clone().unwrap_or(default_name);
         self.check_name(&name, &rule.kind)?;
-        Ok(Selection {
+        Ok(ClientSelection {
             name,
             rule,
             share: None,
         })
     }
 
-    async fn select_share(&self, percent: u8) -> Result<Selection> {
+    async fn select_by_percent(&self, percent: u8) -> Result<ClientSelection> {
         let name = if self.step.action == GrayAction::Expand {
             self.running()?.name.to_string()
         } else {
@@ -56,16 +56,16 @@ impl StepPlanner<'_> {
         };
         let running = self.stored.grays.by_name(&name);
         // Two releases by percent would take clients from each other when they expand.
-        let other = self
+        let percent_gray = self
             .stored
             .grays
             .as_slice()
             .iter()
             .find(|gray| gray.rule.kind == RuleKind::Percent);
-        if let Some(other) = other.filter(|_| running.is_none()) {
+        if let Some(percent_gray) = percent_gray.filter(|_| running.is_none()) {
             return Err(Error::Invalid(format!(
                 "a gray release by percent is running; end it, or update it with --gray {}",
-                other.name
+                percent_gray.name
             )));
         }
 
@@ -84,7 +84,7 @@ impl StepPlanner<'_> {
                 share.reached_clients, share.clients
             )));
         }
-        Ok(Selection {
+        Ok(ClientSelection {
             name,
             rule,
             share: Some(share),
@@ -94,18 +94,18 @@ impl StepPlanner<'_> {
     /// Rejects a name that belongs to another kind of rule: Nacos tools recognize beta and tag versions by name, and
     /// changing the kind of a running release would return its clients to the stable version.
     fn check_name(&self, name: &str, kind: &RuleKind) -> Result<()> {
-        let required = match self.stored.grays.by_name(name) {
+        let required_kind = match self.stored.grays.by_name(name) {
             Some(running) => &running.rule.kind,
             None if name == BETA_GRAY_NAME => &RuleKind::Beta,
             None if name.starts_with(TAG_PREFIX) => &RuleKind::Tag,
             None => kind,
         };
-        if required == kind {
+        if required_kind == kind {
             return Ok(());
         }
         Err(Error::Invalid(format!(
             "the name {name} belongs to a gray release of type {}; choose another name with --gray",
-            required.as_str()
+            required_kind.as_str()
         )))
     }
 }

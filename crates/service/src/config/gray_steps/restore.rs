@@ -14,11 +14,11 @@ use engine::error::{Error, Result};
 impl StepPlanner<'_> {
     pub(super) async fn restore(&self, release: &mut Release) -> Result<GrayStepPlan> {
         let releases = &self.configs.releases;
-        let config = config_display_name(&self.key);
+        let config_name = config_display_name(&self.key);
         let id = self.step.history_id.unwrap_or_default();
         let not_found = || {
             Error::Invalid(format!(
-                "{config}: the history entry {id} is not an earlier gray version"
+                "{config_name}: the history entry {id} is not an earlier gray version"
             ))
         };
 
@@ -30,22 +30,22 @@ impl StepPlanner<'_> {
         let VersionSelector::Gray { name, rule } = &row.version else {
             return Err(not_found());
         };
-        let recorded = row.clone();
+        let row_copy = row.clone();
         let base = releases
-            .read_storage(move |state| recorded_base(state, &recorded))
+            .read_storage(move |state| recorded_base(state, &row_copy))
             .await?;
 
         let running = self.stored.grays.by_name(name);
-        let stable = self.stored.stable_md5();
-        let current_md5 = running.map_or(stable, |gray| gray.md5);
+        let stable_md5 = self.stored.stable_md5();
+        let current_md5 = running.map_or(stable_md5, |gray| gray.md5);
         self.check_md5(current_md5)?;
         let keeps_base_and_clients = match running {
             Some(gray) => !rule.may_add_clients(&gray.rule) && releases.gray_base(gray).await? == base,
             None => false,
         };
-        if base != stable && base != UNKNOWN_BASE && row.md5 != stable && !keeps_base_and_clients {
+        if base != stable_md5 && base != UNKNOWN_BASE && row.md5 != stable_md5 && !keeps_base_and_clients {
             return Err(Error::Invalid(format!(
-                "{config}: the stable version has changed since that gray version, and restoring it would revert that change; edit the current version instead"
+                "{config_name}: the stable version has changed since that gray version, and restoring it would revert that change; edit the current version instead"
             )));
         }
 
@@ -62,7 +62,7 @@ impl StepPlanner<'_> {
             gray_type: rule.kind.as_str().to_owned(),
             gray_rule_exp: rule.expression.to_string(),
             md5: current_md5.to_string(),
-            before: running.map_or_else(|| self.stable_text(), |gray| text(&gray.content)),
+            before: running.map_or_else(|| self.stable_content(), |gray| text(&gray.content)),
             after: text(&row.content),
             share: None,
         })
@@ -80,15 +80,15 @@ fn published_version(
         Some(row) if row.operation == Operation::Update => row,
         other => return Ok(other),
     };
-    let mut next = None;
+    let mut next_row = None;
     for row in history_rows(state, key) {
         let row = row?;
         if row.id <= id {
             break;
         }
         if row.version.gray_name() == update.version.gray_name() {
-            next = Some(row);
+            next_row = Some(row);
         }
     }
-    Ok(next)
+    Ok(next_row)
 }

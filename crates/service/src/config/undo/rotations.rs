@@ -1,4 +1,5 @@
-//! Separates rotations from the other rows of the history. Neither blocks the undo of the other.
+//! Finds the secret rotations in the config history, and plans their undo. A later rotation does not block the undo of
+//! a content change, and vice versa.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,23 +13,24 @@ use domain::secret::SecretId;
 use engine::error::Result;
 
 /// The version change of a secret in the releases to undo.
-pub(super) struct Rotated {
+pub(super) struct SecretVersionChange {
     from: u64,
     to: u64,
     at_ms: i64,
     release: u64,
 }
 
-pub(super) type RotatedSecrets = BTreeMap<SecretId, Rotated>;
+pub(super) type RotatedSecrets = BTreeMap<SecretId, SecretVersionChange>;
 
-/// The secrets whose versions a row has changed, if it has kept the content. `after` describes its result.
-pub(super) fn rotated_by(row: &ConfigHistoryRow, after: Option<(Md5, SecretPins)>) -> RotatedSecrets {
+/// Returns the secrets that a history row rotated: their pins changed, but the content did not. `after` is the content
+/// MD5 and the pins after the row's change.
+pub(super) fn secrets_rotated_by(row: &ConfigHistoryRow, after: Option<(Md5, SecretPins)>) -> RotatedSecrets {
     let after = after.filter(|(md5, _)| row.operation == Operation::Update && *md5 == row.md5);
     let changed = row.attributes.secret_versions.iter().filter_map(|(name, from)| {
         let to = after.as_ref()?.1.get(name).filter(|to| *to != from)?;
         Some((
             SecretId::new(&row.key.namespace_id(), name),
-            Rotated {
+            SecretVersionChange {
                 from,
                 to,
                 at_ms: row.at_ms,
@@ -40,20 +42,22 @@ pub(super) fn rotated_by(row: &ConfigHistoryRow, after: Option<(Md5, SecretPins)
 }
 
 /// Adds the rotations of a row. Consecutive rotations of a secret are undone as one.
-pub(super) fn merge(all: &mut RotatedSecrets, more: RotatedSecrets) {
-    for (id, new) in more {
-        match all.get_mut(&id) {
-            None => drop(all.insert(id, new)),
-            Some(known) if new.to == known.from && new.release < known.release => {
-                (known.from, known.release) = (new.from, new.release)
+pub(super) fn merge(rotated_secrets: &mut RotatedSecrets, row_rotations: RotatedSecrets) {
+    for (id, new) in row_rotations {
+        match rotated_secrets.get_mut(&id) {
+            None => drop(rotated_secrets.insert(id, new)),
+            Some(existing) if new.to == existing.from && new.release < existing.release => {
+                (existing.from, existing.release) = (new.from, new.release)
             }
-            Some(known) if new.from == known.to && new.release > known.release => known.to = new.to,
+            Some(existing) if new.from == existing.to && new.release > existing.release => {
+                existing.to = new.to
+            }
             Some(_) => {}
         }
     }
 }
 
-fn target(item: &UndoItem) -> [&str; 4] {
+fn item_key(item: &UndoItem) -> [&str; 4] {
     [
         &item.namespace_id,
         &item.group_name,
@@ -67,21 +71,23 @@ impl Configs {
     pub(super) fn plan_rotation_undo(
         &self,
         caller: &Caller,
-        all: RotatedSecrets,
+        rotated_secrets: RotatedSecrets,
         items: &mut Vec<UndoItem>,
     ) -> Result<Vec<Rotation>> {
         let secrets = self.state.secrets();
         let mut rotations = Vec::new();
-        for (id, Rotated { from, to, at_ms, .. }) in all {
+        for (id, SecretVersionChange { from, to, at_ms, .. }) in rotated_secrets {
             SecretAccess(&self.releases.access).check_write_permission(caller, &id)?;
             let rotation = Rotation::new(&id, from, Some(to), self.settings.history_max);
-            let Some(secret) = secrets.get(&id).filter(|it| it.released != from) else {
+            let Some(secret) = secrets.get(&id).filter(|secret| secret.released != from) else {
                 continue;
             };
             // A secret that was deleted and created again reuses the version numbers.
-            let is_current =
-                secret.released == to && secret.version(from).is_none_or(|it| it.created_ms <= at_ms);
-            let item = |group_name, data_id, gray_name| UndoItem {
+            let is_current = secret.released == to
+                && secret
+                    .version(from)
+                    .is_none_or(|version| version.created_ms <= at_ms);
+            let new_item = |group_name, data_id, gray_name| UndoItem {
                 namespace_id: rotation.namespace_id.clone(),
                 group_name,
                 data_id,
@@ -93,25 +99,27 @@ impl Configs {
                     UndoEffect::Keep
                 },
             };
-            let mut users = self.state.rotation_changes(&rotation);
-            users.retain(|it| {
+            let mut config_changes = self.state.rotation_changes(&rotation);
+            config_changes.retain(|change| {
                 self.releases
-                    .check_permission(caller, Resource::config(&it.key()), Action::Read)
+                    .check_permission(caller, Resource::config(&change.key()), Action::Read)
                     .is_ok()
             });
-            let mut rows = Vec::from_iter(
-                users
+            let mut config_items = Vec::from_iter(
+                config_changes
                     .into_iter()
-                    .map(|it| item(it.group_name, it.data_id, it.gray_name)),
+                    .map(|change| new_item(change.group_name, change.data_id, change.gray_name)),
             );
-            // The secret itself stands for the versions that are unreadable, or already listed for another change.
-            let count = rows.len();
-            let listed = BTreeSet::from_iter(items.iter().map(target));
-            rows.retain(|it| !listed.contains(&target(it)));
+            // List the secret itself if the caller may read none of its configs, or if one is already listed for
+            // another change.
+            let readable_count = config_items.len();
+            let listed_keys = BTreeSet::from_iter(items.iter().map(item_key));
+            config_items.retain(|config_item| !listed_keys.contains(&item_key(config_item)));
             items.extend(
-                (rows.len() < count.max(1)).then(|| item("secret".to_owned(), id.name, String::new())),
+                (config_items.len() < readable_count.max(1))
+                    .then(|| new_item("secret".to_owned(), id.name, String::new())),
             );
-            items.extend(rows);
+            items.extend(config_items);
             rotations.extend(is_current.then_some(rotation));
         }
         Ok(rotations)
