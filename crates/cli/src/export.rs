@@ -70,57 +70,63 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
                 .await?;
                 excluded.extend(secrets::configs_excluded_from_zip(client, &namespace).await?);
             }
-            let mut sentence = format!(
+            let mut message = format!(
                 "exported the configs of namespace {namespace} to {}",
                 file.display()
             );
-            for left in excluded {
-                sentence.push_str(&format!("\n- {left}"));
+            for skipped in excluded {
+                message.push_str(&format!("\n- {skipped}"));
             }
             if ["/dev/stdout", "/dev/fd/1"]
                 .map(Path::new)
                 .contains(&file.as_path())
             {
-                print_error(sentence);
+                print_error(message);
                 return Ok(Output::default());
             }
-            Ok(Output::success(server.json, sentence))
+            Ok(Output::success(server.json, message))
         }
         ExportCommand::Nacos {
             remote,
             prune,
             secrets,
-            how,
-        } => export_to_registry(&remote, &how, SourceProduct::Nacos, prune, secrets, settings).await,
-        ExportCommand::RNacos { remote, secrets, how } if !is_server_address(&remote.at) => {
-            r_nacos_file::export_to_file(Path::new(&remote.at), &how, secrets, settings).await
+            how: options,
+        } => export_to_registry(&remote, &options, SourceProduct::Nacos, prune, secrets, settings).await,
+        ExportCommand::RNacos {
+            remote,
+            secrets,
+            how: options,
+        } if !is_server_address(&remote.at) => {
+            r_nacos_file::export_to_file(Path::new(&remote.at), &options, secrets, settings).await
         }
-        ExportCommand::RNacos { remote, secrets, how } => {
-            export_to_registry(&remote, &how, SourceProduct::RNacos, false, secrets, settings).await
-        }
+        ExportCommand::RNacos {
+            remote,
+            secrets,
+            how: options,
+        } => export_to_registry(&remote, &options, SourceProduct::RNacos, false, secrets, settings).await,
     }
 }
 
 /// Distinguishes a server address from a file name. An address has a scheme or a port.
-fn is_server_address(at: &str) -> bool {
-    let host = at.split('/').next().unwrap_or_default();
+fn is_server_address(destination: &str) -> bool {
+    let host = destination.split('/').next().unwrap_or_default();
     let port = host.rsplit_once(':').map(|(_, port)| port.parse::<u16>());
-    at.contains("://") || matches!(port, Some(Ok(_)))
+    destination.contains("://") || matches!(port, Some(Ok(_)))
 }
 
 /// Saves a download. An existing file is replaced only when the new one is complete.
 async fn save_download(mut streamed: StreamedResponse, file: &Path) -> Result<(), Failure> {
-    let is_plain = file.symlink_metadata().is_ok_and(|about| about.is_file());
-    let beside = file
+    let is_regular_file = file.symlink_metadata().is_ok_and(|metadata| metadata.is_file());
+    let temp_file = file
         .parent()
-        .filter(|_| is_plain)
+        .filter(|_| is_regular_file)
         .map(tempfile::NamedTempFile::new_in);
     // Pipes and symlinks are written directly, as is a file in a directory where no temporary file can be created.
-    let beside = beside.and_then(Result::ok);
-    let path = beside.as_ref().map_or(file, |beside| beside.path());
+    let temp_file = temp_file.and_then(Result::ok);
+    let path = temp_file.as_ref().map_or(file, |temp_file| temp_file.path());
     let mut out = File::create(path).map_err(Failure::file_error_mapper(file))?;
-    while let Some(part) = streamed.next_chunk().await? {
-        out.write_all(&part).map_err(Failure::file_error_mapper(file))?;
+    while let Some(chunk) = streamed.next_chunk().await? {
+        out.write_all(&chunk).map_err(Failure::file_error_mapper(file))?;
     }
     // fsync(2) fails on pipes and devices.
     if out
@@ -130,43 +136,43 @@ async fn save_download(mut streamed: StreamedResponse, file: &Path) -> Result<()
     {
         out.sync_all().map_err(Failure::file_error_mapper(file))?;
     }
-    let Some(beside) = beside else { return Ok(()) };
-    let replaced = file.metadata().and_then(|before| {
-        out.set_permissions(before.permissions())?;
-        beside.persist(file).map_err(|failed| failed.error)
+    let Some(temp_file) = temp_file else { return Ok(()) };
+    let replaced = file.metadata().and_then(|old_metadata| {
+        out.set_permissions(old_metadata.permissions())?;
+        temp_file.persist(file).map_err(|failed| failed.error)
     });
     replaced.map(drop).map_err(Failure::file_error_mapper(file))
 }
 
 /// Lists the contents of a namespace other than configs, which a zip file does not include.
 async fn items_excluded_from_zip(client: &mut Client, namespace: &str) -> Result<Vec<SkippedItem>, Failure> {
-    let is_lost = |kind: &StoredKind| {
+    let is_excluded = |kind: &StoredKind| {
         let is_config =
             *kind == StoredKind::Config || matches!(kind.storage_location(), StorageLocation::Groups(_));
         kind.is_namespaced() && !is_config && kind.copy_policy(CopyOperation::Export) == CopyPolicy::Copied
     };
-    let lost = StoredKind::ALL.iter().copied().filter(is_lost);
-    let lost: Vec<_> = lost
+    let excluded = StoredKind::ALL.iter().copied().filter(is_excluded);
+    let excluded: Vec<_> = excluded
         .map(|kind| (kind, "a zip file can contain only configs"))
         .collect();
-    Ok(skipped_data::skipped_namespace_data(client, namespace, CopyOperation::Export, &lost).await?)
+    Ok(skipped_data::skipped_namespace_data(client, namespace, CopyOperation::Export, &excluded).await?)
 }
 
 async fn export_to_registry(
     remote: &RemoteRegistryArgs,
-    how: &MigrationOptions,
+    options: &MigrationOptions,
     kind: SourceProduct,
     prunes: bool,
     secrets: ExportSecretsArgs,
     settings: &Settings,
 ) -> CommandResult {
-    let mut context = Context::read_only(&how.server, settings)?;
+    let mut context = Context::read_only(&options.server, settings)?;
     let mut client = Client::new(
         Transport::with_route(remote_registry_route(remote)?, remote_credentials(remote)?)?
             .with_read_consistency(client::ReadConsistency::Linearizable),
     );
-    let base = ExportBase::open(&mut context.client, &mut client, &remote.at, how).await?;
-    if !base.exists() && !how.ignore_base && how.policy == ConflictPolicyArg::Overwrite {
+    let base = ExportBase::open(&mut context.client, &mut client, &remote.at, options).await?;
+    if !base.exists() && !options.ignore_base && options.policy == ConflictPolicyArg::Overwrite {
         print_error(
             "warning: no earlier import or sync with the remote registry is recorded, so all remote items that \
              differ are overwritten, even if they are newer",
@@ -180,15 +186,16 @@ async fn export_to_registry(
         kind,
     )
     .await?;
-    if how.policy == ConflictPolicyArg::Abort {
-        let planned = copy_items_to_target(&base, &mut target, how, prunes, secrets, true).await?;
-        if how.dry_run || planned.has_conflicts_or_rejections() || planned.is_incomplete() {
-            let is_no = planned.has_conflicts_or_rejections() || planned.is_incomplete();
-            return Ok(output(&planned, context.json, true).with_failure_exit_code(is_no));
+    if options.policy == ConflictPolicyArg::Abort {
+        let planned = copy_items_to_target(&base, &mut target, options, prunes, secrets, true).await?;
+        if options.dry_run || planned.has_conflicts_or_rejections() || planned.is_incomplete() {
+            let has_failed = planned.has_conflicts_or_rejections() || planned.is_incomplete();
+            return Ok(output(&planned, context.json, true).with_failure_exit_code(has_failed));
         }
     }
-    let mut report = copy_items_to_target(&base, &mut target, how, prunes, secrets, how.dry_run).await?;
-    if !how.dry_run {
+    let mut report =
+        copy_items_to_target(&base, &mut target, options, prunes, secrets, options.dry_run).await?;
+    if !options.dry_run {
         if let Some(error) = base.failure.get() {
             let why = format!("the export recorded no base for some or all items: {error}");
             report.add_skipped(SkippedItem {
@@ -202,24 +209,24 @@ async fn export_to_registry(
             .inspect_err(|_| print_conflicts(&report))?;
     }
     let is_incomplete = report.is_incomplete();
-    Ok(output(&report, context.json, how.dry_run).with_failure_exit_code(is_incomplete))
+    Ok(output(&report, context.json, options.dry_run).with_failure_exit_code(is_incomplete))
 }
 
 /// Compares the configs listed in the export report with the configs in the target registry.
 async fn compare_configs(client: &mut Client, report: &mut Report) -> Result<(), Failure> {
-    let mut there = config_md5s(client, report).await?;
+    let mut target_md5s = config_md5s(client, report).await?;
     // A listed MD5 can be that of the ciphertext, or an outdated database column.
     for (name, md5) in &report.md5s {
-        if !is_cipher_data_id(&name.name) && there.get(name).is_none_or(|listed| listed == md5) {
+        if !is_cipher_data_id(&name.name) && target_md5s.get(name).is_none_or(|listed| listed == md5) {
             continue;
         }
         match client.get_config(name.key()).await {
-            Ok(Some(config)) if config.has_md5(md5) => drop(there.insert(name.clone(), md5.clone())),
+            Ok(Some(config)) if config.has_md5(md5) => drop(target_md5s.insert(name.clone(), md5.clone())),
             Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
-            _ => drop(there.remove(name)),
+            _ => drop(target_md5s.remove(name)),
         }
     }
-    report.compare_with_target(|name| there.get(name));
+    report.compare_with_target(|name| target_md5s.get(name));
     Ok(())
 }
 
@@ -227,21 +234,21 @@ async fn compare_configs(client: &mut Client, report: &mut Report) -> Result<(),
 async fn copy_items_to_target(
     base: &ExportBase,
     target: &mut TargetRegistry,
-    how: &MigrationOptions,
+    options: &MigrationOptions,
     prunes: bool,
     secrets: ExportSecretsArgs,
     dry_run: bool,
 ) -> Result<Report, Failure> {
     let (sender, receiver) = mpsc::channel(READ_AHEAD_ITEMS);
-    let wanted = ImportFilter::new([], how.without_users);
+    let filter = ImportFilter::new([], options.without_users);
     let source_client = &mut target.clients.source.clone();
     let pass = &SyncedExport {
         base,
         product: target.product,
         info: target.info.clone(),
         remote: RemoteRegistry::new(target.product, &target.info),
-        overwrites: how.policy == ConflictPolicyArg::Overwrite,
-        ignores_base: how.ignore_base,
+        overwrites: options.policy == ConflictPolicyArg::Overwrite,
+        ignores_base: options.ignore_base,
         dry_run,
     };
     let secrets = SecretFilter {
@@ -249,15 +256,16 @@ async fn copy_items_to_target(
         args: secrets,
     };
     let reading = async {
-        let read = live_server::read_live_server(source_client, SourceProduct::Nacos, &wanted, &sender).await;
+        let read_result =
+            live_server::read_live_server(source_client, SourceProduct::Nacos, &filter, &sender).await;
         drop(sender);
-        ignore_closed_channel(read)
+        ignore_closed_channel(read_result)
     };
-    let mut ours = LocalItems::default();
+    let mut local_items = LocalItems::default();
     let mut report = Report::default();
-    let taking = write_items(receiver, target, pass, &mut ours, secrets, &mut report);
-    let (read, mut done) = tokio::join!(Box::pin(reading), Box::pin(taking));
-    if read.is_ok() && done.is_ok() {
+    let writing = write_items(receiver, target, pass, &mut local_items, secrets, &mut report);
+    let (read_result, mut write_result) = tokio::join!(Box::pin(reading), Box::pin(writing));
+    if read_result.is_ok() && write_result.is_ok() {
         let mut clients = target.clients.clone();
         if prunes {
             // A stale read would delete items only because the node has not received them yet.
@@ -265,40 +273,40 @@ async fn copy_items_to_target(
                 .source
                 .set_read_consistency(client::ReadConsistency::Linearizable);
         }
-        done = Box::pin(
+        write_result = Box::pin(
             RemoteOnlyScan {
                 clients,
                 pass,
                 kind: target.kind,
                 prunes,
             }
-            .run(&ours, &wanted, &mut report),
+            .run(&local_items, &filter, &mut report),
         )
         .await;
     }
     base.store_remaining(&mut target.clients.source).await;
-    done.inspect_err(|_| print_conflicts(&report))?;
-    finish_report(read, report)
+    write_result.inspect_err(|_| print_conflicts(&report))?;
+    finish_report(read_result, report)
 }
 
 async fn write_items(
-    mut found: Receiver<SourceEvent>,
+    mut events: Receiver<SourceEvent>,
     target: &mut TargetRegistry,
     pass: &SyncedExport<'_>,
-    ours: &mut LocalItems,
+    local_items: &mut LocalItems,
     mut secrets: SecretFilter,
     report: &mut Report,
 ) -> Result<(), Failure> {
     let progress = Progress::new(None, Unit::Items);
-    while let Some(found) = found.recv().await {
-        match found {
-            SourceEvent::Skipped(left) => {
-                ours.is_incomplete |= left.is_failure;
-                report.add_skipped(left);
+    while let Some(event) = events.recv().await {
+        match event {
+            SourceEvent::Skipped(skipped) => {
+                local_items.is_incomplete |= skipped.is_failure;
+                report.add_skipped(skipped);
             }
             SourceEvent::Configs(_) | SourceEvent::Notice(..) => continue,
             SourceEvent::Item(item) => {
-                ours.add(&item);
+                local_items.add(&item);
                 if let Some(reason) = target.unsupported_reason(&item) {
                     report.add_skipped(SkippedItem {
                         what: item.label(),
@@ -308,16 +316,16 @@ async fn write_items(
                     continue;
                 }
                 let uses_secrets = match &item {
-                    Item::Config(it) => !it.attributes.secret_versions.is_empty(),
-                    Item::Variant(it) => !it.config.attributes.secret_versions.is_empty(),
+                    Item::Config(config) => !config.attributes.secret_versions.is_empty(),
+                    Item::Variant(gray) => !gray.config.attributes.secret_versions.is_empty(),
                     _ => false,
                 };
                 let Some(item) = secrets.apply(item, report).await? else {
                     continue;
                 };
-                if let Item::Config(it) = &item {
-                    let md5 = domain::model::Md5::of(it.content.as_bytes()).to_string();
-                    report.md5s.insert(it.name.clone(), md5);
+                if let Item::Config(config) = &item {
+                    let md5 = domain::model::Md5::of(config.content.as_bytes()).to_string();
+                    report.md5s.insert(config.name.clone(), md5);
                 }
                 target.export_item(pass, item, uses_secrets, report).await?;
             }

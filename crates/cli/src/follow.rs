@@ -38,7 +38,7 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
         } => {
             let mut context = Context::open(server, settings)?;
             let same_as = without_credentials(same_as.as_deref().unwrap_or_default());
-            let more = [
+            let extra_params = [
                 ("sameAs", same_as.as_str()),
                 ("configs", configs.as_str()),
                 ("namespaces", namespaces),
@@ -46,7 +46,7 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
                 ("ignoreBase", if *ignore_base { "true" } else { "false" }),
                 ("takeOver", if *take_over { "true" } else { "false" }),
             ];
-            start_sync(&mut context, remote, &more, *yes).await
+            start_sync(&mut context, remote, &extra_params, *yes).await
         }
         FollowCommand::Rnacos {
             remote,
@@ -54,8 +54,8 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
             server,
         } => {
             let mut context = Context::open(server, settings)?;
-            let more = [("namespaces", namespaces.as_str()), ("readOnly", "true")];
-            start_sync(&mut context, remote, &more, true).await
+            let extra_params = [("namespaces", namespaces.as_str()), ("readOnly", "true")];
+            start_sync(&mut context, remote, &extra_params, true).await
         }
         FollowCommand::Status { dismiss, server } => {
             let mut context = Context::read_only(server, settings)?;
@@ -124,7 +124,7 @@ async fn confirm_deletions(context: &mut Context, yes: bool) -> Result<(), Failu
 async fn start_sync(
     context: &mut Context,
     remote: &RemoteRegistryArgs,
-    more: &[(&str, &str)],
+    extra_params: &[(&str, &str)],
     yes: bool,
 ) -> CommandResult {
     let registry =
@@ -137,7 +137,7 @@ async fn start_sync(
         ("remoteUser", &remote.remote_user),
         ("remotePassword", &remote.remote_password),
     ];
-    let params = [&login[..], more].concat();
+    let params = [&login[..], extra_params].concat();
     let plan = match context
         .client
         .request_extension(Method::POST, &format!("{SYNC_API_PATH}/plan"), &params)
@@ -152,26 +152,26 @@ async fn start_sync(
         plan => plan?,
     };
     let preview: Option<Preview> = parse_response(&plan)?;
-    let mut listed = String::new();
+    let mut preview_text = String::new();
     if let Some(preview) = &preview {
         preview.warnings.iter().for_each(warn);
-        listed = preview.to_text(&registry, more.contains(&("readOnly", "true")));
+        preview_text = preview.to_text(&registry, extra_params.contains(&("readOnly", "true")));
     }
-    let document = |sentence: &str| {
-        Output::result(json!({"done": null, "message": sentence, "dryRun": remote.dry_run, "plan": plan}))
+    let json_output = |message: &str| {
+        Output::result(json!({"done": null, "message": message, "dryRun": remote.dry_run, "plan": plan}))
     };
     if remote.dry_run {
         return Ok(if context.json {
-            document("nothing was written")
+            json_output("nothing was written")
         } else {
-            Output::text(listed + "Nothing was written.\n")
+            Output::text(preview_text + "Nothing was written.\n")
         });
     }
     // The plan is printed before the first write, so that the user has it even if the command fails.
     if context.json {
-        print_error(listed.trim_end())
+        print_error(preview_text.trim_end())
     } else {
-        print(&listed).map_err(|error| Failure::Failed(error.to_string()))?;
+        print(&preview_text).map_err(|error| Failure::Failed(error.to_string()))?;
     }
     match preview.map_or(0, |preview| preview.replaced_remote_items()) {
  0 => context.confirm_write(&format!("start sync with {registry}"))?,
@@ -181,11 +181,11 @@ async fn start_sync(
         .client
         .request_extension(Method::POST, SYNC_API_PATH, &params)
         .await?;
-    let sentence = format!("started sync with {registry}; check the progress with `rnacos follow status`");
+    let message = format!("started sync with {registry}; check the progress with `rnacos follow status`");
     Ok(if context.json {
-        document(&sentence)
+        json_output(&message)
     } else {
-        Output::success(false, sentence)
+        Output::success(false, message)
     })
 }
 
@@ -208,13 +208,13 @@ struct FinishBlocker {
 async fn finish_sync(context: &mut Context, force: bool) -> CommandResult {
     context.client.set_response_timeout(FINISH_TIMEOUT);
     let force = if force { "true" } else { "false" };
-    let done = context
+    let response = context
         .client
         .request_extension(Method::DELETE, SYNC_API_PATH, &[("force", force)])
         .await?;
-    let FinishResult { remaining, conflicts } = parse_response(&done)?;
+    let FinishResult { remaining, conflicts } = parse_response(&response)?;
     if remaining.is_empty() {
-        // The status, which has listed them so far, ends with the sync.
+        // Print the conflicts now, because `rnacos follow status` cannot show them after the sync ends.
         for item in &conflicts {
             print_error(format!(
                 "conflict (changed on both sides): {}",
@@ -231,12 +231,12 @@ async fn finish_sync(context: &mut Context, force: bool) -> CommandResult {
         .iter()
         .map(|blocker| [&blocker.service, &blocker.kind, &blocker.who].map(|text| sanitize_line(text)))
         .collect();
-    let head = if remaining.iter().all(|blocker| blocker.kind == "difference") {
+    let header = if remaining.iter().all(|blocker| blocker.kind == "difference") {
         ["NOT EQUAL", "AS", "REASON"]
     } else {
         ["STILL USED THERE", "AS", "BY"]
     };
-    Ok(Output::table(context.json, &remaining, head, &rows).with_failure_exit_code(true))
+    Ok(Output::table(context.json, &remaining, header, &rows).with_failure_exit_code(true))
 }
 
 async fn send_sync_action(context: &mut Context, action: &str) -> Result<(), crate::Failure> {

@@ -1,6 +1,6 @@
 //! The write protocol that import, export and `rnacos follow` share.
 //!
-//! 1. Read the bases of an item, and then both of its versions. A failed read is [`Reading::Unknown`], and ends here.
+//! 1. Read the bases of an item, then both versions. A failed read is [`ReadResult::Unknown`], and ends the attempt.
 //! 2. [`Comparison::new`] decides what to write.
 //! 3. A local write is one log entry that checks the item and its base, and replaces both ([`Comparison::guard`]).
 //! 4. A remote write is committed as pending, sent, and then made the base ([`RemoteRegistry::write`]).
@@ -18,5 +18,5 @@ mod snapshot;
 pub use self::base_store::BaseStore;
 pub use self::comparison::{CHANGED_CONCURRENTLY, Comparison, UNDECIDED};
 pub use self::remote::RemoteRegistry;
-pub use self::remote_write::Written;
-pub use self::snapshot::{Reading, Snapshot, group_by_address, item_name, sync_key};
+pub use self::remote_write::WriteOutcome;
+pub use self::snapshot::{ReadResult, Snapshot, group_by_address, item_name, sync_key};

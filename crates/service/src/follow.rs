@@ -66,9 +66,9 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde::Serialize;
 
-pub(crate) use self::bases::{Bases, BasesByItem};
+pub(crate) use self::bases::{BasesByItem, RegistryBaseStore};
 use self::pending_changes::LocalChanges;
-pub use self::registries::{RegistryAddress, Selection};
+pub use self::registries::{BaseSelection, RegistryAddress};
 pub use self::report::{PendingRemovals, SyncReport};
 pub use self::site_replication::SiteInfo;
 pub(crate) use self::site_replication::is_same_cluster;
@@ -252,27 +252,29 @@ impl RegistrySync {
         let Some(task) = self.state.sync_task() else {
             return Ok(Vec::new());
         };
-        let all = Bases::of_task(self, &task).load(vec![SyncKeyRange::All]).await?;
-        Ok(all
+        let bases = RegistryBaseStore::of_task(self, &task)
+            .load(vec![SyncKeyRange::All])
+            .await?;
+        Ok(bases
             .iter()
-            .filter_map(|(key, it)| it.own.conflict.map(|_| key.to_string()))
+            .filter_map(|(key, known)| known.own.conflict.map(|_| key.to_string()))
             .collect())
     }
 
     async fn dismiss_conflicts_of(self: &Arc<Self>, task: &SyncTask) -> Result<()> {
-        let bases = Bases::of_task(self, task);
+        let bases = RegistryBaseStore::of_task(self, task);
         let conflicts = bases
             .load(vec![SyncKeyRange::All])
             .await?
             .into_iter()
-            .filter(|(_, it)| it.own.conflict.is_some());
+            .filter(|(_, known)| known.own.conflict.is_some());
         let updates = conflicts
-            .map(|(key, it)| {
+            .map(|(key, known)| {
                 (
                     key,
                     ItemBase {
                         conflict: None,
-                        ..it.own
+                        ..known.own
                     },
                 )
             })
@@ -293,7 +295,7 @@ impl RegistrySync {
         let mut instance_conflicts = Vec::new();
         let mut undecided = Vec::new();
         let mut held_deletions = Vec::new();
-        let read = Bases::of_task(self, &task).for_each(&[SyncKeyRange::All], |key, bases| {
+        let read = RegistryBaseStore::of_task(self, &task).for_each(&[SyncKeyRange::All], |key, bases| {
             if bases.own.undecided.is_some() && task.includes_namespace(&key.namespace_id()) {
                 undecided.push(key.to_string());
             }
@@ -312,8 +314,8 @@ impl RegistrySync {
                     data_id: key.data_id().to_owned(),
                     md5: md5.to_string(),
                 }),
-                (SyncKey::Persistent(service, at), Some(_)) => {
-                    instance_conflicts.push(format!("{at} of {}", keys::service_path(&service)))
+                (SyncKey::Persistent(service, endpoint), Some(_)) => {
+                    instance_conflicts.push(format!("{endpoint} of {}", keys::service_path(&service)))
                 }
                 _ => {}
             }
@@ -345,10 +347,10 @@ impl RegistrySync {
 
     /// The registry sync task and its latest progress report.
     fn task_and_report(&self) -> Result<Option<(SyncTask, SyncReport)>> {
-        let found = self.state.sync_task_with_report().map_err(table_read_error)?;
-        let found = found.map(|(task, report)| (task, SyncReport::from_stored(&report)));
-        (*self.cached_task.lock()).clone_from(&found);
-        Ok(found)
+        let stored = self.state.sync_task_with_report().map_err(table_read_error)?;
+        let stored = stored.map(|(task, report)| (task, SyncReport::from_stored(&report)));
+        (*self.cached_task.lock()).clone_from(&stored);
+        Ok(stored)
     }
 
     async fn apply_sync_edit(&self, edit: SyncEdit, caller: &Caller) -> Result<()> {
@@ -364,19 +366,19 @@ impl RegistrySync {
 
     /// Stores or deletes any number of last-synced records, each describing an item as last seen equal in both
     /// registries.
-    async fn store_sync_records(&self, notes: Vec<(SyncKey, Option<SyncRecord>)>) -> Result<()> {
-        for part in notes.chunks(NAMING_BATCH_MAX) {
-            self.apply_sync_edit(SyncEdit::PutRecords(part.to_vec()), &Caller::registry_sync())
+    async fn store_sync_records(&self, records: Vec<(SyncKey, Option<SyncRecord>)>) -> Result<()> {
+        for batch in records.chunks(NAMING_BATCH_MAX) {
+            self.apply_sync_edit(SyncEdit::PutRecords(batch.to_vec()), &Caller::registry_sync())
                 .await?;
         }
         Ok(())
     }
 
     pub(super) fn render_metrics(&self, page: &mut MetricsWriter) {
-        let seen = self.cached_task.lock().clone();
+        let cached = self.cached_task.lock().clone();
         let now_ms = clock::wall_ms();
         // Omit the lag metric when no sync is running, so that no alert fires.
-        let lag_s = match &seen {
+        let lag_s = match &cached {
             Some((task, report)) if task.phase == SyncPhase::Running => {
                 // Before the first comparison, the lag is the time since the registry sync task started.
                 let lag_ms = report.lag_ms(now_ms).unwrap_or(now_ms - report.since_ms);
@@ -384,8 +386,8 @@ impl RegistrySync {
             }
             _ => f64::NAN,
         };
-        let is_read_only = seen.as_ref().is_some_and(|(task, _)| task.is_read_only);
-        let report = seen.map(|(_, report)| report);
+        let is_read_only = cached.as_ref().is_some_and(|(task, _)| task.is_read_only);
+        let report = cached.map(|(_, report)| report);
         page.add_float(&names::FOLLOW_LAG, &[], lag_s);
         let report = report.unwrap_or_default();
         let is_halted = report.kept.restored.is_some()

@@ -48,57 +48,65 @@ impl Accounts {
     pub(super) async fn export_role(
         &mut self,
         client: &mut Client,
-        it: &Role,
+        binding: &Role,
         dry_run: bool,
     ) -> Result<ItemImportResult, ClientError> {
-        let is_it = |row: &Value| row["role"] == it.role.as_str() && row["username"] == it.user.as_str();
-        if self.roles.iter().any(is_it) {
+        let is_same_binding =
+            |row: &Value| row["role"] == binding.role.as_str() && row["username"] == binding.user.as_str();
+        if self.roles.iter().any(is_same_binding) {
             return Ok(Outcome::Equal.into());
         }
         // The user list always includes the logged-in user, so an empty list means that Nacos did not return its users.
-        if !self.users.is_empty() && !self.has_user(&it.user) {
+        if !self.users.is_empty() && !self.has_user(&binding.user) {
             let reason = "the user does not exist in the target; create the user, then export again";
             return Ok(ItemImportResult::new(Outcome::Refused, reason));
         }
         if !dry_run {
-            remote_writes::add_role(client, it).await?;
+            remote_writes::add_role(client, binding).await?;
         }
-        self.added_roles.insert(it.role.clone());
+        self.added_roles.insert(binding.role.clone());
         Ok(Outcome::Created.into())
     }
 
     pub(super) async fn export_permission(
         &self,
         client: &mut Client,
-        it: &Permission,
+        permission: &Permission,
         dry_run: bool,
     ) -> Result<ItemImportResult, ClientError> {
-        if it.action.chars().all(|action| self.grants_permission(it, action)) {
+        if permission
+            .action
+            .chars()
+            .all(|action| self.grants_permission(permission, action))
+        {
             return Ok(Outcome::Equal.into());
         }
-        if it.is_regular_expression() && !self.server_info.is_rnacos() {
+        if permission.is_regular_expression() && !self.server_info.is_rnacos() {
             let reason = "Nacos would read this resource as a regular expression, and grant other access than rnacos does";
             return Ok(ItemImportResult::new(Outcome::Refused, reason));
         }
-        let has_role = self.added_roles.contains(&it.role)
-            || self.roles.iter().any(|row| row["role"] == it.role.as_str());
+        let has_role = self.added_roles.contains(&permission.role)
+            || self
+                .roles
+                .iter()
+                .any(|row| row["role"] == permission.role.as_str());
         if !self.users.is_empty() && !has_role {
             let reason = "no user in the target has this role; create the users, then export again";
             return Ok(ItemImportResult::new(Outcome::Refused, reason));
         }
-        let resources = self.target_resource_names(&it.resource);
+        let resources = self.target_resource_names(&permission.resource);
         for resource in resources.iter().filter(|_| !dry_run) {
             let resource = resource.clone();
             remote_writes::add_permission(
                 client,
                 &Permission {
                     resource,
-                    ..it.clone()
+                    ..permission.clone()
                 },
             )
             .await?;
         }
-        if resources == [it.resource.as_str()] {
+        if resources == [permission.resource.as_str()] {
             return Ok(Outcome::Created.into());
         }
         Ok(ItemImportResult::new(
@@ -107,8 +115,11 @@ impl Accounts {
         ))
     }
 
-    fn grants_permission(&self, it: &Permission, action: char) -> bool {
-        let wanted = self.target_resource_names(&it.resource).into_iter().next();
+    fn grants_permission(&self, permission: &Permission, action: char) -> bool {
+        let target_resource = self
+            .target_resource_names(&permission.resource)
+            .into_iter()
+            .next();
         self.permissions.iter().any(|row| {
             let text = |name: &str| row[name].as_str().unwrap_or_default();
             let resource = if self.is_older_than_nacos_3() {
@@ -116,26 +127,28 @@ impl Accounts {
             } else {
                 normalize_default_namespace(text("resource"))
             };
-            text("role") == it.role && Some(resource) == wanted && text("action").contains(action)
+            text("role") == permission.role
+                && Some(resource) == target_resource
+                && text("action").contains(action)
         })
     }
 
     /// Returns the resource strings under which a permission must be granted in the target. Nacos 1 and 2 use an empty
     /// ID for the default namespace.
     fn target_resource_names(&self, resource: &str) -> Vec<String> {
-        let whole = normalize_default_namespace(resource);
-        let Some(rest) = whole
+        let normalized = normalize_default_namespace(resource);
+        let Some(rest) = normalized
             .strip_prefix("public:")
             .filter(|_| self.is_older_than_nacos_3())
         else {
-            return vec![whole];
+            return vec![normalized];
         };
-        let mut all = vec![format!(":{rest}")];
+        let mut resources = vec![format!(":{rest}")];
         // Early versions of Nacos 2 authorize gRPC naming requests against the namespace ID that the SDK sends.
         if ((2, 0)..(2, 5)).contains(&self.server_info.major_minor_version()) && !rest.contains(":config/") {
-            all.push(whole);
+            resources.push(normalized);
         }
-        all
+        resources
     }
 
     fn is_older_than_nacos_3(&self) -> bool {

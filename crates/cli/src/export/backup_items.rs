@@ -21,7 +21,7 @@ use migration::source::{ItemCallback, Result, SourceError};
 ///
 /// # Errors
 /// The file is corrupt.
-pub(super) fn read_backup(backup: &Backup, each: ItemCallback<'_>) -> Result<()> {
+pub(super) fn read_backup(backup: &Backup, on_item: ItemCallback<'_>) -> Result<()> {
     // History rows come after all config rows, in the same order.
     let history = backup.rows().map_err(to_source_error)?;
     let mut history = history
@@ -48,7 +48,7 @@ pub(super) fn read_backup(backup: &Backup, each: ItemCallback<'_>) -> Result<()>
                 continue;
             }
         };
-        each(SourceEvent::Item(item))?;
+        on_item(SourceEvent::Item(item))?;
     }
     Ok(())
 }
@@ -61,12 +61,12 @@ fn take_config_history(
     let key = &config.entry.key;
     let mut changes = Vec::new();
     // Config history entries whose content is not known yet, because it is stored in the row of the next change.
-    let mut open = Vec::new();
-    let is_up_to = |row: &std::result::Result<BackupRow, BackupError>| match row {
+    let mut awaiting_content = Vec::new();
+    let is_at_or_before_config = |row: &std::result::Result<BackupRow, BackupError>| match row {
         Ok(BackupRow::History { row, .. }) => row.key.as_bytes() <= key.as_bytes(),
         _ => true,
     };
-    while let Some(row) = history.next_if(is_up_to) {
+    while let Some(row) = history.next_if(is_at_or_before_config) {
         let BackupRow::History { row, content_follows } = row.map_err(to_source_error)? else {
             continue;
         };
@@ -74,15 +74,15 @@ fn take_config_history(
             continue;
         }
         let change = to_past_change(&row)?;
-        for index in open.drain(..) {
+        for index in awaiting_content.drain(..) {
             set_past_change_content(&mut changes, index, &change.content);
         }
         if content_follows {
-            open.push(changes.len());
+            awaiting_content.push(changes.len());
         }
         changes.push(change);
     }
-    for index in open {
+    for index in awaiting_content {
         set_past_change_content(&mut changes, index, content_as_utf8(&config.entry.content)?);
     }
     Ok(changes)

@@ -1,4 +1,5 @@
-//! The sync base of the target of an export. The server stores it; if it cannot, the export continues without.
+//! The sync bases for the target of an export. The source cluster stores them. If it cannot, the export continues
+//! without recording bases.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
@@ -19,82 +20,84 @@ use migration::item::Config;
 use migration::last_synced::{BaseUpdates, LAST_SYNCED_API_PATH, LastSyncedJson, remote_md5s};
 use migration::sync::BaseStore;
 
-/// Number of attempts to store a base. A new leader is elected within the timeout of the first.
+/// Maximum number of attempts to store a base. A leader election ends before the first attempt times out.
 const ATTEMPTS_MAX: u32 = 3;
 
 #[derive(Debug, Default)]
 pub(super) struct ExportBase {
-    named: NamedRegistry,
+    registry: NamedRegistry,
     /// The bases as of the start of the export.
     pub(super) items: BTreeMap<SyncKey, KnownBases>,
-    /// Whether the cluster has feature level 6.
-    pub(super) is_complete: bool,
-    /// Whether a gray version without a base has never been synced.
+    /// Whether the cluster stores a separate base for each registry, which requires feature level 6.
+    pub(super) has_registry_bases: bool,
+    /// Whether the bases cover gray versions. If so, a gray version without a base has never been synced.
     pub(super) knows_gray_versions: bool,
     /// Whether the cluster has a base for any registry. If not, only the history shows what was deleted.
-    pub(super) has_any: bool,
+    pub(super) has_any_base: bool,
     /// Whether several configs were synced earlier and the target now has none of them. It may have lost its data.
     pub(super) is_remote_emptied: bool,
     /// Below feature level 6: the items whose only base belongs to another registry.
-    foreign_keys: BTreeSet<SyncKey>,
-    /// Why nothing is recorded any more.
+    keys_of_other_registries: BTreeSet<SyncKey>,
+    /// The error after which the export stopped recording bases.
     pub(super) failure: OnceLock<ClientError>,
-    /// The bases of items that were not written.
+    /// The new bases of items that needed no write. They are stored in batches at the end of the export.
     unstored: Mutex<Vec<(SyncKey, ItemBase)>>,
 }
 
 impl ExportBase {
     pub(super) async fn open(
-        own: &mut Client,
+        source: &mut Client,
         target: &mut Client,
         address: &str,
-        how: &MigrationOptions,
+        options: &MigrationOptions,
     ) -> Result<ExportBase, Failure> {
         let mut base = ExportBase::default();
-        let Some(stored) = last_synced::read(own).await? else {
+        let Some(stored) = last_synced::read(source).await? else {
             base.stop_recording(ClientError::NotAllowed(
                 "the user may not read it, or the server is older than 0.5".into(),
             ));
             return Ok(base);
         };
-        // A rejected login must not look like a registry without configs.
+        // Check the login first, so that a rejected login is not mistaken for a registry without configs.
         target.namespaces().await?;
-        let there = remote_md5s(target, &stored).await?;
-        let resembles = resembling_registries(&stored, |key| *there.get(key)?);
-        base.named = NamedRegistry::new(address, how, &resembles);
-        base.has_any = !stored.is_empty();
-        let selected = match base.named.select_base(own, !how.dry_run, true).await {
+        let target_md5s = remote_md5s(target, &stored).await?;
+        let resembles = resembling_registries(&stored, |key| *target_md5s.get(key)?);
+        base.registry = NamedRegistry::new(address, options, &resembles);
+        base.has_any_base = !stored.is_empty();
+        let selected = match base.registry.select_base(source, !options.dry_run, true).await {
             Ok(selected) => selected,
             Err(error) => {
-                let selected = base.named.select_base(own, false, true).await?;
+                let selected = base.registry.select_base(source, false, true).await?;
                 base.stop_recording(error);
                 selected
             }
         };
         if let Some(selected) = selected {
-            (base.is_complete, base.knows_gray_versions) = (true, base.has_any && !selected.is_carried_over);
+            base.has_registry_bases = true;
+            base.knows_gray_versions = base.has_any_base && !selected.is_carried_over;
             for encoded in selected.items {
-                let all: Result<Vec<_>, _> = encoded.iter().map(|text| decode_item_base(text)).collect();
-                let mut all = all.map_err(invalid_base)?.into_iter();
-                base.items.extend(all.next().map(|(key, own)| {
+                let decoded: Result<Vec<_>, _> = encoded.iter().map(|text| decode_item_base(text)).collect();
+                let mut decoded = decoded.map_err(invalid_base)?.into_iter();
+                base.items.extend(decoded.next().map(|(key, own)| {
                     (
                         key,
                         KnownBases {
                             own,
-                            resembling: all.map(|it| it.1).collect(),
+                            resembling: decoded.map(|entry| entry.1).collect(),
                         },
                     )
                 }));
             }
         } else {
-            let own = [Some(address), how.same_as.as_deref()].map(|it| it.map(RegistryId::from_address));
-            base.use_level_5_entries(stored, |id| own.contains(&Some(id)), &resembles);
+            let target_ids = [Some(address), options.same_as.as_deref()]
+                .map(|address| address.map(RegistryId::from_address));
+            base.use_level_5_entries(stored, |id| target_ids.contains(&Some(id)), &resembles);
         }
-        let present = Vec::from_iter(base.items.iter().filter_map(|(key, bases)| match key {
-            SyncKey::Config(key) => bases.own.synced.as_ref().map(|_| there.contains_key(key)),
+        let exists_in_target = Vec::from_iter(base.items.iter().filter_map(|(key, bases)| match key {
+            SyncKey::Config(key) => bases.own.synced.as_ref().map(|_| target_md5s.contains_key(key)),
             _ => None,
         }));
-        base.is_remote_emptied = present.len() > 1 && !present.contains(&true);
+        base.is_remote_emptied = exists_in_target.len() > 1 && !exists_in_target.contains(&true);
         Ok(base)
     }
 
@@ -120,14 +123,14 @@ impl ExportBase {
                     },
                 ))
             } else {
-                self.foreign_keys.insert(key);
+                self.keys_of_other_registries.insert(key);
             }
         }
     }
 
-    /// Whether the export can tell for any item which side has changed it.
+    /// Whether at least one item has a base, which shows the side that has changed the item.
     pub(super) fn exists(&self) -> bool {
-        self.items.values().any(|it| it.own.synced.is_some())
+        self.items.values().any(|bases| bases.own.synced.is_some())
     }
 
     /// Whether the cluster has failed to store a base, for example because it has no quorum.
@@ -149,23 +152,23 @@ impl ExportBase {
         self.unstored.lock().extend(base.map(|base| (key.clone(), base)));
     }
 
-    pub(super) async fn store_remaining(&self, own: &mut Client) {
+    pub(super) async fn store_remaining(&self, source: &mut Client) {
         let updates = std::mem::take(&mut *self.unstored.lock());
         for batch in updates.chunks(NAMING_BATCH_MAX) {
-            self.store(own, batch).await;
+            self.store(source, batch).await;
         }
     }
 
-    /// Returns the new revision, or `None` if a base has changed.
-    async fn store(&self, own: &mut Client, updates: &[(SyncKey, ItemBase)]) -> Option<u64> {
-        if self.is_complete {
+    /// Stores bases in the source cluster. Returns their new revision, or `None` if one was changed concurrently.
+    async fn store(&self, source: &mut Client, updates: &[(SyncKey, ItemBase)]) -> Option<u64> {
+        if self.has_registry_bases {
             let items = updates
                 .iter()
                 .map(|(key, base)| encode_item_base(key, base))
                 .collect();
             let response = self
                 .post(
-                    own,
+                    source,
                     REGISTRY_API_PATH,
                     json!(BaseUpdates {
                         items,
@@ -175,28 +178,34 @@ impl ExportBase {
                 .await;
             return response.map_or(Some(0), |revision| revision.as_u64());
         }
-        let id = RegistryId::from_address(&self.named.address);
+        let id = RegistryId::from_address(&self.registry.address);
         let own_items = updates
             .iter()
-            .filter(|(key, base)| base.pending.is_none() && !self.foreign_keys.contains(key));
+            .filter(|(key, base)| base.pending.is_none() && !self.keys_of_other_registries.contains(key));
         let rows = own_items.filter_map(|(key, base)| {
-            LastSyncedJson::new(key, base.synced.as_ref().map(|it| it.map(|it| it.md5)), id)
+            LastSyncedJson::new(
+                key,
+                base.synced
+                    .as_ref()
+                    .map(|versions| versions.map(|version| version.md5)),
+                id,
+            )
         });
         let rows = Vec::from_iter(rows);
         if !rows.is_empty() {
-            self.post(own, LAST_SYNCED_API_PATH, json!(rows)).await;
+            self.post(source, LAST_SYNCED_API_PATH, json!(rows)).await;
         }
         Some(0)
     }
 
-    /// Sends a request, unless recording has stopped. A failure stops it.
-    async fn post(&self, own: &mut Client, path: &str, body: Value) -> Option<Value> {
+    /// Sends a base update to the source cluster, with retries. After one update has failed, no more are sent.
+    async fn post(&self, source: &mut Client, path: &str, body: Value) -> Option<Value> {
         for attempt in 1..=ATTEMPTS_MAX {
             if self.failure.get().is_some() {
                 break;
             }
-            match own
-                .post_extension_json(path, &[("source", &self.named.address)], body.to_string())
+            match source
+                .post_extension_json(path, &[("source", &self.registry.address)], body.to_string())
                 .await
             {
                 Ok(response) => return Some(response),
@@ -208,20 +217,24 @@ impl ExportBase {
     }
 }
 
-/// Records the write of one item.
-pub(super) struct Recorder<'a> {
-    /// `None` for a config that is exported with the values of its secrets, which must leave no trace.
+/// Updates the base of one item in the source cluster while the item is written to the target.
+pub(super) struct BaseRecorder<'a> {
+    /// `None` for a config that is exported with the values of its secrets, because nothing derived from those values
+    /// may be stored.
     pub(super) base: Option<&'a ExportBase>,
-    pub(super) own: &'a mut Client,
+    pub(super) source: &'a mut Client,
 }
 
-impl BaseStore for Recorder<'_> {
+impl BaseStore for BaseRecorder<'_> {
     type Error = ClientError;
 
-    async fn put(&mut self, key: &SyncKey, new: ItemBase) -> client::Result<Option<u64>> {
+    async fn put(&mut self, key: &SyncKey, new_base: ItemBase) -> client::Result<Option<u64>> {
         let Some(base) = self.base else { return Ok(Some(0)) };
-        let deletes = new.pending.as_ref().is_some_and(|it| it.after.is_none());
-        let revision = base.store(self.own, &[(key.clone(), new)]).await;
+        let deletes = new_base
+            .pending
+            .as_ref()
+            .is_some_and(|write| write.after.is_none());
+        let revision = base.store(self.source, &[(key.clone(), new_base)]).await;
         if deletes && base.is_unavailable() {
             Err(ClientError::Refused(
                 "not deleted, because the cluster cannot record it".into(),
@@ -232,9 +245,9 @@ impl BaseStore for Recorder<'_> {
     }
 
     async fn save_overwritten(&mut self, config: Config) -> client::Result<()> {
-        if let Some(base) = self.base.filter(|it| it.is_complete) {
+        if let Some(base) = self.base.filter(|base| base.has_registry_bases) {
             base.post(
-                self.own,
+                self.source,
                 REGISTRY_API_PATH,
                 json!(BaseUpdates {
                     items: Vec::new(),

@@ -13,16 +13,21 @@ use migration::report::{ItemImportResult, Outcome};
 /// Exports one version of a prompt or skill. Writes nothing in a dry run.
 pub(super) async fn export_version(
     client: &mut Client,
-    it: &ExportedAiVersion,
+    exported: &ExportedAiVersion,
     overwrites: bool,
     dry_run: bool,
 ) -> Result<ItemImportResult> {
-    let all = client.resource_versions(it.kind, &it.namespace, &it.name).await?;
-    let there = all.iter().find(|there| there.version == it.version);
+    let target_versions = client
+        .resource_versions(exported.kind, &exported.namespace, &exported.name)
+        .await?;
+    let existing = target_versions
+        .iter()
+        .find(|existing| existing.version == exported.version);
     let mut has_content = false;
-    if let Some(there) = there {
-        has_content = it.has_same_content(&client.resource_content(there).await?);
-        let mut differences = it.differing_properties(there.state, &there.labels, &there.settings);
+    if let Some(existing) = existing {
+        has_content = exported.has_same_content(&client.resource_content(existing).await?);
+        let mut differences =
+            exported.differing_properties(existing.state, &existing.labels, &existing.settings);
         differences.extend((!has_content).then_some("content"));
         if differences.is_empty() {
             return Ok(Outcome::Equal.into());
@@ -32,7 +37,7 @@ pub(super) async fn export_version(
             return Ok(ItemImportResult::new(Outcome::Kept, reason));
         }
     }
-    if let Some(reason) = unsupported_reason(it, there, has_content, &all) {
+    if let Some(reason) = unsupported_reason(exported, existing, has_content, &target_versions) {
         let outcome = if overwrites {
             Outcome::Refused
         } else {
@@ -42,43 +47,50 @@ pub(super) async fn export_version(
     }
     if !dry_run {
         if !has_content {
-            client.save_resource_draft(it, there.is_some()).await?;
+            client.save_resource_draft(exported, existing.is_some()).await?;
         }
         // The settings must be written before the version is published, so that a disabled skill is never served to
         // clients.
-        if overwrites || all.is_empty() {
-            let before = all.first().map(|there| there.settings.clone());
-            update_resource_settings(client, it, &before.unwrap_or_default()).await?;
+        if overwrites || target_versions.is_empty() {
+            let current_settings = target_versions.first().map(|existing| existing.settings.clone());
+            update_resource_settings(client, exported, &current_settings.unwrap_or_default()).await?;
         }
-        set_version_state(client, it, there.map_or(State::Draft, |there| there.state)).await?;
-        set_labels(client, it, &all, overwrites).await?;
+        set_version_state(
+            client,
+            exported,
+            existing.map_or(State::Draft, |existing| existing.state),
+        )
+        .await?;
+        set_labels(client, exported, &target_versions, overwrites).await?;
     }
-    Ok(there.map_or(Outcome::Created, |_| Outcome::Changed).into())
+    Ok(existing.map_or(Outcome::Created, |_| Outcome::Changed).into())
 }
 
 /// Returns the reason why the API cannot create this version in the target registry, if any.
 fn unsupported_reason(
-    it: &ExportedAiVersion,
-    there: Option<&ExportedAiVersion>,
+    exported: &ExportedAiVersion,
+    existing: Option<&ExportedAiVersion>,
     has_content: bool,
-    all: &[ExportedAiVersion],
+    target_versions: &[ExportedAiVersion],
 ) -> Option<String> {
-    if there.is_some_and(|there| there.state != State::Draft) {
-        let is_possible = has_content && it.state != State::Draft;
+    if existing.is_some_and(|existing| existing.state != State::Draft) {
+        let is_possible = has_content && exported.state != State::Draft;
         return (!is_possible).then(|| {
             "this version is already published in the target with different data, and published versions are \
              immutable"
                 .to_owned()
         });
     }
-    let mut others = all.iter().filter(|other| other.version != it.version);
+    let mut others = target_versions
+        .iter()
+        .filter(|other| other.version != exported.version);
     others.find_map(|other| match other.state {
         State::Draft => Some(format!(
             "version {} is still a draft in the target",
             other.version
         )),
         // The target would assign the next version number to the uploaded skill instead of keeping its number.
-        _ if it.kind == Kind::Skill && version::compare(&other.version, &it.version).is_gt() => {
+        _ if exported.kind == Kind::Skill && version::compare(&other.version, &exported.version).is_gt() => {
             Some(format!(
                 "the newer version {} is already published in the target",
                 other.version
@@ -90,40 +102,44 @@ fn unsupported_reason(
 
 async fn update_resource_settings(
     client: &mut Client,
-    it: &ExportedAiVersion,
-    there: &AiResourceSettings,
+    exported: &ExportedAiVersion,
+    current: &AiResourceSettings,
 ) -> Result<()> {
-    let wanted = &it.settings;
+    let wanted = &exported.settings;
     // The description of a skill is stored in its files.
-    if it.kind == Kind::Prompt && wanted.description != there.description {
+    if exported.kind == Kind::Prompt && wanted.description != current.description {
         let params = [("description", &*wanted.description)];
         client
-            .update_ai_resource(it, Method::PUT, "/description", &params)
+            .update_ai_resource(exported, Method::PUT, "/description", &params)
             .await?;
     }
-    if wanted.tags != there.tags {
+    if wanted.tags != current.tags {
         let tags = to_json_string(&wanted.tags)?;
         client
-            .update_ai_resource(it, Method::PUT, "/biz-tags", &[("bizTags", &tags)])
+            .update_ai_resource(exported, Method::PUT, "/biz-tags", &[("bizTags", &tags)])
             .await?;
     }
-    if wanted.is_public != there.is_public {
+    if wanted.is_public != current.is_public {
         let scope = if wanted.is_public { "PUBLIC" } else { "PRIVATE" };
         client
-            .update_ai_resource(it, Method::PUT, "/scope", &[("scope", scope)])
+            .update_ai_resource(exported, Method::PUT, "/scope", &[("scope", scope)])
             .await?;
     }
-    if wanted.is_disabled != there.is_disabled {
-        let end = if wanted.is_disabled { "/offline" } else { "/online" };
+    if wanted.is_disabled != current.is_disabled {
+        let path_suffix = if wanted.is_disabled { "/offline" } else { "/online" };
         client
-            .update_ai_resource(it, Method::POST, end, &[("scope", "skill")])
+            .update_ai_resource(exported, Method::POST, path_suffix, &[("scope", "skill")])
             .await?;
     }
     Ok(())
 }
 
-async fn set_version_state(client: &mut Client, it: &ExportedAiVersion, there: State) -> Result<()> {
-    let steps: &[&str] = match (there, it.state) {
+async fn set_version_state(
+    client: &mut Client,
+    exported: &ExportedAiVersion,
+    current_state: State,
+) -> Result<()> {
+    let steps: &[&str] = match (current_state, exported.state) {
         (State::Draft, State::Online) => &["/submit", "/publish"],
         (State::Draft, State::Offline) => &["/submit", "/publish", "/offline"],
         (State::Online, State::Offline) => &["/offline"],
@@ -132,7 +148,7 @@ async fn set_version_state(client: &mut Client, it: &ExportedAiVersion, there: S
     };
     for step in steps {
         client
-            .update_ai_resource(it, Method::POST, step, &[("version", &it.version)])
+            .update_ai_resource(exported, Method::POST, step, &[("version", &exported.version)])
             .await?;
     }
     Ok(())
@@ -142,27 +158,27 @@ async fn set_version_state(client: &mut Client, it: &ExportedAiVersion, there: S
 /// too.
 async fn set_labels(
     client: &mut Client,
-    it: &ExportedAiVersion,
-    all: &[ExportedAiVersion],
+    exported: &ExportedAiVersion,
+    target_versions: &[ExportedAiVersion],
     overwrites: bool,
 ) -> Result<()> {
-    let mut before = BTreeMap::new();
-    for there in all {
-        before.extend(there.labels.iter().map(|label| (label, &there.version)));
+    let mut current_labels = BTreeMap::new();
+    for existing in target_versions {
+        current_labels.extend(existing.labels.iter().map(|label| (label, &existing.version)));
     }
-    let mut labels = before.clone();
-    labels.retain(|_, version| **version != it.version);
-    for label in &it.labels {
+    let mut labels = current_labels.clone();
+    labels.retain(|_, version| **version != exported.version);
+    for label in &exported.labels {
         if overwrites || !labels.contains_key(label) {
-            labels.insert(label, &it.version);
+            labels.insert(label, &exported.version);
         }
     }
-    if labels == before {
+    if labels == current_labels {
         return Ok(());
     }
     client
         .update_ai_resource(
-            it,
+            exported,
             Method::PUT,
             "/labels",
             &[("labels", &to_json_string(&labels)?)],

@@ -28,32 +28,32 @@ use migration::source::read_blocking;
 
 pub(super) async fn export_to_file(
     file: &Path,
-    how: &MigrationOptions,
+    options: &MigrationOptions,
     secrets: ExportSecretsArgs,
     settings: &Settings,
 ) -> CommandResult {
-    if how.policy != ConflictPolicyArg::Overwrite && !how.dry_run && file.exists() {
+    if options.policy != ConflictPolicyArg::Overwrite && !options.dry_run && file.exists() {
         let reason = format!(
             "{} already exists; use `--policy overwrite` to replace it",
             file.display()
         );
         return Err(Failure::Failed(reason));
     }
-    let mut context = Context::read_only(&how.server, settings)?;
+    let mut context = Context::read_only(&options.server, settings)?;
     let dir = file
         .parent()
         .filter(|dir| !dir.as_os_str().is_empty())
         .unwrap_or(Path::new("."));
     // The file is readable only by its owner, because it contains password hashes.
-    let written = NamedTempFile::new_in(dir).map_err(Failure::file_error_mapper(dir))?;
-    let mut place = file.as_os_str().to_owned();
-    place.push(".unfinished");
-    let place = PathBuf::from(place);
-    let with_users = if how.without_users { "false" } else { "true" };
+    let temp_file = NamedTempFile::new_in(dir).map_err(Failure::file_error_mapper(dir))?;
+    let mut backup_path = file.as_os_str().to_owned();
+    backup_path.push(".unfinished");
+    let backup_path = PathBuf::from(backup_path);
+    let with_users = if options.without_users { "false" } else { "true" };
     let params = [("users", with_users), ("secrets", with_users)];
     // The downloaded backup file is deleted when `unfinished` is dropped.
-    let unfinished = download(&mut context.client, &params, place.clone()).await?;
-    let backup = Backup::open(&place)?;
+    let unfinished = download(&mut context.client, &params, backup_path.clone()).await?;
+    let backup = Backup::open(&backup_path)?;
 
     let secrets = SecretFilter {
         source: context.client.clone(),
@@ -61,27 +61,27 @@ pub(super) async fn export_to_file(
     };
     let (sender, receiver) = mpsc::channel(READ_AHEAD_ITEMS);
     let reading = async {
-        let read = read_blocking(sender.clone(), move |each| read_backup(&backup, each)).await;
+        let read = read_blocking(sender.clone(), move |on_item| read_backup(&backup, on_item)).await;
         ignore_closed_channel(read)?;
         ignore_closed_channel(read_data_missing_from_backup(&mut context.client, &sender).await)?;
         drop(sender);
         Ok::<_, Failure>(())
     };
-    let taking = write_items(receiver, secrets, written.as_file());
-    let (read, taken) = tokio::join!(Box::pin(reading), Box::pin(taking));
+    let writing = write_items(receiver, secrets, temp_file.as_file());
+    let (read, write_result) = tokio::join!(Box::pin(reading), Box::pin(writing));
     // If the disk is full, the task that reads the items only sees a closed channel, so this error is checked first.
-    let report = taken.map_err(Failure::file_error_mapper(file))?;
+    let report = write_result.map_err(Failure::file_error_mapper(file))?;
     read?;
     drop(unfinished);
-    if !how.dry_run {
-        written
+    if !options.dry_run {
+        temp_file
             .as_file()
             .sync_all()
             .map_err(Failure::file_error_mapper(file))?;
-        written
+        temp_file
             .persist(file)
             .map_err(|error| Failure::file_error_mapper(file)(error.error))?;
-        if !how.without_users {
+        if !options.without_users {
             print_error(format!(
                 "{} contains the password hashes of any exported users; store it securely",
                 file.display()
@@ -89,11 +89,11 @@ pub(super) async fn export_to_file(
         }
     }
     let is_incomplete = report.is_incomplete();
-    Ok(output(&report, context.json, how.dry_run).with_failure_exit_code(is_incomplete))
+    Ok(output(&report, context.json, options.dry_run).with_failure_exit_code(is_incomplete))
 }
 
 async fn write_items(
-    mut found: Receiver<SourceEvent>,
+    mut events: Receiver<SourceEvent>,
     mut secrets: SecretFilter,
     file: &File,
 ) -> io::Result<Report> {
@@ -101,17 +101,17 @@ async fn write_items(
     let now_ms = clock::wall_ms().unsigned_abs();
     let mut writer = ExportFileWriter::new(BufWriter::new(file), now_ms)?;
     let mut report = Report::default();
-    while let Some(found) = found.recv().await {
-        match found {
-            SourceEvent::Skipped(left) => report.add_skipped(left),
+    while let Some(event) = events.recv().await {
+        match event {
+            SourceEvent::Skipped(skipped) => report.add_skipped(skipped),
             SourceEvent::Configs(_) | SourceEvent::Notice(..) => continue,
             SourceEvent::Item(item) => {
                 let Some(item) = secrets.apply(item, &mut report).await.map_err(io::Error::other)? else {
                     continue;
                 };
-                let shown = item.label();
-                if let Some(written) = writer.write_item(item)? {
-                    record_write_result(&mut report, shown, written);
+                let label = item.label();
+                if let Some(result) = writer.write_item(item)? {
+                    record_write_result(&mut report, label, result);
                 }
             }
         }
@@ -119,20 +119,20 @@ async fn write_items(
     }
     let (mut out, users) = writer.finish()?;
     out.flush()?;
-    for (user, written) in users {
-        record_write_result(&mut report, user, written);
+    for (user, result) in users {
+        record_write_result(&mut report, user, result);
     }
     Ok(report)
 }
 
-fn record_write_result(report: &mut Report, item: String, written: ItemWriteResult) {
-    match written {
-        ItemWriteResult::Skipped(left) => report.add_skipped(left),
-        ItemWriteResult::WrittenWithout(lost) => {
-            let reason = if lost.is_empty() {
+fn record_write_result(report: &mut Report, item: String, result: ItemWriteResult) {
+    match result {
+        ItemWriteResult::Skipped(skipped) => report.add_skipped(skipped),
+        ItemWriteResult::WrittenWithout(omitted) => {
+            let reason = if omitted.is_empty() {
                 String::new()
             } else {
-                format!("without {}", lost.join(", "))
+                format!("without {}", omitted.join(", "))
             };
             report.add(item, ItemImportResult::new(Outcome::Created, reason));
         }

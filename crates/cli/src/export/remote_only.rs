@@ -56,53 +56,55 @@ impl LocalItems {
 
 /// Returns the registry-independent names of an item. A permission has one name for each action.
 fn canonical_item_names(item: &Item) -> Vec<String> {
-    let Item::Permission(it) = item else {
+    let Item::Permission(permission) = item else {
         return vec![item.label()];
     };
     let name = |action| {
         format!(
             "permission {} {} {action}",
-            it.role,
-            normalize_default_namespace(&it.resource)
+            permission.role,
+            normalize_default_namespace(&permission.resource)
         )
     };
-    it.action.chars().map(name).collect()
+    permission.action.chars().map(name).collect()
 }
 
 impl RemoteOnlyScan<'_> {
     /// Reports each remote item that does not exist locally.
     pub(super) async fn run(
         mut self,
-        ours: &LocalItems,
-        wanted: &ImportFilter,
+        local_items: &LocalItems,
+        filter: &ImportFilter,
         report: &mut Report,
     ) -> Result<(), Failure> {
         let (sender, mut receiver) = mpsc::channel(READ_AHEAD_ITEMS);
         // Only names are needed, so ciphertexts are not requested.
         let mut reader = self.clients.target.clone();
         let kind = self.kind;
-        let wanted = wanted.clone().with_decryption(true);
-        let reading = async move { live_server::read_live_server(&mut reader, kind, &wanted, &sender).await };
+        let filter = filter.clone().with_decryption(true);
+        let reading = async move { live_server::read_live_server(&mut reader, kind, &filter, &sender).await };
         // Deletions are deferred to the end, because they would shift the pages of the lists.
         let collecting = async {
-            let mut surplus = Vec::new();
-            let mut unread = Vec::new();
-            while let Some(found) = receiver.recv().await {
-                match found {
-                    SourceEvent::Item(item) if !ours.contains(&item) => {
-                        surplus.push((sync_key(&item), item.label()))
+            let mut target_only = Vec::new();
+            let mut unreadable = Vec::new();
+            while let Some(event) = receiver.recv().await {
+                match event {
+                    SourceEvent::Item(item) if !local_items.contains(&item) => {
+                        target_only.push((sync_key(&item), item.label()))
                     }
-                    SourceEvent::Skipped(it) if it.is_failure && !ours.names.contains(&it.what) => {
-                        unread.push(it)
+                    SourceEvent::Skipped(skipped)
+                        if skipped.is_failure && !local_items.names.contains(&skipped.what) =>
+                    {
+                        unreadable.push(skipped)
                     }
                     _ => {}
                 }
             }
-            (surplus, unread)
+            (target_only, unreadable)
         };
-        let (read, (surplus, unread)) = tokio::join!(Box::pin(reading), collecting);
-        let is_unsafe =
-            (ours.is_incomplete || self.pass.base.is_unavailable()) && !seeded::is_enabled(Bug::PruneUnread);
+        let (read, (target_only, unreadable)) = tokio::join!(Box::pin(reading), collecting);
+        let is_unsafe = (local_items.is_incomplete || self.pass.base.is_unavailable())
+            && !seeded::is_enabled(Bug::PruneUnread);
         let not_pruned = "nothing is deleted in the target, because this cluster could not be read completely or has no quorum";
         for why in read
             .err()
@@ -117,33 +119,33 @@ impl RemoteOnlyScan<'_> {
                 is_failure: self.prunes,
             });
         }
-        for it in unread {
-            report.add_target_only_item(it.what, &it.why);
+        for skipped in unreadable {
+            report.add_target_only_item(skipped.what, &skipped.why);
         }
         if is_unsafe {
-            for (_, label) in surplus {
+            for (_, label) in target_only {
                 report.add_target_only_item(label, "was not found in the source");
             }
             return Ok(());
         }
-        self.prune_all(surplus, ours, report).await
+        self.prune_all(target_only, local_items, report).await
     }
 
     async fn prune_all(
         &mut self,
-        surplus: Vec<(Option<SyncKey>, String)>,
-        ours: &LocalItems,
+        target_only: Vec<(Option<SyncKey>, String)>,
+        local_items: &LocalItems,
         report: &mut Report,
     ) -> Result<(), Failure> {
-        // A list can miss an item, so those with a base are read individually.
-        let known = self
+        // The source's list can miss an item, so each unlisted item that has a base is read individually.
+        let unlisted_bases = self
             .pass
             .base
             .items
             .iter()
-            .filter(|(key, it)| !it.own.is_tombstone() && !ours.keys.contains(key));
-        let mut labels = BTreeMap::from_iter(known.map(|(key, _)| (key.clone(), None)));
-        for (key, label) in surplus {
+            .filter(|(key, bases)| !bases.own.is_tombstone() && !local_items.keys.contains(key));
+        let mut labels = BTreeMap::from_iter(unlisted_bases.map(|(key, _)| (key.clone(), None)));
+        for (key, label) in target_only {
             match key.filter(is_pruned_kind) {
                 Some(key) => drop(labels.insert(key, Some(label))),
                 None => report.add_target_only_item(label, ONLY_IN_TARGET),
@@ -152,9 +154,9 @@ impl RemoteOnlyScan<'_> {
         for (key, label) in labels.into_iter().filter(|(key, _)| is_pruned_kind(key)) {
             let label = label.unwrap_or_else(|| key.to_string());
             match Box::pin(self.prune(&key)).await {
-                Ok(Finding::Nothing) => {}
-                Ok(Finding::Kept(reason)) => report.add_target_only_item(label, reason),
-                Ok(Finding::Result(done)) => report.add(label, done),
+                Ok(PruneOutcome::Nothing) => {}
+                Ok(PruneOutcome::Kept(reason)) => report.add_target_only_item(label, reason),
+                Ok(PruneOutcome::Result(result)) => report.add(label, result),
                 // This cluster rejects some names that Nacos allows.
                 Err(ClientError::Refused(reason))
                     if !self.prunes || !self.pass.base.items.contains_key(&key) =>
@@ -168,41 +170,43 @@ impl RemoteOnlyScan<'_> {
     }
 
     /// Deletes an item from the target if only this cluster has deleted it, and still does not have it.
-    async fn prune(&mut self, key: &SyncKey) -> client::Result<Finding> {
+    async fn prune(&mut self, key: &SyncKey) -> client::Result<PruneOutcome> {
         let Clients { source, target } = &mut self.clients;
         let pass = self.pass;
-        let mut item = pass.compare(target, key, None).await?;
+        let mut comparison = pass.compare(target, key, None).await?;
         let is_gray = matches!(key, SyncKey::Gray(..));
         let uses_history = match key {
-            SyncKey::Config(_) => !pass.base.has_any || pass.ignores_base,
-            _ => is_gray && !pass.base.knows_gray_versions && item.stored.revision == 0,
+            SyncKey::Config(_) => !pass.base.has_any_base || pass.ignores_base,
+            _ => is_gray && !pass.base.knows_gray_versions && comparison.stored.revision == 0,
         };
         if uses_history
             && newest_change(source, item_name(key).key(), is_gray)
                 .await?
-                .is_some_and(|it| it.operation == "D")
+                .is_some_and(|change| change.operation == "D")
         {
-            item = pass.decide(key, item.items, true);
+            comparison = pass.decide(key, comparison.items, true);
         }
         let this_cluster = RemoteRegistry::new(Product::Own, &ServerInfo::default());
         if !seeded::is_enabled(Bug::PruneUnread) && this_cluster.read(source, key).await.known()?.is_some() {
-            return Ok(Finding::Nothing);
+            return Ok(PruneOutcome::Nothing);
         }
-        let is_deleted = item.decision.writes.remote == Some(ItemWrite::Delete);
-        if item.decision.hold.is_some() || (is_deleted && self.prunes) {
+        let is_deleted = comparison.decision.writes.remote == Some(ItemWrite::Delete);
+        if comparison.decision.hold.is_some() || (is_deleted && self.prunes) {
             return pass
-                .apply(&mut self.clients, &item, DELETED_REASON, false)
+                .apply(&mut self.clients, &comparison, DELETED_REASON, false)
                 .await
-                .map(Finding::Result);
+                .map(PruneOutcome::Result);
         }
-        pass.record_comparison(&item);
-        Ok(match item.items.remote {
-            None => Finding::Nothing,
-            _ if is_deleted => Finding::Kept("deleted in the source; use --prune to delete it in the target"),
-            _ if item.decision.conflicts.local => {
-                Finding::Kept("conflict: deleted in the source and changed in the target; kept in the target")
+        pass.record_comparison(&comparison);
+        Ok(match comparison.items.remote {
+            None => PruneOutcome::Nothing,
+            _ if is_deleted => {
+                PruneOutcome::Kept("deleted in the source; use --prune to delete it in the target")
             }
-            _ => Finding::Kept(ONLY_IN_TARGET),
+            _ if comparison.decision.conflicts.local => PruneOutcome::Kept(
+                "conflict: deleted in the source and changed in the target; kept in the target",
+            ),
+            _ => PruneOutcome::Kept(ONLY_IN_TARGET),
         })
     }
 }
@@ -212,9 +216,9 @@ fn is_pruned_kind(key: &SyncKey) -> bool {
         || matches!(key, SyncKey::Gray(_, name) if **name == *"beta")
 }
 
-/// The report for an item that was not exported.
-enum Finding {
-    /// Neither side has it, or it was created during the export.
+/// The result of checking an item that the source did not list.
+enum PruneOutcome {
+    /// There is nothing to report: neither side has the item, or it was created during the export.
     Nothing,
     Kept(&'static str),
     Result(ItemImportResult),
@@ -222,11 +226,11 @@ enum Finding {
 
 /// Returns the newest change of a config, or of its gray versions, in the local history.
 pub(super) async fn newest_change(
-    own: &mut Client,
+    source: &mut Client,
     key: client::ResourceKey<'_>,
     is_variant: bool,
 ) -> Result<Option<Version>, ClientError> {
-    match own.fetch_config_history(key).await {
+    match source.fetch_config_history(key).await {
         Ok(changes) => Ok(changes.into_iter().find(|change| change.is_variant == is_variant)),
         // This server does not allow the name, so the config never existed locally.
         Err(ClientError::Refused(_) | ClientError::NotFound(_)) => Ok(None),

@@ -46,7 +46,8 @@ impl SecretFilter {
             };
             match resolved {
                 Ok(content) => {
-                    (config.content, config.attributes.secret_versions) = (content, SecretPins::default())
+                    config.content = content;
+                    config.attributes.secret_versions = SecretPins::default();
                 }
                 Err(error @ ClientError::Unreachable(_)) => return Err(error),
                 Err(error) => {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::base::{ExportBase, Recorder};
+use super::base::{BaseRecorder, ExportBase};
 use super::remote_only::newest_change;
 use client::{Address, Client, ClientError, GrayReleaseTarget, Product, Result, ServerInfo};
 use domain::follow::{
@@ -13,19 +13,19 @@ use engine::clock;
 use migration::item::{GrayVersionItem, Instance, Item, Service, is_import_message};
 use migration::remote_writes;
 use migration::report::{ItemImportResult, Outcome};
-use migration::sync::{CHANGED_CONCURRENTLY, Comparison, RemoteRegistry, Snapshot, Written};
+use migration::sync::{CHANGED_CONCURRENTLY, Comparison, RemoteRegistry, Snapshot, WriteOutcome};
 
 const ALREADY_EXISTS_MESSAGE: &str =
     "a different version exists in the target; use --policy overwrite to replace it";
 
-/// The connections of one concurrent part of an export.
+/// The clients for the source cluster and the target registry. Each concurrent export task has its own pair.
 #[derive(Clone)]
 pub(super) struct Clients {
     pub(super) source: Client,
     pub(super) target: Client,
 }
 
-/// One pass of an export over the synced items.
+/// The options and bases for one export pass, which is either a dry run or the actual export.
 pub(super) struct SyncedExport<'a> {
     pub(super) base: &'a ExportBase,
     pub(super) product: Product,
@@ -45,41 +45,43 @@ impl SyncedExport<'_> {
         uses_secrets: bool,
     ) -> Result<ItemImportResult> {
         let item = match item {
-            Item::Service(it) => return self.export_service(clients, key, it).await,
-            Item::Variant(it)
-                if it.rule.kind != "beta" && (it.rule.kind != "tag" || self.product != Product::Own) =>
+            Item::Service(service) => return self.export_service(clients, key, service).await,
+            Item::Variant(gray)
+                if gray.rule.kind != "beta" && (gray.rule.kind != "tag" || self.product != Product::Own) =>
             {
-                return self.export_unlisted_gray_version(&mut clients.target, &it).await;
+                return self
+                    .export_unlisted_gray_version(&mut clients.target, &gray)
+                    .await;
             }
             item => item,
         };
         let item = self.compare(&mut clients.target, key, Some(item.into())).await?;
         let is_created = item.decision.writes.remote == Some(ItemWrite::Create);
-        let mut lost = Vec::new();
-        match item.items.local.as_ref().map(|it| &it.item) {
-            Some(Item::Config(it)) => {
-                lost = it
+        let mut omitted = Vec::new();
+        match item.items.local.as_ref().map(|snapshot| &snapshot.item) {
+            Some(Item::Config(config)) => {
+                omitted = config
                     .attributes
-                    .differing_attribute_names(&self.remote.storable(&it.attributes))
+                    .differing_attribute_names(&self.remote.storable(&config.attributes))
             }
-            Some(Item::Variant(it))
-                if is_created && item.stored.revision == 0 && self.was_stopped(clients, it).await? =>
+            Some(Item::Variant(gray))
+                if is_created && item.stored.revision == 0 && self.was_stopped(clients, gray).await? =>
             {
                 let reason = "this gray release was imported and has since been stopped in the target; publish it again \
                     in this cluster to export it";
                 return Ok(ItemImportResult::new(Outcome::Kept, reason));
             }
-            Some(Item::Instance(it))
-                if is_created && self.is_in_other_cluster(&mut clients.target, it).await? =>
+            Some(Item::Instance(instance))
+                if is_created && self.is_in_other_cluster(&mut clients.target, instance).await? =>
             {
-                return self.move_instance(clients, &item, it).await;
+                return self.move_instance(clients, &item, instance).await;
             }
             _ => {}
         }
-        let note = if lost.is_empty() {
+        let note = if omitted.is_empty() {
             String::new()
         } else {
-            format!("without {}", lost.join(", "))
+            format!("without {}", omitted.join(", "))
         };
         self.apply(clients, &item, &note, uses_secrets).await
     }
@@ -92,14 +94,14 @@ impl SyncedExport<'_> {
         local: Option<Snapshot>,
     ) -> Result<Comparison> {
         let remote = self.remote.read(target, key).await.known()?;
-        let item = self.decide(key, Sides { local, remote }, false);
-        let Some(pending) = item
+        let comparison = self.decide(key, Sides { local, remote }, false);
+        let Some(pending) = comparison
             .stored
             .pending
             .as_ref()
-            .filter(|_| item.decision.hold == Some(Hold::InFlight))
+            .filter(|_| comparison.decision.hold == Some(Hold::InFlight))
         else {
-            return Ok(item);
+            return Ok(comparison);
         };
         tokio::time::sleep(Duration::from_millis(
             IN_FLIGHT_MS.saturating_sub(clock::wall_ms().abs_diff(pending.at_ms)),
@@ -109,10 +111,18 @@ impl SyncedExport<'_> {
             .read(target, key)
             .await
             .known()?;
-        Ok(self.decide(key, Sides { remote, ..item.items }, false))
+        Ok(self.decide(
+            key,
+            Sides {
+                remote,
+                ..comparison.items
+            },
+            false,
+        ))
     }
 
-    /// Compares two versions. With `is_target_unchanged`, the base is not used.
+    /// Compares the local and remote versions of an item. With `is_target_unchanged`, the stored base is ignored, and
+    /// every difference counts as a local change.
     pub(super) fn decide(
         &self,
         key: &SyncKey,
@@ -122,47 +132,48 @@ impl SyncedExport<'_> {
         let mut bases: KnownBases = self.base.items.get(key).cloned().unwrap_or_default();
         if let (
             Some(Snapshot {
-                item: Item::Config(it),
+                item: Item::Config(config),
                 ..
             }),
             Some(remote),
         ) = (&items.local, &mut items.remote)
-            && self.remote.storable(&it.attributes).kind != it.attributes.kind
+            && self.remote.storable(&config.attributes).kind != config.attributes.kind
         {
-            remote.print.fields.remove(&Field::TYPE);
+            remote.fingerprint.fields.remove(&Field::TYPE);
         }
         if is_target_unchanged || self.ignores_base {
             let target = items
                 .remote
                 .as_ref()
                 .filter(|_| is_target_unchanged || items.local.is_some());
-            bases = bases.ignored(target.map(|it| &it.print));
+            bases = bases.assuming_target_unchanged(target.map(|snapshot| &snapshot.fingerprint));
         }
         let rules = MergeRules {
             winner: SyncSide::Local,
             mode: MergeMode::OneWay,
-            can_defer: self.base.is_complete,
+            can_defer: self.base.has_registry_bases,
             now_ms: clock::wall_ms(),
         };
         Comparison::new(key.clone(), items, &bases, rules)
     }
 
-    /// Writes the target if the comparison and the policy say so. `note` is reported with a write.
+    /// Writes the item to the target if it needs a write and the conflict policy allows that. `note` is added to the
+    /// report line of a written item.
     pub(super) async fn apply(
         &self,
         clients: &mut Clients,
-        item: &Comparison,
+        comparison: &Comparison,
         note: &str,
         uses_secrets: bool,
     ) -> Result<ItemImportResult> {
         // r-nacos cannot rename a namespace.
-        let can_update = self.product != Product::RNacos || !matches!(item.key, SyncKey::Namespace(_));
-        let overwrites = (self.overwrites && can_update) || item.items.local.is_none();
-        let outcome = match item.outcome_for(SyncSide::Remote, overwrites, ALREADY_EXISTS_MESSAGE) {
+        let can_update = self.product != Product::RNacos || !matches!(comparison.key, SyncKey::Namespace(_));
+        let overwrites = (self.overwrites && can_update) || comparison.items.local.is_none();
+        let outcome = match comparison.outcome_for(SyncSide::Remote, overwrites, ALREADY_EXISTS_MESSAGE) {
             Ok(outcome) => outcome,
             Err(kept) => {
                 if !uses_secrets {
-                    self.record_comparison(item);
+                    self.record_comparison(comparison);
                 }
                 // If the target has lost all its data, the export must not skip its items and report success.
                 return Ok(ItemImportResult {
@@ -172,52 +183,62 @@ impl SyncedExport<'_> {
             }
         };
         if !self.dry_run {
-            let mut recorder = Recorder {
+            let mut recorder = BaseRecorder {
                 base: Some(self.base).filter(|_| !uses_secrets),
-                own: &mut clients.source,
+                source: &mut clients.source,
             };
-            match Box::pin(self.remote.write(&mut clients.target, &mut recorder, item, false)).await? {
-                Written::Done(_) => {}
-                Written::Outdated => {
+            match Box::pin(
+                self.remote
+                    .write(&mut clients.target, &mut recorder, comparison, false),
+            )
+            .await?
+            {
+                WriteOutcome::Done(_) => {}
+                WriteOutcome::Outdated => {
                     return Ok(ItemImportResult::new(Outcome::Refused, CHANGED_CONCURRENTLY));
                 }
-                Written::Failed(error) | Written::Unconfirmed(error @ ClientError::Unreachable(_)) => {
+                WriteOutcome::Failed(error)
+                | WriteOutcome::Unconfirmed(error @ ClientError::Unreachable(_)) => {
                     return Err(error);
                 }
-                Written::Unconfirmed(error) => {
+                WriteOutcome::Unconfirmed(error) => {
                     let unconfirmed =
                         ItemImportResult::new(outcome, format!("the write is not confirmed: {error}"));
                     return Ok(ItemImportResult::new(
                         Outcome::Refused,
-                        item.annotate(SyncSide::Remote, unconfirmed).why,
+                        comparison.add_conflict_notes(SyncSide::Remote, unconfirmed).why,
                     ));
                 }
             }
         }
-        Ok(item.annotate(SyncSide::Remote, ItemImportResult::new(outcome, note)))
+        Ok(comparison.add_conflict_notes(SyncSide::Remote, ItemImportResult::new(outcome, note)))
     }
 
-    /// Records what a comparison has found, for an item that is not written.
-    pub(super) fn record_comparison(&self, item: &Comparison) {
+    /// Queues the updated base of an item that is not written.
+    pub(super) fn record_comparison(&self, comparison: &Comparison) {
         match self.ignores_base {
             _ if self.dry_run => {}
             true => self.base.store_later(
-                &item.key,
-                item.decision.is_in_sync().then(|| item.decision.base.clone()),
+                &comparison.key,
+                comparison
+                    .decision
+                    .is_in_sync()
+                    .then(|| comparison.decision.base.clone()),
             ),
-            false => self.base.store_later(&item.key, item.changed_base()),
+            false => self.base.store_later(&comparison.key, comparison.changed_base()),
         }
     }
 
-    /// For a beta version without a base: whether it was imported, and is missing from a config that the target had.
-    async fn was_stopped(&self, clients: &mut Clients, it: &GrayVersionItem) -> Result<bool> {
-        let name = &it.config.name;
+    /// Whether a beta version without a base was stopped in the target. This is assumed if the beta version was
+    /// imported and its config has been synced with the target.
+    async fn was_stopped(&self, clients: &mut Clients, gray: &GrayVersionItem) -> Result<bool> {
+        let name = &gray.config.name;
         let is_synced = self
             .base
             .items
             .get(&SyncKey::Config(name.config_key()))
-            .is_some_and(|it| it.own.synced.is_some());
-        if self.base.knows_gray_versions || self.ignores_base || !is_synced || it.rule.kind != "beta" {
+            .is_some_and(|bases| bases.own.synced.is_some());
+        if self.base.knows_gray_versions || self.ignores_base || !is_synced || gray.rule.kind != "beta" {
             return Ok(false);
         }
         Ok(newest_change(&mut clients.source, name.key(), true)
@@ -229,13 +250,13 @@ impl SyncedExport<'_> {
     async fn export_unlisted_gray_version(
         &self,
         target: &mut Client,
-        it: &GrayVersionItem,
+        gray: &GrayVersionItem,
     ) -> Result<ItemImportResult> {
-        if it.rule.kind != "tag" {
+        if gray.rule.kind != "tag" {
             return Err(ClientError::Refused(
                 format!(
                     "the Nacos API does not support gray releases of type {}",
-                    it.rule.kind
+                    gray.rule.kind
                 )
                 .into(),
             ));
@@ -246,8 +267,8 @@ impl SyncedExport<'_> {
             return Ok(ItemImportResult::new(Outcome::Kept, reason));
         }
         if !self.dry_run {
-            let config = &it.config;
-            let tag = GrayReleaseTarget::Tag(&it.rule.expression);
+            let config = &gray.config;
+            let tag = GrayReleaseTarget::Tag(&gray.rule.expression);
             target
                 .publish_gray_version(config.name.key(), tag, &config.content, &config.attributes)
                 .await?;
@@ -255,18 +276,23 @@ impl SyncedExport<'_> {
         Ok(Outcome::Created.into())
     }
 
-    async fn is_in_other_cluster(&self, target: &mut Client, it: &Instance) -> Result<bool> {
-        let listed = self.remote.instances(target, &it.name.service_key()).await?;
-        Ok(listed
-            .keys()
-            .any(|at| address::same_host(&at.ip, &it.ip) && at.port == it.port && *at.cluster != it.cluster))
+    async fn is_in_other_cluster(&self, target: &mut Client, instance: &Instance) -> Result<bool> {
+        let listed = self
+            .remote
+            .instances(target, &instance.name.service_key())
+            .await?;
+        Ok(listed.keys().any(|endpoint| {
+            address::same_host(&endpoint.ip, &instance.ip)
+                && endpoint.port == instance.port
+                && *endpoint.cluster != instance.cluster
+        }))
     }
 
     async fn move_instance(
         &self,
         clients: &mut Clients,
-        item: &Comparison,
-        it: &Instance,
+        comparison: &Comparison,
+        instance: &Instance,
     ) -> Result<ItemImportResult> {
         if !self.overwrites {
             return Ok(ItemImportResult::new(
@@ -274,23 +300,23 @@ impl SyncedExport<'_> {
                 "the instance has a different cluster in the target",
             ));
         }
-        // Later versions replace the instance at an address themselves.
+        // Nacos 1 needs a deregistration first. Later versions replace the instance at the same address.
         if !self.dry_run && self.product == Product::Nacos1 {
             clients
                 .target
                 .deregister_persistent(
-                    it.name.key(),
+                    instance.name.key(),
                     Address {
-                        ip: &it.ip,
-                        port: &it.port.to_string(),
+                        ip: &instance.ip,
+                        port: &instance.port.to_string(),
                     },
                 )
                 .await?;
         }
-        let done = self.apply(clients, item, "", false).await?;
+        let result = self.apply(clients, comparison, "", false).await?;
         Ok(ItemImportResult {
-            outcome: done.outcome.max(Outcome::Changed),
-            ..done
+            outcome: result.outcome.max(Outcome::Changed),
+            ..result
         })
     }
 
@@ -298,40 +324,47 @@ impl SyncedExport<'_> {
         &self,
         clients: &mut Clients,
         key: &SyncKey,
-        it: Service,
+        service: Service,
     ) -> Result<ItemImportResult> {
-        let there = clients.target.service_settings(it.name.key()).await?;
+        let target_settings = clients.target.service_settings(service.name.key()).await?;
         // Nacos does not return the settings of clusters without instances, so they may differ.
-        let mut unlisted = it.clone();
+        let mut unlisted = service.clone();
         unlisted.clusters.retain(|name, _| {
-            there
+            target_settings
                 .as_ref()
-                .is_none_or(|there| !there.cluster_names.contains(name))
+                .is_none_or(|target_settings| !target_settings.cluster_names.contains(name))
         });
-        let is_missing = there.is_none();
-        let remote = there.filter(|there| !there.is_default()).map(|mut there| {
-            there.clusters.extend(unlisted.clusters.clone());
-            Item::Service(Service::new(it.name.clone(), it.ephemeral, there)).into()
-        });
-        let note = if is_missing && it.ephemeral && self.info.major_minor_version() >= (2, 0) {
+        let is_missing = target_settings.is_none();
+        let remote = target_settings
+            .filter(|target_settings| !target_settings.is_default())
+            .map(|mut target_settings| {
+                target_settings.clusters.extend(unlisted.clusters.clone());
+                Item::Service(Service::new(
+                    service.name.clone(),
+                    service.ephemeral,
+                    target_settings,
+                ))
+                .into()
+            });
+        let note = if is_missing && service.ephemeral && self.info.major_minor_version() >= (2, 0) {
             "Nacos deletes an empty service after one minute; export again once the service has an instance"
         } else {
             ""
         };
-        // Settings that expire in this way were not deleted by a user.
-        let has_expired = remote.is_none() && (is_missing || it.ephemeral);
-        let item = self.decide(
+        // Nacos drops the settings of an empty service. That must not count as a deletion by a user.
+        let has_expired = remote.is_none() && (is_missing || service.ephemeral);
+        let comparison = self.decide(
             key,
             Sides {
-                local: Some(Item::Service(it).into()),
+                local: Some(Item::Service(service).into()),
                 remote,
             },
             has_expired,
         );
-        let done = self.apply(clients, &item, note, false).await?;
-        if done.outcome == Outcome::Equal && !self.dry_run {
+        let result = self.apply(clients, &comparison, note, false).await?;
+        if result.outcome == Outcome::Equal && !self.dry_run {
             remote_writes::write_cluster_settings(&mut clients.target, &unlisted).await?;
         }
-        Ok(done)
+        Ok(result)
     }
 }

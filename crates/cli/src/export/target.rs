@@ -61,7 +61,7 @@ impl TargetRegistry {
     /// Returns the reason why the registry cannot store this kind of item, if any.
     pub(super) fn unsupported_reason(&self, item: &Item) -> Option<&'static str> {
         match item {
-            Item::User(it) if !self.accounts.has_user(&it.user) => Some(
+            Item::User(user) if !self.accounts.has_user(&user.user) => Some(
                 "the user does not exist in the target, and its API does not accept password hashes; create the \
                      user in the target",
             ),
@@ -71,7 +71,7 @@ impl TargetRegistry {
             Item::Variant(_) if self.kind == SourceProduct::RNacos => {
                 Some("r-nacos does not support gray releases")
             }
-            Item::Variant(it) if it.rule.kind == "percent" => {
+            Item::Variant(gray) if gray.rule.kind == "percent" => {
                 Some("Nacos does not support gray releases by percent")
             }
             Item::Resource(_) if self.kind == SourceProduct::RNacos => {
@@ -84,7 +84,7 @@ impl TargetRegistry {
         }
     }
 
-    /// Writes an item, unless this is a dry run or [`TargetRegistry::export_instances`] does so later.
+    /// Exports one item. Persistent instances are only queued for [`TargetRegistry::export_instances`].
     pub(super) async fn export_item(
         &mut self,
         pass: &SyncedExport<'_>,
@@ -94,26 +94,35 @@ impl TargetRegistry {
     ) -> Result<(), Failure> {
         let label = item.label();
         let client = &mut self.clients.target;
-        let done = match (sync_key(&item), item) {
+        let result = match (sync_key(&item), item) {
             (Some(key), item @ Item::Instance(_)) => {
                 self.instances.push((key, item));
                 return Ok(());
             }
             (Some(key), item) => Box::pin(pass.export(&mut self.clients, &key, item, uses_secrets)).await,
-            (_, Item::Resource(it)) => {
-                match super::prompts_and_skills::export_version(client, &it, pass.overwrites, pass.dry_run)
-                    .await
+            (_, Item::Resource(version)) => {
+                match super::prompts_and_skills::export_version(
+                    client,
+                    &version,
+                    pass.overwrites,
+                    pass.dry_run,
+                )
+                .await
                 {
                     // Permissions for the AI registry are granted separately from all others.
                     Err(ClientError::NotAllowed(reason)) => Err(ClientError::Refused(reason)),
-                    done => done,
+                    result => result,
                 }
             }
-            (_, Item::Role(it)) => self.accounts.export_role(client, &it, pass.dry_run).await,
-            (_, Item::Permission(it)) => self.accounts.export_permission(client, &it, pass.dry_run).await,
+            (_, Item::Role(role)) => self.accounts.export_role(client, &role, pass.dry_run).await,
+            (_, Item::Permission(permission)) => {
+                self.accounts
+                    .export_permission(client, &permission, pass.dry_run)
+                    .await
+            }
             _ => Ok(Outcome::Equal.into()),
         };
-        add_result(report, label, done)
+        add_result(report, label, result)
     }
 
     pub(super) async fn export_instances(
@@ -122,39 +131,43 @@ impl TargetRegistry {
         report: &mut Report,
     ) -> Result<(), Failure> {
         let groups = group_by_address(self.instances.drain(..));
-        let mut lanes = vec![self.clients.clone(); INSTANCE_CONCURRENCY];
-        for wave in groups.chunks(INSTANCE_CONCURRENCY) {
-            let exports = wave.iter().zip(&mut lanes).map(async |(group, clients)| {
-                let mut results = Vec::new();
-                for (key, item) in group {
-                    results.push((
-                        item.label(),
-                        Box::pin(pass.export(clients, key, item.clone(), false)).await,
-                    ));
-                }
-                results
-            });
+        let mut worker_clients = vec![self.clients.clone(); INSTANCE_CONCURRENCY];
+        for batch in groups.chunks(INSTANCE_CONCURRENCY) {
+            let exports = batch
+                .iter()
+                .zip(&mut worker_clients)
+                .map(async |(group, clients)| {
+                    let mut results = Vec::new();
+                    for (key, item) in group {
+                        results.push((
+                            item.label(),
+                            Box::pin(pass.export(clients, key, item.clone(), false)).await,
+                        ));
+                    }
+                    results
+                });
             let results = join_all(exports).await.into_iter().flatten();
             results
-                .map(|(label, done)| add_result(report, label, done))
+                .map(|(label, result)| add_result(report, label, result))
                 .fold(Ok(()), Result::and)?;
         }
         Ok(())
     }
 }
 
-/// Reports the result of an item. Fails for errors that the other items would have too.
+/// Adds the result of an item to the report. Connection and permission errors abort the export, because they would
+/// affect all other items too.
 pub(super) fn add_result(
     report: &mut Report,
     label: String,
-    done: client::Result<ItemImportResult>,
+    result: client::Result<ItemImportResult>,
 ) -> Result<(), Failure> {
-    if let Err(error @ (ClientError::Unreachable(_) | ClientError::NotAllowed(_))) = done {
+    if let Err(error @ (ClientError::Unreachable(_) | ClientError::NotAllowed(_))) = result {
         return Err(Failure::Failed(format!("{label}: {error}")));
     }
     report.add(
         label,
-        done.unwrap_or_else(|error| ItemImportResult::new(Outcome::Refused, error.to_string())),
+        result.unwrap_or_else(|error| ItemImportResult::new(Outcome::Refused, error.to_string())),
     );
     Ok(())
 }

@@ -18,29 +18,29 @@ pub struct AmbiguousAddress;
 ///
 /// # Errors
 /// The text after the last `@` might not be the intended host.
-pub fn normalize_registry_address(typed: &str) -> Result<String, AmbiguousAddress> {
-    let one = |typed: &str| {
-        if url_path_and_query(typed).contains('@') {
+pub fn normalize_registry_address(input: &str) -> Result<String, AmbiguousAddress> {
+    let normalize = |input: &str| {
+        if url_path_and_query(input).contains('@') {
             Err(AmbiguousAddress)
         } else {
-            Ok(without_credentials(typed.trim()))
+            Ok(without_credentials(input.trim()))
         }
     };
     // A password may contain a comma.
-    if typed.contains('@') {
-        return one(typed);
+    if input.contains('@') {
+        return normalize(input);
     }
-    let all = typed.split(',').filter(|part| !part.trim().is_empty());
-    Ok(all.map(one).collect::<Result<Vec<_>, _>>()?.join(","))
+    let addresses = input.split(',').filter(|part| !part.trim().is_empty());
+    Ok(addresses.map(normalize).collect::<Result<Vec<_>, _>>()?.join(","))
 }
 
 /// Strips the credentials of the remote registry from a change reason. rnacos 0.3 stored the address
 /// verbatim.
 pub fn reason_without_credentials(reason: &str) -> Cow<'_, str> {
-    let begin = [SYNCED_CONFIG_MESSAGE_PREFIX, CONFLICT_MESSAGE_PREFIX]
+    let url_start = [SYNCED_CONFIG_MESSAGE_PREFIX, CONFLICT_MESSAGE_PREFIX]
         .iter()
-        .find_map(|words| Some(reason.find(words)? + words.len()));
-    let Some((before, rest)) = begin.map(|begin| reason.split_at(begin)) else {
+        .find_map(|prefix| Some(reason.find(prefix)? + prefix.len()));
+    let Some((before, rest)) = url_start.map(|url_start| reason.split_at(url_start)) else {
         return reason.into();
     };
     let (url, after) = rest.split_at(rest.find(' ').unwrap_or(rest.len()));

@@ -10,7 +10,7 @@ use crate::model::Md5;
 pub const REGISTRIES_MAX: usize = 16;
 /// Maximum number of additional addresses of a registry.
 pub const ALIASES_MAX: usize = 64;
-/// As the expected revision of a base: any revision.
+/// An expected revision that matches every stored base, which makes the update unconditional.
 pub const ANY_REVISION: u64 = u64::MAX;
 
 /// One of the two registries.
@@ -91,7 +91,8 @@ pub type Synced = Option<Sides<Fingerprint>>;
 /// The base of one item for one registry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ItemBase {
-    /// The log index that wrote this record; 0 if there is none. An update states the revision that it replaces.
+    /// The index of the log entry that wrote this base; 0 if it is not stored. In an update, this is the revision that
+    /// the stored base must still have.
     pub revision: u64,
     /// The last common state.
     pub synced: Synced,
@@ -121,9 +122,9 @@ pub struct ItemBase {
 pub struct PendingWrite {
     /// The common state if the write takes effect.
     pub after: Synced,
-    /// The fields that it changes.
+    /// The fields that the write changes.
     pub fields: Vec<Field>,
-    /// When it was committed, as Unix time in milliseconds.
+    /// When the pending write was committed to the log, as Unix time in milliseconds.
     pub at_ms: i64,
 }
 
@@ -134,7 +135,7 @@ impl PendingWrite {
             (Some(after), Some(remote)) => !remote
                 .differences(&after.remote)
                 .iter()
-                .any(|it| self.fields.contains(it)),
+                .any(|field| self.fields.contains(field)),
             (after, remote) => after.is_none() && remote.is_none(),
         }
     }
@@ -146,7 +147,7 @@ impl ItemBase {
         self.synced.is_none() && self.pending.is_none() && self.undecided.is_none() && !self.is_distrusted
     }
 
-    /// The record that replaces this one when the common state is known.
+    /// Returns the next base of the item, with `synced` as the last common state.
     #[must_use]
     pub fn with_synced(&self, synced: Synced) -> ItemBase {
         ItemBase {
@@ -165,12 +166,12 @@ impl ItemBase {
 
     /// Records that the remote registry either did not store these fields, or changed them immediately.
     pub fn mark_uncertain(&mut self, fields: &[Field]) {
-        for print in self
+        for fingerprint in self
             .synced
             .iter_mut()
-            .flat_map(|it| [&mut it.local, &mut it.remote])
+            .flat_map(|versions| [&mut versions.local, &mut versions.remote])
         {
-            print
+            fingerprint
                 .fields
                 .extend(fields.iter().map(|field| (*field, UNCERTAIN)));
         }
@@ -209,7 +210,7 @@ impl ItemBase {
 
     /// The part of the record that feature level 5 can store.
     pub fn to_level_5(&self, registry: RegistryId) -> Option<SyncRecord> {
-        let md5s: LastSyncedMd5Pair = self.synced.as_ref()?.map(|print| print.md5);
+        let md5s: LastSyncedMd5Pair = self.synced.as_ref()?.map(|fingerprint| fingerprint.md5);
         Some(SyncRecord::InSync {
             md5s,
             loser_md5: self.conflict,
@@ -244,9 +245,10 @@ pub struct KnownBases {
 }
 
 impl KnownBases {
-    /// Bases by which the target, whose version is given, has never changed the item.
+    /// Returns bases that equal the target's current version, so that every difference counts as a change in the
+    /// source.
     #[must_use]
-    pub fn ignored(&self, target: Option<&Fingerprint>) -> KnownBases {
+    pub fn assuming_target_unchanged(&self, target: Option<&Fingerprint>) -> KnownBases {
         KnownBases {
             own: self.own.with_synced(target.cloned().map(Sides::both)),
             resembling: Vec::new(),
@@ -257,9 +259,9 @@ impl KnownBases {
 /// A registry that has a base.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KnownRegistry {
-    /// The ID of its first address.
+    /// The ID derived from the first address of the registry.
     pub id: RegistryId,
-    /// That address; empty for a base of version 0.5.
+    /// The address of the registry; empty if rnacos 0.5 recorded its bases.
     pub address: String,
     /// The addresses that an operator has declared to be the same registry.
     pub aliases: Vec<RegistryId>,
@@ -267,7 +269,7 @@ pub struct KnownRegistry {
     pub resembles: Vec<RegistryId>,
     /// Whether the base stems from version 0.5, which recorded no gray versions.
     pub is_carried_over: bool,
-    /// The log index of the last use.
+    /// The log index at which an import, export or sync last opened the bases of this registry.
     pub used_at: u64,
     /// The log index at which the record of a deleted item was last removed.
     pub dropped_at: u64,
@@ -280,12 +282,13 @@ impl KnownRegistry {
     }
 }
 
-/// Makes a command a sync write: it applies only if the item and its base are unchanged, and also stores the new base.
+/// The precondition of a local sync write. The command is applied only if the item and its base are unchanged, and the
+/// new base is stored atomically with it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SyncGuard {
     /// The registry from which the item is copied.
     pub registry: RegistryId,
-    /// The item.
+    /// The key of the item.
     pub key: SyncKey,
     /// The local version that the command replaces.
     pub expected: Option<Fingerprint>,

@@ -15,34 +15,34 @@ const TRACKED_DIFFERENCES_MAX: usize = 1_000;
 /// Describes how the instance lists that SDKs get for a service differ; `None` if they match. Instances for which
 /// `may_differ` is true are compared only by presence.
 pub fn describe_difference(
-    theirs: &[(Endpoint, Registered)],
-    ours: &[(Endpoint, Registered)],
+    remote_instances: &[(Endpoint, Registered)],
+    local_instances: &[(Endpoint, Registered)],
     may_differ: impl Fn(&Endpoint) -> bool,
 ) -> Option<String> {
-    let mut both: BTreeMap<&Endpoint, [Vec<&Registered>; 2]> = BTreeMap::new();
-    for (side, list) in [theirs, ours].into_iter().enumerate() {
-        for (endpoint, one) in list
+    let mut by_endpoint: BTreeMap<&Endpoint, [Vec<&Registered>; 2]> = BTreeMap::new();
+    for (side, list) in [remote_instances, local_instances].into_iter().enumerate() {
+        for (endpoint, registered) in list
             .iter()
-            .filter(|(_, one)| one.healthy && !one.instance.is_offline())
+            .filter(|(_, registered)| registered.healthy && !registered.instance.is_offline())
         {
-            both.entry(endpoint).or_default()[side].push(one);
+            by_endpoint.entry(endpoint).or_default()[side].push(registered);
         }
     }
-    let mut reasons = both.into_iter().filter_map(|(endpoint, [there, here])| {
-        let reason = match (there.first(), here.first()) {
+    let mut reasons = by_endpoint.into_iter().filter_map(|(endpoint, [remote, local])| {
+        let reason = match (remote.first(), local.first()) {
             (Some(_), None) => format!("{endpoint} is served only by the remote registry"),
             (None, _) => format!("{endpoint} is served only by the local cluster"),
             _ if may_differ(endpoint) => return None,
-            (Some(there), Some(here)) if there.instance.weight != here.instance.weight => {
-                let there = there.instance.weight;
-                let here = here.instance.weight;
+            (Some(remote), Some(local)) if remote.instance.weight != local.instance.weight => {
+                let remote = remote.instance.weight;
+                let local = local.instance.weight;
                 format!(
-                    "{endpoint} has weight {there} in the remote registry and {here} in the local cluster"
+                    "{endpoint} has weight {remote} in the remote registry and {local} in the local cluster"
                 )
             }
-            (Some(there), Some(here))
-                if without_heartbeat_settings(&there.instance)
-                    != without_heartbeat_settings(&here.instance) =>
+            (Some(remote), Some(local))
+                if without_heartbeat_settings(&remote.instance)
+                    != without_heartbeat_settings(&local.instance) =>
             {
                 format!("{endpoint} has different metadata in the remote registry")
             }
@@ -59,7 +59,14 @@ pub fn describe_difference(
 
 /// Tracks the differences found by consistency checks, and which of them persist.
 #[derive(Debug)]
-pub struct DifferenceTracker<K>(BTreeMap<K, (u8, String)>);
+pub struct DifferenceTracker<K>(BTreeMap<K, TrackedDifference>);
+
+#[derive(Debug, Clone)]
+struct TrackedDifference {
+    /// Number of consecutive checks that have found a difference.
+    consecutive_checks: u8,
+    reason: String,
+}
 
 impl<K> Default for DifferenceTracker<K> {
     fn default() -> DifferenceTracker<K> {
@@ -69,10 +76,19 @@ impl<K> Default for DifferenceTracker<K> {
 
 impl<K: Ord> DifferenceTracker<K> {
     /// Records the result of comparing one service between the two registries.
-    pub fn record_check(&mut self, about: K, found: Option<String>) {
-        let times = self.0.remove(&about).map_or(0, |(times, _)| times);
-        if let Some(reason) = found.filter(|_| self.0.len() < TRACKED_DIFFERENCES_MAX) {
-            self.0.insert(about, (times.saturating_add(1), reason));
+    pub fn record_check(&mut self, key: K, difference: Option<String>) {
+        let consecutive_checks = self
+            .0
+            .remove(&key)
+            .map_or(0, |tracked| tracked.consecutive_checks);
+        if let Some(reason) = difference.filter(|_| self.0.len() < TRACKED_DIFFERENCES_MAX) {
+            self.0.insert(
+                key,
+                TrackedDifference {
+                    consecutive_checks: consecutive_checks.saturating_add(1),
+                    reason,
+                },
+            );
         }
     }
 
@@ -84,11 +100,11 @@ impl<K: Ord> DifferenceTracker<K> {
     /// Returns the differences between the registries that several consecutive checks found, with
     /// descriptions.
     pub fn persistent_differences(&self) -> impl Iterator<Item = (&K, &str)> {
-        let lasting = self
+        let persistent = self
             .0
             .iter()
-            .filter(|(_, (times, _))| *times >= CONSECUTIVE_CHECKS_MIN);
-        lasting.map(|(about, (_, reason))| (about, reason.as_str()))
+            .filter(|(_, tracked)| tracked.consecutive_checks >= CONSECUTIVE_CHECKS_MIN);
+        persistent.map(|(key, tracked)| (key, tracked.reason.as_str()))
     }
 }
 

@@ -18,8 +18,8 @@ pub fn is_application_list(content: &str) -> bool {
 }
 
 /// Returns the union of both lists, sorted so that the result is the same in both registries.
-pub fn merge_application_lists(theirs: &str, ours: &str) -> String {
-    let names = theirs.split(',').chain(ours.split(','));
+pub fn merge_application_lists(remote_list: &str, local_list: &str) -> String {
+    let names = remote_list.split(',').chain(local_list.split(','));
     let names: BTreeSet<&str> = names.map(str::trim).filter(|name| !name.is_empty()).collect();
     names.into_iter().collect::<Vec<_>>().join(",")
 }

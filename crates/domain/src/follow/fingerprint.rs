@@ -47,9 +47,9 @@ impl Field {
 
 /// The digest of an empty field.
 pub(super) const EMPTY: u64 = 0;
-/// In a base: either side may have changed the field.
+/// A placeholder digest in a base. It means that either side may have changed the field.
 pub(super) const UNCERTAIN: u64 = 1;
-/// In a base: both sides have changed the field.
+/// A placeholder digest in a base. It matches no value, so the field counts as changed on both sides.
 pub(super) const DIVERGED: u64 = 2;
 pub(super) const NO_CONTENT: Md5 = Md5([0; 16]);
 
@@ -58,7 +58,8 @@ pub(super) const NO_CONTENT: Md5 = Md5([0; 16]);
 pub struct Fingerprint {
     /// The computed MD5 of the content. For an instance, it covers all fields. Feature level 5 stores only this.
     pub md5: Md5,
-    /// The other fields. A missing field is unknown, except in the metadata of an instance.
+    /// The digests of the fields other than the content. A missing entry means that the value is unknown; for instance
+    /// metadata, it means that the key is not set.
     pub fields: BTreeMap<Field, u64>,
 }
 
@@ -92,7 +93,8 @@ impl Fingerprint {
         Fingerprint::new(NO_CONTENT, fields)
     }
 
-    /// Stands for the settings of a service in a [`super::SyncGuard`], by the log index of their last change.
+    /// A fingerprint that identifies the settings of a service by the log index of their last change. It is used in a
+    /// [`super::SyncGuard`].
     pub fn of_revision(index: u64) -> Fingerprint {
         Md5(u128::from(index).to_le_bytes()).into()
     }
@@ -130,16 +132,16 @@ impl Fingerprint {
     }
 
     /// The fingerprint of a persistent instance. r-nacos stores the weight with 32 bits.
-    pub fn of_instance(it: &Instance) -> Fingerprint {
-        let md5 = instance_md5(it.weight, it.enabled, it.metadata.iter());
-        let weight = (it.weight as f32).to_string();
-        let enabled = it.enabled.to_string();
-        let mut print = Fingerprint::new(md5, &[(Field::WEIGHT, &weight), (Field::ENABLED, &enabled)]);
-        let entries = it.metadata.iter();
-        print
+    pub fn of_instance(instance: &Instance) -> Fingerprint {
+        let md5 = instance_md5(instance.weight, instance.enabled, instance.metadata.iter());
+        let weight = (instance.weight as f32).to_string();
+        let enabled = instance.enabled.to_string();
+        let mut fingerprint = Fingerprint::new(md5, &[(Field::WEIGHT, &weight), (Field::ENABLED, &enabled)]);
+        let entries = instance.metadata.iter();
+        fingerprint
             .fields
             .extend(entries.map(|(name, value)| (Field::metadata(name), digest(&format!("={value}")))));
-        print
+        fingerprint
     }
 
     /// Marks a field as unknown if it is empty.
@@ -166,28 +168,29 @@ impl Fingerprint {
     }
 
     /// Takes a field from another version.
-    pub(super) fn copy_field(&mut self, field: Field, from: &Fingerprint) {
-        match from.fields.get(&field) {
-            _ if field == Field::CONTENT => self.md5 = from.md5,
+    pub(super) fn copy_field(&mut self, field: Field, source: &Fingerprint) {
+        match source.fields.get(&field) {
+            _ if field == Field::CONTENT => self.md5 = source.md5,
             Some(digest) => drop(self.fields.insert(field, *digest)),
             None => drop(self.fields.remove(&field)),
         }
     }
 
-    /// The fields that both versions know, and in which they differ.
+    /// The fields whose digests differ. A field that is unknown in either fingerprint is ignored.
     pub fn differences(&self, other: &Fingerprint) -> Vec<Field> {
         let only_other = other
             .fields
             .keys()
             .filter(|field| !self.fields.contains_key(field));
-        let all = [Field::CONTENT]
+        let fields = [Field::CONTENT]
             .into_iter()
             .chain(self.fields.keys().chain(only_other).copied());
-        all.filter(|field| {
-            self.get(*field)
-                .zip(other.get(*field))
-                .is_some_and(|(own, other)| own != other)
-        })
-        .collect()
+        fields
+            .filter(|field| {
+                self.get(*field)
+                    .zip(other.get(*field))
+                    .is_some_and(|(own, other)| own != other)
+            })
+            .collect()
     }
 }

@@ -32,11 +32,11 @@ enum Field<'a> {
 }
 
 impl Field<'_> {
-    fn has_equal_value(self, one: &Instance, other: &Instance) -> bool {
+    fn has_equal_value(self, left: &Instance, right: &Instance) -> bool {
         match self {
-            Field::Weight => one.weight == other.weight,
-            Field::Enabled => one.enabled == other.enabled,
-            Field::Metadata(name) => one.metadata.get(name) == other.metadata.get(name),
+            Field::Weight => left.weight == right.weight,
+            Field::Enabled => left.enabled == right.enabled,
+            Field::Metadata(name) => left.metadata.get(name) == right.metadata.get(name),
         }
     }
 }
@@ -50,15 +50,15 @@ fn merge_selected_fields(
     if **kept == *other {
         return Arc::clone(kept);
     }
-    let from = |field| if is_chosen(field) { other } else { kept };
-    let stay = kept.metadata.iter();
-    let stay = stay.filter(|(name, _)| !is_chosen(Field::Metadata(name)));
-    let come = other.metadata.iter();
-    let come = come.filter(|(name, _)| is_chosen(Field::Metadata(name)));
+    let source_of = |field| if is_chosen(field) { other } else { kept };
+    let kept_metadata = kept.metadata.iter();
+    let kept_metadata = kept_metadata.filter(|(name, _)| !is_chosen(Field::Metadata(name)));
+    let chosen_metadata = other.metadata.iter();
+    let chosen_metadata = chosen_metadata.filter(|(name, _)| is_chosen(Field::Metadata(name)));
     Arc::new(Instance {
-        weight: from(Field::Weight).weight,
-        enabled: from(Field::Enabled).enabled,
-        metadata: stay.chain(come).collect(),
+        weight: source_of(Field::Weight).weight,
+        enabled: source_of(Field::Enabled).enabled,
+        metadata: kept_metadata.chain(chosen_metadata).collect(),
         id: None,
     })
 }
@@ -86,7 +86,7 @@ pub(super) struct InstanceMergeState {
     /// Time of the last write, in milliseconds.
     sent_ms: u64,
     /// Whether the last write was a retry.
-    is_repeated: bool,
+    is_retry: bool,
     /// Whether the remote registry is known to have an operator edit for the instance.
     pub(super) is_edited: bool,
 }
@@ -109,13 +109,13 @@ impl InstanceMergeState {
     }
 
     /// Merges the current local and remote values, and returns the instance that both registries must have.
-    pub(super) fn merge(&mut self, here: &Arc<Instance>, there: &Arc<Instance>) -> Arc<Instance> {
-        let base = self.base.take().unwrap_or_else(|| Arc::clone(there));
+    pub(super) fn merge(&mut self, local: &Arc<Instance>, remote: &Arc<Instance>) -> Arc<Instance> {
+        let base = self.base.take().unwrap_or_else(|| Arc::clone(remote));
         let is_echo = |field: Field<'_>| {
             self.sent
                 .iter()
                 .chain(&self.earlier)
-                .any(|sent| field.has_equal_value(sent, there))
+                .any(|sent| field.has_equal_value(sent, remote))
         };
         // If the remote registry lists a value that this cluster did not write, after the local value was written to
         // it, the remote value is assumed to be newer. If this is wrong, the next remote list contains the local value,
@@ -123,41 +123,41 @@ impl InstanceMergeState {
         let is_written = |field: Field<'_>| {
             self.sent
                 .last()
-                .is_some_and(|last| field.has_equal_value(last, here))
+                .is_some_and(|last| field.has_equal_value(last, local))
         };
-        let is_newer = |field: Field<'_>| is_written(field) && !field.has_equal_value(there, &base);
-        let merged = merge_selected_fields(here, there, |field| {
-            (field.has_equal_value(here, &base) || is_newer(field)) && !is_echo(field)
+        let is_newer = |field: Field<'_>| is_written(field) && !field.has_equal_value(remote, &base);
+        let merged = merge_selected_fields(local, remote, |field| {
+            (field.has_equal_value(local, &base) || is_newer(field)) && !is_echo(field)
         });
-        if merged == *there {
+        if merged == *remote {
             self.earlier.clear();
         }
-        if merged != *here {
+        if merged != *local {
             self.is_edited = true;
             for sent in &mut self.sent {
-                *sent = merge_selected_fields(sent, &merged, |field| !field.has_equal_value(here, &merged));
+                *sent = merge_selected_fields(sent, &merged, |field| !field.has_equal_value(local, &merged));
             }
         }
-        self.base = Some(merge_selected_fields(&base, there, |field| {
-            field.has_equal_value(here, there)
+        self.base = Some(merge_selected_fields(&base, remote, |field| {
+            field.has_equal_value(local, remote)
         }));
         merged
     }
 
-    /// Decides whether to write `wanted` to the remote registry now, and records the write. `there` is the listed
+    /// Decides whether to write `wanted` to the remote registry now, and records the write. `remote` is the listed
     /// instance, if any.
     pub(super) fn plan_remote_write(
         &mut self,
         now_ms: u64,
         wanted: &Arc<Instance>,
-        there: Option<&Arc<Instance>>,
+        remote: Option<&Arc<Instance>>,
     ) -> Option<WriteAttempt> {
-        let is_listed = there == Some(wanted);
+        let is_listed = remote == Some(wanted);
         let waited_ms = now_ms.saturating_sub(self.sent_ms);
         let attempt = match self.sent.last() {
             None if is_listed => return None,
             Some(last) if last == wanted => {
-                if waited_ms >= STALE_WRITE_WINDOW_MS && (is_listed || self.is_repeated) {
+                if waited_ms >= STALE_WRITE_WINDOW_MS && (is_listed || self.is_retry) {
                     self.sent = vec![Arc::clone(wanted)];
                 }
                 if is_listed && self.sent.len() == 1 {
@@ -165,7 +165,7 @@ impl InstanceMergeState {
                 }
                 if is_listed
                     || waited_ms
-                        < if self.is_repeated {
+                        < if self.is_retry {
                             WRITE_RETRY_MS
                         } else {
                             FIRST_WRITE_RETRY_MS
@@ -184,7 +184,7 @@ impl InstanceMergeState {
             }
         };
         self.sent_ms = now_ms;
-        self.is_repeated = attempt == WriteAttempt::Retry;
+        self.is_retry = attempt == WriteAttempt::Retry;
         Some(attempt)
     }
 
@@ -201,32 +201,32 @@ impl InstanceMergeState {
 
 /// Returns the instance override patches that turn `before` into `after`.
 pub fn diff_as_patches(before: &Instance, after: &Instance) -> Vec<OverridePatch> {
-    let given = after.metadata.iter();
-    let given: Metadata = given
+    let changed_metadata = after.metadata.iter();
+    let changed_metadata: Metadata = changed_metadata
         .filter(|(name, value)| before.metadata.get(name) != Some(value))
         .collect();
-    let taken = before.metadata.iter().map(|(name, _)| name);
-    let taken = taken.filter(|name| after.metadata.get(name).is_none());
-    let taken: BTreeSet<Box<str>> = taken.map(Box::from).collect();
-    let first = OverridePatch {
+    let removed_keys = before.metadata.iter().map(|(name, _)| name);
+    let removed_keys = removed_keys.filter(|name| after.metadata.get(name).is_none());
+    let removed_keys: BTreeSet<Box<str>> = removed_keys.map(Box::from).collect();
+    let update = OverridePatch {
         weight: (before.weight != after.weight).then_some(after.weight),
         enabled: (before.enabled != after.enabled).then_some(after.enabled),
-        metadata: if given.is_empty() {
+        metadata: if changed_metadata.is_empty() {
             MetadataPatch::Keep
         } else {
-            MetadataPatch::Merge(given)
+            MetadataPatch::Merge(changed_metadata)
         },
         ..OverridePatch::default()
     };
-    let second = OverridePatch {
-        metadata: if taken.is_empty() {
+    let removal = OverridePatch {
+        metadata: if removed_keys.is_empty() {
             MetadataPatch::Keep
         } else {
-            MetadataPatch::Remove(taken)
+            MetadataPatch::Remove(removed_keys)
         },
         ..OverridePatch::default()
     };
-    let patches = [first, second].into_iter();
+    let patches = [update, removal].into_iter();
     patches
         .filter(|patch| *patch != OverridePatch::default())
         .collect()

@@ -17,11 +17,13 @@ impl RegistryId {
     /// Computes the ID of an address. The scheme, credentials, default port and default path do not affect it.
     pub fn from_address(address: &str) -> RegistryId {
         let address = without_credentials(address.trim()).to_lowercase();
-        let place = address.split_once("://").map_or(&*address, |(_, place)| place);
-        let place = place.trim_end_matches('/');
-        let place = place.strip_suffix("/nacos").unwrap_or(place);
-        let place = place.strip_suffix(":8848").unwrap_or(place);
-        let digest = Md5::of(place.as_bytes()).0;
+        let location = address
+            .split_once("://")
+            .map_or(&*address, |(_, location)| location);
+        let location = location.trim_end_matches('/');
+        let location = location.strip_suffix("/nacos").unwrap_or(location);
+        let location = location.strip_suffix(":8848").unwrap_or(location);
+        let digest = Md5::of(location.as_bytes()).0;
         let hash = digest
             .iter()
             .take(8)
@@ -72,28 +74,28 @@ impl LastSyncedMd5Pair {
     }
 }
 
-/// Returns the registries of whose configs most are unchanged in a remote registry, the closest first. `md5_there`
-/// returns the MD5s of that registry's configs.
+/// Returns the known registries that resemble a remote registry, best match first. A registry matches if most of its
+/// last-synced configs have the MD5 that `remote_md5` returns.
 ///
 /// Nacos has no cluster ID, and one registry can be reached through its nodes, a load balancer or its database. A copy
 /// passes this test too, so it never proves that two registries are the same.
 pub fn resembling_registries(
-    base: &[LastSyncedEntry],
-    md5_there: impl Fn(&ConfigKey) -> Option<Md5>,
+    entries: &[LastSyncedEntry],
+    remote_md5: impl Fn(&ConfigKey) -> Option<Md5>,
 ) -> Vec<RegistryId> {
-    let mut majorities = BTreeMap::<RegistryId, i64>::new();
-    for entry in base {
-        let majority = majorities.entry(entry.registry).or_default();
+    let mut scores = BTreeMap::<RegistryId, i64>::new();
+    for entry in entries {
+        let score = scores.entry(entry.registry).or_default();
         if let SyncKey::Config(key) = &entry.key {
-            *majority += if md5_there(key) == Some(entry.md5s.remote) {
+            *score += if remote_md5(key) == Some(entry.md5s.remote) {
                 1
             } else {
                 -1
             };
         }
     }
-    let mut closest = Vec::from_iter(majorities.into_iter().filter(|(_, majority)| *majority > 0));
-    closest.sort_by_key(|(_, majority)| -majority);
+    let mut closest = Vec::from_iter(scores.into_iter().filter(|(_, score)| *score > 0));
+    closest.sort_by_key(|(_, score)| -score);
     closest.into_iter().map(|(id, _)| id).collect()
 }
 

@@ -29,64 +29,76 @@ pub(super) struct LocalInstanceMirrors {
 impl LocalInstanceMirrors {
     pub(super) fn plan_sync(
         &mut self,
-        sides: ServiceSyncSnapshot<'_>,
-        sorted: &InstancesByRegistrant<'_>,
-        created: &RemoteInstanceMirrors,
+        snapshot: ServiceSyncSnapshot<'_>,
+        by_registrant: &InstancesByRegistrant<'_>,
+        remote_mirrors: &RemoteInstanceMirrors,
         plan: &mut SyncPlan,
     ) {
-        let here = sides.local;
-        let ours: HashSet<Address<'_>> = here.clients.keys().map(address).collect();
-        let is_elsewhere =
-            |endpoint: &Endpoint| ours.contains(&address(endpoint)) && !here.clients.contains_key(endpoint);
+        let local = snapshot.local;
+        let local_addresses: HashSet<Address<'_>> = local.clients.keys().map(address).collect();
+        let is_in_other_cluster = |endpoint: &Endpoint| {
+            local_addresses.contains(&address(endpoint)) && !local.clients.contains_key(endpoint)
+        };
         let mut edited = std::mem::take(&mut self.edited);
         let held = std::mem::take(&mut self.held);
-        for (&endpoint, &listed) in &sorted.applications {
-            if is_elsewhere(endpoint) {
+        for (&endpoint, &listed) in &by_registrant.applications {
+            if is_in_other_cluster(endpoint) {
                 continue;
             }
-            if here.copies.get(endpoint) != Some(listed) {
+            if local.copies.get(endpoint) != Some(listed) {
                 plan.copies.push((endpoint.clone(), Some(listed.clone())));
             }
-            let link = edited.remove(endpoint);
-            if !sides.rules.is_read_only && (link.is_some() || here.overrides.contains_key(endpoint)) {
-                let mut link = link.unwrap_or_default();
-                let may_end = created.remote_override_may_expire(sides.now_ms, endpoint);
-                propagate_operator_overrides(sides, endpoint, listed, &mut link, may_end, plan);
-                if !link.unconfirmed_writes().is_empty() || link.is_edited {
-                    self.edited.insert(endpoint.clone(), link);
+            let merge_state = edited.remove(endpoint);
+            if !snapshot.rules.is_read_only
+                && (merge_state.is_some() || local.overrides.contains_key(endpoint))
+            {
+                let mut merge_state = merge_state.unwrap_or_default();
+                let override_may_expire =
+                    remote_mirrors.remote_override_may_expire(snapshot.now_ms, endpoint);
+                propagate_operator_overrides(
+                    snapshot,
+                    endpoint,
+                    listed,
+                    &mut merge_state,
+                    override_may_expire,
+                    plan,
+                );
+                if !merge_state.unconfirmed_writes().is_empty() || merge_state.is_edited {
+                    self.edited.insert(endpoint.clone(), merge_state);
                 }
             }
         }
-        let mut gone = Vec::new();
-        for (endpoint, copy) in &here.copies {
-            if sorted.applications.contains_key(endpoint) && !is_elsewhere(endpoint) {
+        let mut stale = Vec::new();
+        for (endpoint, mirror) in &local.copies {
+            if by_registrant.applications.contains_key(endpoint) && !is_in_other_cluster(endpoint) {
                 continue;
             }
-            let has_moved =
-                ours.contains(&address(endpoint)) || sorted.addresses.contains(&address(endpoint));
-            let can_hold = sides.rules.keeps_edits && !sides.rules.is_read_only && copy.instance.is_offline();
-            let since_ms = held.get(endpoint).copied().unwrap_or(sides.now_ms);
+            let has_moved = local_addresses.contains(&address(endpoint))
+                || by_registrant.addresses.contains(&address(endpoint));
+            let can_hold =
+                snapshot.rules.keeps_edits && !snapshot.rules.is_read_only && mirror.instance.is_offline();
+            let since_ms = held.get(endpoint).copied().unwrap_or(snapshot.now_ms);
             // Operator changes are applied before the local mirrors of remote instances are removed.
             if can_hold
-                && !created.is_listed_remotely(endpoint)
-                && sides.now_ms < since_ms + DISABLED_STATE_RETENTION_MS
+                && !remote_mirrors.is_listed_remotely(endpoint)
+                && snapshot.now_ms < since_ms + DISABLED_STATE_RETENTION_MS
             {
                 self.held.insert(endpoint.clone(), since_ms);
             } else if has_moved || can_hold {
                 plan.copies.push((endpoint.clone(), None));
             } else {
-                gone.push(endpoint.clone());
+                stale.push(endpoint.clone());
             }
         }
-        let effect = if here.clients.len() >= gone.len() {
+        let effect = if local.clients.len() >= stale.len() {
             RemovalEffect::Replaced
-        } else if here.clients.is_empty() && sorted.applications.is_empty() {
+        } else if local.clients.is_empty() && by_registrant.applications.is_empty() {
             RemovalEffect::EmptiesService
         } else {
             RemovalEffect::LeavesOthers
         };
         plan.stale_copies
-            .extend(gone.into_iter().map(|endpoint| (endpoint, effect)));
+            .extend(stale.into_iter().map(|endpoint| (endpoint, effect)));
     }
 
     pub(super) fn has_pending_work(&self) -> bool {
@@ -96,44 +108,45 @@ impl LocalInstanceMirrors {
     pub(super) fn has_recent_unconfirmed_write(&self, now_ms: u64) -> bool {
         self.edited
             .values()
-            .any(|link| link.has_recent_unconfirmed_write(now_ms))
+            .any(|merge_state| merge_state.has_recent_unconfirmed_write(now_ms))
     }
 }
 
 /// Merges local operator overrides with the instance that the remote registry lists. The merge base is the stored local
-/// mirror, which reflects the previous remote list. While the remote operator override may be expiring (`may_end`), the
-/// local value wins unless the instance goes offline. The remote override is reapplied afterwards.
+/// mirror, which reflects the previous remote list. While the remote operator override may be expiring
+/// (`override_may_expire`), the local value wins unless the instance goes offline. The remote override is reapplied
+/// afterwards.
 fn propagate_operator_overrides(
-    sides: ServiceSyncSnapshot<'_>,
+    snapshot: ServiceSyncSnapshot<'_>,
     endpoint: &Endpoint,
     listed: &Registered,
-    link: &mut InstanceMergeState,
-    may_end: bool,
+    merge_state: &mut InstanceMergeState,
+    override_may_expire: bool,
     plan: &mut SyncPlan,
 ) {
-    let there = &listed.instance;
-    let has_ended = link.is_edited && !may_end;
-    let stored = sides
+    let remote = &listed.instance;
+    let has_override_expired = merge_state.is_edited && !override_may_expire;
+    let stored = snapshot
         .local
         .copies
         .get(endpoint)
-        .filter(|_| !(may_end && there.enabled));
-    let base = stored.map_or(there, |copy| &copy.instance);
-    link.base = Some(Arc::clone(base));
+        .filter(|_| !(override_may_expire && remote.enabled));
+    let base = stored.map_or(remote, |mirror| &mirror.instance);
+    merge_state.base = Some(Arc::clone(base));
     let wanted = Registered {
-        instance: link.merge(&sides.local.with_overrides(endpoint, base), there),
+        instance: merge_state.merge(&snapshot.local.with_overrides(endpoint, base), remote),
         healthy: listed.healthy,
     };
-    link.is_edited = may_end;
+    merge_state.is_edited = override_may_expire;
     plan.add_local_overrides(
         endpoint,
-        &sides.local.with_overrides(endpoint, there),
+        &snapshot.local.with_overrides(endpoint, remote),
         &wanted.instance,
     );
-    if link
-        .plan_remote_write(sides.now_ms, &wanted.instance, Some(there))
+    if merge_state
+        .plan_remote_write(snapshot.now_ms, &wanted.instance, Some(remote))
         .is_some()
-        || has_ended
+        || has_override_expired
     {
         plan.add_remote_write(WriteOperation::Edit, WriteTarget::Application, endpoint, &wanted);
     }

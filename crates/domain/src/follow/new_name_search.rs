@@ -13,7 +13,7 @@ pub struct NewNameSearch<'a, K> {
     /// The names that are already known, sorted.
     known: &'a [&'a K],
     /// Ranges of the list that contain new names.
-    parts: Vec<RowRange>,
+    ranges: Vec<RowRange>,
     /// Number of rows that may still be read.
     rows_left: usize,
     /// Whether the search is reading the end of the list. The end is read first, because servers that do not sort their
@@ -37,17 +37,17 @@ struct RowRange {
 impl<'a, K: Ord> NewNameSearch<'a, K> {
     /// Starts a search in a list of `total` rows that contains all `known` names and some new ones.
     pub fn new(known: &'a [&'a K], total: usize) -> NewNameSearch<'a, K> {
-        let new = total.saturating_sub(known.len());
-        let part = RowRange {
+        let new_count = total.saturating_sub(known.len());
+        let range = RowRange {
             from: 0,
             to: total,
             new_before: 0,
-            new_until: new,
+            new_until: new_count,
         };
         NewNameSearch {
             known,
-            parts: if new > 0 { vec![part] } else { Vec::new() },
-            rows_left: ROWS_PER_NEW_NAME_MAX * new,
+            ranges: if new_count > 0 { vec![range] } else { Vec::new() },
+            rows_left: ROWS_PER_NEW_NAME_MAX * new_count,
             is_at_end: true,
             found: Vec::new(),
         }
@@ -55,18 +55,18 @@ impl<'a, K: Ord> NewNameSearch<'a, K> {
 
     /// Returns the zero-based position of the next row to read; `None` once all new names are found.
     pub fn next_row_position(&self) -> Option<usize> {
-        let part = self.parts.last()?;
+        let range = self.ranges.last()?;
         Some(if self.is_at_end {
-            part.to - 1
+            range.to - 1
         } else {
-            part.from + (part.to - part.from) / 2
+            range.from + (range.to - range.from) / 2
         })
     }
 
     /// Processes the row at [`NewNameSearch::next_row_position`]. Returns false if the search failed because the list
     /// is unsorted or changed concurrently.
     pub fn process_row(&mut self, name: K) -> bool {
-        let (Some(at), Some(part)) = (self.next_row_position(), self.parts.pop()) else {
+        let (Some(position), Some(range)) = (self.next_row_position(), self.ranges.pop()) else {
             return false;
         };
         let known_before = self.known.partition_point(|known| **known < name);
@@ -77,31 +77,31 @@ impl<'a, K: Ord> NewNameSearch<'a, K> {
         self.rows_left -= 1;
         if self.is_at_end && is_new {
             self.found.push(name);
-            let new_until = part.new_until - 1;
+            let new_until = range.new_until - 1;
             self.add_range(RowRange {
-                to: at,
+                to: position,
                 new_until,
-                ..part
+                ..range
             });
             return true;
         }
         self.is_at_end = false;
-        let Some(new_before) = at.checked_sub(known_before) else {
+        let Some(new_before) = position.checked_sub(known_before) else {
             return false;
         };
         let new_after = new_before + usize::from(is_new);
-        if new_before < part.new_before || new_after > part.new_until {
+        if new_before < range.new_before || new_after > range.new_until {
             return false;
         }
         self.add_range(RowRange {
-            from: at + 1,
+            from: position + 1,
             new_before: new_after,
-            ..part
+            ..range
         });
         self.add_range(RowRange {
-            to: at,
+            to: position,
             new_until: new_before,
-            ..part
+            ..range
         });
         if is_new {
             self.found.push(name);
@@ -114,9 +114,9 @@ impl<'a, K: Ord> NewNameSearch<'a, K> {
         self.found
     }
 
-    fn add_range(&mut self, part: RowRange) {
-        if part.new_until > part.new_before && part.to > part.from {
-            self.parts.push(part);
+    fn add_range(&mut self, range: RowRange) {
+        if range.new_until > range.new_before && range.to > range.from {
+            self.ranges.push(range);
         }
     }
 }

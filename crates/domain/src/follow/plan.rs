@@ -153,13 +153,13 @@ impl SyncPlan {
         operation: WriteOperation,
         target: WriteTarget,
         endpoint: &Endpoint,
-        what: &Registered,
+        registered: &Registered,
     ) {
         self.writes.push(RemoteWrite {
             operation,
             target,
             endpoint: endpoint.clone(),
-            registered: what.clone(),
+            registered: registered.clone(),
         });
     }
 
@@ -170,13 +170,13 @@ impl SyncPlan {
         rules: SyncRules,
         target: WriteTarget,
         endpoint: &Endpoint,
-        what: &Registered,
+        registered: &Registered,
     ) {
-        let mut what = what.clone();
+        let mut registered = registered.clone();
         if rules.keeps_edits {
-            Arc::make_mut(&mut what.instance).metadata = Default::default();
+            Arc::make_mut(&mut registered.instance).metadata = Default::default();
         }
-        self.add_remote_write(WriteOperation::Edit, target, endpoint, &what);
+        self.add_remote_write(WriteOperation::Edit, target, endpoint, &registered);
     }
 
     /// Plans the local override patches that change an instance from its currently visible state (`shown`) to `wanted`.
@@ -214,16 +214,16 @@ pub(super) fn last_synced_record(instance: &Instance) -> SyncRecord {
 /// changed since then wins. If both changed, the local side wins, except that an instance that is offline in
 /// either registry stays offline.
 pub(super) fn merge_base_from_record(
-    note: SyncRecord,
-    here: &Arc<Instance>,
-    there: &Arc<Instance>,
+    record: SyncRecord,
+    local: &Arc<Instance>,
+    remote: &Arc<Instance>,
 ) -> Arc<Instance> {
-    match note {
-        SyncRecord::InSync { md5s, .. } if md5s.remote == md5(there) => Arc::clone(there),
-        SyncRecord::InSync { md5s, .. } if md5s.local == md5(here) => Arc::clone(here),
+    match record {
+        SyncRecord::InSync { md5s, .. } if md5s.remote == md5(remote) => Arc::clone(remote),
+        SyncRecord::InSync { md5s, .. } if md5s.local == md5(local) => Arc::clone(local),
         _ => Arc::new(Instance {
             enabled: true,
-            ..(**there).clone()
+            ..(**remote).clone()
         }),
     }
 }

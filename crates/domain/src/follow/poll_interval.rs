@@ -7,10 +7,10 @@ use std::time::Duration;
 const COMPARISON_PAUSE_MIN: Duration = Duration::from_millis(500);
 
 /// Returns the delay before the next comparison of the two registries. Listing takes longer with more data, so the
-/// delay is the `listing` duration multiplied by `times`, capped at `max`. The `copying` duration is subtracted: after
+/// delay is the `listing` duration multiplied by `factor`, capped at `max`. The `copying` duration is subtracted: after
 /// a long copy, only the minimum delay remains.
-pub fn pause_after_comparison(listing: Duration, copying: Duration, times: u32, max: Duration) -> Duration {
-    let pause = (listing * times).min(max);
+pub fn pause_after_comparison(listing: Duration, copying: Duration, factor: u32, max: Duration) -> Duration {
+    let pause = (listing * factor).min(max);
     pause.saturating_sub(copying).max(COMPARISON_PAUSE_MIN)
 }
 

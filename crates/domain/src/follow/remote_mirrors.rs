@@ -96,103 +96,108 @@ pub fn without_heartbeat_settings(instance: &Arc<Instance>) -> Arc<Instance> {
 impl RemoteInstanceMirrors {
     pub(super) fn group_by_registrant<'a>(
         &self,
-        sides: ServiceSyncSnapshot<'a>,
+        snapshot: ServiceSyncSnapshot<'a>,
     ) -> InstancesByRegistrant<'a> {
-        let mut sorted = InstancesByRegistrant::default();
-        for listed in &sides.remote.ephemeral {
+        let mut by_registrant = InstancesByRegistrant::default();
+        for listed in &snapshot.remote.ephemeral {
             let endpoint = &listed.endpoint;
             let registered = &listed.registered;
             let known = self.0.get(endpoint);
-            let has_just_ended = |copy: &MirroredInstance| {
-                copy.deregistered_ms
-                    .is_some_and(|ms| sides.now_ms < ms + STALE_LISTING_MS)
+            let was_just_deregistered = |mirror: &MirroredInstance| {
+                mirror
+                    .deregistered_ms
+                    .is_some_and(|ms| snapshot.now_ms < ms + STALE_LISTING_MS)
             };
-            let is_copy = match listed.origin {
+            let is_mirror = match listed.origin {
                 InstanceOrigin::ByOtherCluster => continue,
-                InstanceOrigin::ByThisCluster if known.is_some_and(|copy| copy.record.is_some()) => true,
-                InstanceOrigin::ByThisCluster if known.is_some_and(has_just_ended) => continue,
+                InstanceOrigin::ByThisCluster if known.is_some_and(|mirror| mirror.record.is_some()) => true,
+                InstanceOrigin::ByThisCluster if known.is_some_and(was_just_deregistered) => continue,
                 InstanceOrigin::ByThisCluster => false,
                 InstanceOrigin::ByApplication => {
-                    known.is_some_and(|copy| copy.was_metadata_overwritten(sides, listed))
+                    known.is_some_and(|mirror| mirror.was_metadata_overwritten(snapshot, listed))
                 }
             };
             // An application that was killed while registered in the remote registry stays listed there as unhealthy
             // for a while, even if it is now registered in this cluster.
-            let is_left =
-                !registered.healthy && sides.local.clients.get(endpoint).is_some_and(|it| it.healthy);
-            if is_copy {
-                sorted.copies.insert(endpoint, registered);
-            } else if !is_left {
-                sorted.applications.insert(endpoint, registered);
-                sorted.addresses.insert(address(endpoint));
+            let is_stale_registration = !registered.healthy
+                && snapshot
+                    .local
+                    .clients
+                    .get(endpoint)
+                    .is_some_and(|local| local.healthy);
+            if is_mirror {
+                by_registrant.copies.insert(endpoint, registered);
+            } else if !is_stale_registration {
+                by_registrant.applications.insert(endpoint, registered);
+                by_registrant.addresses.insert(address(endpoint));
             }
         }
-        sorted
+        by_registrant
     }
 
     pub(super) fn plan_sync(
         &mut self,
-        sides: ServiceSyncSnapshot<'_>,
-        sorted: &InstancesByRegistrant<'_>,
+        snapshot: ServiceSyncSnapshot<'_>,
+        by_registrant: &InstancesByRegistrant<'_>,
         plan: &mut SyncPlan,
     ) {
-        let is_wanted = |endpoint: &Endpoint| !sorted.addresses.contains(&address(endpoint));
+        let is_wanted = |endpoint: &Endpoint| !by_registrant.addresses.contains(&address(endpoint));
         // Deregister stale mirrors before registering new ones: a deregistration ignores the cluster name, so it could
         // remove a new mirror at the same address.
-        self.0.retain(|endpoint, copy| {
-            (sides.local.clients.contains_key(endpoint) && is_wanted(endpoint))
-                || copy.remove_from_remote(sides, sorted, endpoint, plan)
+        self.0.retain(|endpoint, mirror| {
+            (snapshot.local.clients.contains_key(endpoint) && is_wanted(endpoint))
+                || mirror.remove_from_remote(snapshot, by_registrant, endpoint, plan)
         });
-        for (endpoint, registered) in &sides.local.clients {
+        for (endpoint, registered) in &snapshot.local.clients {
             if is_wanted(endpoint) {
-                let listed = sorted.copies.get(endpoint).copied();
-                let copy = self.0.entry(endpoint.clone()).or_default();
-                copy.sync_with_remote(sides, endpoint, registered, listed, plan);
+                let listed = by_registrant.copies.get(endpoint).copied();
+                let mirror = self.0.entry(endpoint.clone()).or_default();
+                mirror.sync_with_remote(snapshot, endpoint, registered, listed, plan);
             }
         }
     }
 
-    pub(super) fn set_sync_record(&mut self, endpoint: &Endpoint, note: Option<SyncRecord>) {
-        self.0.entry(endpoint.clone()).or_default().record = note;
+    pub(super) fn set_sync_record(&mut self, endpoint: &Endpoint, record: Option<SyncRecord>) {
+        self.0.entry(endpoint.clone()).or_default().record = record;
     }
 
     pub(super) fn active_endpoints(&self) -> impl Iterator<Item = &Endpoint> {
-        let living = self.0.iter().filter(|(_, copy)| copy.is_active());
-        living.map(|(endpoint, _)| endpoint)
+        let active = self.0.iter().filter(|(_, mirror)| mirror.is_active());
+        active.map(|(endpoint, _)| endpoint)
     }
 
     pub(super) fn registered_settings(&self, endpoint: &Endpoint) -> Option<Option<&Registered>> {
-        let copy = self.0.get(endpoint).filter(|copy| copy.is_active())?;
-        Some(copy.content.as_ref())
+        let mirror = self.0.get(endpoint).filter(|mirror| mirror.is_active())?;
+        Some(mirror.content.as_ref())
     }
 
     /// Whether the mirrored instance has appeared in a remote list, so that operator edits at its address are
     /// known.
     pub(super) fn is_listed_remotely(&self, endpoint: &Endpoint) -> bool {
-        let copy = self.0.get(endpoint);
-        copy.is_some_and(|copy| copy.is_active() && copy.listed.is_some())
+        let mirror = self.0.get(endpoint);
+        mirror.is_some_and(|mirror| mirror.is_active() && mirror.listed.is_some())
     }
 
     /// Whether the remote operator override of an application's instance may be about to expire, because a mirrored
     /// instance at the same address was deregistered.
     pub(super) fn remote_override_may_expire(&self, now_ms: u64, endpoint: &Endpoint) -> bool {
-        let ended_ms = self
+        let deregistered_ms = self
             .0
             .get(endpoint)
-            .filter(|copy| copy.was_dual_registered)
-            .and_then(|copy| copy.deregistered_ms);
-        ended_ms.is_some_and(|ms| OVERRIDE_EXPIRY_WINDOW_MS.contains(&now_ms.saturating_sub(ms)))
+            .filter(|mirror| mirror.was_dual_registered)
+            .and_then(|mirror| mirror.deregistered_ms);
+        deregistered_ms.is_some_and(|ms| OVERRIDE_EXPIRY_WINDOW_MS.contains(&now_ms.saturating_sub(ms)))
     }
 
     pub(super) fn has_pending_work(&self) -> bool {
         let mut copies = self.0.values();
-        copies.any(|copy| !copy.is_active() || !copy.merge_state.unconfirmed_writes().is_empty())
+        copies.any(|mirror| !mirror.is_active() || !mirror.merge_state.unconfirmed_writes().is_empty())
     }
 
     pub(super) fn has_recent_unconfirmed_write(&self, now_ms: u64) -> bool {
-        self.0.values().any(|copy| match copy.deregistered_ms {
-            Some(ended_ms) => now_ms < ended_ms + STALE_LISTING_MS,
-            None => copy.merge_state.has_recent_unconfirmed_write(now_ms),
+        self.0.values().any(|mirror| match mirror.deregistered_ms {
+            Some(deregistered_ms) => now_ms < deregistered_ms + STALE_LISTING_MS,
+            None => mirror.merge_state.has_recent_unconfirmed_write(now_ms),
         })
     }
 
@@ -209,121 +214,122 @@ impl MirroredInstance {
     /// Whether the metadata of the mirrored instance was overwritten in the remote registry, which Nacos 1 and r-nacos
     /// allow. If the application itself had registered at that address, the metadata would match its local
     /// registration.
-    fn was_metadata_overwritten(&self, sides: ServiceSyncSnapshot<'_>, listed: &RemoteInstance) -> bool {
-        let theirs = without_heartbeat_settings(&listed.registered.instance);
+    fn was_metadata_overwritten(&self, snapshot: ServiceSyncSnapshot<'_>, listed: &RemoteInstance) -> bool {
+        let remote = without_heartbeat_settings(&listed.registered.instance);
         let differs =
-            |known: &Registered| without_heartbeat_settings(&known.instance).metadata != theirs.metadata;
-        let here = sides.local.clients.get(&listed.endpoint);
-        !sides.rules.keeps_edits
+            |known: &Registered| without_heartbeat_settings(&known.instance).metadata != remote.metadata;
+        let local = snapshot.local.clients.get(&listed.endpoint);
+        !snapshot.rules.keeps_edits
             && self.is_active()
             && self.listed.is_some()
             && self.content.as_ref().is_some_and(differs)
-            && here.is_some_and(differs)
+            && local.is_some_and(differs)
     }
 
     /// Starts mirroring a new instance to the remote registry. The remote list may still show the previous mirror at
     /// this address, and an override that this cluster wrote may outlive that mirror.
     fn start_sync(&mut self, now_ms: u64, registered: &Registered) {
-        let has_just_ended = self
+        let was_just_deregistered = self
             .deregistered_ms
             .take()
             .is_some_and(|ms| now_ms < ms + STALE_LISTING_MS);
-        let before = self.listed.take().filter(|_| has_just_ended);
+        let before = self.listed.take().filter(|_| was_just_deregistered);
         let earlier = before
             .into_iter()
             .chain(self.merge_state.unconfirmed_writes().last().cloned());
-        let plain = without_heartbeat_settings(&registered.instance);
-        self.merge_state = InstanceMergeState::new(&plain, earlier.collect(), self.merge_state.is_edited);
+        let stripped = without_heartbeat_settings(&registered.instance);
+        self.merge_state = InstanceMergeState::new(&stripped, earlier.collect(), self.merge_state.is_edited);
     }
 
     /// Registers the mirrored instance in the remote registry and propagates changes in both directions.
     fn sync_with_remote(
         &mut self,
-        sides: ServiceSyncSnapshot<'_>,
+        snapshot: ServiceSyncSnapshot<'_>,
         endpoint: &Endpoint,
         registered: &Registered,
         listed: Option<&Registered>,
         plan: &mut SyncPlan,
     ) {
-        let here = without_heartbeat_settings(&sides.local.with_overrides(endpoint, &registered.instance));
-        let is_overridden = sides.local.overrides.contains_key(endpoint);
-        let mut there = listed.map(|listed| without_heartbeat_settings(&listed.instance));
+        let local =
+            without_heartbeat_settings(&snapshot.local.with_overrides(endpoint, &registered.instance));
+        let is_overridden = snapshot.local.overrides.contains_key(endpoint);
+        let mut remote = listed.map(|listed| without_heartbeat_settings(&listed.instance));
         if self.deregistered_ms.is_some() || (self.record.is_none() && self.content.is_none()) {
-            self.start_sync(sides.now_ms, registered);
-            there = None;
-        } else if let (None, Some(note)) = (&self.merge_state.base, self.record) {
-            let base = there
+            self.start_sync(snapshot.now_ms, registered);
+            remote = None;
+        } else if let (None, Some(record)) = (&self.merge_state.base, self.record) {
+            let base = remote
                 .as_ref()
-                .map(|there| merge_base_from_record(note, &here, there));
+                .map(|remote| merge_base_from_record(record, &local, remote));
             self.merge_state =
-                InstanceMergeState::new(base.as_ref().unwrap_or(&here), Vec::new(), is_overridden);
+                InstanceMergeState::new(base.as_ref().unwrap_or(&local), Vec::new(), is_overridden);
         }
         let wanted = Registered {
-            instance: match &there {
-                Some(there) => self.merge_state.merge(&here, there),
-                None => Arc::clone(&here),
+            instance: match &remote {
+                Some(remote) => self.merge_state.merge(&local, remote),
+                None => Arc::clone(&local),
             },
             healthy: registered.healthy,
         };
-        plan.add_local_overrides(endpoint, &here, &wanted.instance);
+        plan.add_local_overrides(endpoint, &local, &wanted.instance);
         if self.record.is_none()
-            || (there.as_ref() == Some(&here) && self.record != Some(last_synced_record(&here)))
+            || (remote.as_ref() == Some(&local) && self.record != Some(last_synced_record(&local)))
         {
             plan.records
-                .push((endpoint.clone(), Some(last_synced_record(&here))));
+                .push((endpoint.clone(), Some(last_synced_record(&local))));
         }
         // The mirrored instance can have heartbeat settings if an operator edit preserved them, or if rnacos
         // 0.3 registered it.
-        let has_beat_times = self.listed.is_none()
-            && listed.map(|listed| &listed.instance) != there.as_ref()
-            && there.is_some();
+        let has_heartbeat_settings = self.listed.is_none()
+            && listed.map(|listed| &listed.instance) != remote.as_ref()
+            && remote.is_some();
         let attempt = self
             .merge_state
-            .plan_remote_write(sides.now_ms, &wanted.instance, there.as_ref());
-        let attempt = if has_beat_times {
+            .plan_remote_write(snapshot.now_ms, &wanted.instance, remote.as_ref());
+        let attempt = if has_heartbeat_settings {
             Some(WriteAttempt::Retry)
         } else {
             attempt
         };
-        let health = self.content.replace(wanted.clone()).map(|before| before.healthy);
-        if attempt.is_some() || health.is_some_and(|before| before != wanted.healthy) {
+        let was_healthy = self.content.replace(wanted.clone()).map(|before| before.healthy);
+        if attempt.is_some() || was_healthy.is_some_and(|before| before != wanted.healthy) {
             plan.add_remote_write(WriteOperation::Register, WriteTarget::Copy, endpoint, &wanted);
         }
-        if self.needs_remote_override(sides, endpoint, &here, there.is_some(), attempt) {
+        if self.needs_remote_override(snapshot, endpoint, &local, remote.is_some(), attempt) {
             self.merge_state.is_edited = true;
-            plan.add_remote_override(sides.rules, WriteTarget::Copy, endpoint, &wanted);
+            plan.add_remote_override(snapshot.rules, WriteTarget::Copy, endpoint, &wanted);
         }
         // Create the instance's operator metadata in the remote registry before removing the sync marker from it.
         // Otherwise Nacos would create that metadata with `enabled=true`.
-        if sides.rules.keeps_edits && wanted.instance != here {
+        if snapshot.rules.keeps_edits && wanted.instance != local {
             plan.add_remote_write(WriteOperation::Unmark, WriteTarget::Copy, endpoint, &wanted);
         }
-        self.listed = there.or(self.listed.take());
+        self.listed = remote.or(self.listed.take());
     }
 
     /// Whether the remote instance also needs an operator override. `is_listed` is true if the remote registry lists
     /// the instance.
     fn needs_remote_override(
         &self,
-        sides: ServiceSyncSnapshot<'_>,
+        snapshot: ServiceSyncSnapshot<'_>,
         endpoint: &Endpoint,
-        here: &Instance,
+        local: &Instance,
         is_listed: bool,
         attempt: Option<WriteAttempt>,
     ) -> bool {
-        let is_overridden = sides.local.overrides.contains_key(endpoint);
+        let is_overridden = snapshot.local.overrides.contains_key(endpoint);
         // A remote override replaces the previous one, which this cluster cannot see until the instance is listed. So a
         // newly mirrored instance gets an override only if it might receive traffic.
-        let is_held = sides
+        let is_held = snapshot
             .local
             .copies
             .get(endpoint)
-            .is_some_and(|copy| !copy.instance.enabled);
-        let might_be_served = self.listed.is_none() && is_overridden && !here.enabled && !is_held;
+            .is_some_and(|mirror| !mirror.instance.enabled);
+        let might_be_served = self.listed.is_none() && is_overridden && !local.enabled && !is_held;
         match (is_listed, attempt) {
-            (false, Some(_)) => sides.rules.keeps_edits && might_be_served,
+            (false, Some(_)) => snapshot.rules.keeps_edits && might_be_served,
             (true, Some(WriteAttempt::First)) => {
-                sides.rules.keeps_edits && (is_overridden || self.merge_state.is_edited)
+                snapshot.rules.keeps_edits && (is_overridden || self.merge_state.is_edited)
             }
             (true, Some(WriteAttempt::Retry)) => true,
             (_, None) => false,
@@ -334,43 +340,49 @@ impl MirroredInstance {
     /// tracked.
     fn remove_from_remote(
         &mut self,
-        sides: ServiceSyncSnapshot<'_>,
-        sorted: &InstancesByRegistrant<'_>,
+        snapshot: ServiceSyncSnapshot<'_>,
+        by_registrant: &InstancesByRegistrant<'_>,
         endpoint: &Endpoint,
         plan: &mut SyncPlan,
     ) -> bool {
-        let ended_for_ms = self.deregistered_ms.map(|ms| sides.now_ms.saturating_sub(ms));
+        let since_deregistration_ms = self.deregistered_ms.map(|ms| snapshot.now_ms.saturating_sub(ms));
         if self.record.is_none() {
-            return ended_for_ms.is_some_and(|ms| ms < OVERRIDE_EXPIRY_WINDOW_MS.end + STALE_LISTING_MS);
+            return since_deregistration_ms
+                .is_some_and(|ms| ms < OVERRIDE_EXPIRY_WINDOW_MS.end + STALE_LISTING_MS);
         }
-        if ended_for_ms.is_some_and(|ms| ms < DEREGISTER_RETRY_MS) {
+        if since_deregistration_ms.is_some_and(|ms| ms < DEREGISTER_RETRY_MS) {
             return true;
         }
-        self.deregistered_ms = Some(sides.now_ms);
+        self.deregistered_ms = Some(snapshot.now_ms);
         plan.finished_copies.push(endpoint.clone());
-        let listed = sorted.copies.get(endpoint).copied();
-        let has_returned = sorted.addresses.contains(&address(endpoint));
+        let listed = by_registrant.copies.get(endpoint).copied();
+        let has_returned = by_registrant.addresses.contains(&address(endpoint));
         self.was_dual_registered = listed.is_some() && has_returned;
         if listed.is_none() && has_returned {
             // The application has registered remotely in place of the mirrored instance.
             return true;
         }
-        let mut last = listed.or(self.content.as_ref()).cloned().unwrap_or(Registered {
+        let mut last_known = listed.or(self.content.as_ref()).cloned().unwrap_or(Registered {
             instance: Arc::default(),
             healthy: true,
         });
-        plan.add_remote_write(WriteOperation::Deregister, WriteTarget::Copy, endpoint, &last);
-        if sides.rules.keeps_edits
+        plan.add_remote_write(
+            WriteOperation::Deregister,
+            WriteTarget::Copy,
+            endpoint,
+            &last_known,
+        );
+        if snapshot.rules.keeps_edits
             && self.merge_state.is_edited
             && (listed.is_some() || self.listed.is_some())
         {
             // The remote override outlives the mirrored instance, so it must keep neither the sync marker nor
             // the disabled state from the application's shutdown.
-            Arc::make_mut(&mut last.instance).enabled = true;
-            last.instance = sides.local.with_overrides(endpoint, &last.instance);
-            plan.add_remote_override(sides.rules, WriteTarget::Copy, endpoint, &last);
+            Arc::make_mut(&mut last_known.instance).enabled = true;
+            last_known.instance = snapshot.local.with_overrides(endpoint, &last_known.instance);
+            plan.add_remote_override(snapshot.rules, WriteTarget::Copy, endpoint, &last_known);
             self.merge_state
-                .plan_remote_write(sides.now_ms, &last.instance, None);
+                .plan_remote_write(snapshot.now_ms, &last_known.instance, None);
         }
         true
     }

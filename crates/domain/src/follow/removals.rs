@@ -39,9 +39,11 @@ pub enum RemovalEffect {
     /// The remote registry removed the instance without a restart, so its own clients no longer receive the instance
     /// either.
     Observed,
-    /// This cluster received the deregistration while the sync ran. A delay could hit the application's next registration.
+    /// The instance was deregistered in this cluster while the sync ran. The removal is not delayed, because it could
+    /// then delete the application's next registration.
     Received,
-    /// An operator must decide: the removal is already held, rests only on a copied base, or could hit a running application.
+    /// An operator must confirm the removal, because it is already held, is inferred only from a copied base, or could
+    /// deregister a running application.
     Unverified,
 }
 
@@ -93,8 +95,8 @@ impl<K: Ord + Clone> RemovalGuard<K> {
         self.recent.retain(|removal| !exists(&removal.key));
     }
 
-    /// Decides which missing configs or instances to remove. `kept` is the number that still exist. `confirmed` is the
-    /// maximum number of operator-confirmed removals, which bypass the mass-removal thresholds.
+    /// Decides which missing configs or instances to remove. `remaining_count` is the number that still exist.
+    /// `confirmed` is the maximum number of operator-confirmed removals, which bypass the mass-removal thresholds.
     ///
     /// `confirmed` is `None` if no complete list was read since the last call. In that case deferred removals stay
     /// pending, and `missing` must still contain them.
@@ -102,7 +104,7 @@ impl<K: Ord + Clone> RemovalGuard<K> {
         &mut self,
         now_ms: u64,
         mut missing: Vec<(K, RemovalEffect)>,
-        kept: usize,
+        remaining_count: usize,
         confirmed: Option<u64>,
     ) -> RemovalDecision<K> {
         while let Some(removed) = self.recent.front()
@@ -110,46 +112,47 @@ impl<K: Ord + Clone> RemovalGuard<K> {
         {
             self.recent.pop_front();
         }
-        let is_witnessed = |(_, effect): &(K, RemovalEffect)| *effect == RemovalEffect::Observed;
-        let witnessed = missing.iter().filter(|one| is_witnessed(one)).count();
-        let is_plausible = witnessed <= OBSERVED_REMOVALS_MAX.max(kept);
-        let certain = missing.extract_if(.., |one| is_plausible && is_witnessed(one));
-        let certain: Vec<K> = certain.map(|(thing, _)| thing).collect();
+        let is_observed = |(_, effect): &(K, RemovalEffect)| *effect == RemovalEffect::Observed;
+        let observed_count = missing.iter().filter(|removal| is_observed(removal)).count();
+        let is_plausible = observed_count <= OBSERVED_REMOVALS_MAX.max(remaining_count);
+        let certain = missing.extract_if(.., |removal| is_plausible && is_observed(removal));
+        let certain: Vec<K> = certain.map(|(key, _)| key).collect();
         let is_lost = |effect: RemovalEffect| effect != RemovalEffect::Replaced;
         let lost_now = missing.iter().filter(|(_, effect)| is_lost(*effect)).count();
-        let lost = lost_now + self.recent.iter().filter(|removal| removal.is_loss).count();
-        let together = missing.len() + self.recent.len();
-        let is_most = lost > 1 && lost * 2 > kept + lost;
-        let is_much = together > 1 && together * 10 > kept + together;
-        let needs_operator = |effect| (is_most && is_lost(effect)) || effect == RemovalEffect::Unverified;
-        let held = missing
+        let lost_in_window = lost_now + self.recent.iter().filter(|removal| removal.is_loss).count();
+        let total_in_window = missing.len() + self.recent.len();
+        let exceeds_half = lost_in_window > 1 && lost_in_window * 2 > remaining_count + lost_in_window;
+        let exceeds_tenth = total_in_window > 1 && total_in_window * 10 > remaining_count + total_in_window;
+        let needs_operator =
+            |effect| (exceeds_half && is_lost(effect)) || effect == RemovalEffect::Unverified;
+        let held_count = missing
             .iter()
             .filter(|(_, effect)| needs_operator(*effect))
             .count();
-        let covers = |count: usize| confirmed.is_some_and(|confirmed| count as u64 <= confirmed);
-        let before = std::mem::take(&mut self.waiting);
+        let confirmation_covers = |count: usize| confirmed.is_some_and(|confirmed| count as u64 <= confirmed);
+        let previously_waiting = std::mem::take(&mut self.waiting);
         let mut remove = Vec::new();
         let mut needs_confirmation = Vec::new();
-        for (thing, effect) in missing {
-            let since_ms = before.get(&thing).copied().unwrap_or(now_ms);
-            let is_listed_again = confirmed.is_some() && now_ms - since_ms >= REMOVAL_DELAY_MS;
-            let is_sure = is_listed_again
+        for (key, effect) in missing {
+            let since_ms = previously_waiting.get(&key).copied().unwrap_or(now_ms);
+            let is_still_missing = confirmed.is_some() && now_ms - since_ms >= REMOVAL_DELAY_MS;
+            let needs_no_delay = is_still_missing
                 || effect == RemovalEffect::Received
-                || !(is_much || effect == RemovalEffect::EmptiesService);
+                || !(exceeds_tenth || effect == RemovalEffect::EmptiesService);
             let needs_operator = needs_operator(effect);
-            let is_confirmed = covers(if needs_operator { held } else { lost_now });
-            if (is_confirmed && is_lost(effect)) || (is_sure && !needs_operator) {
+            let is_confirmed = confirmation_covers(if needs_operator { held_count } else { lost_now });
+            if (is_confirmed && is_lost(effect)) || (needs_no_delay && !needs_operator) {
                 self.recent.push_back(RecentRemoval {
-                    key: thing.clone(),
+                    key: key.clone(),
                     at_ms: now_ms,
                     is_loss: is_lost(effect),
                 });
-                remove.push(thing);
+                remove.push(key);
             } else {
                 if needs_operator {
-                    needs_confirmation.push(thing.clone());
+                    needs_confirmation.push(key.clone());
                 }
-                self.waiting.insert(thing, since_ms);
+                self.waiting.insert(key, since_ms);
             }
         }
         remove.extend(certain);

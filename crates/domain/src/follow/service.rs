@@ -31,52 +31,55 @@ pub struct ServiceSyncState {
 impl ServiceSyncState {
     /// Compares both registries. The returned plan is assumed to be attempted; actions that have no visible
     /// effect are planned again after a delay.
-    pub fn plan_sync(&mut self, sides: ServiceSyncSnapshot<'_>) -> SyncPlan {
-        let there = sides.remote;
-        let here = sides.local;
+    pub fn plan_sync(&mut self, snapshot: ServiceSyncSnapshot<'_>) -> SyncPlan {
+        let remote = snapshot.remote;
+        let local = snapshot.local;
         let mut plan = SyncPlan::default();
-        let is_mixed = (!there.ephemeral.is_empty() && !here.persistent.is_empty())
-            || (!there.persistent.is_empty() && !here.clients.is_empty());
+        let is_mixed = (!remote.ephemeral.is_empty() && !local.persistent.is_empty())
+            || (!remote.persistent.is_empty() && !local.clients.is_empty());
         if is_mixed {
             plan.skip_reason = Some(MIXED_INSTANCE_TYPES_REASON);
             return plan;
         }
-        let sorted = self.remote.group_by_registrant(sides);
-        plan.applications = sorted.applications.len();
-        if !sides.rules.is_read_only {
-            self.remote.plan_sync(sides, &sorted, &mut plan);
+        let by_registrant = self.remote.group_by_registrant(snapshot);
+        plan.applications = by_registrant.applications.len();
+        if !snapshot.rules.is_read_only {
+            self.remote.plan_sync(snapshot, &by_registrant, &mut plan);
         }
-        self.local.plan_sync(sides, &sorted, &self.remote, &mut plan);
-        if sides.rules.copies_health {
-            self.plan_health(sides, &mut plan);
+        self.local
+            .plan_sync(snapshot, &by_registrant, &self.remote, &mut plan);
+        if snapshot.rules.copies_health {
+            self.plan_health(snapshot, &mut plan);
         }
-        self.mark_observed_removals(there.session_id, &mut plan);
+        self.mark_observed_removals(remote.session_id, &mut plan);
         self.is_removing = !plan.stale_copies.is_empty();
         plan
     }
 
     /// Copies changes of the remote health status. A status that an operator has set locally stays until then.
-    fn plan_health(&mut self, sides: ServiceSyncSnapshot<'_>, plan: &mut SyncPlan) {
-        let before = std::mem::take(&mut self.health);
-        for (at, there) in &sides.remote.persistent {
-            let Some(here) = sides.local.persistent.get(at) else {
+    fn plan_health(&mut self, snapshot: ServiceSyncSnapshot<'_>, plan: &mut SyncPlan) {
+        let previous_health = std::mem::take(&mut self.health);
+        for (endpoint, remote) in &snapshot.remote.persistent {
+            let Some(local) = snapshot.local.persistent.get(endpoint) else {
                 continue;
             };
-            let is_changed = before.get(at) != Some(&there.healthy) || sides.rules.is_read_only;
-            if is_changed && here.healthy != there.healthy {
-                plan.health.push((at.clone(), there.healthy))
+            let is_changed =
+                previous_health.get(endpoint) != Some(&remote.healthy) || snapshot.rules.is_read_only;
+            if is_changed && local.healthy != remote.healthy {
+                plan.health.push((endpoint.clone(), remote.healthy))
             } else {
-                self.health.insert(at.clone(), there.healthy);
+                self.health.insert(endpoint.clone(), remote.healthy);
             }
         }
     }
 
     /// Marks the removals that the remote registry performed within one uninterrupted session.
-    fn mark_observed_removals(&mut self, contact: Option<u64>, plan: &mut SyncPlan) {
-        let is_unbroken = contact.is_some() && std::mem::replace(&mut self.session_id, contact) == contact;
-        let before = std::mem::take(&mut self.missing_at_session_start);
+    fn mark_observed_removals(&mut self, session_id: Option<u64>, plan: &mut SyncPlan) {
+        let is_same_session =
+            session_id.is_some() && std::mem::replace(&mut self.session_id, session_id) == session_id;
+        let previously_missing = std::mem::take(&mut self.missing_at_session_start);
         for (endpoint, effect) in &mut plan.stale_copies {
-            if is_unbroken && !before.contains(endpoint) {
+            if is_same_session && !previously_missing.contains(endpoint) {
                 *effect = RemovalEffect::Observed;
             } else {
                 self.missing_at_session_start.insert(endpoint.clone());
@@ -86,8 +89,8 @@ impl ServiceSyncState {
 
     /// Loads the sync state record of an instance from the replicated state. Called on startup, and after a
     /// record from a plan is stored.
-    pub fn set_sync_record(&mut self, endpoint: &Endpoint, note: Option<SyncRecord>) {
-        self.remote.set_sync_record(endpoint, note);
+    pub fn set_sync_record(&mut self, endpoint: &Endpoint, record: Option<SyncRecord>) {
+        self.remote.set_sync_record(endpoint, record);
     }
 
     /// Returns the instances that were copied to the remote registry and need heartbeats.

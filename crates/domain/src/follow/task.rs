@@ -42,10 +42,10 @@ impl SyncTask {
     }
 
     /// Whether a sync state record belongs to this sync task's remote registry and namespaces.
-    pub fn owns_sync_record(&self, about: &SyncKey, note: SyncRecord) -> bool {
-        let registry = note.registry();
+    pub fn owns_sync_record(&self, key: &SyncKey, record: SyncRecord) -> bool {
+        let registry = record.registry();
         registry == RegistryId::CURRENT_SYNC_TASK
-            || (self.bases.contains(&registry) && self.includes_namespace(&about.namespace_id()))
+            || (self.bases.contains(&registry) && self.includes_namespace(&key.namespace_id()))
     }
 
     /// The registry ID under which the last-synced state is kept after the sync ends.
@@ -64,8 +64,8 @@ impl SyncTask {
     /// versions.
     pub fn address(&self) -> String {
         let (scheme, rest) = self.url.split_once("://").unwrap_or(("http", &self.url));
-        let place = rest.rsplit_once('@').map_or(rest, |(_, place)| place);
-        format!("{scheme}://{place}")
+        let location = rest.rsplit_once('@').map_or(rest, |(_, location)| location);
+        format!("{scheme}://{location}")
     }
 
     /// The node addresses of the remote registry.
@@ -83,7 +83,8 @@ impl SyncTask {
         self.is_read_only && self.includes_namespace(namespace)
     }
 
-    /// The address ID under which the bases are stored from feature level 6. Those of a replica end with the task.
+    /// The registry ID under which the task stores its bases from feature level 6. The bases of a read-only replica are
+    /// deleted when the task ends.
     pub fn base_id(&self) -> RegistryId {
         if self.is_read_only {
             RegistryId::CURRENT_SYNC_TASK
@@ -186,10 +187,10 @@ impl SyncKeyRange {
             (SyncKeyRange::All, _)
             | (SyncKeyRange::Configs, SyncKey::Config(_))
             | (SyncKeyRange::Namespaces, SyncKey::Namespace(_)) => true,
-            (SyncKeyRange::Instances(of), SyncKey::Persistent(service, _)) => {
-                of.as_ref().is_none_or(|it| it == service)
+            (SyncKeyRange::Instances(selected), SyncKey::Persistent(service, _)) => {
+                selected.as_ref().is_none_or(|selected| selected == service)
             }
-            (SyncKeyRange::One(one), key) => one == key,
+            (SyncKeyRange::One(selected), key) => selected == key,
             _ => false,
         }
     }
@@ -201,10 +202,15 @@ impl std::fmt::Display for SyncKey {
         match self {
             SyncKey::Config(key) => write!(f, "config {id}/{}/{}", key.group(), key.data_id()),
             SyncKey::Gray(key, name) => write!(f, "variant {name} of {id}/{}/{}", key.group(), key.data_id()),
-            SyncKey::Persistent(it, at) | SyncKey::Copy(it, at) => {
-                write!(f, "instance {at} of {id}/{}/{}", it.group(), it.name())
+            SyncKey::Persistent(service, endpoint) | SyncKey::Copy(service, endpoint) => {
+                write!(
+                    f,
+                    "instance {endpoint} of {id}/{}/{}",
+                    service.group(),
+                    service.name()
+                )
             }
-            SyncKey::Service(it) => write!(f, "service {id}/{}/{}", it.group(), it.name()),
+            SyncKey::Service(service) => write!(f, "service {id}/{}/{}", service.group(), service.name()),
             SyncKey::Namespace(_) => write!(f, "namespace {id}"),
         }
     }
@@ -308,7 +314,7 @@ pub enum SyncEdit {
     PutBases(RegistryId, Vec<(SyncKey, Option<ItemBase>)>),
     /// Adds or replaces a registry that has a base.
     PutRegistry(KnownRegistry),
-    /// Removes a registry from that list.
+    /// Removes a registry from the list of registries that have a base.
     RemoveRegistry(RegistryId),
 }
 
@@ -329,13 +335,13 @@ impl SyncEdit {
     /// Whether the change uses last-synced state shared with imports and exports, which rnacos 0.4 does not
     /// support.
     pub fn requires_feature_level_5(&self) -> bool {
-        let is_base = |(about, note): &(SyncKey, Option<SyncRecord>)| {
-            matches!(about, SyncKey::Namespace(_))
-                || note.is_some_and(|note| note.registry() != RegistryId::CURRENT_SYNC_TASK)
+        let is_base = |(key, record): &(SyncKey, Option<SyncRecord>)| {
+            matches!(key, SyncKey::Namespace(_))
+                || record.is_some_and(|record| record.registry() != RegistryId::CURRENT_SYNC_TASK)
         };
         match self {
             SyncEdit::Begin(task) => !task.bases.is_empty(),
-            SyncEdit::PutRecords(notes) => notes.iter().any(is_base),
+            SyncEdit::PutRecords(records) => records.iter().any(is_base),
             _ => false,
         }
     }

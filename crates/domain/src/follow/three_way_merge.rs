@@ -19,7 +19,7 @@ pub const IN_FLIGHT_MS: u64 = 12_000;
 pub struct MergeRules {
     /// The side that wins if both have changed a field.
     pub winner: SyncSide,
-    /// The kind of command.
+    /// Whether the merge is part of an import or export, a live migration, or replication.
     pub mode: MergeMode,
     /// Whether undecided items can be stored and resolved, which requires feature level 6.
     pub can_defer: bool,
@@ -78,9 +78,9 @@ pub struct Decision {
 type Versions<'a> = Sides<Option<&'a Fingerprint>>;
 
 /// Compares the two versions of an item with its bases. `None` must mean a confirmed absence.
-pub fn decide(now: Versions<'_>, bases: &KnownBases, rules: MergeRules) -> Decision {
+pub fn decide(current: Versions<'_>, bases: &KnownBases, rules: MergeRules) -> Decision {
     let base = match &bases.own.pending {
-        Some(pending) if pending.is_visible(now.remote) => &bases.own.with_synced(pending.after.clone()),
+        Some(pending) if pending.is_visible(current.remote) => &bases.own.with_synced(pending.after.clone()),
         _ => &bases.own,
     };
     let held = |hold| Decision {
@@ -88,17 +88,18 @@ pub fn decide(now: Versions<'_>, bases: &KnownBases, rules: MergeRules) -> Decis
         base: base.clone(),
         ..Decision::default()
     };
-    let mut decision = merge(now, base, rules);
+    let mut decision = merge(current, base, rules);
     if let Some(pending) = &base.pending {
         let is_in_flight = rules.now_ms.abs_diff(pending.at_ms) < IN_FLIGHT_MS;
         if is_in_flight && (rules.can_defer || decision.writes.remote.is_none()) {
             return held(Hold::InFlight);
         }
-        // The write was lost, or took effect and was then replaced. Act only if that makes no difference.
-        let if_applied = merge(now, &base.with_synced(pending.after.clone()), rules);
-        // An instance can also show an old override instead of what was written.
+        // The pending write either failed, or was applied and then overwritten. Merge under both assumptions, and act
+        // only if they lead to the same writes.
+        let if_applied = merge(current, &base.with_synced(pending.after.clone()), rules);
+        // A remote instance can also differ because an old operator override hides the written values.
         let is_ambiguous = decision.writes.local.is_some()
-            && (decision.writes.remote.is_some() || now.remote.is_some_and(Fingerprint::is_instance));
+            && (decision.writes.remote.is_some() || current.remote.is_some_and(Fingerprint::is_instance));
         if rules.can_defer && (if_applied.writes != decision.writes || is_ambiguous) {
             decision = held(Hold::Undecided);
         } else if decision.writes != Sides::default() {
@@ -110,28 +111,33 @@ pub fn decide(now: Versions<'_>, bases: &KnownBases, rules: MergeRules) -> Decis
     let may_be_synced_already = bases
         .resembling
         .iter()
-        .any(|other| explains_remote_change(other, base, now));
+        .any(|other| explains_remote_change(other, base, current));
     if may_be_synced_already || (base.is_distrusted && !decision.is_in_sync()) {
         decision = held(Hold::Undecided);
     }
     let is_undecided = matches!(decision.hold, Some(Hold::Undecided | Hold::UndecidedFields));
-    decision.base.undecided = is_undecided.then(|| now.map(|print| print.cloned()));
+    decision.base.undecided = is_undecided.then(|| current.map(|fingerprint| fingerprint.cloned()));
     decision
 }
 
 /// Whether an apparent remote change may have been synced already, through another address of the same registry.
-fn explains_remote_change(other: &ItemBase, own: &ItemBase, now: Versions<'_>) -> bool {
-    let pending = other.pending.as_ref().map(|it| (&it.after, other.revision));
+fn explains_remote_change(other: &ItemBase, own: &ItemBase, current: Versions<'_>) -> bool {
+    let pending = other.pending.as_ref().map(|write| (&write.after, other.revision));
     let entries = pending.into_iter().chain([(&other.synced, other.synced_at)]);
     let is_just_synced = own.synced_at == 0 && own.revision > 0;
     entries
-        .filter(|(_, at)| *at > own.synced_at && !is_just_synced)
-        .any(|(synced, _)| match (synced, now.remote) {
-            (None, None) => own.synced.is_some() && now.local.is_some(),
+        .filter(|(_, log_index)| *log_index > own.synced_at && !is_just_synced)
+        .any(|(synced, _)| match (synced, current.remote) {
+            (None, None) => own.synced.is_some() && current.local.is_some(),
             (Some(synced), Some(remote)) => {
-                let changed = remote.differences(own.synced.as_ref().map_or(&blank(remote), |it| &it.remote));
+                let changed = remote.differences(
+                    own.synced
+                        .as_ref()
+                        .map_or(&empty_base(remote), |versions| &versions.remote),
+                );
                 let differs = |field: &Field| {
-                    now.local
+                    current
+                        .local
                         .is_none_or(|local| local.get(*field) != remote.get(*field))
                 };
                 changed
@@ -144,15 +150,15 @@ fn explains_remote_change(other: &ItemBase, own: &ItemBase, now: Versions<'_>) -
 }
 
 /// The base of an item that both sides have created: every field was empty.
-fn blank(like: &Fingerprint) -> Fingerprint {
+fn empty_base(template: &Fingerprint) -> Fingerprint {
     Fingerprint {
         md5: NO_CONTENT,
-        fields: like.fields.keys().map(|field| (*field, EMPTY)).collect(),
+        fields: template.fields.keys().map(|field| (*field, EMPTY)).collect(),
     }
 }
 
-fn merge(now: Versions<'_>, base: &ItemBase, rules: MergeRules) -> Decision {
-    match (now.local, now.remote) {
+fn merge(current: Versions<'_>, base: &ItemBase, rules: MergeRules) -> Decision {
+    match (current.local, current.remote) {
         (None, None) => Decision {
             base: base.with_synced(None),
             ..Decision::default()
@@ -164,16 +170,21 @@ fn merge(now: Versions<'_>, base: &ItemBase, rules: MergeRules) -> Decision {
 }
 
 /// Decides about an item that only `side` has. A change wins over a deletion, because deleting again is easy.
-fn merge_existence(side: SyncSide, print: &Fingerprint, base: &ItemBase, rules: MergeRules) -> Decision {
+fn merge_existence(
+    side: SyncSide,
+    fingerprint: &Fingerprint,
+    base: &ItemBase,
+    rules: MergeRules,
+) -> Decision {
     let before = base.synced.as_ref().map(|synced| &synced[side]);
-    let is_changed = before.is_none_or(|it| {
-        if it.fields.is_empty() {
-            it.md5 != print.md5
+    let is_changed = before.is_none_or(|synced| {
+        if synced.fields.is_empty() {
+            synced.md5 != fingerprint.md5
         } else {
-            !it.differences(print).is_empty()
+            !synced.differences(fingerprint).is_empty()
         }
     });
-    let is_uncertain = before.is_some_and(|it| it.fields.values().any(|digest| *digest == UNCERTAIN));
+    let is_uncertain = before.is_some_and(|synced| synced.fields.values().any(|digest| *digest == UNCERTAIN));
     let mut decision = Decision {
         base: base.clone(),
         ..Decision::default()
@@ -193,24 +204,26 @@ fn merge_existence(side: SyncSide, print: &Fingerprint, base: &ItemBase, rules: 
     decision
 }
 
-fn merge_fields(now: Sides<&Fingerprint>, base: &ItemBase, rules: MergeRules) -> Decision {
-    let before = base_fields(now, &base.synced, rules.mode);
+fn merge_fields(current: Sides<&Fingerprint>, base: &ItemBase, rules: MergeRules) -> Decision {
+    let before = base_fields(current, &base.synced, rules.mode);
     let mut decision = Decision::default();
-    let mut common = now.map(|print| (*print).clone());
+    let mut common = current.map(|fingerprint| (*fingerprint).clone());
     let mut fields = Sides::<Vec<Field>>::default();
     let mut content_target = None;
-    for field in now.local.differences(now.remote) {
+    for field in current.local.differences(current.remote) {
         common.local.copy_field(field, &before.local);
         common.remote.copy_field(field, &before.remote);
         let is_changed = |side: SyncSide| {
             let known = before[side]
                 .get(field)
                 .filter(|digest| *digest != u128::from(UNCERTAIN));
-            known.map(|digest| now[side].get(field) != Some(digest))
+            known.map(|digest| current[side].get(field) != Some(digest))
         };
         let (target, is_conflict) = match is_changed(SyncSide::Local).zip(is_changed(SyncSide::Remote)) {
             // A data key is valid only for its own ciphertext.
-            _ if field == Field::DATA_KEY && now.local.md5 != now.remote.md5 => (content_target, false),
+            _ if field == Field::DATA_KEY && current.local.md5 != current.remote.md5 => {
+                (content_target, false)
+            }
             _ if field == Field::TYPE && seeded::is_enabled(Bug::AttributesUnsynced) => {
                 (content_target.or(Some(rules.winner.other())), false)
             }
@@ -223,7 +236,7 @@ fn merge_fields(now: Sides<&Fingerprint>, base: &ItemBase, rules: MergeRules) ->
             Some((false, true)) => (Some(SyncSide::Local), false),
             // An instance that either side has taken offline stays offline.
             Some(_) if field == Field::ENABLED && rules.mode == MergeMode::TwoWay => {
-                let is_local_online = now.local.get(field) == Some(digest("true").into());
+                let is_local_online = current.local.get(field) == Some(digest("true").into());
                 (
                     Some(if is_local_online {
                         SyncSide::Local
@@ -251,7 +264,7 @@ fn merge_fields(now: Sides<&Fingerprint>, base: &ItemBase, rules: MergeRules) ->
     }
     decision.writes = fields.map(|fields| (!fields.is_empty()).then(|| ItemWrite::Update(fields.clone())));
     let has_writes = decision.writes != Sides::default();
-    if has_writes && now.local.is_instance() {
+    if has_writes && current.local.is_instance() {
         common.local.md5 = before.local.md5;
         common.remote.md5 = before.remote.md5;
     }
@@ -262,21 +275,22 @@ fn merge_fields(now: Sides<&Fingerprint>, base: &ItemBase, rules: MergeRules) ->
     decision
 }
 
-fn base_fields(now: Sides<&Fingerprint>, synced: &Synced, mode: MergeMode) -> Sides<Fingerprint> {
+fn base_fields(current: Sides<&Fingerprint>, synced: &Synced, mode: MergeMode) -> Sides<Fingerprint> {
     match synced {
-        Some(synced) if !now.local.is_instance() || synced.local.is_instance() => synced.clone(),
-        // Feature level 5 has one MD5 for an instance. A side that still has this MD5 shows the fields of the base.
-        Some(synced) if synced.local.md5 == now.local.md5 => Sides::both(now.local.clone()),
-        Some(synced) if synced.remote.md5 == now.remote.md5 => Sides::both(now.remote.clone()),
+        Some(synced) if !current.local.is_instance() || synced.local.is_instance() => synced.clone(),
+        // Feature level 5 stores only one MD5 per instance. A side that still has this MD5 is unchanged, so its fields
+        // serve as the base.
+        Some(synced) if synced.local.md5 == current.local.md5 => Sides::both(current.local.clone()),
+        Some(synced) if synced.remote.md5 == current.remote.md5 => Sides::both(current.remote.clone()),
         // An import or export that overwrites an item without a base replaces it entirely.
         None if mode == MergeMode::OneWay => {
-            let all = now.local.fields.keys().chain(now.remote.fields.keys());
+            let fields = current.local.fields.keys().chain(current.remote.fields.keys());
             Sides::both(Fingerprint {
                 md5: NO_CONTENT,
-                fields: all.map(|field| (*field, DIVERGED)).collect(),
+                fields: fields.map(|field| (*field, DIVERGED)).collect(),
             })
         }
-        _ => now.map(|print| blank(print)),
+        _ => current.map(|fingerprint| empty_base(fingerprint)),
     }
 }
 
@@ -311,11 +325,11 @@ impl Decision {
         }
         if self.conflicts[target] {
             base.conflict = old
-                .or(self.base.synced.as_ref().map(|it| &it.local))
+                .or(self.base.synced.as_ref().map(|versions| &versions.local))
                 .or(after.local)
-                .map(|it| it.md5);
+                .map(|version| version.md5);
         }
-        base.undecided = self.hold.map(|_| after.map(|print| print.cloned()));
+        base.undecided = self.hold.map(|_| after.map(|fingerprint| fingerprint.cloned()));
         base
     }
 }

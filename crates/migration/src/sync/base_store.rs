@@ -1,13 +1,13 @@
-//! The storage that a remote write needs. The sync uses the log, and an export the HTTP API.
+//! Stores the bases during a remote write. The sync writes them to the Raft log; an export uses the HTTP API.
 
 use client::ClientError;
 use domain::follow::{ItemBase, SyncKey};
 
 use crate::item::Config;
 
-/// Where a command keeps the bases of one registry.
+/// Storage for the sync bases of one registry.
 pub trait BaseStore: Send {
-    /// The error type of the command.
+    /// The error type of the sync or export that uses the store.
     type Error: From<ClientError> + Send;
 
     /// Replaces the base that has the revision of `base`. Returns the new revision, or `None` if the base has changed.

@@ -22,16 +22,16 @@ const UNDECIDED_FIELDS: &str =
 /// Both versions of an item, and what to do about them.
 #[derive(Debug)]
 pub struct Comparison {
-    /// The item.
+    /// The key of the item.
     pub key: SyncKey,
-    /// Its versions.
+    /// The local and remote versions of the item.
     pub items: Sides<Option<Snapshot>>,
-    /// The writes that make them equal.
+    /// The writes that make both versions equal.
     pub decision: Decision,
-    /// The base that was read.
+    /// The stored base at the time of the comparison.
     pub stored: ItemBase,
     pub(super) rules: MergeRules,
-    pub(super) made_at: Instant,
+    pub(super) compared_at: Instant,
 }
 
 impl Comparison {
@@ -42,34 +42,35 @@ impl Comparison {
         bases: &KnownBases,
         rules: MergeRules,
     ) -> Comparison {
-        // A config that Nacos has decrypted is identified by its plaintext only where that was copied.
+        // Nacos returns some encrypted configs decrypted. Keep the MD5 of the plaintext only if the base or the local
+        // version has it. Otherwise, compare the MD5 that Nacos reports.
         if let Some(Snapshot {
-            print,
+            fingerprint,
             response: Some(response),
             ..
         }) = &mut items.remote
             && response.is_decrypted
         {
-            let written = bases.own.pending.iter().flat_map(|it| &it.after);
+            let written = bases.own.pending.iter().flat_map(|write| &write.after);
             let mut known = bases
                 .own
                 .synced
                 .iter()
                 .chain(written)
-                .map(|it| &it.remote)
-                .chain(items.local.iter().map(|it| &it.print));
-            if !known.any(|it| it.md5 == print.md5) {
-                print.md5 = Md5::from_hex(&response.md5).unwrap_or(print.md5);
+                .map(|versions| &versions.remote)
+                .chain(items.local.iter().map(|local| &local.fingerprint));
+            if !known.any(|version| version.md5 == fingerprint.md5) {
+                fingerprint.md5 = Md5::from_hex(&response.md5).unwrap_or(fingerprint.md5);
             }
         }
-        let decision = decide(items.map(print_of), bases, rules);
+        let decision = decide(items.map(fingerprint_of), bases, rules);
         Comparison {
             key,
             items,
             decision,
             stored: bases.own.clone(),
             rules,
-            made_at: Instant::now(),
+            compared_at: Instant::now(),
         }
     }
 
@@ -84,30 +85,30 @@ impl Comparison {
         let mut item = match (&self.items[target], &self.decision.writes[target]) {
             (Some(old), Some(ItemWrite::Update(fields))) => {
                 let takes_content = fields.contains(&Field::CONTENT)
-                    || (target == SyncSide::Remote && old.print.md5 == source.print.md5);
+                    || (target == SyncSide::Remote && old.fingerprint.md5 == source.fingerprint.md5);
                 merge(&old.item, &source.item, |field| match field {
                     Field::CONTENT => takes_content,
                     Field::DATA_KEY => {
                         fields.contains(&field)
                             || fields.contains(&Field::CONTENT)
-                            || (takes_content && old.print.get(field).is_none())
+                            || (takes_content && old.fingerprint.get(field).is_none())
                     }
                     // A publish deletes what it omits, so attributes that the target does not report are sent again.
-                    _ => fields.contains(&field) || old.print.get(field).is_none(),
+                    _ => fields.contains(&field) || old.fingerprint.get(field).is_none(),
                 })
             }
             _ => source.item.clone(),
         };
-        if let Item::Config(it) = &mut item {
-            it.reported = ReportedAttributes::All;
-            it.attributes = (&it.attributes.to_stored_attributes(&it.name.name)).into();
+        if let Item::Config(config) = &mut item {
+            config.reported = ReportedAttributes::All;
+            config.attributes = (&config.attributes.to_stored_attributes(&config.name.name)).into();
         }
         Some(item.into())
     }
 
     /// The base after `target` has been given the version `new`.
     pub(super) fn base_after(&self, target: SyncSide, new: Option<&Fingerprint>) -> ItemBase {
-        let mut after = self.items.map(print_of);
+        let mut after = self.items.map(fingerprint_of);
         let old = std::mem::replace(&mut after[target], new);
         self.decision.base_after(target, old, after)
     }
@@ -117,25 +118,25 @@ impl Comparison {
         SyncGuard {
             registry,
             key: self.key.clone(),
-            expected: print_of(&self.items.local).cloned(),
-            base: self.base_after(SyncSide::Local, print_of(value)),
+            expected: fingerprint_of(&self.items.local).cloned(),
+            base: self.base_after(SyncSide::Local, fingerprint_of(value)),
         }
     }
 
     /// The outcome of the write that an import or export makes to `target`.
     ///
     /// # Errors
-    /// The item is not written. `differs` describes a difference that the policy does not overwrite.
+    /// The item is not written. `kept_reason` describes a difference that the policy does not overwrite.
     pub fn outcome_for(
         &self,
         target: SyncSide,
         overwrites: bool,
-        differs: &str,
+        kept_reason: &str,
     ) -> Result<Outcome, ItemImportResult> {
         let kept = |reason: &str, is_newer| {
             Err(ItemImportResult {
                 is_newer,
-                ..self.annotate(target, ItemImportResult::new(Outcome::Kept, reason))
+                ..self.add_conflict_notes(target, ItemImportResult::new(Outcome::Kept, reason))
             })
         };
         match (
@@ -148,15 +149,17 @@ impl Comparison {
             (_, Some(ItemWrite::Create), _) => Ok(Outcome::Created),
             (_, Some(_), _) if overwrites || self.decision.base.is_chosen => Ok(Outcome::Changed),
             (_, Some(_), None) if self.stored.synced.is_some() && !self.decision.conflicts[target] => kept(
-                &format!("{differs}; only the source has changed it, so --policy overwrite loses nothing"),
+                &format!(
+                    "{kept_reason}; only the source has changed it, so --policy overwrite loses nothing"
+                ),
                 false,
             ),
-            (_, Some(_), _) => kept(differs, false),
+            (_, Some(_), _) => kept(kept_reason, false),
             (_, None, Some(ItemWrite::Delete)) => kept(
                 "the item was deleted in the target since the last sync; use --ignore-base to recreate it",
                 true,
             ),
-            // Without `overwrites`, this makes the command fail, like any other difference.
+            // Without `overwrites`, a change in the target makes the command fail, like any other difference.
             (_, None, Some(_)) => kept(
                 "the item was changed only in the target since the last sync; use --ignore-base --policy overwrite to \
                  replace it",
@@ -168,8 +171,8 @@ impl Comparison {
     }
 
     /// Adds the conflict and the remaining differences, if any, to the result of an import or export.
-    pub fn annotate(&self, target: SyncSide, done: ItemImportResult) -> ItemImportResult {
-        let conflict = match done.outcome {
+    pub fn add_conflict_notes(&self, target: SyncSide, result: ItemImportResult) -> ItemImportResult {
+        let conflict = match result.outcome {
             _ if !self.decision.conflicts[target] => "",
             Outcome::Changed => "conflict: changed on both sides; the target's version is overwritten",
             Outcome::Kept => "conflict: changed on both sides",
@@ -178,19 +181,19 @@ impl Comparison {
             }
             Outcome::Equal | Outcome::Refused => "",
         };
-        let is_newer = done.outcome == Outcome::Changed && self.decision.writes[target.other()].is_some();
+        let is_newer = result.outcome == Outcome::Changed && self.decision.writes[target.other()].is_some();
         let remaining = match self.decision.hold {
             Some(Hold::UndecidedFields) => UNDECIDED_FIELDS,
             _ if is_newer => "what only the target has changed is kept",
             _ => "",
         };
         let notes = Vec::from_iter(
-            [conflict, &done.why, remaining]
+            [conflict, &result.why, remaining]
                 .into_iter()
-                .filter(|it| !it.is_empty()),
+                .filter(|note| !note.is_empty()),
         );
         ItemImportResult {
-            outcome: done.outcome,
+            outcome: result.outcome,
             why: notes.join("; "),
             is_newer,
         }
@@ -198,8 +201,8 @@ impl Comparison {
 
     /// Names the fields in which the local version differs from the remote one.
     pub fn describe_differences(&self) -> String {
-        let fields = print_of(&self.items.local)
-            .zip(print_of(&self.items.remote))
+        let fields = fingerprint_of(&self.items.local)
+            .zip(fingerprint_of(&self.items.remote))
             .map(|(local, remote)| local.differences(remote));
         let mut names = Vec::from_iter(fields.unwrap_or_default().into_iter().map(Field::name));
         names.dedup();
@@ -223,6 +226,6 @@ impl Comparison {
     }
 }
 
-pub(super) fn print_of(item: &Option<Snapshot>) -> Option<&Fingerprint> {
-    item.as_ref().map(|it| &it.print)
+pub(super) fn fingerprint_of(item: &Option<Snapshot>) -> Option<&Fingerprint> {
+    item.as_ref().map(|snapshot| &snapshot.fingerprint)
 }

@@ -20,7 +20,7 @@ type LatestList = Arc<tokio::sync::Mutex<Option<(Instant, InstanceList)>>>;
 pub(super) struct InstanceLists(Mutex<HashMap<ServiceKey, LatestList>>);
 
 impl InstanceLists {
-    /// A list that was requested at or after `since`.
+    /// Returns the instances of a service. The cached list is used if it was requested at or after `since`.
     pub(super) async fn get(
         &self,
         client: &mut Client,
@@ -30,14 +30,17 @@ impl InstanceLists {
     ) -> Result<InstanceList> {
         let latest = Arc::clone(self.0.lock().entry(service.clone()).or_default());
         let mut latest = latest.lock().await;
-        if let Some((_, list)) = latest.as_ref().filter(|(at, _)| *at >= since) {
+        if let Some((_, list)) = latest.as_ref().filter(|(requested_at, _)| *requested_at >= since) {
             return Ok(Arc::clone(list));
         }
         let read_at = Instant::now();
         let name = ItemName::new(service.namespace_id().as_str(), service.group(), service.name());
         let listed = client.all_service_instances(name.key(), product).await?;
         let was_persistent = latest.as_ref().is_some_and(|(_, list)| !list.is_empty());
-        let is_ephemeral = match listed.iter().find(|it| it.ephemeral.is_none() && !was_persistent) {
+        let is_ephemeral = match listed
+            .iter()
+            .find(|instance| instance.ephemeral.is_none() && !was_persistent)
+        {
             None => false,
             Some(first) => {
                 let flag = client
@@ -49,28 +52,28 @@ impl InstanceLists {
         let list = Arc::new(
             listed
                 .into_iter()
-                .filter(|it| !it.ephemeral.unwrap_or(is_ephemeral))
-                .map(|it| to_snapshot(it, name.clone(), read_at))
+                .filter(|instance| !instance.ephemeral.unwrap_or(is_ephemeral))
+                .map(|instance| to_snapshot(instance, name.clone(), read_at))
                 .collect(),
         );
         Ok(Arc::clone(&latest.insert((read_at, list)).1))
     }
 }
 
-fn to_snapshot(it: FullInstance, name: ItemName, read_at: Instant) -> (Endpoint, Snapshot) {
-    let at = Endpoint::new(&it.ip, it.port, &it.cluster);
+fn to_snapshot(listed: FullInstance, name: ItemName, read_at: Instant) -> (Endpoint, Snapshot) {
+    let endpoint = Endpoint::new(&listed.ip, listed.port, &listed.cluster);
     let instance = Instance {
         name,
-        cluster: it.cluster,
-        ip: it.ip,
-        port: it.port,
-        weight: it.weight.max(0.0),
-        enabled: it.enabled,
-        healthy: it.healthy,
-        metadata: it.metadata,
+        cluster: listed.cluster,
+        ip: listed.ip,
+        port: listed.port,
+        weight: listed.weight.max(0.0),
+        enabled: listed.enabled,
+        healthy: listed.healthy,
+        metadata: listed.metadata,
     };
     (
-        at,
+        endpoint,
         Snapshot {
             read_at,
             ..Item::Instance(instance).into()

@@ -10,24 +10,30 @@ use client::{Client, ClientError, FullInstance, Product, Result};
 use domain::follow::{Field, MergeMode, PendingWrite, SyncKey};
 use tokio::time::{Instant, sleep};
 
-use super::comparison::{Comparison, print_of};
+use super::comparison::{Comparison, fingerprint_of};
 use super::remote::RemoteRegistry;
 use super::snapshot::{Snapshot, merge};
 use crate::item::{Instance, Item};
 
-/// How long a list of Nacos may miss a write. It usually takes 0.5 to 0.7 s.
+/// Maximum time until a write appears in the instance list of Nacos. It usually takes 0.5 to 0.7 s.
 const LIST_DELAY: Duration = Duration::from_millis(1_500);
-/// How long to wait for a write that no override can hide.
+/// How long to wait for a write to be listed after any override that hides it has been replaced.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(4);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// If two lists are further apart, a user may have seen the write and reverted it in between.
-const UNOBSERVED_MAX: Duration = Duration::from_millis(1_500);
+/// Maximum gap between two reads of the instance list. During a longer gap, a user may have reverted the write
+/// unnoticed.
+const LISTING_GAP_MAX: Duration = Duration::from_millis(1_500);
 
 /// The listed state of an instance after a write.
 enum Listing {
     Written,
-    /// The last listed version, and whether the lists were frequent enough to have shown the write.
-    Other(Option<Box<Snapshot>>, bool),
+    /// No list has shown the written values.
+    Differs {
+        /// The last listed version.
+        current: Option<Box<Snapshot>>,
+        /// Whether the lists were frequent enough to have shown the write.
+        is_observed: bool,
+    },
 }
 
 impl RemoteRegistry {
@@ -41,30 +47,32 @@ impl RemoteRegistry {
     pub(super) async fn write_instance(
         &self,
         client: &mut Client,
-        item: &Comparison,
-        value: &Option<Snapshot>,
+        comparison: &Comparison,
+        new_version: &Option<Snapshot>,
         write: &PendingWrite,
         is_edit: bool,
     ) -> Result<()> {
-        let old = &item.items.remote;
+        let old = &comparison.items.remote;
         let sent_at = Instant::now();
         let Some(Snapshot {
-            item: Item::Instance(it),
+            item: Item::Instance(instance),
             ..
-        }) = value.as_ref().or(old.as_ref())
+        }) = new_version.as_ref().or(old.as_ref())
         else {
             return Ok(());
         };
-        let namespace = it.name.public_namespace();
-        let mut request = to_request(it);
-        let overrides = is_edit && value.is_some() && old.is_some() && self.product.has_operator_overrides();
+        let namespace = instance.name.public_namespace();
+        let mut request = to_request(instance);
+        let overrides =
+            is_edit && new_version.is_some() && old.is_some() && self.product.has_operator_overrides();
         let keeps_metadata = write
             .fields
             .iter()
-            .all(|it| [Field::WEIGHT, Field::ENABLED].contains(it));
-        match value {
-            // A user could change the instance between two requests, so the registration is sent only for its metadata.
-            Some(_) if overrides && keeps_metadata && it.metadata.is_empty() => {}
+            .all(|field| [Field::WEIGHT, Field::ENABLED].contains(field));
+        match new_version {
+            // Skip the registration if the override covers the whole change, because a user could change the instance
+            // between the two requests.
+            Some(_) if overrides && keeps_metadata && instance.metadata.is_empty() => {}
             None => client.deregister_instance(namespace, &request).await?,
             Some(_) => client.register_instance(namespace, &request).await?,
         }
@@ -73,14 +81,21 @@ impl RemoteRegistry {
             client.update_registered_instance(namespace, &request).await?;
         }
         let listing = self
-            .wait_until_listed(client, &item.key, write, sent_at, self.list_delay(&item.key))
+            .wait_until_listed(
+                client,
+                &comparison.key,
+                write,
+                sent_at,
+                self.list_delay(&comparison.key),
+            )
             .await?;
-        // The application has moved, and an operator's edit outlives its restart. The next comparison copies the edit.
-        let keeps_remote_edit = item.rules.mode == MergeMode::TwoWay && old.is_none() && !is_edit;
-        if keeps_remote_edit && matches!(listing, Listing::Other(Some(_), _)) {
+        // If a newly registered instance is listed with other values, an earlier operator edit still applies to its
+        // address. Keep that edit; the next comparison copies it to this cluster.
+        let keeps_remote_edit = comparison.rules.mode == MergeMode::TwoWay && old.is_none() && !is_edit;
+        if keeps_remote_edit && matches!(listing, Listing::Differs { current: Some(_), .. }) {
             return Ok(());
         }
-        self.confirm_instance(client, item, value, write, sent_at, listing)
+        self.confirm_instance(client, comparison, new_version, write, sent_at, listing)
             .await
     }
 
@@ -88,33 +103,39 @@ impl RemoteRegistry {
     async fn confirm_instance(
         &self,
         client: &mut Client,
-        item: &Comparison,
-        value: &Option<Snapshot>,
+        comparison: &Comparison,
+        new_version: &Option<Snapshot>,
         write: &PendingWrite,
         sent_at: Instant,
         mut listing: Listing,
     ) -> Result<()> {
-        let old = &item.items.remote;
-        if let Listing::Other(Some(now), is_observed) = &listing
-            && let Some(new) = value
-            && (*is_observed || item.decision.base.is_chosen)
+        let old = &comparison.items.remote;
+        if let Listing::Differs {
+            current: Some(current),
+            is_observed,
+        } = &listing
+            && let Some(new) = new_version
+            && (*is_observed || comparison.decision.base.is_chosen)
         {
-            // Any other field of an existing instance has just been changed by a user.
+            // A field that still has its old value is hidden by an override. A field with any other unexpected value
+            // has just been changed by a user.
             let is_hidden = |field| {
                 old.as_ref()
-                    .is_none_or(|old| old.print.get(field) == now.print.get(field))
+                    .is_none_or(|old| old.fingerprint.get(field) == current.fingerprint.get(field))
             };
             let hidden = Vec::from_iter(
-                now.print
-                    .differences(&new.print)
+                current
+                    .fingerprint
+                    .differences(&new.fingerprint)
                     .into_iter()
                     .filter(|field| is_hidden(*field)),
             );
             if !hidden.is_empty()
                 && let Item::Instance(registered) = &new.item
-                && let Item::Instance(mut edit) = merge(&now.item, &new.item, |field| hidden.contains(&field))
+                && let Item::Instance(mut edit) =
+                    merge(&current.item, &new.item, |field| hidden.contains(&field))
             {
-                // An override of the registered metadata would hide that of the next registration.
+                // Omit the registered metadata from the override, or it would hide the metadata of later registrations.
                 if self.product.has_operator_overrides() {
                     edit.metadata
                         .retain(|key, value| registered.metadata.get(key) != Some(value));
@@ -124,32 +145,35 @@ impl RemoteRegistry {
                     .await?;
             }
         }
-        // No written field has its old value, so a user has changed or deleted the instance since.
-        let is_replaced = |now: &Option<Box<Snapshot>>| {
-            let differs = |old: &Snapshot, now: &Snapshot| {
+        // If no written field still has its old value, a user has changed or deleted the instance after the write.
+        let is_replaced = |current: &Option<Box<Snapshot>>| {
+            let differs = |old: &Snapshot, current: &Snapshot| {
                 write
                     .fields
                     .iter()
-                    .all(|it| old.print.get(*it) != now.print.get(*it))
+                    .all(|field| old.fingerprint.get(*field) != current.fingerprint.get(*field))
             };
             old.as_ref()
-                .is_some_and(|old| now.as_ref().is_none_or(|now| differs(old, now)))
+                .is_some_and(|old| current.as_ref().is_none_or(|current| differs(old, current)))
         };
-        if matches!(&listing, Listing::Other(now, _) if !is_replaced(now)) {
+        if matches!(&listing, Listing::Differs { current, .. } if !is_replaced(current)) {
             listing = self
-                .wait_until_listed(client, &item.key, write, sent_at, CONFIRMATION_TIMEOUT)
+                .wait_until_listed(client, &comparison.key, write, sent_at, CONFIRMATION_TIMEOUT)
                 .await?;
         }
-        // The application has registered there before any list showed the deregistration.
-        let is_registered_again = |now: &Snapshot| {
-            let is_healthy = matches!(&now.item, Item::Instance(instance) if instance.healthy);
-            value.is_none() && item.rules.mode == MergeMode::TwoWay && is_healthy
+        // If a deregistered instance is still listed as healthy, its application has registered it again.
+        let is_registered_again = |current: &Snapshot| {
+            let is_healthy = matches!(&current.item, Item::Instance(instance) if instance.healthy);
+            new_version.is_none() && comparison.rules.mode == MergeMode::TwoWay && is_healthy
         };
         match listing {
             Listing::Written => Ok(()),
-            Listing::Other(now, _) if is_replaced(&now) => Ok(()),
-            Listing::Other(Some(now), _) if is_registered_again(&now) => Ok(()),
-            Listing::Other(..) => Err(ClientError::Refused(
+            Listing::Differs { current, .. } if is_replaced(&current) => Ok(()),
+            Listing::Differs {
+                current: Some(current),
+                ..
+            } if is_registered_again(&current) => Ok(()),
+            Listing::Differs { .. } => Err(ClientError::Refused(
                 "the registry accepted the instance but does not list it with the written values".into(),
             )),
         }
@@ -169,11 +193,16 @@ impl RemoteRegistry {
         loop {
             let listed = self.read_since(client, key, since).await;
             if listed.is_ok() {
-                is_observed &= std::mem::replace(&mut seen_at, Instant::now()).elapsed() <= UNOBSERVED_MAX;
+                is_observed &= std::mem::replace(&mut seen_at, Instant::now()).elapsed() <= LISTING_GAP_MAX;
             }
             match listed {
-                Ok(now) if write.is_visible(print_of(&now)) => return Ok(Listing::Written),
-                now if since >= deadline => return Ok(Listing::Other(now?.map(Box::new), is_observed)),
+                Ok(current) if write.is_visible(fingerprint_of(&current)) => return Ok(Listing::Written),
+                current if since >= deadline => {
+                    return Ok(Listing::Differs {
+                        current: current?.map(Box::new),
+                        is_observed,
+                    });
+                }
                 _ => {}
             }
             since = Instant::now();
@@ -182,7 +211,7 @@ impl RemoteRegistry {
     }
 }
 
-fn to_request(it: &Instance) -> FullInstance {
+fn to_request(instance: &Instance) -> FullInstance {
     let Instance {
         name,
         cluster,
@@ -192,7 +221,7 @@ fn to_request(it: &Instance) -> FullInstance {
         enabled,
         healthy,
         metadata,
-    } = it.clone();
+    } = instance.clone();
     FullInstance {
         group: name.group,
         service: name.name,

@@ -9,11 +9,11 @@ use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use tokio::time::Instant;
 
 use super::instance_lists::InstanceLists;
-use super::snapshot::{Reading, Snapshot, item_name};
+use super::snapshot::{ReadResult, Snapshot, item_name};
 use crate::item::{Config, GrayVersionItem, Item, ItemName, Namespace, ReportedAttributes, Service};
 
-/// A registry, for the duration of one command or sync pass. Create it after reading the bases: no read returns a state
-/// from before its creation.
+/// Reads and writes the items of a remote registry during one command or sync pass. Reads never return data older than
+/// this value, so create it after reading the bases.
 #[derive(Debug)]
 pub struct RemoteRegistry {
     pub(super) product: Product,
@@ -36,11 +36,11 @@ impl RemoteRegistry {
     }
 
     /// Reads an item.
-    pub async fn read(&self, client: &mut Client, key: &SyncKey) -> Reading {
+    pub async fn read(&self, client: &mut Client, key: &SyncKey) -> ReadResult {
         match self.read_since(client, key, self.created_at).await {
-            Ok(Some(item)) => Reading::Present(Box::new(item)),
-            Ok(None) => Reading::Absent,
-            Err(error) => Reading::Unknown(error),
+            Ok(Some(item)) => ReadResult::Present(Box::new(item)),
+            Ok(None) => ReadResult::Absent,
+            Err(error) => ReadResult::Unknown(error),
         }
     }
 
@@ -68,62 +68,67 @@ impl RemoteRegistry {
         match key {
             SyncKey::Config(_) => self.read_config(client, name).await,
             SyncKey::Gray(_, variant) => {
-                let all = client.list_gray_versions(name.key()).await?;
-                let Some(it) = all.into_iter().find(|it| it.name == **variant) else {
+                let gray_versions = client.list_gray_versions(name.key()).await?;
+                let Some(gray) = gray_versions.into_iter().find(|gray| gray.name == **variant) else {
                     return Ok(None);
                 };
-                let response = Some(it.config.clone());
-                let item = GrayVersionItem::from_remote(name, it)
+                let response = Some(gray.config.clone());
+                let item = GrayVersionItem::from_remote(name, gray)
                     .map_err(|error| ClientError::Refused(error.to_string().into()))?;
                 Ok(Some(Snapshot {
                     response,
                     ..Item::Variant(Box::new(item)).into()
                 }))
             }
-            SyncKey::Persistent(service, at) | SyncKey::Copy(service, at) => Ok(self
+            SyncKey::Persistent(service, endpoint) | SyncKey::Copy(service, endpoint) => Ok(self
                 .lists
                 .get(client, self.product, service, since)
                 .await?
-                .get(at)
+                .get(endpoint)
                 .cloned()),
             SyncKey::Service(_) => {
                 // A service that exists only through its instances has no settings that could be overwritten.
-                let set = client
+                let settings = client
                     .service_settings(name.key())
                     .await?
-                    .filter(|it| !it.is_default());
-                Ok(set.map(|set| {
-                    Item::Service(Service::new(name, set.ephemeral.unwrap_or_default(), set)).into()
+                    .filter(|settings| !settings.is_default());
+                Ok(settings.map(|settings| {
+                    Item::Service(Service::new(
+                        name,
+                        settings.ephemeral.unwrap_or_default(),
+                        settings,
+                    ))
+                    .into()
                 }))
             }
             SyncKey::Namespace(id) => {
-                let all = client.namespaces_with_descriptions().await?;
-                Ok(all
+                let namespaces = client.namespaces_with_descriptions().await?;
+                Ok(namespaces
                     .iter()
-                    .find(|it| NamespaceId::new(&it.id) == *id)
-                    .map(|it| self.namespace(it)))
+                    .find(|listed| NamespaceId::new(&listed.id) == *id)
+                    .map(|listed| self.namespace(listed)))
             }
         }
     }
 
     /// Converts an entry of the namespace list.
-    pub fn namespace(&self, it: &client::Namespace) -> Snapshot {
+    pub fn namespace(&self, listed: &client::Namespace) -> Snapshot {
         let client::Namespace {
             id,
             name,
             description,
             ..
-        } = it.clone();
-        let mut found = Snapshot::from(Item::Namespace(Namespace {
+        } = listed.clone();
+        let mut snapshot = Snapshot::from(Item::Namespace(Namespace {
             id,
             name,
             description,
             is_implicit: false,
         }));
         if self.product == Product::RNacos {
-            found.print.forget_if_empty(Field::DESCRIPTION);
+            snapshot.fingerprint.forget_if_empty(Field::DESCRIPTION);
         }
-        found
+        snapshot
     }
 
     async fn read_config(&self, client: &mut Client, name: ItemName) -> Result<Option<Snapshot>> {
@@ -135,7 +140,7 @@ impl RemoteRegistry {
         }
         let content = response.content.clone();
         let attributes = response.attributes.clone();
-        let mut found = Snapshot::from(Item::Config(Box::new(Config {
+        let mut snapshot = Snapshot::from(Item::Config(Box::new(Config {
             name,
             content,
             attributes,
@@ -143,28 +148,28 @@ impl RemoteRegistry {
             ..Config::default()
         })));
         if response.is_decrypted {
-            found.print.forget_if_empty(Field::DATA_KEY);
+            snapshot.fingerprint.forget_if_empty(Field::DATA_KEY);
         }
         Ok(Some(Snapshot {
             response: Some(response),
-            ..found
+            ..snapshot
         }))
     }
 
     /// The subset of the attributes that the registry can store.
-    pub fn storable(&self, all: &Attributes) -> Attributes {
+    pub fn storable(&self, attributes: &Attributes) -> Attributes {
         match self.product {
             Product::RNacos => Attributes {
-                kind: all.kind.clone(),
-                description: all.description.clone(),
-                encrypted_data_key: all.encrypted_data_key.clone(),
+                kind: attributes.kind.clone(),
+                description: attributes.description.clone(),
+                encrypted_data_key: attributes.encrypted_data_key.clone(),
                 ..Attributes::default()
             },
-            _ if all.kind == "toml" && ((1, 0)..(2, 3)).contains(&self.version) => Attributes {
+            _ if attributes.kind == "toml" && ((1, 0)..(2, 3)).contains(&self.version) => Attributes {
                 kind: "text".to_owned(),
-                ..all.clone()
+                ..attributes.clone()
             },
-            _ => all.clone(),
+            _ => attributes.clone(),
         }
     }
 }
@@ -175,19 +180,19 @@ impl Snapshot {
     /// # Errors
     /// See [`Client::fetch_encrypted_config`].
     pub async fn restore_ciphertext(&mut self, client: &mut Client) -> Result<()> {
-        let Some(response) = self.response.as_ref().filter(|it| it.is_decrypted) else {
+        let Some(response) = self.response.as_ref().filter(|response| response.is_decrypted) else {
             return Ok(());
         };
-        let Item::Config(it) = &mut self.item else {
+        let Item::Config(config) = &mut self.item else {
             return Err(ClientError::Refused(
                 "Nacos returns this gray version only in decrypted form".into(),
             ));
         };
         let stored = client
-            .fetch_encrypted_config(it.name.key(), response.clone())
+            .fetch_encrypted_config(config.name.key(), response.clone())
             .await?;
-        it.content = stored.content;
-        it.attributes = stored.attributes;
+        config.content = stored.content;
+        config.attributes = stored.attributes;
         Ok(())
     }
 }

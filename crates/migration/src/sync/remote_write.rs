@@ -8,19 +8,20 @@ use domain::seeded::{self, Bug};
 use tokio::time::Instant;
 
 use super::base_store::BaseStore;
-use super::comparison::{Comparison, print_of};
+use super::comparison::{Comparison, fingerprint_of};
 use super::remote::RemoteRegistry;
 use super::snapshot::{Snapshot, item_name};
 use crate::item::Item;
 use crate::remote_writes;
 
-/// An item is read again before a write if its last read is older. Most writes cannot be made conditional.
+/// Maximum age of the last read of an item before a write. After that, the item is read again, because most remote
+/// writes cannot be made conditional.
 const READ_AGE_MAX: Duration = Duration::from_millis(250);
 
 /// The result of a remote write.
 #[derive(Debug)]
-pub enum Written {
-    /// The registry has this version now.
+pub enum WriteOutcome {
+    /// The write succeeded. Contains the fingerprint of the new remote version, or `None` after a deletion.
     Done(Option<Fingerprint>),
     /// Nothing was written, because the item or its base has changed since the comparison.
     Outdated,
@@ -40,155 +41,185 @@ impl RemoteRegistry {
         &self,
         client: &mut Client,
         store: &mut S,
-        item: &Comparison,
+        comparison: &Comparison,
         is_edit: bool,
-    ) -> Result<Written, S::Error> {
-        let mut value = item.value_for(SyncSide::Remote);
+    ) -> Result<WriteOutcome, S::Error> {
+        let mut new_version = comparison.value_for(SyncSide::Remote);
         if let Some(Snapshot {
-            item: Item::Config(it),
+            item: Item::Config(config),
             ..
-        }) = &mut value
-            && self.storable(&it.attributes) != it.attributes
+        }) = &mut new_version
+            && self.storable(&config.attributes) != config.attributes
         {
-            it.attributes = self.storable(&it.attributes);
-            value = value.map(|it| it.item.into());
+            config.attributes = self.storable(&config.attributes);
+            new_version = new_version.map(|snapshot| snapshot.item.into());
         }
-        save_discarded_content(client, store, item, &value).await?;
-        let mut after = item.base_after(SyncSide::Remote, print_of(&value));
-        let fields = match &item.decision.writes.remote {
+        save_discarded_content(client, store, comparison, &new_version).await?;
+        let mut base_after = comparison.base_after(SyncSide::Remote, fingerprint_of(&new_version));
+        let fields = match &comparison.decision.writes.remote {
             Some(ItemWrite::Update(fields)) => fields.clone(),
-            _ => value
+            _ => new_version
                 .iter()
-                .flat_map(|it| it.print.fields.keys().copied())
+                .flat_map(|snapshot| snapshot.fingerprint.fields.keys().copied())
                 .chain([Field::CONTENT])
                 .collect(),
         };
-        let at_ms = item.rules.now_ms + i64::try_from(item.made_at.elapsed().as_millis()).unwrap_or_default();
+        let at_ms = comparison.rules.now_ms
+            + i64::try_from(comparison.compared_at.elapsed().as_millis()).unwrap_or_default();
         let write = PendingWrite {
-            after: after.synced.clone(),
+            after: base_after.synced.clone(),
             fields,
             at_ms,
         };
-        let before = item.decision.base.clone();
+        let base_before = comparison.decision.base.clone();
         let pending = (!seeded::is_enabled(Bug::SyncWithoutPending)).then(|| write.clone());
-        let conflict = after.conflict.or(before.conflict);
+        let conflict = base_after.conflict.or(base_before.conflict);
         let Some(revision) = store
             .put(
-                &item.key,
+                &comparison.key,
                 ItemBase {
                     pending,
                     conflict,
-                    ..before.clone()
+                    ..base_before.clone()
                 },
             )
             .await?
         else {
-            return Ok(Written::Outdated);
+            return Ok(WriteOutcome::Outdated);
         };
-        let written = self
-            .send_pending(client, item, &value, &write, is_edit || before.is_chosen)
+        let outcome = self
+            .send_pending(
+                client,
+                comparison,
+                &new_version,
+                &write,
+                is_edit || base_before.is_chosen,
+            )
             .await;
-        let base = match &written {
-            Written::Unconfirmed(_) => return Ok(written),
-            Written::Outdated | Written::Failed(_) => before,
-            Written::Done(_) => {
-                after.mark_uncertain(&self.unstored_attributes(client, item, &value, &write).await);
-                after
+        let base = match &outcome {
+            WriteOutcome::Unconfirmed(_) => return Ok(outcome),
+            WriteOutcome::Outdated | WriteOutcome::Failed(_) => base_before,
+            WriteOutcome::Done(_) => {
+                base_after.mark_uncertain(
+                    &self
+                        .unstored_attributes(client, comparison, &new_version, &write)
+                        .await,
+                );
+                base_after
             }
         };
         // If the base has changed, another command has seen the write and recorded it.
-        store.put(&item.key, ItemBase { revision, ..base }).await?;
-        Ok(written)
+        store.put(&comparison.key, ItemBase { revision, ..base }).await?;
+        Ok(outcome)
     }
 
     async fn send_pending(
         &self,
         client: &mut Client,
-        item: &Comparison,
-        value: &Option<Snapshot>,
+        comparison: &Comparison,
+        new_version: &Option<Snapshot>,
         write: &PendingWrite,
         is_edit: bool,
-    ) -> Written {
-        let old = &item.items.remote;
-        let is_unchanged = |now: &Option<Snapshot>| match (now, old) {
-            (Some(now), Some(old)) if old.response.is_some() => {
-                (&now.response, &now.item) == (&old.response, &old.item)
+    ) -> WriteOutcome {
+        let old = &comparison.items.remote;
+        let is_unchanged = |current: &Option<Snapshot>| match (current, old) {
+            (Some(current), Some(old)) if old.response.is_some() => {
+                (&current.response, &current.item) == (&old.response, &old.item)
             }
-            (now, old) => print_of(now) == print_of(old),
+            (current, old) => fingerprint_of(current) == fingerprint_of(old),
         };
-        let is_stale = old.as_ref().map_or(item.made_at, |it| it.read_at).elapsed() > READ_AGE_MAX;
-        let reads_again = match item.key {
+        let is_stale = old
+            .as_ref()
+            .map_or(comparison.compared_at, |snapshot| snapshot.read_at)
+            .elapsed()
+            > READ_AGE_MAX;
+        let reads_again = match comparison.key {
             SyncKey::Config(_) | SyncKey::Gray(..) => is_stale,
-            // These are compared with a list, which can be older than the comparison.
+            // Instances and namespaces come from a list, which can be older than the comparison.
             SyncKey::Persistent(..) | SyncKey::Copy(..) | SyncKey::Namespace(_) => true,
             // The write itself reads a service again.
             SyncKey::Service(_) => false,
         };
         if reads_again {
-            match self.read_since(client, &item.key, Instant::now()).await {
-                Ok(now) if is_unchanged(&now) => {}
-                Ok(_) => return Written::Outdated,
-                Err(error) => return Written::Failed(error),
+            match self.read_since(client, &comparison.key, Instant::now()).await {
+                Ok(current) if is_unchanged(&current) => {}
+                Ok(_) => return WriteOutcome::Outdated,
+                Err(error) => return WriteOutcome::Failed(error),
             }
         }
         client.take_write_status();
-        let sent = Box::pin(self.send(client, item, value, write, is_edit)).await;
+        let sent = Box::pin(self.send(client, comparison, new_version, write, is_edit)).await;
         match (sent, client.take_write_status()) {
-            (Ok(()), _) => Written::Done(print_of(value).cloned()),
+            (Ok(()), _) => WriteOutcome::Done(fingerprint_of(new_version).cloned()),
             (Err(ClientError::Conflict(_)), WriteStatus::NotApplied | WriteStatus::ServerError) => {
-                Written::Outdated
+                WriteOutcome::Outdated
             }
-            (Err(error), WriteStatus::NotApplied) => Written::Failed(error),
+            (Err(error), WriteStatus::NotApplied) => WriteOutcome::Failed(error),
             // Nacos responds with status 500 to most writes that it rejects, and rolls back their transactions.
             (Err(error), WriteStatus::ServerError) => {
-                tokio::time::sleep(self.list_delay(&item.key)).await;
-                match self.read_since(client, &item.key, Instant::now()).await {
-                    Ok(now) if is_unchanged(&now) => Written::Failed(error),
-                    _ => Written::Unconfirmed(error),
+                tokio::time::sleep(self.list_delay(&comparison.key)).await;
+                match self.read_since(client, &comparison.key, Instant::now()).await {
+                    Ok(current) if is_unchanged(&current) => WriteOutcome::Failed(error),
+                    _ => WriteOutcome::Unconfirmed(error),
                 }
             }
-            (Err(error), WriteStatus::MaybeApplied) => Written::Unconfirmed(error),
+            (Err(error), WriteStatus::MaybeApplied) => WriteOutcome::Unconfirmed(error),
         }
     }
 
     async fn send(
         &self,
         client: &mut Client,
-        item: &Comparison,
-        value: &Option<Snapshot>,
+        comparison: &Comparison,
+        new_version: &Option<Snapshot>,
         write: &PendingWrite,
         is_edit: bool,
     ) -> client::Result<()> {
-        let name = item_name(&item.key);
-        let old = item.items.remote.as_ref();
-        match (value.as_ref().map(|it| &it.item), &item.key) {
-            (_, SyncKey::Persistent(..)) => self.write_instance(client, item, value, write, is_edit).await,
-            (Some(Item::Config(it)), _) => {
-                let condition = Condition::Replaces(old.and_then(|it| it.response.as_ref()));
+        let name = item_name(&comparison.key);
+        let old = comparison.items.remote.as_ref();
+        match (
+            new_version.as_ref().map(|snapshot| &snapshot.item),
+            &comparison.key,
+        ) {
+            (_, SyncKey::Persistent(..)) => {
+                self.write_instance(client, comparison, new_version, write, is_edit)
+                    .await
+            }
+            (Some(Item::Config(config)), _) => {
+                let condition = Condition::Replaces(old.and_then(|snapshot| snapshot.response.as_ref()));
                 let new = NewConfig {
-                    content: &it.content,
-                    attributes: &it.attributes,
+                    content: &config.content,
+                    attributes: &config.attributes,
                     message: "from rnacos",
                     condition,
                 };
                 client.publish(name.key(), new).await
             }
-            (Some(Item::Variant(it)), _) => {
-                let audience = match it.rule.kind.as_str() {
-                    "tag" => GrayReleaseTarget::Tag(&it.rule.expression),
-                    _ => GrayReleaseTarget::Addresses(&it.rule.expression),
+            (Some(Item::Variant(gray)), _) => {
+                let audience = match gray.rule.kind.as_str() {
+                    "tag" => GrayReleaseTarget::Tag(&gray.rule.expression),
+                    _ => GrayReleaseTarget::Addresses(&gray.rule.expression),
                 };
                 client
-                    .publish_gray_version(name.key(), audience, &it.config.content, &it.config.attributes)
+                    .publish_gray_version(
+                        name.key(),
+                        audience,
+                        &gray.config.content,
+                        &gray.config.attributes,
+                    )
                     .await
             }
-            (Some(Item::Namespace(it)), _) if old.is_none() => {
-                client.create_namespace(&it.id, &it.name, &it.description).await
+            (Some(Item::Namespace(namespace)), _) if old.is_none() => {
+                client
+                    .create_namespace(&namespace.id, &namespace.name, &namespace.description)
+                    .await
             }
-            (Some(Item::Namespace(it)), _) => {
-                client.update_namespace(&it.id, &it.name, &it.description).await
+            (Some(Item::Namespace(namespace)), _) => {
+                client
+                    .update_namespace(&namespace.id, &namespace.name, &namespace.description)
+                    .await
             }
-            (Some(Item::Service(it)), _) => {
+            (Some(Item::Service(service)), _) => {
                 let expected = if let Some(Snapshot {
                     item: Item::Service(old),
                     ..
@@ -198,43 +229,44 @@ impl RemoteRegistry {
                 } else {
                     None
                 };
-                remote_writes::replace_service(client, it, expected, self.product == Product::Nacos1).await
+                remote_writes::replace_service(client, service, expected, self.product == Product::Nacos1)
+                    .await
             }
             (None, SyncKey::Config(_)) => client.delete_config(name.key()).await,
             (None, SyncKey::Gray(_, variant)) if **variant == *"beta" => client.stop_beta(name.key()).await,
             _ => Err(ClientError::Refused(
-                format!("{} cannot be written to the remote registry", item.key).into(),
+                format!("{} cannot be written to the remote registry", comparison.key).into(),
             )),
         }
     }
 
-    /// Reads a config back after its attributes were changed. One that the registry has silently dropped would
-    /// otherwise look like a remote change, and be reverted in this cluster.
+    /// Reads a written config back, and returns the attributes that the registry has silently dropped. They would
+    /// otherwise look like remote changes, and be reverted in this cluster.
     async fn unstored_attributes(
         &self,
         client: &mut Client,
-        item: &Comparison,
-        value: &Option<Snapshot>,
+        comparison: &Comparison,
+        new_version: &Option<Snapshot>,
         write: &PendingWrite,
     ) -> Vec<Field> {
         let Some(Snapshot {
-            item: Item::Config(it),
-            print,
+            item: Item::Config(config),
+            fingerprint,
             ..
-        }) = value
+        }) = new_version
         else {
             return Vec::new();
         };
-        let has_only_type = item.items.remote.is_none()
-            && it.attributes.differing_attribute_names(&Default::default()) == ["type"];
+        let has_only_type = comparison.items.remote.is_none()
+            && config.attributes.differing_attribute_names(&Default::default()) == ["type"];
         if write.fields == [Field::CONTENT] || has_only_type || self.product == Product::Own {
             return Vec::new();
         }
-        // The write is acknowledged, so without a response it counts as complete.
-        let Ok(Some(now)) = self.read_since(client, &item.key, Instant::now()).await else {
+        // The registry has acknowledged the write, so assume that it stored everything if this read fails.
+        let Ok(Some(current)) = self.read_since(client, &comparison.key, Instant::now()).await else {
             return Vec::new();
         };
-        let differing = now.print.differences(print).into_iter();
+        let differing = current.fingerprint.differences(fingerprint).into_iter();
         differing
             .filter(|field| *field != Field::CONTENT && write.fields.contains(field))
             .collect()
@@ -244,21 +276,25 @@ impl RemoteRegistry {
 async fn save_discarded_content<S: BaseStore>(
     client: &mut Client,
     store: &mut S,
-    item: &Comparison,
-    value: &Option<Snapshot>,
+    comparison: &Comparison,
+    new_version: &Option<Snapshot>,
 ) -> Result<(), S::Error> {
-    let discards = item.decision.conflicts.remote || item.decision.base.is_chosen;
-    let is_replaced =
-        |old: &&Snapshot| discards && value.as_ref().is_none_or(|new| new.print.md5 != old.print.md5);
-    let Some(mut old) = item.items.remote.as_ref().filter(is_replaced).cloned() else {
+    let discards = comparison.decision.conflicts.remote || comparison.decision.base.is_chosen;
+    let is_replaced = |old: &&Snapshot| {
+        discards
+            && new_version
+                .as_ref()
+                .is_none_or(|new| new.fingerprint.md5 != old.fingerprint.md5)
+    };
+    let Some(mut old) = comparison.items.remote.as_ref().filter(is_replaced).cloned() else {
         return Ok(());
     };
     if !store.stores_plaintext() {
         old.restore_ciphertext(client).await?;
     }
     match old.item {
-        Item::Config(it) => store.save_overwritten(*it).await,
-        Item::Variant(it) => store.save_overwritten(it.config).await,
+        Item::Config(config) => store.save_overwritten(*config).await,
+        Item::Variant(gray) => store.save_overwritten(gray.config).await,
         _ => Ok(()),
     }
 }

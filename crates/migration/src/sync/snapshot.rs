@@ -13,7 +13,7 @@ use crate::item::{Config, Item, ItemName, ReportedAttributes};
 /// The result of reading an item.
 #[derive(Debug)]
 #[must_use]
-pub enum Reading {
+pub enum ReadResult {
     /// The item exists.
     Present(Box<Snapshot>),
     /// The registry has confirmed that the item does not exist.
@@ -22,16 +22,16 @@ pub enum Reading {
     Unknown(ClientError),
 }
 
-impl Reading {
+impl ReadResult {
     /// The item, or `None` for a confirmed absence.
     ///
     /// # Errors
     /// It is unknown whether the item exists.
     pub fn known(self) -> client::Result<Option<Snapshot>> {
         match self {
-            Reading::Present(item) => Ok(Some(*item)),
-            Reading::Absent => Ok(None),
-            Reading::Unknown(error) => Err(error),
+            ReadResult::Present(item) => Ok(Some(*item)),
+            ReadResult::Absent => Ok(None),
+            ReadResult::Unknown(error) => Err(error),
         }
     }
 }
@@ -42,7 +42,7 @@ pub struct Snapshot {
     /// The item.
     pub item: Item,
     /// The digests of the fields that its registry reports.
-    pub print: Fingerprint,
+    pub fingerprint: Fingerprint,
     /// For a remote config, the response with its `casMd5`.
     pub(super) response: Option<client::Config>,
     pub(super) read_at: Instant,
@@ -51,7 +51,7 @@ pub struct Snapshot {
 impl From<Item> for Snapshot {
     fn from(item: Item) -> Snapshot {
         Snapshot {
-            print: fingerprint(&item),
+            fingerprint: item_fingerprint(&item),
             item,
             response: None,
             read_at: Instant::now(),
@@ -62,13 +62,14 @@ impl From<Item> for Snapshot {
 /// The key of an item's base; `None` for kinds of items that have none.
 pub fn sync_key(item: &Item) -> Option<SyncKey> {
     Some(match item {
-        Item::Namespace(it) => SyncKey::Namespace(NamespaceId::new(&it.id)),
-        Item::Config(it) => SyncKey::Config(it.name.config_key()),
-        Item::Variant(it) => SyncKey::Gray(it.config.name.config_key(), it.variant.as_str().into()),
-        Item::Service(it) => SyncKey::Service(it.name.service_key()),
-        Item::Instance(it) => {
-            SyncKey::Persistent(it.name.service_key(), Endpoint::new(&it.ip, it.port, &it.cluster))
-        }
+        Item::Namespace(namespace) => SyncKey::Namespace(NamespaceId::new(&namespace.id)),
+        Item::Config(config) => SyncKey::Config(config.name.config_key()),
+        Item::Variant(gray) => SyncKey::Gray(gray.config.name.config_key(), gray.variant.as_str().into()),
+        Item::Service(service) => SyncKey::Service(service.name.service_key()),
+        Item::Instance(instance) => SyncKey::Persistent(
+            instance.name.service_key(),
+            Endpoint::new(&instance.ip, instance.port, &instance.cluster),
+        ),
         Item::User(_) | Item::Role(_) | Item::Permission(_) | Item::Resource(_) => return None,
     })
 }
@@ -76,8 +77,10 @@ pub fn sync_key(item: &Item) -> Option<SyncKey> {
 /// The name of the config or service to which a key belongs.
 pub fn item_name(key: &SyncKey) -> ItemName {
     let (group, name) = match key {
-        SyncKey::Config(it) | SyncKey::Gray(it, _) => (it.group(), it.data_id()),
-        SyncKey::Persistent(it, _) | SyncKey::Copy(it, _) | SyncKey::Service(it) => (it.group(), it.name()),
+        SyncKey::Config(config) | SyncKey::Gray(config, _) => (config.group(), config.data_id()),
+        SyncKey::Persistent(service, _) | SyncKey::Copy(service, _) | SyncKey::Service(service) => {
+            (service.group(), service.name())
+        }
         SyncKey::Namespace(_) => ("", ""),
     };
     ItemName::new(key.namespace_id().as_str(), group, name)
@@ -85,12 +88,12 @@ pub fn item_name(key: &SyncKey) -> ItemName {
 
 /// Groups the items that must not be written concurrently: Nacos 2 keeps one instance per address and service, in
 /// whichever cluster.
-pub fn group_by_address<T>(work: impl IntoIterator<Item = (SyncKey, T)>) -> Vec<Vec<(SyncKey, T)>> {
+pub fn group_by_address<T>(items: impl IntoIterator<Item = (SyncKey, T)>) -> Vec<Vec<(SyncKey, T)>> {
     let mut groups = BTreeMap::<SyncKey, Vec<_>>::new();
-    for (key, value) in work {
+    for (key, value) in items {
         let group = match &key {
-            SyncKey::Persistent(service, at) => {
-                SyncKey::Persistent(service.clone(), Endpoint::new(&at.ip, at.port, ""))
+            SyncKey::Persistent(service, endpoint) => {
+                SyncKey::Persistent(service.clone(), Endpoint::new(&endpoint.ip, endpoint.port, ""))
             }
             other => other.clone(),
         };
@@ -111,21 +114,21 @@ impl ItemName {
     }
 }
 
-fn fingerprint(item: &Item) -> Fingerprint {
+fn item_fingerprint(item: &Item) -> Fingerprint {
     match item {
-        Item::Namespace(it) => Fingerprint::of_namespace(&it.name, &it.description),
-        Item::Config(it) => config_fingerprint(it),
-        Item::Variant(it) => Fingerprint::of_gray_version(
-            Md5::of(it.config.content.as_bytes()),
-            &it.rule.expression,
-            it.rule.priority,
+        Item::Namespace(namespace) => Fingerprint::of_namespace(&namespace.name, &namespace.description),
+        Item::Config(config) => config_fingerprint(config),
+        Item::Variant(gray) => Fingerprint::of_gray_version(
+            Md5::of(gray.config.content.as_bytes()),
+            &gray.rule.expression,
+            gray.rule.priority,
         ),
-        Item::Instance(it) => Fingerprint::of_instance(&it.settings()),
-        Item::Service(it) => Fingerprint::of_settings(&[
-            (Field::THRESHOLD, &(it.protect_threshold as f32).to_string()),
-            (Field::SELECTOR, &json!(it.selector).to_string()),
-            (Field::SERVICE_METADATA, &json!(it.metadata).to_string()),
-            (Field::CLUSTERS, &json!(it.clusters).to_string()),
+        Item::Instance(instance) => Fingerprint::of_instance(&instance.settings()),
+        Item::Service(service) => Fingerprint::of_settings(&[
+            (Field::THRESHOLD, &(service.protect_threshold as f32).to_string()),
+            (Field::SELECTOR, &json!(service.selector).to_string()),
+            (Field::SERVICE_METADATA, &json!(service.metadata).to_string()),
+            (Field::CLUSTERS, &json!(service.clusters).to_string()),
         ]),
         Item::User(_) | Item::Role(_) | Item::Permission(_) | Item::Resource(_) => {
             Fingerprint::of_settings(&[])
@@ -133,28 +136,28 @@ fn fingerprint(item: &Item) -> Fingerprint {
     }
 }
 
-fn config_fingerprint(it: &Config) -> Fingerprint {
-    let mut print = Fingerprint::of_config(
-        Md5::of(it.content.as_bytes()),
-        &it.attributes.to_stored_attributes(&it.name.name),
+fn config_fingerprint(config: &Config) -> Fingerprint {
+    let mut fingerprint = Fingerprint::of_config(
+        Md5::of(config.content.as_bytes()),
+        &config.attributes.to_stored_attributes(&config.name.name),
     );
-    if it.reported < ReportedAttributes::All {
+    if config.reported < ReportedAttributes::All {
         [Field::USE, Field::EFFECT, Field::SCHEMA]
             .into_iter()
-            .for_each(|field| print.forget_if_empty(field));
+            .for_each(|field| fingerprint.forget_if_empty(field));
     }
-    if it.reported < ReportedAttributes::Common {
+    if config.reported < ReportedAttributes::Common {
         [Field::DESCRIPTION, Field::APPLICATION, Field::TAGS]
             .into_iter()
-            .for_each(|field| print.forget_if_empty(field));
-        print
+            .for_each(|field| fingerprint.forget_if_empty(field));
+        fingerprint
             .fields
-            .retain(|field, _| *field != Field::TYPE || !it.attributes.kind.is_empty());
+            .retain(|field, _| *field != Field::TYPE || !config.attributes.kind.is_empty());
     }
-    print
+    fingerprint
         .fields
-        .retain(|field, _| *field != Field::DATA_KEY || it.attributes.encrypted_data_key.is_some());
-    print
+        .retain(|field, _| *field != Field::DATA_KEY || config.attributes.encrypted_data_key.is_some());
+    fingerprint
 }
 
 /// Returns `target` with the fields of `source` for which `takes` is true.

@@ -24,7 +24,7 @@ impl SyncWorker {
     pub(super) async fn compare_all_resources(&self, client: &mut Client, product: Product) -> Result<()> {
         let namespaces = self.lock_sync_state().namespaces.clone();
         let mut failures = Vec::new();
-        let mut left = vec![skipped_data::skipped_cluster_data(CopyOperation::Follow)];
+        let mut skipped = vec![skipped_data::skipped_cluster_data(CopyOperation::Follow)];
         let mut with_secrets = Vec::new();
         for namespace in &namespaces {
             with_secrets.extend(self.sync_secrets(client, namespace).await?);
@@ -41,23 +41,23 @@ impl SyncWorker {
             if product != Product::Own {
                 continue;
             }
-            let named = skipped_data::skipped_namespace_data(
+            let skipped_in_namespace = skipped_data::skipped_namespace_data(
                 client,
                 namespace.as_public_str(),
                 CopyOperation::Follow,
                 &[],
             )
             .await;
-            left.extend(named?);
-            left.truncate(REPORTED_NAMES_MAX);
+            skipped.extend(skipped_in_namespace?);
+            skipped.truncate(REPORTED_NAMES_MAX);
         }
         self.lock_sync_state()
             .set_failures(FailureCategory::Resources, failures);
-        let of_others = (product != Product::Own).then(|| NOT_COPIED_FROM_NACOS_MESSAGE.to_owned());
-        self.lock_report().left_out = left
+        let nacos_notice = (product != Product::Own).then(|| NOT_COPIED_FROM_NACOS_MESSAGE.to_owned());
+        self.lock_report().left_out = skipped
             .iter()
             .map(ToString::to_string)
-            .chain(of_others)
+            .chain(nacos_notice)
             .chain(with_secrets)
             .collect();
         Ok(())
@@ -71,42 +71,52 @@ impl SyncWorker {
         failures: &mut Vec<String>,
     ) -> Result<()> {
         let id = namespace.as_public_str();
-        let mut ours: std::collections::BTreeMap<_, _> = self
-            .services
+        let mut local_resources: std::collections::BTreeMap<_, _> = self
+            .dependencies
             .resources
             .list(kind, namespace)
             .into_iter()
             .collect();
-        let mut only_here = Vec::new();
+        let mut local_only = Vec::new();
         let Some(names) = client.resource_names(kind, id).await? else {
             let reason = "the remote registry does not support prompts and skills";
             failures.extend(
-                ours.keys()
+                local_resources
+                    .keys()
                     .map(|name| format!("{} {id}/{name}: {reason}", kind.as_str())),
             );
             return Ok(());
         };
         for name in names {
-            let theirs = client.resource_versions(kind, id, &name).await?;
-            let here = ours.remove(name.as_str()).unwrap_or_default();
-            let is_there = |version: &str| theirs.iter().any(|copy| copy.version == version);
-            let extra = here.online_versions().filter(|stored| !is_there(&stored.version));
-            only_here.extend(extra.map(|stored| format!("{name} {}", stored.version)));
-            for copy in theirs.into_iter().filter(|copy| copy.state != State::Draft) {
-                let what = copy.to_string();
-                if let Err(reason) = self.copy_version(client, copy).await {
-                    failures.push(format!("{what}: {reason}"));
+            let remote_versions = client.resource_versions(kind, id, &name).await?;
+            let local_resource = local_resources.remove(name.as_str()).unwrap_or_default();
+            let exists_remotely = |version: &str| {
+                remote_versions
+                    .iter()
+                    .any(|remote_version| remote_version.version == version)
+            };
+            let extra = local_resource
+                .online_versions()
+                .filter(|stored| !exists_remotely(&stored.version));
+            local_only.extend(extra.map(|stored| format!("{name} {}", stored.version)));
+            for remote_version in remote_versions
+                .into_iter()
+                .filter(|remote_version| remote_version.state != State::Draft)
+            {
+                let label = remote_version.to_string();
+                if let Err(reason) = self.copy_version(client, remote_version).await {
+                    failures.push(format!("{label}: {reason}"));
                 }
             }
         }
-        only_here.extend(ours.into_keys().map(String::from));
+        local_only.extend(local_resources.into_keys().map(String::from));
         let reason = if self.task.is_read_only {
             "exists only in this cluster"
         } else {
             "exists only in this cluster; use `rnacos export nacos` to copy it"
         };
         failures.extend(
-            only_here
+            local_only
                 .iter()
                 .map(|name| format!("{} {id}/{name}: {reason}", kind.as_str())),
         );
@@ -116,10 +126,10 @@ impl SyncWorker {
     /// Copies a prompt or skill version to this cluster. In a read-only synced namespace, also updates the state,
     /// labels and settings of an existing version. Existing content is never replaced, because prompts and skills have
     /// no history to preserve it.
-    async fn copy_version(&self, client: &mut Client, mut copy: ExportedAiVersion) -> Result<()> {
-        let resources = &self.services.resources;
+    async fn copy_version(&self, client: &mut Client, mut remote_version: ExportedAiVersion) -> Result<()> {
+        let resources = &self.dependencies.resources;
         let overwrites = self.task.is_read_only;
-        match resources.differing_fields(&copy, copy.md5)? {
+        match resources.differing_fields(&remote_version, remote_version.md5)? {
             Some(differences) if differences.is_empty() => return Ok(()),
             Some(differences) if !overwrites || differences.contains(&"content") => {
                 let reason = format!("the local copy differs: {}", differences.join(", "));
@@ -127,10 +137,10 @@ impl SyncWorker {
             }
             _ => {}
         }
-        copy.content = client.resource_content(&copy).await?;
-        let taken = resources
-            .import_version(copy, overwrites, &Caller::registry_sync())
+        remote_version.content = client.resource_content(&remote_version).await?;
+        let imported = resources
+            .import_version(remote_version, overwrites, &Caller::registry_sync())
             .await;
-        Ok(taken.map(drop)?)
+        Ok(imported.map(drop)?)
     }
 }

@@ -12,15 +12,15 @@ use domain::model::{ConfigKey, Md5};
 impl SyncWorker {
     /// Copies the attributes of each config whose content is equal in both registries.
     pub(super) async fn copy_attributes(&self, client: &mut Client) -> Result<()> {
-        let state = &self.services.configs.state;
+        let state = &self.dependencies.configs.state;
         for id in &self.task.namespaces {
             for listed in client.configs_with_attributes(id.as_public_str()).await? {
                 let key = ConfigKey::new(id, &listed.group, &listed.data_id);
-                let Some(here) = state.get(&key) else { continue };
+                let Some(local) = state.get(&key) else { continue };
                 if !listed
                     .attributes
                     .as_deref()
-                    .is_some_and(|theirs| is_equal(theirs, &here))
+                    .is_some_and(|remote| is_equal(remote, &local))
                 {
                     self.copy_attributes_of(client, &key).await?;
                 }
@@ -31,19 +31,19 @@ impl SyncWorker {
 
     /// Copies the attributes of a config if its content is equal in both registries.
     pub(super) async fn copy_attributes_of(&self, client: &mut Client, key: &ConfigKey) -> Result<()> {
-        let there = client.get_config(config_name_parts(key)).await?;
-        if let Some((there, here)) = there.zip(self.services.configs.state.get(key))
-            && Md5::of(there.content.as_bytes()) == here.md5
-            && !is_equal(&there.attributes, &here)
+        let remote = client.get_config(config_name_parts(key)).await?;
+        if let Some((remote, local)) = remote.zip(self.dependencies.configs.state.get(key))
+            && Md5::of(remote.content.as_bytes()) == local.md5
+            && !is_equal(&remote.attributes, &local)
         {
             let published = async {
-                let new = self
-                    .prepare_publish(client, key, there.content, &there.attributes, Some(here.md5))
+                let publication = self
+                    .prepare_publish(client, key, remote.content, &remote.attributes, Some(local.md5))
                     .await?;
                 Ok(self
-                    .services
+                    .dependencies
                     .configs
-                    .publish(new, &Caller::registry_sync())
+                    .publish(publication, &Caller::registry_sync())
                     .await?)
             };
             if let Err(error) = isolate_item_failure(published.await)? {
@@ -54,6 +54,6 @@ impl SyncWorker {
     }
 }
 
-fn is_equal(theirs: &Attributes, ours: &Entry) -> bool {
-    theirs.to_stored_attributes(ours.key.data_id()) == *ours.attributes
+fn is_equal(remote: &Attributes, local: &Entry) -> bool {
+    remote.to_stored_attributes(local.key.data_id()) == *local.attributes
 }

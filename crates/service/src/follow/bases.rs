@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
 
-use super::registries::{RegistryAddress, Selection};
+use super::registries::{BaseSelection, RegistryAddress};
 use super::{RegistrySync, SyncEdit, SyncKey, SyncTask};
 use crate::base::caller::Caller;
 use crate::base::error_mapping::{table_read_error, unexpected_outcome_error};
@@ -18,38 +18,38 @@ pub(crate) type BasesByItem = BTreeMap<SyncKey, KnownBases>;
 
 /// The bases of one registry.
 #[derive(Debug)]
-pub(crate) struct Bases {
+pub(crate) struct RegistryBaseStore {
     follow: Arc<RegistrySync>,
-    named: RegistryAddress,
-    /// The sync task, if it is the user of these bases.
+    address: RegistryAddress,
+    /// The sync task that uses these bases; `None` for an import or export.
     task: Option<SyncTask>,
-    /// The registry, as of the last read.
+    /// The stored record of the registry, as of the last read of its bases.
     registry: Mutex<KnownRegistry>,
     /// Below feature level 6, the log has only MD5s. The complete bases are kept here, until the leader changes.
     unstored: Mutex<BTreeMap<SyncKey, ItemBase>>,
 }
 
-impl Bases {
+impl RegistryBaseStore {
     pub(crate) fn new(
         follow: &Arc<RegistrySync>,
-        named: RegistryAddress,
+        address: RegistryAddress,
         task: Option<SyncTask>,
-    ) -> Arc<Bases> {
+    ) -> Arc<RegistryBaseStore> {
         let registry = Mutex::new(KnownRegistry {
-            id: named.id(),
+            id: address.id(),
             ..KnownRegistry::default()
         });
-        Arc::new(Bases {
+        Arc::new(RegistryBaseStore {
             follow: Arc::clone(follow),
-            named,
+            address,
             task,
             registry,
             unstored: Mutex::default(),
         })
     }
 
-    pub(super) fn of_task(follow: &Arc<RegistrySync>, task: &SyncTask) -> Arc<Bases> {
-        Bases::new(
+    pub(super) fn of_task(follow: &Arc<RegistrySync>, task: &SyncTask) -> Arc<RegistryBaseStore> {
+        RegistryBaseStore::new(
             follow,
             RegistryAddress {
                 ids: vec![task.base_id()],
@@ -59,28 +59,28 @@ impl Bases {
         )
     }
 
-    /// The registry, as of the last read.
+    /// The stored record of the registry, as of the last read of its bases.
     pub(crate) fn registry(&self) -> MutexGuard<'_, KnownRegistry> {
         self.registry.lock()
     }
 
-    /// Calls `found` for each item in the ranges that has a base. Blocks the thread.
+    /// Calls `visit` for each item in the ranges that has a base. Blocks the thread.
     pub(super) fn for_each(
         &self,
         ranges: &[SyncKeyRange],
-        mut found: impl FnMut(SyncKey, KnownBases),
+        mut visit: impl FnMut(SyncKey, KnownBases),
     ) -> std::result::Result<(), ReadError> {
         let state = &self.follow.state;
         if self.follow.has_registry_bases() {
-            let selection = Selection::new(&state.sync_registries()?, &self.named);
-            state.for_each_sync_base(ranges, |key, all| found(key, selection.bases(all)))?;
-            // Read again, so that `dropped_at` covers every record that was missing.
-            *self.registry() = Selection::new(&state.sync_registries()?, &self.named).registry;
+            let selection = BaseSelection::new(&state.sync_registries()?, &self.address);
+            state.for_each_sync_base(ranges, |key, item_bases| visit(key, selection.bases(item_bases)))?;
+            // Read the registry again, so that `dropped_at` reflects any base that was removed during the scan.
+            *self.registry() = BaseSelection::new(&state.sync_registries()?, &self.address).registry;
             return Ok(());
         }
         let mut bases = BTreeMap::new();
-        state.for_each_sync_base(ranges, |key, all| {
-            bases.extend(self.level_5_base(&key, all).map(|it| (key, it)))
+        state.for_each_sync_base(ranges, |key, item_bases| {
+            bases.extend(self.level_5_base(&key, item_bases).map(|stored| (key, stored)))
         })?;
         let unstored = self.unstored.lock();
         for range in ranges {
@@ -89,7 +89,7 @@ impl Bases {
                 _ => unstored.range::<SyncKey, _>(..),
             };
             for (key, base) in entries.filter(|(key, _)| range.contains(key)) {
-                let conflict = bases.get(key).and_then(|it| it.conflict);
+                let conflict = bases.get(key).and_then(|stored| stored.conflict);
                 bases.insert(
                     key.clone(),
                     ItemBase {
@@ -100,7 +100,7 @@ impl Bases {
             }
         }
         bases.into_iter().for_each(|(key, own)| {
-            found(
+            visit(
                 key,
                 KnownBases {
                     own,
@@ -111,26 +111,26 @@ impl Bases {
         Ok(())
     }
 
-    fn level_5_base(&self, key: &SyncKey, all: ItemBases) -> Option<ItemBase> {
+    fn level_5_base(&self, key: &SyncKey, item_bases: ItemBases) -> Option<ItemBase> {
         let is_own = |(id, base): &(RegistryId, ItemBase)| {
-            *id == self.named.id() && base.revision > 0
+            *id == self.address.id() && base.revision > 0
                 || self
                     .task
                     .as_ref()
                     .zip(base.to_level_5(*id))
-                    .is_none_or(|(task, it)| task.owns_sync_record(key, it))
+                    .is_none_or(|(task, record)| task.owns_sync_record(key, record))
         };
-        all.into_iter().find(is_own).map(|(_, base)| base)
+        item_bases.into_iter().find(is_own).map(|(_, base)| base)
     }
 
     pub(crate) async fn load(self: &Arc<Self>, ranges: Vec<SyncKeyRange>) -> Result<BasesByItem> {
         let bases = Arc::clone(self);
-        let mut found = BTreeMap::new();
+        let mut loaded = BTreeMap::new();
         self.follow
             .read_tables(move |_| {
                 bases
-                    .for_each(&ranges, |key, it| found.extend([(key, it)]))
-                    .map(|()| found)
+                    .for_each(&ranges, |key, known| loaded.extend([(key, known)]))
+                    .map(|()| loaded)
             })
             .await
     }
@@ -184,7 +184,8 @@ impl Bases {
         Ok(Some(0))
     }
 
-    /// Records that the remote registry has gone back in time. `listed` adds the items that have no base.
+    /// Marks all bases as distrusted after a restore of the remote registry. Items in `listed` that have no base get a
+    /// distrusted one.
     pub(super) async fn distrust(self: &Arc<Self>, listed: Vec<SyncKey>) -> Result<()> {
         let mut bases = self.load(vec![SyncKeyRange::All]).await?;
         for key in listed {
@@ -209,7 +210,11 @@ impl Bases {
 
     /// Returns a caller whose next write is conditional on the guard, and stores its base. Below feature level 6, also
     /// returns the base, which must then be stored after the write.
-    pub(crate) fn guarded(&self, caller: &Caller, guard: SyncGuard) -> (Caller, Option<(SyncKey, ItemBase)>) {
+    pub(crate) fn guarded_caller(
+        &self,
+        caller: &Caller,
+        guard: SyncGuard,
+    ) -> (Caller, Option<(SyncKey, ItemBase)>) {
         if self.follow.has_registry_bases() {
             (
                 Caller {
@@ -240,8 +245,8 @@ impl RegistrySync {
         read: impl FnOnce(&Reader) -> std::result::Result<T, ReadError> + Send + 'static,
     ) -> Result<T> {
         let state = Arc::clone(&self.state);
-        let found = tokio::task::spawn_blocking(move || read(&state)).await;
-        found
+        let result = tokio::task::spawn_blocking(move || read(&state)).await;
+        result
             .map_err(|error| Error::Internal(error.to_string()))?
             .map_err(table_read_error)
     }
@@ -252,14 +257,16 @@ impl RegistrySync {
         registry: RegistryId,
         updates: Vec<(SyncKey, Option<ItemBase>)>,
     ) -> Result<Option<u64>> {
-        let mut last = Some(0);
-        for part in updates.chunks(NAMING_BATCH_MAX) {
-            let command = Command::Follow(Box::new(SyncEdit::PutBases(registry, part.to_vec())));
-            last = match self.log.propose(&Caller::registry_sync(), command).await? {
-                Outcome::BasesStored { revision, skipped } => last.and((skipped == 0).then_some(revision)),
+        let mut last_revision = Some(0);
+        for batch in updates.chunks(NAMING_BATCH_MAX) {
+            let command = Command::Follow(Box::new(SyncEdit::PutBases(registry, batch.to_vec())));
+            last_revision = match self.log.propose(&Caller::registry_sync(), command).await? {
+                Outcome::BasesStored { revision, skipped } => {
+                    last_revision.and((skipped == 0).then_some(revision))
+                }
                 other => return Err(unexpected_outcome_error(other)),
             };
         }
-        Ok(last)
+        Ok(last_revision)
     }
 }

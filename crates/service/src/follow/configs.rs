@@ -10,10 +10,10 @@ use super::error::Result;
 use super::full_listing::RelistDelays;
 use super::keys::{config_key, config_name_parts};
 use super::pending_changes::{ChangedKeySet, LocalChanges};
-use super::pool::WORKERS;
+use super::pool::REQUEST_CONCURRENCY;
 use super::progress::SyncLoopKind;
 use super::remote_configs::{CountComparison, RemoteConfigs, is_synced};
-use super::selection::Listed;
+use super::selection::ListedItem;
 use super::sync_loop::{ComparisonScope, PollResult, SyncContext, SyncedKind};
 use super::watch::RemoteChangeWatcher;
 use super::worker::SyncWorker;
@@ -43,7 +43,7 @@ impl SyncedKind for RemoteConfigs {
 
     async fn list(context: &mut SyncContext<ConfigKey>) -> Result<RemoteConfigs> {
         let client = context.pool.primary_client()?;
-        let mut theirs = RemoteConfigs::for_namespaces(&context.namespaces);
+        let mut remote_configs = RemoteConfigs::for_namespaces(&context.namespaces);
         for namespace in &context.namespaces {
             let id = namespace.as_public_str();
             // Read the config count before listing, so that the next count reveals configs added during the
@@ -58,19 +58,19 @@ impl SyncedKind for RemoteConfigs {
                 } else {
                     Md5::from_hex(config.md5())
                 };
-                theirs.put(key, md5);
+                remote_configs.put(key, md5);
             }
-            theirs.set_count(namespace, count);
+            remote_configs.set_count(namespace, count);
         }
-        Ok(theirs)
+        Ok(remote_configs)
     }
 
     fn watch_all(&self, watch: &RemoteChangeWatcher<ConfigKey>) {
         watch.request_watches(self.configs().map(|(key, md5)| (key.clone(), Some(md5))));
     }
 
-    fn resolve_notified(&self, noticed: HashSet<ConfigKey>, _: &[NamespaceId]) -> Vec<ConfigKey> {
-        Vec::from_iter(noticed)
+    fn resolve_notified(&self, notified: HashSet<ConfigKey>, _: &[NamespaceId]) -> Vec<ConfigKey> {
+        Vec::from_iter(notified)
     }
 
     fn differences(&mut self, newer: RemoteConfigs) -> Vec<ConfigKey> {
@@ -80,14 +80,14 @@ impl SyncedKind for RemoteConfigs {
     async fn poll(&mut self, context: &mut SyncContext<ConfigKey>) -> Result<PollResult<ConfigKey>> {
         let client = context.pool.primary_client()?;
         let mut changed = Vec::new();
-        let mut wants_list = false;
+        let mut needs_full_listing = false;
         for namespace in &context.namespaces {
             let total = client.config_count(namespace.as_public_str()).await?;
             match self.compare_count(namespace, total) {
                 CountComparison::New(count) if count <= NEW_CONFIG_LOOKUPS_MAX => {
                     changed.extend(find_new_configs(client, namespace, self, total).await?);
                 }
-                CountComparison::New(_) | CountComparison::StillDifferent => wants_list = true,
+                CountComparison::New(_) | CountComparison::StillDifferent => needs_full_listing = true,
                 CountComparison::Same | CountComparison::Different => {}
             }
         }
@@ -101,18 +101,18 @@ impl SyncedKind for RemoteConfigs {
                 .chain(backlog.removals())
                 .filter_map(config_key)
                 .collect(),
-            wants_list,
+            needs_full_listing,
             is_removing,
         })
     }
 
-    async fn read(&mut self, context: &mut SyncContext<ConfigKey>, names: &[ConfigKey]) -> Result<()> {
-        let mut asked = Vec::new();
-        for (client, part) in context.pool.distribute_work(names, WORKERS) {
-            asked.push(remote_md5s(client, part));
+    async fn read(&mut self, context: &mut SyncContext<ConfigKey>, keys: &[ConfigKey]) -> Result<()> {
+        let mut requests = Vec::new();
+        for (client, batch) in context.pool.distribute_work(keys, REQUEST_CONCURRENCY) {
+            requests.push(remote_md5s(client, batch));
         }
-        let read = try_join_all(asked).await?.into_iter().flatten();
-        self.update(&context.watch, names.iter().cloned().zip(read));
+        let md5s = try_join_all(requests).await?.into_iter().flatten();
+        self.update(&context.watch, keys.iter().cloned().zip(md5s));
         Ok(())
     }
 
@@ -121,18 +121,18 @@ impl SyncedKind for RemoteConfigs {
         context: &mut SyncContext<ConfigKey>,
         scope: ComparisonScope<ConfigKey>,
     ) -> Result<()> {
-        let follower = &context.worker;
+        let worker = &context.worker;
         if let ComparisonScope::Changed(keys) = &scope
-            && follower.task.is_read_only
+            && worker.task.is_read_only
         {
             // A new value of a secret changes only the attributes of its configs.
-            for key in keys.iter().filter(|key| follower.uses_secrets(key)) {
-                follower
+            for key in keys.iter().filter(|key| worker.uses_secrets(key)) {
+                worker
                     .copy_attributes_of(context.pool.primary_client()?, key)
                     .await?;
             }
         }
-        let backlog = &mut *follower.config_backlog.lock().await;
+        let backlog = &mut *worker.config_backlog.lock().await;
         let (confirmed, keys) = match scope {
             ComparisonScope::Listed(confirmed) => (Some(confirmed), None),
             ComparisonScope::All => (None, None),
@@ -147,22 +147,22 @@ impl SyncedKind for RemoteConfigs {
             ),
         };
         let is_complete = keys.is_none();
-        let listed = follower.list_configs(self, keys).await?;
+        let listed = worker.list_configs(self, keys).await?;
         if is_complete {
-            let keys: HashSet<_> = listed.iter().map(|it| &it.key).collect();
+            let keys: HashSet<_> = listed.iter().map(|item| &item.key).collect();
             backlog.equal.retain(|key| keys.contains(key));
-            follower.forget_unlisted(backlog, |key| keys.contains(key));
+            worker.forget_unlisted(backlog, |key| keys.contains(key));
         }
-        let synced = follower
+        let synced = worker
             .sync_listed(&mut context.pool, backlog, listed, confirmed)
             .await;
-        let mut report = follower.lock_report();
+        let mut report = worker.lock_report();
         report.configs = backlog.equal.len() as u64;
         report.config_removals = backlog.held;
         drop(report);
-        let remote = synced?
-            .into_iter()
-            .filter_map(|(key, print)| Some((config_key(&key)?, print.map(|it| Some(it.md5)))));
+        let remote = synced?.into_iter().filter_map(|(key, fingerprint)| {
+            Some((config_key(&key)?, fingerprint.map(|version| Some(version.md5))))
+        });
         self.update(&context.watch, remote);
         Ok(())
     }
@@ -175,12 +175,12 @@ impl RemoteConfigs {
         watch: &RemoteChangeWatcher<ConfigKey>,
         known: impl Iterator<Item = (ConfigKey, Option<Option<Md5>>)>,
     ) {
-        for (key, found) in known {
-            match found {
+        for (key, remote_state) in known {
+            match remote_state {
                 Some(md5) => self.put(key.clone(), md5),
                 None => self.remove(&key),
             }
-            watch.request_watches([(key, found.flatten())]);
+            watch.request_watches([(key, remote_state.flatten())]);
         }
     }
 }
@@ -198,28 +198,33 @@ async fn remote_md5(client: &mut Client, key: &ConfigKey) -> Result<Option<Optio
 }
 
 async fn remote_md5s(client: &mut Client, keys: &[ConfigKey]) -> Result<Vec<Option<Option<Md5>>>> {
-    let mut read = Vec::with_capacity(keys.len());
+    let mut md5s = Vec::with_capacity(keys.len());
     for key in keys {
-        read.push(remote_md5(client, key).await?);
+        md5s.push(remote_md5(client, key).await?);
     }
-    Ok(read)
+    Ok(md5s)
 }
 
 impl SyncWorker {
-    /// The synced configs among `keys`, or else all that either side or a base has.
+    /// Lists the synced configs among `keys`. Without `keys`, lists every synced config that exists on either side or
+    /// has a base.
     pub(super) async fn list_configs(
         &self,
-        theirs: &RemoteConfigs,
+        remote_configs: &RemoteConfigs,
         keys: Option<Vec<SyncKey>>,
-    ) -> Result<Vec<Listed>> {
+    ) -> Result<Vec<ListedItem>> {
         let ranges = keys.as_ref().map_or(vec![SyncKeyRange::Configs], |keys| {
             keys.iter().cloned().map(SyncKeyRange::One).collect()
         });
         let mut bases = self.bases.load(ranges).await?;
         let keys = keys.unwrap_or_else(|| {
-            let mut keys = Vec::from_iter(theirs.configs().map(|(key, _)| SyncKey::Config(key.clone())));
-            for namespace in theirs.namespaces() {
-                self.services
+            let mut keys = Vec::from_iter(
+                remote_configs
+                    .configs()
+                    .map(|(key, _)| SyncKey::Config(key.clone())),
+            );
+            for namespace in remote_configs.namespaces() {
+                self.dependencies
                     .configs
                     .state
                     .for_each_key(&namespace, |key| keys.push(SyncKey::Config(key.clone())));
@@ -230,29 +235,35 @@ impl SyncWorker {
             bases.entry(key).or_default();
         }
         let is_included = |key: &ConfigKey| {
-            theirs.is_in_synced_namespace(key) && is_synced(key) && !self.is_excluded_for_secrets(key)
+            remote_configs.is_in_synced_namespace(key) && is_synced(key) && !self.is_excluded_for_secrets(key)
         };
         let listed = bases.into_iter().filter_map(|(key, bases)| {
-            let md5 = theirs.md5(&config_key(&key).filter(is_included)?);
+            let md5 = remote_configs.md5(&config_key(&key).filter(is_included)?);
             Some(self.listed(key, bases, md5.map(Into::into)))
         });
         let mut listed = Vec::from_iter(listed);
         for config in &mut listed {
             config.has_own_gray_version =
-                config.prints.remote.is_none() && self.has_own_gray_version(&config.key).await?;
+                config.fingerprints.remote.is_none() && self.has_own_gray_version(&config.key).await?;
         }
         Ok(listed)
     }
 
-    /// Schedules the configs after `last` for a comparison of their attributes, which lists and notifications omit.
-    pub(super) async fn verify_next_configs(&self, last: &mut Option<SyncKey>) {
+    /// Schedules the configs after `last_verified` for a comparison of their attributes, which lists and notifications
+    /// omit.
+    pub(super) async fn verify_next_configs(&self, last_verified: &mut Option<SyncKey>) {
         let backlog = &mut *self.config_backlog.lock().await;
-        let mut next = Vec::from_iter(backlog.equal.iter().filter(|key| Some(*key) > last.as_ref()));
-        *last = (next.len() > VERIFIED_PER_PASS)
-            .then(|| (*next.select_nth_unstable(VERIFIED_PER_PASS - 1).1).clone());
+        let mut next_keys = Vec::from_iter(
+            backlog
+                .equal
+                .iter()
+                .filter(|key| Some(*key) > last_verified.as_ref()),
+        );
+        *last_verified = (next_keys.len() > VERIFIED_PER_PASS)
+            .then(|| (*next_keys.select_nth_unstable(VERIFIED_PER_PASS - 1).1).clone());
         backlog
             .unverified
-            .extend(next.into_iter().take(VERIFIED_PER_PASS).cloned());
+            .extend(next_keys.into_iter().take(VERIFIED_PER_PASS).cloned());
     }
 }
 
@@ -261,10 +272,10 @@ impl SyncWorker {
 async fn find_new_configs(
     client: &mut Client,
     namespace: &NamespaceId,
-    theirs: &RemoteConfigs,
+    remote_configs: &RemoteConfigs,
     total: u64,
 ) -> Result<Vec<ConfigKey>> {
-    let known = theirs.names(namespace);
+    let known = remote_configs.names(namespace);
     let mut search = NewNameSearch::new(&known, usize::try_from(total).unwrap_or_default());
     while let Some(position) = search.next_row_position() {
         let Some(row) = client

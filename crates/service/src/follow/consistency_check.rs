@@ -63,7 +63,7 @@ impl SyncWorker {
     /// Runs the periodic verification of the registry sync until the future is dropped.
     pub(super) async fn run_consistency_checks(&self) {
         let mut check = CheckState::default();
-        let mut next = clock::now();
+        let mut next_full_check = clock::now();
         let mut rounds = 0;
         loop {
             sleep(RECHECK_INTERVAL).await;
@@ -71,17 +71,17 @@ impl SyncWorker {
             if report.configs_ms.min(report.instances_ms) < report.since_ms || !report.error.is_empty() {
                 continue;
             }
-            let is_whole = clock::now() >= next;
+            let is_full_check = clock::now() >= next_full_check;
             let started = clock::now();
-            if let Err(error) = self.run_consistency_check(&mut check, is_whole).await {
+            if let Err(error) = self.run_consistency_check(&mut check, is_full_check).await {
                 check.pool.handle_error(&error);
                 let failure = format!("consistency check failed: {error}");
                 self.lock_sync_state()
                     .set_failures(FailureCategory::Check, vec![failure]);
                 continue;
             }
-            if is_whole {
-                next = started + FULL_CHECK_INTERVAL;
+            if is_full_check {
+                next_full_check = started + FULL_CHECK_INTERVAL;
             }
             rounds += 1;
             if rounds >= RECHECKS_UNTIL_STABLE {
@@ -91,9 +91,9 @@ impl SyncWorker {
     }
 
     fn report_differences(&self, differences: &DifferenceTracker<CheckTarget>) {
-        let lasting = differences.persistent_differences().take(REPORTED_NAMES_MAX);
-        let lines: Vec<String> = lasting
-            .map(|(about, reason)| format!("{about}: {reason}"))
+        let persistent = differences.persistent_differences().take(REPORTED_NAMES_MAX);
+        let lines: Vec<String> = persistent
+            .map(|(target, reason)| format!("{target}: {reason}"))
             .collect();
         let mut report = self.lock_report();
         for new in lines.iter().filter(|line| !report.differences.contains(line)) {
@@ -105,37 +105,37 @@ impl SyncWorker {
         report.differences = lines;
     }
 
-    async fn run_consistency_check(&self, check: &mut CheckState, is_whole: bool) -> Result<()> {
-        let mut all: BTreeSet<CheckTarget> = check.differences.keys_to_recheck().cloned().collect();
+    async fn run_consistency_check(&self, check: &mut CheckState, is_full_check: bool) -> Result<()> {
+        let mut targets: BTreeSet<CheckTarget> = check.differences.keys_to_recheck().cloned().collect();
         let client = check.pool.connect(&self.task).await?;
-        if is_whole {
-            all.extend(
+        if is_full_check {
+            targets.extend(
                 self.all_services(client)
                     .await?
                     .into_iter()
                     .map(CheckTarget::Service),
             );
-            all.extend(
+            targets.extend(
                 self.next_config_batch(&mut check.last)
                     .into_iter()
                     .map(CheckTarget::Config),
             );
         }
-        let all = Vec::from_iter(all);
+        let targets = Vec::from_iter(targets);
         let product = check.pool.product;
-        let mut asked = Vec::new();
-        for (client, part) in check.pool.distribute_work(&all, REMOTE_CHECK_CONCURRENCY) {
-            asked.push(self.check_batch(client, product, part));
+        let mut requests = Vec::new();
+        for (client, batch) in check.pool.distribute_work(&targets, REMOTE_CHECK_CONCURRENCY) {
+            requests.push(self.check_batch(client, product, batch));
         }
-        let found = try_join_all(asked).await?.into_iter().flatten();
+        let found = try_join_all(requests).await?.into_iter().flatten();
         let mut failures = Vec::new();
-        for (about, found) in all.into_iter().zip(found) {
+        for (target, found) in targets.into_iter().zip(found) {
             if let (Err(error), None) = (&found, failures.first()) {
-                failures.push(format!("consistency check of {about} failed: {error}"));
+                failures.push(format!("consistency check of {target} failed: {error}"));
             }
-            check.differences.record_check(about, found.unwrap_or_default());
+            check.differences.record_check(target, found.unwrap_or_default());
         }
-        if is_whole {
+        if is_full_check {
             self.lock_sync_state()
                 .set_failures(FailureCategory::Check, failures);
         }
@@ -144,25 +144,28 @@ impl SyncWorker {
 
     async fn all_services(&self, client: &mut Client) -> Result<Vec<ServiceKey>> {
         let namespaces = self.lock_sync_state().namespaces.clone();
-        let mut all: Vec<ServiceKey> = self.list_local_services().into_keys().collect();
-        all.retain(|service| namespaces.contains(&service.namespace_id()));
+        let mut services: Vec<ServiceKey> = self.list_local_services().into_keys().collect();
+        services.retain(|service| namespaces.contains(&service.namespace_id()));
         for id in &namespaces {
             let listed = client.services(id.as_public_str(), "").await?;
-            all.extend(
+            services.extend(
                 listed
                     .iter()
-                    .map(|one| ServiceKey::new(id, &one.group, &one.name)),
+                    .map(|listed_service| ServiceKey::new(id, &listed_service.group, &listed_service.name)),
             );
         }
-        Ok(all)
+        Ok(services)
     }
 
     /// The next batch of configs to compare, plus the configs that failed to sync.
-    fn next_config_batch(&self, last: &mut Option<ConfigKey>) -> Vec<ConfigKey> {
-        let (namespaces, mut keys) = (self.lock_sync_state().namespaces.clone(), BTreeSet::new());
+    fn next_config_batch(&self, last_checked: &mut Option<ConfigKey>) -> Vec<ConfigKey> {
+        let namespaces = self.lock_sync_state().namespaces.clone();
+        let mut keys = BTreeSet::new();
         for namespace in &namespaces {
-            self.services.configs.state.for_each_key(namespace, |key| {
-                let is_next = last.as_ref().is_none_or(|last| key > last);
+            self.dependencies.configs.state.for_each_key(namespace, |key| {
+                let is_next = last_checked
+                    .as_ref()
+                    .is_none_or(|last_checked| key > last_checked);
                 if is_next && (keys.len() < CONFIGS_PER_CHECK_MAX || keys.last().is_some_and(|end| key < end))
                 {
                     keys.insert(key.clone());
@@ -172,7 +175,7 @@ impl SyncWorker {
                 }
             });
         }
-        *last = keys
+        *last_checked = keys
             .last()
             .filter(|_| keys.len() == CONFIGS_PER_CHECK_MAX)
             .cloned();
@@ -190,16 +193,16 @@ impl SyncWorker {
         &self,
         client: &mut Client,
         product: Product,
-        some: &[CheckTarget],
+        targets: &[CheckTarget],
     ) -> Result<Vec<Result<Option<String>>>> {
-        let mut found = Vec::with_capacity(some.len());
-        for one in some {
-            found.push(isolate_item_failure(match one {
+        let mut results = Vec::with_capacity(targets.len());
+        for target in targets {
+            results.push(isolate_item_failure(match target {
                 CheckTarget::Service(service) => self.check_service(client, product, service).await,
                 CheckTarget::Config(key) => self.check_config(client, key).await,
             })?);
         }
-        Ok(found)
+        Ok(results)
     }
 
     async fn check_service(
@@ -210,78 +213,95 @@ impl SyncWorker {
     ) -> Result<Option<String>> {
         let id = service.namespace_id();
         let key = (id.as_public_str(), service.group(), service.name());
-        let theirs = client.get_instances_as_sdk(key, product).await?.into_iter();
-        let mut theirs: Vec<_> = theirs
-            .map(|one| (instance_endpoint(&one), self.parse_remote_instance(one).0))
+        let remote = client.get_instances_as_sdk(key, product).await?.into_iter();
+        let mut remote: Vec<_> = remote
+            .map(|listed_instance| {
+                (
+                    instance_endpoint(&listed_instance),
+                    self.parse_remote_instance(listed_instance).0,
+                )
+            })
             .collect();
-        let ours = self
-            .services
+        let local = self
+            .dependencies
             .registry
             .consumer_view(service, &Filter::default())?
             .hosts
             .into_iter();
-        let ours = ours.map(|(endpoint, seen)| {
-            let instance = seen.instance;
-            let healthy = seen.healthy;
+        let local = local.map(|(endpoint, host)| {
+            let instance = host.instance;
+            let healthy = host.healthy;
             (endpoint, Registered { instance, healthy })
         });
-        let mut ours: Vec<_> = ours.collect();
-        let here = self
+        let mut local: Vec<_> = local.collect();
+        let local_instances = self
             .read_local_services([service])
             .remove(service)
             .unwrap_or_default();
         if self.task.is_read_only {
             // When replicating from another site, ignore locally registered instances and local operator
             // overrides: they are expected to differ.
-            let is_copied = |at: &_| !here.clients.contains_key(at) && !here.overrides.contains_key(at);
-            ours.retain(|(at, _)| is_copied(at));
-            theirs.retain(|(at, _)| is_copied(at));
-            if describe_difference(&theirs, &ours, |_| false).is_some() {
+            let is_copied = |endpoint: &_| {
+                !local_instances.clients.contains_key(endpoint)
+                    && !local_instances.overrides.contains_key(endpoint)
+            };
+            local.retain(|(endpoint, _)| is_copied(endpoint));
+            remote.retain(|(endpoint, _)| is_copied(endpoint));
+            if describe_difference(&remote, &local, |_| false).is_some() {
                 // Instances that the remote site has itself synced from elsewhere are not replicated, and pre-existing
                 // persistent instances stay local.
                 let listed = client.all_service_instances(key, product).await?;
-                theirs.retain(|(at, _)| {
-                    !listed
-                        .iter()
-                        .any(|one| one.is_copy && instance_endpoint(one) == *at)
+                remote.retain(|(endpoint, _)| {
+                    !listed.iter().any(|listed_instance| {
+                        listed_instance.is_copy && instance_endpoint(listed_instance) == *endpoint
+                    })
                 });
-                let is_there = |at: &_| listed.iter().any(|one| instance_endpoint(one) == *at);
-                ours.retain(|(at, _)| !here.persistent.contains_key(at) || is_there(at));
+                let exists_remotely = |endpoint: &_| {
+                    listed
+                        .iter()
+                        .any(|listed_instance| instance_endpoint(listed_instance) == *endpoint)
+                };
+                local.retain(|(endpoint, _)| {
+                    !local_instances.persistent.contains_key(endpoint) || exists_remotely(endpoint)
+                });
             }
         }
-        let is_on_both_sides = |at: &_| here.clients.contains_key(at) && here.copies.contains_key(at);
-        let found = describe_difference(&theirs, &ours, is_on_both_sides);
+        let is_on_both_sides = |endpoint: &_| {
+            local_instances.clients.contains_key(endpoint) && local_instances.copies.contains_key(endpoint)
+        };
+        let difference = describe_difference(&remote, &local, is_on_both_sides);
         let cause = self.lock_sync_state().failure_of_service(service);
-        Ok(found
+        Ok(difference
             .map(|reason| cause.map_or_else(|| reason.clone(), |cause| format!("{reason}, because {cause}"))))
     }
 
     async fn check_config(&self, client: &mut Client, key: &ConfigKey) -> Result<Option<String>> {
         if self.uses_secrets(key) {
             // SDK routes return resolved content, so the stored content is compared instead.
-            let theirs = client
+            let remote = client
                 .get_config(config_name_parts(key))
                 .await?
                 .filter(|_| self.task.is_read_only);
-            let differs = theirs
-                .zip(self.services.configs.state.get(key))
-                .is_some_and(|(theirs, ours)| {
-                    !theirs.has_md5(ours.md5_hex.as_str())
-                        || theirs.attributes.secret_versions != ours.attributes.secret_versions
-                });
+            let differs =
+                remote
+                    .zip(self.dependencies.configs.state.get(key))
+                    .is_some_and(|(remote, local)| {
+                        !remote.has_md5(local.md5_hex.as_str())
+                            || remote.attributes.secret_versions != local.attributes.secret_versions
+                    });
             return Ok(differs.then(|| "the content or the versions of its secrets differ".to_owned()));
         }
-        let theirs = client.get_config_as_sdk(config_name_parts(key)).await?;
-        let ours = self.services.configs.state.get(key).map(|entry| entry.md5);
-        let reason = match (theirs, ours) {
-            (SdkConfigRead::Content(md5s), Some(ours)) if !md5s.contains(&ours) => "the content differs",
+        let remote = client.get_config_as_sdk(config_name_parts(key)).await?;
+        let local = self.dependencies.configs.state.get(key).map(|entry| entry.md5);
+        let reason = match (remote, local) {
+            (SdkConfigRead::Content(md5s), Some(local)) if !md5s.contains(&local) => "the content differs",
             (SdkConfigRead::Content(_), None) => "only the remote registry serves this config",
             (SdkConfigRead::Missing, Some(_)) if !self.task.is_read_only => {
                 // Nacos serves the tenant `public` only over gRPC.
                 if client
                     .get_config(config_name_parts(key))
                     .await?
-                    .is_some_and(|it| it.public_row.is_some())
+                    .is_some_and(|config| config.public_row.is_some())
                 {
                     return Ok(None);
                 }

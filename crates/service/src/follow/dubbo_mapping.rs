@@ -30,7 +30,7 @@ impl SyncWorker {
         }
         let is_changed_locally = local.md5 != base.local.md5 || seeded::is_enabled(Bug::MappingAlwaysMerged);
         let is_changed_remotely = remote.md5 != base.remote.md5;
-        let stored = self.services.configs.state.get(key);
+        let stored = self.dependencies.configs.state.get(key);
         is_changed_locally
             && is_changed_remotely
             && stored.is_some_and(|config| str::from_utf8(&config.content).is_ok_and(is_application_list))
@@ -38,34 +38,38 @@ impl SyncWorker {
 
     /// Stores the union of both lists as a local change, which the next attempt copies to the remote registry.
     /// Returns false if there is nothing to merge.
-    pub(super) async fn merge_dubbo_mapping(&self, client: &mut Client, item: &Comparison) -> Result<bool> {
-        let (Some(local), Some(remote)) = (&item.items.local, &item.items.remote) else {
+    pub(super) async fn merge_dubbo_mapping(
+        &self,
+        client: &mut Client,
+        comparison: &Comparison,
+    ) -> Result<bool> {
+        let (Some(local), Some(remote)) = (&comparison.items.local, &comparison.items.remote) else {
             return Ok(false);
         };
-        let (Item::Config(ours), Item::Config(theirs)) = (&local.item, &remote.item) else {
+        let (Item::Config(local_config), Item::Config(remote_config)) = (&local.item, &remote.item) else {
             return Ok(false);
         };
         let versions = Sides {
-            local: Some(&local.print),
-            remote: Some(&remote.print),
+            local: Some(&local.fingerprint),
+            remote: Some(&remote.fingerprint),
         };
-        if !self.is_mapping_conflict(&item.key, versions, &item.decision)
-            || !is_application_list(&theirs.content)
-            || ours.attributes.is_encrypted()
+        if !self.is_mapping_conflict(&comparison.key, versions, &comparison.decision)
+            || !is_application_list(&remote_config.content)
+            || local_config.attributes.is_encrypted()
         {
             return Ok(false);
         }
 
-        let mut merged = ours.clone();
-        merged.content = merge_application_lists(&theirs.content, &ours.content);
-        let mut synced = item.decision.base.synced.clone();
+        let mut merged = local_config.clone();
+        merged.content = merge_application_lists(&remote_config.content, &local_config.content);
+        let mut synced = comparison.decision.base.synced.clone();
         if let Some(synced) = &mut synced {
-            synced.local.md5 = remote.print.md5;
-            synced.remote.md5 = remote.print.md5;
+            synced.local.md5 = remote.fingerprint.md5;
+            synced.remote.md5 = remote.fingerprint.md5;
         }
         let guard = SyncGuard {
-            base: item.stored.with_synced(synced),
-            ..item.guard(self.bases.registry().id, &None)
+            base: comparison.stored.with_synced(synced),
+            ..comparison.guard(self.bases.registry().id, &None)
         };
         self.write_local(client, Some(Item::Config(merged)), guard)
             .await?;

@@ -34,10 +34,10 @@ impl SyncError {
 
 /// Isolates the failure of one config or instance in a batch. An unresponsive registry is propagated as the outer
 /// error, because the other items would fail as well.
-pub(super) fn isolate_item_failure<T>(done: Result<T>) -> Result<Result<T>> {
-    match done {
-        Err(silent @ SyncError::Unreachable(_)) => Err(silent),
-        done => Ok(done),
+pub(super) fn isolate_item_failure<T>(result: Result<T>) -> Result<Result<T>> {
+    match result {
+        Err(outage @ SyncError::Unreachable(_)) => Err(outage),
+        result => Ok(result),
     }
 }
 

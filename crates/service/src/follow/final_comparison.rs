@@ -1,4 +1,4 @@
-//! The comparison on which `rnacos follow finish` rests. It reads every config and persistent instance on both sides.
+//! The final check of `rnacos follow finish`. It compares every config and persistent instance on both sides.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,25 +7,28 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use super::error::Result;
-use super::item_sync::{Attempt, Permit};
+use super::item_sync::{AllowedWrites, SyncAttempt};
 use super::preview::{list_all_instances, list_namespaces, open_worker};
 use super::remote_configs::RemoteConfigs;
 use super::sync_loop::{SyncContext, SyncedKind as _};
 use super::{SyncDependencies, SyncKey, SyncTask};
 use domain::follow::SyncKeyRange;
 
-/// Items that differ are compared this often, so that the sync can copy changes that have just been made.
+/// Maximum number of times that a differing item is compared. The retries give the sync time to copy recent changes.
 const ROUNDS_MAX: u32 = 8;
 const ROUND_INTERVAL: Duration = Duration::from_secs(1);
 /// With more differences than this, the sync is far behind, and they are reported immediately.
 const RECHECKED_ITEMS_MAX: usize = 1_000;
 
-/// Returns `item: reason` for each item that has not been equal on both sides since this call.
-pub(super) async fn differences(parts: &Arc<SyncDependencies>, task: &SyncTask) -> Result<Vec<String>> {
-    let mut context = SyncContext::new(open_worker(parts, task, None).await?);
+/// Returns an `item: reason` line for each item that differed in every round of the comparison.
+pub(super) async fn differences(
+    dependencies: &Arc<SyncDependencies>,
+    task: &SyncTask,
+) -> Result<Vec<String>> {
+    let mut context = SyncContext::new(open_worker(dependencies, task, None).await?);
     let worker = Arc::clone(&context.worker);
     let mut lines = Vec::new();
-    list_namespaces(parts, task, &mut context, &mut lines).await?;
+    list_namespaces(dependencies, task, &mut context, &mut lines).await?;
     if !task.is_read_only
         && let Some(reason) = worker
             .check_marker(context.pool.primary_client()?)
@@ -42,13 +45,13 @@ pub(super) async fn differences(parts: &Arc<SyncDependencies>, task: &SyncTask) 
     let mut differing: BTreeMap<_, _> = configs
         .into_iter()
         .chain(instances)
-        .map(|it| (it.key, String::new()))
+        .map(|item| (item.key, String::new()))
         .collect();
-    // The sync may take minutes to find a change of attributes, which no list shows.
-    let permit = if parts.follow.has_registry_bases() && !task.is_read_only {
-        Permit::Attributes
+    // Copy changed attributes here. Config lists omit them, so the sync could take minutes to find them.
+    let allowed_writes = if dependencies.follow.has_registry_bases() && !task.is_read_only {
+        AllowedWrites::Attributes
     } else {
-        Permit::Nothing
+        AllowedWrites::Nothing
     };
     for round in 1..=ROUNDS_MAX {
         let mut bases = worker
@@ -57,18 +60,25 @@ pub(super) async fn differences(parts: &Arc<SyncDependencies>, task: &SyncTask) 
             .await?;
         let work = differing
             .into_keys()
-            .map(|key| (key.clone(), (bases.remove(&key).unwrap_or_default(), permit)))
+            .map(|key| {
+                (
+                    key.clone(),
+                    (bases.remove(&key).unwrap_or_default(), allowed_writes),
+                )
+            })
             .collect();
-        let found = Mutex::new(BTreeMap::new());
-        let record = |key: &SyncKey, result: Result<Attempt>| {
+        let still_differing = Mutex::new(BTreeMap::new());
+        let record = |key: &SyncKey, result: Result<SyncAttempt>| {
             let reason = result.map_or_else(
                 |error| Some(error.to_string()),
-                |it| it.difference.map(str::to_owned),
+                |attempt| attempt.difference.map(str::to_owned),
             );
-            found.lock().extend(reason.map(|reason| (key.clone(), reason)));
+            still_differing
+                .lock()
+                .extend(reason.map(|reason| (key.clone(), reason)));
         };
         worker.sync_items(&mut context.pool, work, &record).await?;
-        differing = found.into_inner();
+        differing = still_differing.into_inner();
         if round == ROUNDS_MAX || !(1..=RECHECKED_ITEMS_MAX).contains(&differing.len()) {
             break;
         }

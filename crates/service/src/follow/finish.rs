@@ -74,25 +74,25 @@ impl RegistrySync {
     /// Same as [`RegistrySync::remaining_clients`].
     pub fn finish_blockers<'a>(
         &'a self,
-        parts: &'a Arc<SyncDependencies>,
+        dependencies: &'a Arc<SyncDependencies>,
     ) -> BoxFuture<'a, engine::error::Result<Vec<RemainingClient>>> {
         Box::pin(async move {
-            let mut found = self.remaining_clients().await?;
+            let mut blockers = self.remaining_clients().await?;
             let Some((task, report)) = self.task_and_report()? else {
-                return Ok(found);
+                return Ok(blockers);
             };
             // An unreachable remote site can no longer be synced, so differences do not block finishing.
             if task.is_read_only && RemoteClientPool::default().connect(&task).await.is_err() {
-                return Ok(found);
+                return Ok(blockers);
             }
             let seconds = report.standstill_ms / 1_000;
             let standstill =
                 (seconds > 0).then(|| format!("copying: registry sync has been stalled for {seconds} s"));
             // During a live migration, report each item that failed to sync as a difference, even if no
             // consistency check has detected it yet.
-            let is_moving = !task.is_read_only
+            let is_migration = !task.is_read_only
                 && (report.halt_reason.is_empty() || !seeded::is_enabled(Bug::DisplacedFinish));
-            let paused = (is_moving && task.phase == SyncPhase::Paused).then(|| {
+            let paused = (is_migration && task.phase == SyncPhase::Paused).then(|| {
                 if report.halt_reason.is_empty() {
                     PAUSED_MESSAGE.to_owned()
                 } else {
@@ -102,47 +102,47 @@ impl RegistrySync {
             let failed = report
                 .failures
                 .iter()
-                .filter(|line| is_moving && (line.starts_with("service ") || line.starts_with("config ")));
+                .filter(|line| is_migration && (line.starts_with("service ") || line.starts_with("config ")));
             let compared = if task.phase == SyncPhase::Running && !seeded::is_enabled(Bug::FinishUnchecked) {
-                Box::pin(final_comparison::differences(parts, &task)).await?
+                Box::pin(final_comparison::differences(dependencies, &task)).await?
             } else {
                 Vec::new()
             };
             let undecided = self.undecided_items(Some(task.base_id())).await?.into_iter();
-            let undecided = Vec::from_iter(undecided.map(|it| {
+            let undecided = Vec::from_iter(undecided.map(|undecided_item| {
                 format!(
                     "{}: undecided: {}; choose a side with `rnacos follow resolve`",
-                    it.item, it.reason
+                    undecided_item.item, undecided_item.reason
                 )
             }));
-            let mut named = BTreeSet::new();
+            let mut reported_items = BTreeSet::new();
             let items = undecided
                 .iter()
                 .chain(&report.differences)
                 .chain(failed)
                 .chain(&compared);
-            let items = items.filter(|line| named.insert(line.split(": ").next()));
+            let items = items.filter(|line| reported_items.insert(line.split(": ").next()));
             for line in items.chain(&standstill).chain(&paused) {
-                let (what, reason) = line.split_once(": ").unwrap_or(("", line));
-                found.push(RemainingClient {
-                    service: what.to_owned(),
+                let (item, reason) = line.split_once(": ").unwrap_or(("", line));
+                blockers.push(RemainingClient {
+                    service: item.to_owned(),
                     kind: "difference",
                     who: reason.to_owned(),
                 });
             }
-            Ok(found)
+            Ok(blockers)
         })
     }
 
     /// Returns all last-synced records in the replicated state.
     async fn stored_sync_records(&self) -> Result<BTreeMap<SyncKey, SyncRecord>> {
         let state = Arc::clone(&self.state);
-        let noted = tokio::task::spawn_blocking(move || {
-            let mut noted = BTreeMap::new();
-            let read = state.for_each_sync_record(|about, note| noted.extend([(about, note)]));
-            read.map(|()| noted)
+        let records = tokio::task::spawn_blocking(move || {
+            let mut records = BTreeMap::new();
+            let read = state.for_each_sync_record(|key, record| records.extend([(key, record)]));
+            read.map(|()| records)
         });
-        Ok(noted.await??)
+        Ok(records.await??)
     }
 }
 
@@ -150,59 +150,60 @@ impl RegistrySync {
 /// to it.
 async fn remote_clients(follow: &RegistrySync, task: &SyncTask) -> Result<Vec<RemainingClient>> {
     let mut pool = RemoteClientPool::default();
-    let noted = follow.stored_sync_records().await?;
+    let records = follow.stored_sync_records().await?;
     pool.connect(task).await?;
     let product = pool.product;
     let client = pool.primary_client()?;
     let mut namespaces = BTreeSet::from_iter(task.namespaces.iter().cloned());
     if namespaces.is_empty() {
         let created = client.namespaces().await?;
-        let uncreated = client.find_implicit_namespaces(&created).await?.ids;
-        let ids = created.into_iter().map(|one| one.id).chain(uncreated);
+        let implicit = client.find_implicit_namespaces(&created).await?.ids;
+        let ids = created.into_iter().map(|namespace| namespace.id).chain(implicit);
         namespaces.extend(ids.map(|id| NamespaceId::new(&id)));
     }
-    let mut users = BTreeSet::new();
+    let mut remaining = BTreeSet::new();
     let mut services = BTreeSet::new();
     for id in namespaces {
         let mut instances = client.all_services(id.as_public_str(), product).await?.instances;
-        instances.retain(|one| {
-            let service = ServiceKey::new(&id, &one.group, &one.service);
+        instances.retain(|instance| {
+            let service = ServiceKey::new(&id, &instance.group, &instance.service);
             services.insert(service.clone());
-            let is_noted = noted.contains_key(&SyncKey::Copy(service, instance_endpoint(one)));
-            !(one.is_copy || (is_noted && has_sync_marker(one, follow.node.cluster_id())))
+            let has_record = records.contains_key(&SyncKey::Copy(service, instance_endpoint(instance)));
+            !(instance.is_copy || (has_record && has_sync_marker(instance, follow.node.cluster_id())))
         });
-        add_registered_clients(client, &id, &instances, &mut users).await?;
+        add_registered_clients(client, &id, &instances, &mut remaining).await?;
     }
     let services = Vec::from_iter(services);
     // r-nacos does not report which subscribers are sync connections, so identify them by their subscription
     // to the marker service.
-    let followers = client.service_subscribers(SYNC_MARKER_SERVICE).await?;
-    let share = services.len().div_ceil(QUERY_CONCURRENCY).max(1);
-    let found = services
-        .chunks(share)
-        .map(|part| list_remote_subscribers(client.clone(), part));
-    let found = try_join_all(found).await?.into_iter().flatten();
-    users.extend(found.filter(|user| !followers.contains(&user.who)));
-    add_connected_clients(client, &mut users).await?;
-    Ok(users.into_iter().collect())
+    let sync_connections = client.service_subscribers(SYNC_MARKER_SERVICE).await?;
+    let batch_size = services.len().div_ceil(QUERY_CONCURRENCY).max(1);
+    let subscribers = services
+        .chunks(batch_size)
+        .map(|batch| list_remote_subscribers(client.clone(), batch));
+    let subscribers = try_join_all(subscribers).await?.into_iter().flatten();
+    remaining
+        .extend(subscribers.filter(|remaining_client| !sync_connections.contains(&remaining_client.who)));
+    add_connected_clients(client, &mut remaining).await?;
+    Ok(remaining.into_iter().collect())
 }
 
 async fn list_remote_subscribers(
     mut client: Client,
     services: &[ServiceKey],
 ) -> Result<Vec<RemainingClient>> {
-    let mut users = Vec::new();
+    let mut remaining = Vec::new();
     for service in services {
         let id = service.namespace_id();
         let key = (id.as_public_str(), service.group(), service.name());
-        let found = client.service_subscribers(key).await?;
-        users.extend(found.into_iter().map(|who| RemainingClient {
+        let subscribers = client.service_subscribers(key).await?;
+        remaining.extend(subscribers.into_iter().map(|who| RemainingClient {
             service: service_path(service),
             kind: "subscriber",
             who,
         }));
     }
-    Ok(users)
+    Ok(remaining)
 }
 
 /// Adds the applications with instances in a remote namespace to the list of remaining clients.
@@ -210,47 +211,54 @@ async fn add_registered_clients(
     client: &mut Client,
     id: &NamespaceId,
     instances: &[FullInstance],
-    users: &mut BTreeSet<RemainingClient>,
+    remaining: &mut BTreeSet<RemainingClient>,
 ) -> Result<()> {
-    let mut kinds = BTreeMap::new();
-    for one in instances {
-        let service = ServiceKey::new(id, &one.group, &one.service);
-        let known = one.ephemeral.or_else(|| kinds.get(&service).copied());
+    let mut is_ephemeral_by_service = BTreeMap::new();
+    for instance in instances {
+        let service = ServiceKey::new(id, &instance.group, &instance.service);
+        let known = instance
+            .ephemeral
+            .or_else(|| is_ephemeral_by_service.get(&service).copied());
         let is_ephemeral = match known {
             Some(is_ephemeral) => is_ephemeral,
             // The listings of Nacos 1 and 2 do not report whether an instance is ephemeral.
             None => client
-                .fetch_ephemeral_flag(id.as_public_str(), one)
+                .fetch_ephemeral_flag(id.as_public_str(), instance)
                 .await?
                 .unwrap_or(true),
         };
         if is_ephemeral {
-            users.insert(RemainingClient {
+            remaining.insert(RemainingClient {
                 service: service_path(&service),
                 kind: "instance",
-                who: address::join_host_port(&one.ip, one.port),
+                who: address::join_host_port(&instance.ip, instance.port),
             });
         }
-        kinds.insert(service, is_ephemeral);
+        is_ephemeral_by_service.insert(service, is_ephemeral);
     }
     Ok(())
 }
 
 /// Adds the connected applications that have neither instances nor subscriptions. They probably only read
 /// configs.
-async fn add_connected_clients(client: &mut Client, users: &mut BTreeSet<RemainingClient>) -> Result<()> {
-    let is_of = |user: &RemainingClient, ip: &str| {
-        let rest = user.who.strip_prefix(ip);
+async fn add_connected_clients(client: &mut Client, remaining: &mut BTreeSet<RemainingClient>) -> Result<()> {
+    let has_ip = |remaining_client: &RemainingClient, ip: &str| {
+        let rest = remaining_client.who.strip_prefix(ip);
         rest.is_some_and(|rest| rest.is_empty() || rest.starts_with([':', ' ']))
     };
-    for one in client.connected_applications().await? {
-        if !users.iter().any(|user| is_of(user, &one.ip)) {
-            let parts = [one.ip, one.application, one.sdk];
-            let parts = parts.iter().filter(|part| !part.is_empty() && *part != "unknown");
-            users.insert(RemainingClient {
+    for connection in client.connected_applications().await? {
+        if !remaining
+            .iter()
+            .any(|remaining_client| has_ip(remaining_client, &connection.ip))
+        {
+            let details = [connection.ip, connection.application, connection.sdk];
+            let details = details
+                .iter()
+                .filter(|detail| !detail.is_empty() && *detail != "unknown");
+            remaining.insert(RemainingClient {
                 service: String::new(),
                 kind: "connection",
-                who: parts.map(String::as_str).collect::<Vec<_>>().join(" "),
+                who: details.map(String::as_str).collect::<Vec<_>>().join(" "),
             });
         }
     }
@@ -278,9 +286,9 @@ impl SyncWorker {
             tracing::warn!(%error, "failed to remove synced instances from the remote registry; they will expire there");
         }
         self.remove_synced_instances(&self.list_local_services()).await?;
-        let follow = &self.services.follow;
-        let mut notes = follow.stored_sync_records().await?;
-        notes.retain(|about, note| self.task.owns_sync_record(about, *note));
+        let follow = &self.dependencies.follow;
+        let mut records = follow.stored_sync_records().await?;
+        records.retain(|key, record| self.task.owns_sync_record(key, *record));
         if self.task.is_read_only && follow.has_registry_bases() {
             follow.remove_bases(self.task.base_id(), |_| true).await?;
             // Replication has not updated the base of an earlier import from the same cluster.
@@ -295,7 +303,9 @@ impl SyncWorker {
         if is_marker_missing && follow.has_safeguards() {
             self.bases.distrust(Vec::new()).await?;
         }
-        follow.store_sync_records(self.final_sync_records(notes)).await?;
+        follow
+            .store_sync_records(self.final_sync_records(records))
+            .await?;
         Ok(follow
             .apply_sync_edit(SyncEdit::End, &Caller::registry_sync())
             .await?)
@@ -304,10 +314,13 @@ impl SyncWorker {
     /// Returns the records that feature level 5 keeps for a later export or sync task. Those of read-only namespaces
     /// are dropped: if the remote site were restored from a backup, all its outdated data would look like new remote
     /// changes.
-    fn final_sync_records(&self, notes: BTreeMap<SyncKey, SyncRecord>) -> Vec<(SyncKey, Option<SyncRecord>)> {
-        let follow = &self.services.follow;
+    fn final_sync_records(
+        &self,
+        records: BTreeMap<SyncKey, SyncRecord>,
+    ) -> Vec<(SyncKey, Option<SyncRecord>)> {
+        let follow = &self.dependencies.follow;
         if self.task.is_read_only || !follow.supports_last_synced_state() || follow.has_registry_bases() {
-            return notes.into_keys().map(|about| (about, None)).collect();
+            return records.into_keys().map(|key| (key, None)).collect();
         }
         let shared = self.lock_report().kept.namespaces.clone();
         let namespaces = shared.iter().map(|id| {
@@ -316,15 +329,15 @@ impl SyncWorker {
                 Some(LastSyncedMd5Pair::NAMESPACE_EXISTS),
             )
         });
-        let others = notes.into_iter().map(|(about, note)| match about {
-            SyncKey::Copy(..) => (about, None),
-            _ => (about, note.last_synced_md5s()),
+        let others = records.into_iter().map(|(key, record)| match key {
+            SyncKey::Copy(..) => (key, None),
+            _ => (key, record.last_synced_md5s()),
         });
         let registry = self.task.registry_id();
-        let base = |(about, agreed): (_, Option<LastSyncedMd5Pair>)| {
+        let base = |(key, md5s): (_, Option<LastSyncedMd5Pair>)| {
             (
-                about,
-                agreed.map(|agreed| SyncRecord::from_last_synced_entry(agreed, registry)),
+                key,
+                md5s.map(|md5s| SyncRecord::from_last_synced_entry(md5s, registry)),
             )
         };
         others.chain(namespaces).map(base).collect()
@@ -345,16 +358,16 @@ impl SyncWorker {
             .read_remote_services(pool.primary_client()?, product, &services)
             .await?;
         let mut plans = Vec::new();
-        for (service, there) in services.into_iter().zip(listed) {
-            let mut known = self
+        for (service, remote) in services.into_iter().zip(listed) {
+            let mut service_state = self
                 .lock_sync_state()
                 .services
                 .get(&service)
                 .cloned()
                 .unwrap_or_default();
-            let mut plan = known.plan_sync(ServiceSyncSnapshot {
+            let mut plan = service_state.plan_sync(ServiceSyncSnapshot {
                 now_ms: self.now_ms(),
-                remote: &there.unwrap_or_default(),
+                remote: &remote.unwrap_or_default(),
                 local: &LocalInstances::default(),
                 rules: self.sync_rules(product),
             });

@@ -26,34 +26,39 @@ pub(super) struct RelistDelays {
 /// The schedule of full listings for one kind of resource.
 #[derive(Debug, Default)]
 pub(super) struct RelistSchedule {
-    wanted: Notify,
+    requested: Notify,
 }
 
 impl RelistSchedule {
     /// Requests a full listing of the remote registry as soon as possible.
     pub(super) fn request(&self) {
-        self.wanted.notify_one();
+        self.requested.notify_one();
     }
 
-    /// Waits until the next full listing of the remote registry is due. `took` is the duration of the previous listing.
-    pub(super) async fn wait_until_due(&self, took: Duration, pauses: RelistDelays, is_notified: bool) {
-        let pause = if is_notified {
-            (took * 99)
+    /// Waits until the next full listing of the remote registry is due. The delay grows with `listing_duration`.
+    pub(super) async fn wait_until_due(
+        &self,
+        listing_duration: Duration,
+        delays: RelistDelays,
+        is_notified: bool,
+    ) {
+        let delay = if is_notified {
+            (listing_duration * 99)
                 .clamp(RELIST_DELAY_WITH_WATCH_MIN, RELIST_DELAY_WITH_WATCH_MAX)
-                .max(took * 9)
+                .max(listing_duration * 9)
         } else {
-            pause_after_comparison(took, Duration::ZERO, pauses.factor, pauses.max)
+            pause_after_comparison(listing_duration, Duration::ZERO, delays.factor, delays.max)
         };
-        let wanted = async {
+        let requested = async {
             // Wait as long as the last listing took (at most the normal delay), to limit the load on the
             // remote registry.
-            sleep(took.min(pause)).await;
-            self.wanted.notified().await;
+            sleep(listing_duration.min(delay)).await;
+            self.requested.notified().await;
         };
         tokio::select! {
             biased;
-            () = sleep(pause) => {}
-            () = wanted => {}
+            () = sleep(delay) => {}
+            () = requested => {}
         }
     }
 }

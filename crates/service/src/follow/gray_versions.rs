@@ -3,7 +3,7 @@
 
 use super::SyncKey;
 use super::error::Result;
-use super::item_sync::Permit;
+use super::item_sync::AllowedWrites;
 use super::keys::config_path;
 use super::pool::RemoteClientPool;
 use super::sync_state::FailureCategory;
@@ -13,13 +13,13 @@ use domain::follow::{Decision, ItemWrite, SyncGuard};
 use domain::model::ConfigKey;
 
 impl SyncWorker {
-    /// Whether a gray version of the config was created or changed in this cluster. That makes a remote deletion of the
-    /// config a conflict, which the config wins.
+    /// Whether a gray version of the config was created or changed in this cluster. If so, a remote deletion of the
+    /// config is a conflict, and the config is kept.
     pub(super) async fn has_own_gray_version(&self, key: &SyncKey) -> Result<bool> {
         let Some(key) = self.config_with_gray_bases(key) else {
             return Ok(false);
         };
-        for gray in self.services.configs.gray_versions(key).as_slice() {
+        for gray in self.dependencies.configs.gray_versions(key).as_slice() {
             if self.unchanged_gray_version(key, &gray.name).await?.is_none() {
                 return Ok(true);
             }
@@ -27,7 +27,8 @@ impl SyncWorker {
         Ok(false)
     }
 
-    /// Deletes the unchanged gray versions of a config, because the state rejects a sync write that would delete any.
+    /// Deletes the gray versions of a config that are unchanged since their import. The state machine does not let the
+    /// sync delete a config that still has gray versions.
     pub(super) async fn delete_imported_gray_versions(
         &self,
         client: &mut Client,
@@ -36,7 +37,7 @@ impl SyncWorker {
         let Some(key) = self.config_with_gray_bases(key) else {
             return Ok(());
         };
-        for gray in self.services.configs.gray_versions(key).as_slice() {
+        for gray in self.dependencies.configs.gray_versions(key).as_slice() {
             if let Some(guard) = self.unchanged_gray_version(key, &gray.name).await? {
                 self.write_local(client, None, guard).await?;
             }
@@ -46,7 +47,9 @@ impl SyncWorker {
 
     fn config_with_gray_bases<'a>(&self, key: &'a SyncKey) -> Option<&'a ConfigKey> {
         match key {
-            SyncKey::Config(key) if !self.task.is_read_only && self.services.follow.has_registry_bases() => {
+            SyncKey::Config(key)
+                if !self.task.is_read_only && self.dependencies.follow.has_registry_bases() =>
+            {
                 Some(key)
             }
             _ => None,
@@ -57,7 +60,7 @@ impl SyncWorker {
     async fn unchanged_gray_version(&self, config: &ConfigKey, name: &str) -> Result<Option<SyncGuard>> {
         let key = SyncKey::Gray(config.clone(), name.into());
         let base = self.bases.load_one(&key).await?.own;
-        let expected = self.services.local_print(&key);
+        let expected = self.dependencies.local_fingerprint(&key);
         let is_unchanged = expected.as_ref() == base.synced.as_ref().map(|synced| &synced.local);
         Ok(is_unchanged.then(|| SyncGuard {
             registry: self.bases.registry().id,
@@ -69,7 +72,7 @@ impl SyncWorker {
 
     /// Stops the local gray versions that were stopped remotely, and reports those that differ.
     pub(super) async fn compare_gray_versions(&self, pool: &mut RemoteClientPool) -> Result<()> {
-        let state = &self.services.configs.state;
+        let state = &self.dependencies.configs.state;
         let mut failures = Vec::new();
         for key in state.keys_with_gray_versions() {
             if !self.task.includes_namespace(&key.namespace_id()) {
@@ -78,15 +81,19 @@ impl SyncWorker {
             for gray in state.gray_versions(&key).as_slice() {
                 // Nacos does not list other gray versions, so their absence is never confirmed.
                 let is_listed = *gray.name == *"beta" || pool.product == client::Product::Own;
-                let permit = if is_listed {
-                    Permit::DeleteLocally
+                let allowed_writes = if is_listed {
+                    AllowedWrites::DeleteLocally
                 } else {
-                    Permit::Nothing
+                    AllowedWrites::Nothing
                 };
-                let done = self
-                    .sync_item(pool, &SyncKey::Gray(key.clone(), gray.name.clone()), permit)
+                let attempt = self
+                    .sync_item(
+                        pool,
+                        &SyncKey::Gray(key.clone(), gray.name.clone()),
+                        allowed_writes,
+                    )
                     .await?;
-                let reason = match done.remote {
+                let reason = match attempt.remote {
                     Some(remote) if remote.md5 == gray.md5 => continue,
                     None if state.gray_version(&key, &gray.name).is_none() => continue,
                     None if !is_listed && self.unchanged_gray_version(&key, &gray.name).await?.is_some() => {

@@ -30,21 +30,21 @@ impl SyncWorker {
     pub(super) async fn run_heartbeats(&self) {
         let mut pool = RemoteClientPool::default();
         loop {
-            let mut next = clock::now() + HEARTBEAT_INTERVAL;
+            let mut next_round = clock::now() + HEARTBEAT_INTERVAL;
             if let Err(error) = self.send_all_heartbeats(&mut pool).await {
                 self.record_failure(SyncLoopKind::Heartbeats, &error);
                 pool.handle_error(&error);
-                next = next.min(clock::now() + error.backoff());
+                next_round = next_round.min(clock::now() + error.backoff());
             }
-            sleep_until(next).await;
+            sleep_until(next_round).await;
         }
     }
 
     async fn send_all_heartbeats(&self, pool: &mut RemoteClientPool) -> Result<()> {
         // Let the mirrored instances expire once another cluster has taken over the registry sync.
         let is_displaced = !self.lock_report().displaced_by.is_empty();
-        let copies: Vec<_> = self.lock_sync_state().instances_synced_to_remote().collect();
-        let Some((first, others)) = copies.split_at_checked(1).filter(|_| !is_displaced) else {
+        let mirrors: Vec<_> = self.lock_sync_state().instances_synced_to_remote().collect();
+        let Some((first, others)) = mirrors.split_at_checked(1).filter(|_| !is_displaced) else {
             self.lock_progress().clear_error(SyncLoopKind::Heartbeats);
             return Ok(());
         };
@@ -54,11 +54,11 @@ impl SyncWorker {
         self.send_heartbeat_batch(pool.primary_client()?, product, first)
             .await?;
         let workers = others.len().div_ceil(HEARTBEATS_PER_CONNECTION).min(WORKERS_MAX);
-        let mut sent = Vec::new();
-        for (client, part) in pool.distribute_work(others, workers) {
-            sent.push(self.send_heartbeat_batch(client, product, part));
+        let mut requests = Vec::new();
+        for (client, batch) in pool.distribute_work(others, workers) {
+            requests.push(self.send_heartbeat_batch(client, product, batch));
         }
-        join_all(sent).await.into_iter().collect::<Result<()>>()?;
+        join_all(requests).await.into_iter().collect::<Result<()>>()?;
         self.record_progress(SyncLoopKind::Heartbeats);
         Ok(())
     }
@@ -67,9 +67,9 @@ impl SyncWorker {
         &self,
         client: &mut Client,
         product: Product,
-        copies: &[(ServiceKey, Endpoint)],
+        mirrors: &[(ServiceKey, Endpoint)],
     ) -> Result<()> {
-        for (service, endpoint) in copies {
+        for (service, endpoint) in mirrors {
             if let Err(error) =
                 isolate_item_failure(self.send_heartbeat(client, product, service, endpoint).await)?
             {
@@ -87,37 +87,41 @@ impl SyncWorker {
         service: &ServiceKey,
         endpoint: &Endpoint,
     ) -> Result<()> {
-        let _beating = self.locks.heartbeats.read().await;
-        let known = {
-            let memory = self.lock_sync_state();
-            let copy = memory
+        let _heartbeat_guard = self.locks.heartbeats.read().await;
+        let mirror_settings = {
+            let sync_state = self.lock_sync_state();
+            let mirror = sync_state
                 .services
                 .get(service)
-                .and_then(|it| it.mirrored_instance(endpoint));
+                .and_then(|service_state| service_state.mirrored_instance(endpoint));
             // The mirrored instance may have been removed since this round began.
-            let Some(copy) = copy else { return Ok(()) };
-            copy.cloned()
+            let Some(mirror) = mirror else { return Ok(()) };
+            mirror.cloned()
         };
-        let discovery = &self.services.registry.discovery;
-        let seen = discovery.with_registry(|registry, _| registry.instance(service, endpoint));
+        let discovery = &self.dependencies.registry.discovery;
+        let local = discovery.with_registry(|registry, _| registry.instance(service, endpoint));
         // A mirrored instance must be removed when its source instance is gone, even while the registry sync
         // is paused.
-        let Some(seen) = seen.filter(|seen| !seen.is_copy) else {
+        let Some(local) = local.filter(|local| !local.is_copy) else {
             return Ok(());
         };
-        let content = Registered {
-            instance: known.map_or_else(
-                || without_heartbeat_settings(&seen.instance),
-                |known| known.instance,
+        let registered = Registered {
+            instance: mirror_settings.map_or_else(
+                || without_heartbeat_settings(&local.instance),
+                |mirror_settings| mirror_settings.instance,
             ),
-            healthy: seen.healthy,
+            healthy: local.healthy,
         };
         let id = service.namespace_id();
-        let mut copy = to_full_instance(service, endpoint, &content);
-        self.add_sync_marker(&mut copy);
+        let mut mirror = to_full_instance(service, endpoint, &registered);
+        self.add_sync_marker(&mut mirror);
         // Send no heartbeat for an unhealthy mirrored instance: it would become healthy again.
-        if !(content.healthy && client.send_heartbeat(id.as_public_str(), &copy, product).await?) {
-            client.register_instance(id.as_public_str(), &copy).await?;
+        if !(registered.healthy
+            && client
+                .send_heartbeat(id.as_public_str(), &mirror, product)
+                .await?)
+        {
+            client.register_instance(id.as_public_str(), &mirror).await?;
         }
         Ok(())
     }

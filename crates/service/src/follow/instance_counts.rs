@@ -27,22 +27,22 @@ pub(super) struct ServiceInstanceCounts {
 
 impl ServiceInstanceCounts {
     /// Recounts the instances of a service.
-    pub(super) fn recount_service(&mut self, service: &ServiceKey, ours: &LocalInstances, plan: &SyncPlan) {
-        let now = InstanceCounts {
-            synced: ours.copies.len() as u64,
-            local: ours.clients.len() as u64,
+    pub(super) fn recount_service(&mut self, service: &ServiceKey, local: &LocalInstances, plan: &SyncPlan) {
+        let current = InstanceCounts {
+            synced: local.copies.len() as u64,
+            local: local.clients.len() as u64,
             remote: plan.applications as u64,
         };
-        let before = if now == InstanceCounts::default() {
+        let previous = if current == InstanceCounts::default() {
             self.services.remove(service)
         } else {
-            self.services.insert(service.clone(), now)
+            self.services.insert(service.clone(), current)
         };
-        let before = before.unwrap_or_default();
+        let previous = previous.unwrap_or_default();
         let total = &mut self.total;
-        total.synced = total.synced + now.synced - before.synced;
-        total.local = total.local + now.local - before.local;
-        total.remote = total.remote + now.remote - before.remote;
+        total.synced = total.synced + current.synced - previous.synced;
+        total.local = total.local + current.local - previous.local;
+        total.remote = total.remote + current.remote - previous.remote;
     }
 
     /// The instance totals over all services.

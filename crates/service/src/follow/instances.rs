@@ -10,7 +10,7 @@ use super::error::{Result, SyncError};
 use super::full_listing::RelistDelays;
 use super::instance_counts::ServiceInstanceCounts;
 use super::pending_changes::{ChangedKeySet, LocalChanges};
-use super::pool::WORKERS;
+use super::pool::REQUEST_CONCURRENCY;
 use super::progress::SyncLoopKind;
 use super::report::PendingRemovals;
 use super::sync_loop::{ComparisonScope, PollResult, SyncContext, SyncedKind};
@@ -54,43 +54,43 @@ impl SyncedKind for RemoteServices {
 
     async fn list(context: &mut SyncContext<ServiceKey>) -> Result<RemoteServices> {
         let product = context.pool.product;
-        let contact = context.watch.connection_epoch(product);
+        let session_id = context.watch.connection_epoch(product);
         let client = context.pool.primary_client()?;
-        let mut theirs = RemoteServices::default();
+        let mut remote_services = RemoteServices::default();
         for id in &context.namespaces {
             // Read the service count before listing, so that the next count reveals services added during the
             // listing.
             let count = client.service_count(id.as_public_str()).await?;
-            theirs.counts.insert(id.clone(), count);
+            remote_services.counts.insert(id.clone(), count);
             let listed = context.worker.list_remote_services(client, product, id).await?;
-            theirs.services.extend(listed);
+            remote_services.services.extend(listed);
         }
-        theirs
+        remote_services
             .services
             .values_mut()
-            .for_each(|there| there.session_id = contact);
-        Ok(theirs)
+            .for_each(|remote| remote.session_id = session_id);
+        Ok(remote_services)
     }
 
     fn watch_all(&self, watch: &RemoteChangeWatcher<ServiceKey>) {
         watch.request_watches(self.services.keys().map(|service| (service.clone(), None)));
     }
 
-    fn resolve_notified(&self, noticed: HashSet<ServiceKey>, namespaces: &[NamespaceId]) -> Vec<ServiceKey> {
-        let named = noticed.iter().flat_map(|service| {
-            let named = namespaces.iter();
-            named.map(|id| ServiceKey::new(id, service.group(), service.name()))
+    fn resolve_notified(&self, notified: HashSet<ServiceKey>, namespaces: &[NamespaceId]) -> Vec<ServiceKey> {
+        let candidates = notified.iter().flat_map(|service| {
+            let candidates = namespaces.iter();
+            candidates.map(|id| ServiceKey::new(id, service.group(), service.name()))
         });
-        named.filter(|key| self.services.contains_key(key)).collect()
+        candidates.filter(|key| self.services.contains_key(key)).collect()
     }
 
     fn differences(&mut self, newer: RemoteServices) -> Vec<ServiceKey> {
         let is_listed = |name: &ServiceKey| newer.services.contains_key(name);
         self.services
-            .retain(|name, there| is_listed(name) || !there.is_empty());
+            .retain(|name, remote| is_listed(name) || !remote.is_empty());
         let gone = self.services.keys().filter(|name| !is_listed(name));
         let changed = newer.services.iter();
-        let changed = changed.filter(|(name, there)| self.services.get(*name) != Some(*there));
+        let changed = changed.filter(|(name, remote)| self.services.get(*name) != Some(*remote));
         gone.chain(changed.map(|(name, _)| name)).cloned().collect()
     }
 
@@ -103,41 +103,41 @@ impl SyncedKind for RemoteServices {
                 continue;
             }
             let listed = client.services(id.as_public_str(), "").await?.into_iter();
-            let names = listed.map(|one| ServiceKey::new(id, &one.group, &one.name));
+            let names = listed.map(|service| ServiceKey::new(id, &service.group, &service.name));
             changed.extend(names.filter(|name| !self.services.contains_key(name)));
         }
         let now_ms = context.worker.now_ms();
-        let memory = context.worker.lock_sync_state();
-        let expects_news = |name: &&ServiceKey| {
-            memory
+        let sync_state = context.worker.lock_sync_state();
+        let awaits_confirmation = |name: &&ServiceKey| {
+            sync_state
                 .services
                 .get(*name)
-                .is_some_and(|it| it.has_recent_unconfirmed_write(now_ms))
+                .is_some_and(|service_state| service_state.has_recent_unconfirmed_write(now_ms))
         };
         // Poll only the services for which a remote confirmation is pending; change notifications cover the
         // others.
-        let expected = self.unfinished.iter().filter(expects_news);
+        let expected = self.unfinished.iter().filter(awaits_confirmation);
         changed.extend(expected.take(Self::FULL_LISTING_THRESHOLD / 2).cloned());
         Ok(PollResult {
             changed,
             due: self.unfinished.iter().cloned().collect(),
-            wants_list: false,
-            is_removing: !self.removing.is_empty() || memory.persistent_removals.waiting > 0,
+            needs_full_listing: false,
+            is_removing: !self.removing.is_empty() || sync_state.persistent_removals.waiting > 0,
         })
     }
 
     async fn read(&mut self, context: &mut SyncContext<ServiceKey>, names: &[ServiceKey]) -> Result<()> {
         let product = context.pool.product;
         let session_id = context.watch.connection_epoch(product);
-        let mut asked = Vec::new();
-        for (client, part) in context.pool.distribute_work(names, WORKERS) {
-            asked.push(context.worker.read_remote_services(client, product, part));
+        let mut requests = Vec::new();
+        for (client, batch) in context.pool.distribute_work(names, REQUEST_CONCURRENCY) {
+            requests.push(context.worker.read_remote_services(client, product, batch));
         }
-        let read = try_join_all(asked).await?.into_iter().flatten();
-        for (name, there) in names.iter().zip(read) {
-            let Some(there) = there else { continue };
+        let read = try_join_all(requests).await?.into_iter().flatten();
+        for (name, remote) in names.iter().zip(read) {
+            let Some(remote) = remote else { continue };
             self.services
-                .insert(name.clone(), RemoteService { session_id, ..there });
+                .insert(name.clone(), RemoteService { session_id, ..remote });
         }
         if !names.is_empty() {
             context
@@ -152,50 +152,50 @@ impl SyncedKind for RemoteServices {
         context: &mut SyncContext<ServiceKey>,
         scope: ComparisonScope<ServiceKey>,
     ) -> Result<()> {
-        let follower = Arc::clone(&context.worker);
-        if follower.services.registry.discovery.readiness() != Readiness::Ready {
+        let worker = Arc::clone(&context.worker);
+        if worker.dependencies.registry.discovery.readiness() != Readiness::Ready {
             let reason = "this node has not loaded all instances yet";
             return Err(SyncError::Transient(reason.to_owned()));
         }
-        let is_followed = |name: &ServiceKey| context.namespaces.contains(&name.namespace_id());
+        let is_synced = |name: &ServiceKey| context.namespaces.contains(&name.namespace_id());
         let confirmed = match scope {
             ComparisonScope::Listed(confirmed) => Some(confirmed),
             ComparisonScope::All | ComparisonScope::Changed(_) => None,
         };
-        let ours = match scope {
+        let local_services = match scope {
             ComparisonScope::Changed(changed) => {
-                let mut ours = follower.read_local_services(changed.iter().chain(&self.removing));
-                ours.retain(|name, _| is_followed(name));
-                ours
+                let mut local_services = worker.read_local_services(changed.iter().chain(&self.removing));
+                local_services.retain(|name, _| is_synced(name));
+                local_services
             }
             ComparisonScope::Listed(_) | ComparisonScope::All => {
-                let (mut ours, mut left): (BTreeMap<_, _>, BTreeMap<_, _>) = follower
+                let (mut local_services, mut excluded): (BTreeMap<_, _>, BTreeMap<_, _>) = worker
                     .list_local_services()
                     .into_iter()
-                    .partition(|(name, _)| is_followed(name));
+                    .partition(|(name, _)| is_synced(name));
                 // An operator has narrowed the set of synced namespaces.
-                left.retain(|name, _| !follower.task.includes_namespace(&name.namespace_id()));
-                follower.remove_synced_instances(&left).await?;
-                let memory = follower.lock_sync_state();
-                for name in self.services.keys().chain(memory.services.keys()) {
-                    ours.entry(name.clone()).or_default();
+                excluded.retain(|name, _| !worker.task.includes_namespace(&name.namespace_id()));
+                worker.remove_synced_instances(&excluded).await?;
+                let sync_state = worker.lock_sync_state();
+                for name in self.services.keys().chain(sync_state.services.keys()) {
+                    local_services.entry(name.clone()).or_default();
                 }
                 self.instance_counts = ServiceInstanceCounts::default();
-                ours
+                local_services
             }
         };
-        let plans = self.plan_service_sync(context, &ours, confirmed);
+        let plans = self.plan_service_sync(context, &local_services, confirmed);
         // Remote writes are read back immediately, before a remote operator can change them unnoticed.
         for (name, _) in plans.iter().filter(|(_, plan)| !plan.writes.is_empty()) {
             self.services.entry(name.clone()).or_default();
             context.watch.pending.add([name.clone()]);
         }
         let total = self.instance_counts.total();
-        let removing = follower
+        let removing = worker
             .execute_plans(&mut context.pool, plans, total, confirmed)
             .await?;
-        follower.report_instance_removals(|state| state.mirror_removals = removing);
-        let mut report = follower.lock_report();
+        worker.report_instance_removals(|state| state.mirror_removals = removing);
+        let mut report = worker.lock_report();
         report.copies_here = total.synced;
         report.registered_here = total.local;
         report.registered_there = total.remote;
@@ -210,44 +210,44 @@ impl RemoteServices {
     fn plan_service_sync(
         &mut self,
         context: &SyncContext<ServiceKey>,
-        ours: &BTreeMap<ServiceKey, LocalInstances>,
+        local_services: &BTreeMap<ServiceKey, LocalInstances>,
         confirmed: Option<u64>,
     ) -> Vec<(ServiceKey, SyncPlan)> {
-        let follower = &context.worker;
-        let rules = follower.sync_rules(context.pool.product);
-        let now_ms = follower.now_ms();
-        let nothing = RemoteService::default();
+        let worker = &context.worker;
+        let rules = worker.sync_rules(context.pool.product);
+        let now_ms = worker.now_ms();
+        let empty_service = RemoteService::default();
         let mut plans = Vec::new();
-        let mut memory = follower.lock_sync_state();
-        memory.persistent.confirmed = memory.persistent.confirmed.max(confirmed);
-        follower.has_persistent_lists.notify_one();
-        for (name, local) in ours {
-            let remote = self.services.get(name).unwrap_or(&nothing);
-            memory.persistent.add(name, remote, local);
-            let known = memory.services.entry(name.clone()).or_default();
-            let plan = known.plan_sync(ServiceSyncSnapshot {
+        let mut sync_state = worker.lock_sync_state();
+        sync_state.persistent.confirmed = sync_state.persistent.confirmed.max(confirmed);
+        worker.persistent_lists_ready.notify_one();
+        for (name, local) in local_services {
+            let remote = self.services.get(name).unwrap_or(&empty_service);
+            sync_state.persistent.add(name, remote, local);
+            let service_state = sync_state.services.entry(name.clone()).or_default();
+            let plan = service_state.plan_sync(ServiceSyncSnapshot {
                 now_ms,
                 remote,
                 local,
                 rules,
             });
-            let is_unfinished = known.has_pending_work();
-            if known.is_empty() && remote.is_empty() {
-                memory.services.remove(name);
+            let is_unfinished = service_state.has_pending_work();
+            if service_state.is_empty() && remote.is_empty() {
+                sync_state.services.remove(name);
             }
             let is_removing = !plan.stale_copies.is_empty();
-            for (set, is_in) in [
+            for (set, is_member) in [
                 (&mut self.unfinished, is_unfinished),
                 (&mut self.removing, is_removing),
             ] {
-                if is_in {
+                if is_member {
                     set.insert(name.clone())
                 } else {
                     set.remove(name)
                 };
             }
             if plan.skip_reason.is_some() || !is_unfinished {
-                memory.set_service_failure(name, plan.skip_reason.map(str::to_owned));
+                sync_state.set_service_failure(name, plan.skip_reason.map(str::to_owned));
             }
             self.instance_counts.recount_service(name, local, &plan);
             if !plan.has_no_actions() {
@@ -277,7 +277,7 @@ impl SyncWorker {
             is_read_only: self.task.is_read_only,
 
             keeps_edits: product.has_operator_overrides(),
-            copies_health: self.services.registry.health_checks() == HealthChecks::Off,
+            copies_health: self.dependencies.registry.health_checks() == HealthChecks::Off,
         }
     }
 }

@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 
 use super::error::{Result, SyncError};
 use super::gray_versions::keep_config;
-use super::pool::{RemoteClientPool, WORKERS};
+use super::pool::{REQUEST_CONCURRENCY, RemoteClientPool};
 use super::progress::SyncLoopKind;
 use super::sync_ownership::MarkerOwner;
 use super::worker::SyncWorker;
@@ -18,7 +18,7 @@ use domain::follow::{
 };
 use engine::clock;
 use migration::item::Config;
-use migration::sync::{BaseStore, Comparison, RemoteRegistry, Written, group_by_address};
+use migration::sync::{BaseStore, Comparison, RemoteRegistry, WriteOutcome, group_by_address};
 
 /// Number of concurrent instance writes. Each waits about half a second until Nacos lists it.
 const INSTANCE_WORKERS: usize = 64;
@@ -27,34 +27,34 @@ const BASES_PER_ENTRY: usize = 64;
 
 /// The writes that the sync of an item may make.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Permit {
-    /// Copy it, or delete it from the given side.
+pub(super) enum AllowedWrites {
+    /// Create or update the item on either side. A deletion is allowed only on the given side.
     Copy(Option<SyncSide>),
-    /// Create it remotely without reading it first: a list does not have it, and the registry checks that itself.
+    /// Create an unlisted item remotely without reading it first. The registry rejects the write if the item exists.
     CreateRemotely,
-    /// Create it if it is new.
+    /// Create the item on the side that does not have it, unless it was deleted there.
     CreateNew,
-    /// Delete it locally.
+    /// Delete the item in this cluster.
     DeleteLocally,
     /// Copy the attributes of a config.
     Attributes,
-    /// Compare it, and leave even its base unchanged.
+    /// Only compare the item. Neither the item nor its base is written.
     Nothing,
 }
 
-impl Permit {
-    fn allows(self, item: &Comparison, side: SyncSide) -> bool {
-        match (self, &item.decision.writes[side]) {
-            (Permit::Copy(from), Some(ItemWrite::Delete)) => from == Some(side),
-            (Permit::Copy(_), Some(_)) => true,
-            (Permit::CreateRemotely | Permit::CreateNew, Some(ItemWrite::Create)) => {
-                !item.decision.conflicts[side]
+impl AllowedWrites {
+    fn allows(self, comparison: &Comparison, side: SyncSide) -> bool {
+        match (self, &comparison.decision.writes[side]) {
+            (AllowedWrites::Copy(from), Some(ItemWrite::Delete)) => from == Some(side),
+            (AllowedWrites::Copy(_), Some(_)) => true,
+            (AllowedWrites::CreateRemotely | AllowedWrites::CreateNew, Some(ItemWrite::Create)) => {
+                !comparison.decision.conflicts[side]
             }
-            (Permit::DeleteLocally, Some(ItemWrite::Delete)) => {
-                side == SyncSide::Local && !item.stored.is_copied
+            (AllowedWrites::DeleteLocally, Some(ItemWrite::Delete)) => {
+                side == SyncSide::Local && !comparison.stored.is_copied
             }
-            (Permit::Attributes, Some(ItemWrite::Update(fields))) => {
-                matches!(item.key, SyncKey::Config(_)) && !fields.contains(&Field::CONTENT)
+            (AllowedWrites::Attributes, Some(ItemWrite::Update(fields))) => {
+                matches!(comparison.key, SyncKey::Config(_)) && !fields.contains(&Field::CONTENT)
             }
             _ => false,
         }
@@ -62,10 +62,10 @@ impl Permit {
 }
 
 /// An item to sync, with the bases that were read for it.
-pub(super) type Work = (SyncKey, (KnownBases, Permit));
+pub(super) type ItemToSync = (SyncKey, (KnownBases, AllowedWrites));
 
 /// The state of an item after an attempt to sync it.
-pub(super) struct Attempt {
+pub(super) struct SyncAttempt {
     /// The remote version.
     pub(super) remote: Option<Fingerprint>,
     /// The remaining difference.
@@ -91,46 +91,46 @@ impl SyncWorker {
             } else {
                 MergeMode::TwoWay
             },
-            can_defer: self.services.follow.has_registry_bases(),
+            can_defer: self.dependencies.follow.has_registry_bases(),
             now_ms: clock::wall_ms(),
         }
     }
 
     fn has_override(&self, key: &SyncKey) -> bool {
-        let SyncKey::Persistent(service, at) = key else {
+        let SyncKey::Persistent(service, endpoint) = key else {
             return false;
         };
-        self.services
+        self.dependencies
             .registry
             .discovery
-            .with_registry(|registry, _| registry.has_override(service, at))
+            .with_registry(|registry, _| registry.has_override(service, endpoint))
     }
 
-    /// Syncs items concurrently, and passes each result to `done`. After an outage or an unconfirmed write, no further
-    /// item is started, but those in progress are completed.
+    /// Syncs items concurrently, and passes each result to `on_result`. After an outage or an unconfirmed write, no
+    /// further item is started, but those in progress are completed.
     pub(super) async fn sync_items(
         &self,
         pool: &mut RemoteClientPool,
-        work: Vec<Work>,
-        done: &(dyn Fn(&SyncKey, Result<Attempt>) + Sync),
+        work: Vec<ItemToSync>,
+        on_result: &(dyn Fn(&SyncKey, Result<SyncAttempt>) + Sync),
     ) -> Result<()> {
         let (kind, workers) = match work.first() {
             Some((SyncKey::Persistent(..), _)) => (SyncLoopKind::Persistent, INSTANCE_WORKERS),
-            _ => (SyncLoopKind::Configs, WORKERS),
+            _ => (SyncLoopKind::Configs, REQUEST_CONCURRENCY),
         };
         let groups = group_by_address(work);
         let remote = &pool.remote_registry();
         let is_stopped = &AtomicBool::new(false);
-        let mut lanes = Vec::new();
-        for (client, part) in pool.distribute_work(&groups, workers) {
-            lanes.push(async move {
+        let mut tasks = Vec::new();
+        for (client, batch) in pool.distribute_work(&groups, workers) {
+            tasks.push(async move {
                 let mut unstored = Vec::new();
                 let mut outage = Ok(());
-                for (key, (bases, permit)) in part.iter().flatten() {
+                for (key, (bases, allowed_writes)) in batch.iter().flatten() {
                     if is_stopped.load(Ordering::Relaxed) {
                         break;
                     }
-                    match Box::pin(self.attempt(client, remote, key, bases, *permit)).await {
+                    match Box::pin(self.attempt(client, remote, key, bases, *allowed_writes)).await {
                         Err(error @ SyncError::Unreachable(_)) => {
                             is_stopped.store(true, Ordering::Relaxed);
                             outage = Err(error);
@@ -140,10 +140,10 @@ impl SyncWorker {
                                 result
                                     .as_mut()
                                     .ok()
-                                    .and_then(|it| Some((key.clone(), it.base.take()?))),
+                                    .and_then(|attempt| Some((key.clone(), attempt.base.take()?))),
                             );
                             self.record_progress(kind);
-                            done(key, result);
+                            on_result(key, result);
                         }
                     }
                     if unstored.len() == BASES_PER_ENTRY {
@@ -154,7 +154,7 @@ impl SyncWorker {
                 outage
             });
         }
-        join_all(lanes).await.into_iter().collect()
+        join_all(tasks).await.into_iter().collect()
     }
 
     /// Syncs one item.
@@ -162,15 +162,18 @@ impl SyncWorker {
         &self,
         pool: &mut RemoteClientPool,
         key: &SyncKey,
-        permit: Permit,
-    ) -> Result<Attempt> {
+        allowed_writes: AllowedWrites,
+    ) -> Result<SyncAttempt> {
         let bases = self.bases.load_one(key).await?;
         let remote = pool.remote_registry();
-        let mut done = Box::pin(self.attempt(pool.primary_client()?, &remote, key, &bases, permit)).await?;
+        let mut attempt =
+            Box::pin(self.attempt(pool.primary_client()?, &remote, key, &bases, allowed_writes)).await?;
         self.bases
-            .store(Vec::from_iter(done.base.take().map(|base| (key.clone(), base))))
+            .store(Vec::from_iter(
+                attempt.base.take().map(|base| (key.clone(), base)),
+            ))
             .await?;
-        Ok(done)
+        Ok(attempt)
     }
 
     /// Compares an item, and writes at most one side.
@@ -180,15 +183,15 @@ impl SyncWorker {
         registry: &RemoteRegistry,
         key: &SyncKey,
         bases: &KnownBases,
-        permit: Permit,
-    ) -> Result<Attempt> {
-        let remote = match permit {
-            Permit::CreateRemotely => None,
+        allowed_writes: AllowedWrites,
+    ) -> Result<SyncAttempt> {
+        let remote = match allowed_writes {
+            AllowedWrites::CreateRemotely => None,
             _ => registry.read(client, key).await.known()?,
         };
         let _writing = self.locks.item_writes.read().await;
         let items = Sides {
-            local: self.services.local_item(key),
+            local: self.dependencies.local_item(key),
             remote,
         };
         if matches!(key, SyncKey::Config(key) if self.is_excluded_for_secrets(key)) {
@@ -196,61 +199,76 @@ impl SyncWorker {
                 "the config has just started to use secrets".to_owned(),
             ));
         }
-        let mut item = Comparison::new(key.clone(), items, bases, self.merge_rules(key, bases));
-        if item.items.remote.is_none() && self.has_own_gray_version(key).await? {
-            keep_config(&mut item.decision);
+        let mut comparison = Comparison::new(key.clone(), items, bases, self.merge_rules(key, bases));
+        if comparison.items.remote.is_none() && self.has_own_gray_version(key).await? {
+            keep_config(&mut comparison.decision);
         }
-        let mut done = Attempt {
-            remote: item.items.remote.as_ref().map(|it| it.print.clone()),
-            difference: item.difference(),
-            is_undecided: item.decision.base.undecided.is_some(),
+        let mut attempt = SyncAttempt {
+            remote: comparison
+                .items
+                .remote
+                .as_ref()
+                .map(|snapshot| snapshot.fingerprint.clone()),
+            difference: comparison.difference(),
+            is_undecided: comparison.decision.base.undecided.is_some(),
             base: None,
         };
-        if item.decision.hold == Some(Hold::LocalOnly) && matches!(permit, Permit::Copy(_)) {
+        if comparison.decision.hold == Some(Hold::LocalOnly)
+            && matches!(allowed_writes, AllowedWrites::Copy(_))
+        {
             return Err(SyncError::NeedsOperator(LOCAL_ONLY_REASON.to_owned()));
         }
-        // The remote version may come from a registry that was restored a moment ago.
-        let takes_remote_version = permit.allows(&item, SyncSide::Local) && !self.task.is_read_only;
+        // Check the marker before a local write, because the remote registry may just have been restored from a backup.
+        let takes_remote_version =
+            allowed_writes.allows(&comparison, SyncSide::Local) && !self.task.is_read_only;
         if takes_remote_version && self.check_marker(client).await? != MarkerOwner::ThisCluster {
-            return Ok(done);
+            return Ok(attempt);
         }
         if self.is_halted() {
-            return Ok(done);
+            return Ok(attempt);
         }
-        if matches!(permit, Permit::Copy(_)) && self.merge_dubbo_mapping(client, &item).await? {
-            return Ok(done);
+        if matches!(allowed_writes, AllowedWrites::Copy(_))
+            && self.merge_dubbo_mapping(client, &comparison).await?
+        {
+            return Ok(attempt);
         }
         let Some(side) = [SyncSide::Local, SyncSide::Remote]
             .into_iter()
-            .find(|side| permit.allows(&item, *side))
+            .find(|side| allowed_writes.allows(&comparison, *side))
         else {
-            return Ok(Attempt {
-                base: item.changed_base().filter(|_| permit != Permit::Nothing),
-                ..done
+            return Ok(SyncAttempt {
+                base: comparison
+                    .changed_base()
+                    .filter(|_| allowed_writes != AllowedWrites::Nothing),
+                ..attempt
             });
         };
         let is_written = match side {
-            SyncSide::Local => self.copy_to_local(client, &mut item).await?,
+            SyncSide::Local => self.copy_to_local(client, &mut comparison).await?,
             SyncSide::Remote => match registry
-                .write(client, &mut &*self, &item, self.has_override(key))
+                .write(client, &mut &*self, &comparison, self.has_override(key))
                 .await?
             {
-                Written::Done(remote) => {
-                    done.remote = remote;
+                WriteOutcome::Done(remote) => {
+                    attempt.remote = remote;
                     true
                 }
-                Written::Outdated => false,
-                Written::Failed(error) => return Err(error.into()),
-                Written::Unconfirmed(error) => return Err(SyncError::Unreachable(format!("{key}: {error}"))),
+                WriteOutcome::Outdated => false,
+                WriteOutcome::Failed(error) => return Err(error.into()),
+                WriteOutcome::Unconfirmed(error) => {
+                    return Err(SyncError::Unreachable(format!("{key}: {error}")));
+                }
             },
         };
-        if is_written && item.decision.conflicts[side] {
+        if is_written && comparison.decision.conflicts[side] {
             tracing::warn!(item = %key, overwritten = ?side, "sync conflict: both registries have changed the item");
         }
-        done.difference.take_if(|_| {
-            is_written && item.decision.writes[side.other()].is_none() && item.decision.hold.is_none()
+        attempt.difference.take_if(|_| {
+            is_written
+                && comparison.decision.writes[side.other()].is_none()
+                && comparison.decision.hold.is_none()
         });
-        Ok(done)
+        Ok(attempt)
     }
 }
 
@@ -263,7 +281,7 @@ impl BaseStore for &SyncWorker {
 
     async fn save_overwritten(&mut self, config: Config) -> Result<()> {
         Ok(self
-            .services
+            .dependencies
             .save_overwritten(config, &self.task.redacted_url())
             .await?)
     }

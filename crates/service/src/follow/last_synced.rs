@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::bases::Bases;
+use super::bases::RegistryBaseStore;
 use super::{RegistryAddress, RegistrySync, SyncDependencies, SyncKey, SyncRecord};
 use domain::follow::{ANY_REVISION, ItemBase, LastSyncedEntry, RegistryId, SyncKeyRange, SyncPhase};
 use domain::state::{Feature, NAMING_BATCH_MAX, Reader, decode_item_base, encode_item_base};
@@ -26,8 +26,8 @@ impl RegistrySync {
             .state
             .sync_task()
             .filter(|task| !task.is_read_only && !self.has_registry_bases());
-        self.collect_bases(move |key, all| {
-            let entries = all.into_iter().filter_map(|(id, base)| {
+        self.collect_bases(move |key, item_bases| {
+            let entries = item_bases.into_iter().filter_map(|(id, base)| {
                 let record = base.to_level_5(id).filter(|_| key.has_level_5_base())?;
                 let registry = task
                     .as_ref()
@@ -39,7 +39,7 @@ impl RegistrySync {
                     registry,
                 })
             });
-            Vec::from_iter(entries.filter(|it| it.registry != RegistryId::CURRENT_SYNC_TASK))
+            Vec::from_iter(entries.filter(|entry| entry.registry != RegistryId::CURRENT_SYNC_TASK))
         })
         .await
     }
@@ -73,9 +73,9 @@ impl RegistrySync {
             for (key, id, record) in entries {
                 by_registry.entry(id).or_default().push((
                     key,
-                    record.map(|it| ItemBase {
+                    record.map(|record| ItemBase {
                         revision: ANY_REVISION,
-                        ..it.into()
+                        ..record.into()
                     }),
                 ));
             }
@@ -95,28 +95,32 @@ impl RegistrySync {
         })
     }
 
-    /// Declares the registries in `aliases` to be the same as `named`, and merges their bases.
+    /// Declares the registries in `aliases` to be the same as `address`, and merges their bases.
     ///
     /// # Errors
     /// Same as [`RegistrySync::store_last_synced_state`].
     pub async fn merge_last_synced_states(
         &self,
         aliases: &[RegistryId],
-        mut named: RegistryAddress,
+        mut address: RegistryAddress,
     ) -> Result<()> {
         if self.has_registry_bases() {
-            named.ids.extend(aliases);
-            return self.open_base(&named, |_| false).await.map(drop);
+            address.ids.extend(aliases);
+            return self.open_base(&address, |_| false).await.map(drop);
         }
-        let mut base = self.load_last_synced_state().await?;
-        let id = named.id();
-        base.retain(|entry| entry.registry != id && aliases.contains(&entry.registry));
-        if base.is_empty() {
+        let mut entries = self.load_last_synced_state().await?;
+        let id = address.id();
+        entries.retain(|entry| entry.registry != id && aliases.contains(&entry.registry));
+        if entries.is_empty() {
             return Ok(());
         }
-        let moved = base
-            .into_iter()
-            .map(|it| (it.key, id, Some(SyncRecord::from_last_synced_entry(it.md5s, id))));
+        let moved = entries.into_iter().map(|entry| {
+            (
+                entry.key,
+                id,
+                Some(SyncRecord::from_last_synced_entry(entry.md5s, id)),
+            )
+        });
         self.store_last_synced_state(moved.collect()).await
     }
 
@@ -126,7 +130,7 @@ impl RegistrySync {
     /// Same as [`RegistrySync::open_base`].
     pub fn describe_base(
         self: Arc<Self>,
-        named: RegistryAddress,
+        address: RegistryAddress,
         opens: bool,
         with_items: bool,
     ) -> BoxFuture<'static, Result<Option<SelectedBase>>> {
@@ -135,9 +139,9 @@ impl RegistrySync {
                 return Ok(None);
             }
             let selection = if opens {
-                self.open_base(&named, |_| false).await?
+                self.open_base(&address, |_| false).await?
             } else {
-                self.select_base(&named).await?
+                self.select_base(&address).await?
             };
             if let Some((task, report)) = self.task_and_report()?
                 && report.kept.is_marker_missing
@@ -146,18 +150,21 @@ impl RegistrySync {
                 return Err(Error::Invalid(report.halt_reason));
             }
             let revision = self.state.applied_index().0;
-            let bases = Bases::new(&self, named, None);
+            let bases = RegistryBaseStore::new(&self, address, None);
             let items = self.read_tables(move |_| {
                 let mut items = Vec::new();
-                bases.for_each(with_items.then_some(SyncKeyRange::All).as_slice(), |key, it| {
-                    items.push(
-                        [&it.own]
-                            .into_iter()
-                            .chain(&it.resembling)
-                            .map(|base| encode_item_base(&key, base))
-                            .collect(),
-                    );
-                })?;
+                bases.for_each(
+                    with_items.then_some(SyncKeyRange::All).as_slice(),
+                    |key, known| {
+                        items.push(
+                            [&known.own]
+                                .into_iter()
+                                .chain(&known.resembling)
+                                .map(|base| encode_item_base(&key, base))
+                                .collect(),
+                        );
+                    },
+                )?;
                 Ok(items)
             });
             Ok(Some(SelectedBase {
@@ -177,12 +184,12 @@ impl SyncDependencies {
     /// The updates are invalid, the base has not been opened, or the Raft write fails.
     pub fn update_base<'a>(
         &'a self,
-        named: &'a RegistryAddress,
+        address: &'a RegistryAddress,
         updates: BaseUpdates,
     ) -> BoxFuture<'a, Result<Option<u64>>> {
         Box::pin(async move {
             if let Some(config) = updates.overwritten {
-                self.save_overwritten(config, &named.address).await?;
+                self.save_overwritten(config, &address.address).await?;
             }
             if updates.items.is_empty() {
                 return Ok(None);
@@ -190,7 +197,7 @@ impl SyncDependencies {
             self.follow
                 .log
                 .require_feature(Feature::RegistryBases, "sync bases by registry")?;
-            let selection = self.follow.select_base(named).await?;
+            let selection = self.follow.select_base(address).await?;
             if !selection.is_known() || updates.items.len() > NAMING_BATCH_MAX {
                 return Err(Error::Invalid(format!(
                     "open the sync base first, and send at most {NAMING_BATCH_MAX} items"
@@ -208,15 +215,15 @@ impl SyncDependencies {
                 .read_tables(Reader::sync_task_with_report)
                 .await?
                 .map(|(task, _)| task);
-            if let Some(task) =
-                task.filter(|it| it.phase == SyncPhase::Running && it.base_id() == selection.registry.id)
+            if let Some(task) = task
+                .filter(|task| task.phase == SyncPhase::Running && task.base_id() == selection.registry.id)
             {
-                // The sync records equal items itself. It may have deleted one since the export compared it, and the base
-                // would then have revision 0 again.
+                // The sync records equal items itself. It may have deleted one since the export compared it, and the
+                // base would then have revision 0 again.
                 items.retain(|(key, base)| {
                     let is_first = base
                         .as_ref()
-                        .is_some_and(|it| it.revision == 0 && it.pending.is_none());
+                        .is_some_and(|base| base.revision == 0 && base.pending.is_none());
                     !(is_first
                         && matches!(key, SyncKey::Config(_) | SyncKey::Persistent(..))
                         && task.includes_namespace(&key.namespace_id()))

@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::bases::Bases;
+use super::bases::RegistryBaseStore;
 use super::instances::RemoteServices;
 use super::remote_configs::RemoteConfigs;
 use super::report::SyncReport;
@@ -33,19 +33,19 @@ const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Runs the sync whenever this node is the leader and there is a registry sync task. Runs until it is
 /// cancelled.
-pub fn run(parts: Arc<SyncDependencies>) -> BoxFuture<'static, ()> {
+pub fn run(dependencies: Arc<SyncDependencies>) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let mut leads_since: Option<Instant> = None;
         let mut confirmed = None;
-        let mut read = clock::now();
+        let mut metrics_read_at = clock::now();
         loop {
             sleep(CHECK_INTERVAL).await;
             let now = clock::now();
-            if !is_leader(&parts) {
+            if !is_leader(&dependencies) {
                 leads_since = None;
-                if now >= read + METRICS_READ_INTERVAL {
-                    read = now;
-                    drop(read_sync_task(&parts).await);
+                if now >= metrics_read_at + METRICS_READ_INTERVAL {
+                    metrics_read_at = now;
+                    drop(read_sync_task(&dependencies).await);
                 }
                 continue;
             }
@@ -53,15 +53,15 @@ pub fn run(parts: Arc<SyncDependencies>) -> BoxFuture<'static, ()> {
             if now < since + HANDOVER_WAIT {
                 continue;
             }
-            let Some((task, report)) = read_sync_task(&parts).await else {
+            let Some((task, report)) = read_sync_task(&dependencies).await else {
                 confirmed = None;
                 sleep(IDLE_POLL_INTERVAL).await;
                 continue;
             };
             let is_confirmed = *confirmed.get_or_insert(task.confirmed) != task.confirmed;
-            let Some(follower) = SyncWorker::open(
-                &parts,
-                Bases::of_task(&parts.follow, &task),
+            let Some(worker) = SyncWorker::open(
+                &dependencies,
+                RegistryBaseStore::of_task(&dependencies.follow, &task),
                 task,
                 report,
                 is_confirmed,
@@ -72,34 +72,34 @@ pub fn run(parts: Arc<SyncDependencies>) -> BoxFuture<'static, ()> {
             };
             // `rnacos follow resume --remove` confirms pending deletions before it resumes the registry sync, so
             // a paused sync must not consume the confirmation.
-            if follower.task.phase == SyncPhase::Running {
-                confirmed = Some(follower.task.confirmed);
+            if worker.task.phase == SyncPhase::Running {
+                confirmed = Some(worker.task.confirmed);
             }
-            tracing::info!(url = %follower.task.redacted_url(), phase = follower.task.phase.as_str(), "started sync with the remote registry");
+            tracing::info!(url = %worker.task.redacted_url(), phase = worker.task.phase.as_str(), "started sync with the remote registry");
             // Boxed, because the compiler cannot prove that such a large future is `Send`.
-            let work: BoxFuture<'static, ()> = Box::pin(Arc::clone(&follower).run_sync_loops());
+            let work: BoxFuture<'static, ()> = Box::pin(Arc::clone(&worker).run_sync_loops());
             tokio::select! {
                 biased;
-                () = wait_for_quorum_loss(&parts) => {
+                () = wait_for_quorum_loss(&dependencies) => {
                     tracing::warn!("stopped sync with the remote registry on this node; another node of the cluster will continue it");
                     leads_since = None;
                 }
-                _no_more_writes = follower.wait_for_task_change() => {}
+                _no_more_writes = worker.wait_for_task_change() => {}
                 () = work => {}
             }
         }
     })
 }
 
-fn is_leader(parts: &SyncDependencies) -> bool {
-    parts.follow.log.consensus().status().leads()
+fn is_leader(dependencies: &SyncDependencies) -> bool {
+    dependencies.follow.log.consensus().status().leads()
 }
 
 /// The registry sync task and its latest progress report; `None` if there is none or it cannot be read at the
 /// moment.
-async fn read_sync_task(parts: &Arc<SyncDependencies>) -> Option<(SyncTask, SyncReport)> {
-    let follow = Arc::clone(&parts.follow);
-    let read = parts
+async fn read_sync_task(dependencies: &Arc<SyncDependencies>) -> Option<(SyncTask, SyncReport)> {
+    let follow = Arc::clone(&dependencies.follow);
+    let read = dependencies
         .follow
         .task_failures
         .run_blocking(move || follow.task_and_report());
@@ -107,13 +107,13 @@ async fn read_sync_task(parts: &Arc<SyncDependencies>) -> Option<(SyncTask, Sync
 }
 
 /// Completes when this node is no longer the leader, or has not heard from a quorum for [`HANDOVER_WAIT`].
-async fn wait_for_quorum_loss(parts: &SyncDependencies) {
-    let mut heard = clock::now();
-    while is_leader(parts) {
-        let asked = clock::now();
-        match timeout_at(heard + HANDOVER_WAIT, parts.follow.log.catch_up()).await {
-            Ok(Ok(())) => heard = asked,
-            Ok(Err(_)) if clock::now() < heard + HANDOVER_WAIT => {}
+async fn wait_for_quorum_loss(dependencies: &SyncDependencies) {
+    let mut quorum_seen_at = clock::now();
+    while is_leader(dependencies) {
+        let requested_at = clock::now();
+        match timeout_at(quorum_seen_at + HANDOVER_WAIT, dependencies.follow.log.catch_up()).await {
+            Ok(Ok(())) => quorum_seen_at = requested_at,
+            Ok(Err(_)) if clock::now() < quorum_seen_at + HANDOVER_WAIT => {}
             _ => return,
         }
         sleep(CHECK_INTERVAL).await;
@@ -123,7 +123,7 @@ async fn wait_for_quorum_loss(parts: &SyncDependencies) {
 impl SyncWorker {
     /// Completes when the registry sync task has changed, and the writes in progress are recorded.
     async fn wait_for_task_change(&self) -> tokio::sync::RwLockWriteGuard<'_, ()> {
-        while read_sync_task(&self.services)
+        while read_sync_task(&self.dependencies)
             .await
             .is_none_or(|(task, _)| task == self.task)
             && !self.has_paused.load(Ordering::Relaxed)
@@ -136,7 +136,7 @@ impl SyncWorker {
     async fn run_sync_loops(self: Arc<Self>) {
         match self.task.phase {
             SyncPhase::Running => {
-                let _recording = self.services.follow.changes.start_recording();
+                let _recording = self.dependencies.follow.changes.start_recording();
                 // Spawned as separate tasks, because comparing long lists is CPU-intensive. They are
                 // cancelled with the parent task.
                 let mut tasks = JoinSet::new();
@@ -148,12 +148,12 @@ impl SyncWorker {
                     Arc::clone(&self),
                     self.confirmed.instances,
                 ));
-                let persistent = Arc::clone(&self);
-                tasks.spawn(async move { persistent.run_persistent_sync().await });
-                let checking = Arc::clone(&self);
-                let seldom = Arc::clone(&self);
-                tasks.spawn(async move { checking.run_consistency_checks().await });
-                tasks.spawn(async move { seldom.run_periodic_sync().await });
+                let persistent_worker = Arc::clone(&self);
+                tasks.spawn(async move { persistent_worker.run_persistent_sync().await });
+                let check_worker = Arc::clone(&self);
+                let periodic_worker = Arc::clone(&self);
+                tasks.spawn(async move { check_worker.run_consistency_checks().await });
+                tasks.spawn(async move { periodic_worker.run_periodic_sync().await });
                 tokio::select! {
                     biased;
                     Some(Err(error)) = tasks.join_next() => tracing::error!(%error, "registry sync task failed; restarting it"),

@@ -39,16 +39,16 @@ impl SyncDependencies {
                 .configs
                 .state
                 .get(key)
-                .map(|it| Item::Config(Box::new(config(&it.content, &it.attributes))))?,
+                .map(|entry| Item::Config(Box::new(config(&entry.content, &entry.attributes))))?,
             SyncKey::Gray(key, name) => {
-                let it = self.configs.state.gray_version(key, name)?;
+                let gray = self.configs.state.gray_version(key, name)?;
                 let GrayRule {
                     kind,
                     version,
                     expression,
                     priority,
                     ..
-                } = &it.rule;
+                } = &gray.rule;
                 let rule = Rule {
                     kind: kind.as_str().to_owned(),
                     version: version.to_string(),
@@ -58,23 +58,26 @@ impl SyncDependencies {
                 Item::Variant(Box::new(GrayVersionItem {
                     variant: name.to_string(),
                     rule,
-                    config: config(&it.content, &it.attributes),
+                    config: config(&gray.content, &gray.attributes),
                 }))
             }
-            SyncKey::Persistent(service, at) => {
-                let it = self
+            SyncKey::Persistent(service, endpoint) => {
+                let instance = self
                     .registry
                     .discovery
-                    .with_registry(|all, _| all.effective_persistent_instance(service, at))?;
+                    .with_registry(|registry, _| registry.effective_persistent_instance(service, endpoint))?;
                 Item::Instance(Instance {
                     name: item_name(key),
-                    cluster: at.cluster.to_string(),
-                    ip: at.ip.to_string(),
-                    port: at.port,
-                    weight: it.weight,
-                    enabled: it.enabled,
-                    healthy: self.registry.instance(service, at).is_ok_and(|it| it.healthy),
-                    metadata: it
+                    cluster: endpoint.cluster.to_string(),
+                    ip: endpoint.ip.to_string(),
+                    port: endpoint.port,
+                    weight: instance.weight,
+                    enabled: instance.enabled,
+                    healthy: self
+                        .registry
+                        .instance(service, endpoint)
+                        .is_ok_and(|view| view.healthy),
+                    metadata: instance
                         .metadata
                         .iter()
                         .map(|(name, value)| (name.to_owned(), value.to_owned()))
@@ -82,11 +85,11 @@ impl SyncDependencies {
                 })
             }
             SyncKey::Namespace(id) => {
-                let it = self.namespaces.get(id.as_public_str()).ok()?;
+                let namespace = self.namespaces.get(id.as_public_str()).ok()?;
                 Item::Namespace(Namespace {
                     id: id.to_string(),
-                    name: it.name,
-                    description: it.description,
+                    name: namespace.name,
+                    description: namespace.description,
                     is_implicit: false,
                 })
             }
@@ -96,26 +99,26 @@ impl SyncDependencies {
     }
 
     /// The fingerprint of [`SyncDependencies::local_item`], without copying any content.
-    pub(super) fn local_print(&self, key: &SyncKey) -> Option<Fingerprint> {
+    pub(super) fn local_fingerprint(&self, key: &SyncKey) -> Option<Fingerprint> {
         match key {
             SyncKey::Config(key) => self
                 .configs
                 .state
                 .get(key)
-                .map(|it| Fingerprint::of_config(it.md5, &it.attributes)),
-            _ => self.local_item(key).map(|it| it.print),
+                .map(|entry| Fingerprint::of_config(entry.md5, &entry.attributes)),
+            _ => self.local_item(key).map(|snapshot| snapshot.fingerprint),
         }
     }
 
     /// Saves remote content in the local history, by publishing it as a gray version that matches no client and
     /// removing it again.
-    pub(super) async fn save_overwritten(&self, it: Config, address: &str) -> engine::error::Result<()> {
-        let key = it.name.config_key();
+    pub(super) async fn save_overwritten(&self, config: Config, address: &str) -> engine::error::Result<()> {
+        let key = config.name.config_key();
         let caller = Caller::registry_sync();
         let configs = &self.configs;
-        let attributes = it.attributes.to_stored_attributes(key.data_id());
+        let attributes = config.attributes.to_stored_attributes(key.data_id());
         let message = format!("{CONFLICT_MESSAGE_PREFIX}{address}");
-        let new = PublishRequest {
+        let request = PublishRequest {
             message: Some(&message),
             gray: Some(NewGrayVersion {
                 name: OVERWRITTEN_GRAY_NAME,
@@ -126,14 +129,14 @@ impl SyncDependencies {
             }),
             ..PublishRequest::with_attributes(
                 RawConfigName::from_key(&key),
-                Cow::Owned(it.content),
+                Cow::Owned(config.content),
                 &attributes,
             )
         };
         configs
             .publish(
                 configs
-                    .prepare_publish(new, &caller)?
+                    .prepare_publish(request, &caller)?
                     .mark_as_imported()
                     .with_secrets(Vec::new()),
                 &caller,
@@ -155,11 +158,15 @@ fn gray_version(name: &str) -> VersionSelector {
 
 impl SyncWorker {
     /// Makes the local write that a comparison has decided on. Returns false if the item has changed since.
-    pub(super) async fn copy_to_local(&self, client: &mut Client, item: &mut Comparison) -> Result<bool> {
-        let write = &item.decision.writes.local;
+    pub(super) async fn copy_to_local(
+        &self,
+        client: &mut Client,
+        comparison: &mut Comparison,
+    ) -> Result<bool> {
+        let write = &comparison.decision.writes.local;
         let keeps_content =
             matches!(write, Some(ItemWrite::Update(fields)) if !fields.contains(&Field::CONTENT));
-        if let Some(remote) = item
+        if let Some(remote) = comparison
             .items
             .remote
             .as_mut()
@@ -167,41 +174,43 @@ impl SyncWorker {
         {
             remote.restore_ciphertext(client).await?;
         }
-        let value = item.value_for(SyncSide::Local);
-        if value.is_none() {
-            self.delete_imported_gray_versions(client, &item.key).await?;
+        let new_version = comparison.value_for(SyncSide::Local);
+        if new_version.is_none() {
+            self.delete_imported_gray_versions(client, &comparison.key)
+                .await?;
         }
-        let mut guard = item.guard(self.bases.registry().id, &value);
-        if seeded::is_enabled(if matches!(item.key, SyncKey::Config(_)) {
+        let mut guard = comparison.guard(self.bases.registry().id, &new_version);
+        if seeded::is_enabled(if matches!(comparison.key, SyncKey::Config(_)) {
             Bug::ConfigWithoutBase
         } else {
             Bug::InstanceWithoutBase
         }) {
-            guard.base = item.stored.clone();
+            guard.base = comparison.stored.clone();
         }
-        self.write_local(client, value.map(|it| it.item), guard).await
+        self.write_local(client, new_version.map(|snapshot| snapshot.item), guard)
+            .await
     }
 
     pub(super) async fn write_local(
         &self,
         client: &mut Client,
-        value: Option<Item>,
+        new_version: Option<Item>,
         guard: SyncGuard,
     ) -> Result<bool> {
         let key = guard.key.clone();
         let expected = guard.expected.clone();
-        let (caller, unstored) = self.bases.guarded(&Caller::registry_sync(), guard);
-        if unstored.is_some() && self.services.local_print(&key) != expected {
+        let (caller, unstored) = self.bases.guarded_caller(&Caller::registry_sync(), guard);
+        if unstored.is_some() && self.dependencies.local_fingerprint(&key) != expected {
             return Ok(false);
         }
-        let configs = &self.services.configs;
-        let registry = &self.services.registry;
-        let namespaces = &self.services.namespaces;
-        let md5 = expected.map(|it| it.md5);
-        let done = match (key, value) {
-            (SyncKey::Config(key), Some(Item::Config(it))) => {
+        let configs = &self.dependencies.configs;
+        let registry = &self.dependencies.registry;
+        let namespaces = &self.dependencies.namespaces;
+        let md5 = expected.map(|version| version.md5);
+        let result = match (key, new_version) {
+            (SyncKey::Config(key), Some(Item::Config(config))) => {
                 let publication = self
-                    .prepare_publish(client, &key, it.content, &it.attributes, md5)
+                    .prepare_publish(client, &key, config.content, &config.attributes, md5)
                     .await?;
                 configs.publish(publication, &caller).await.map(drop)
             }
@@ -217,66 +226,73 @@ impl SyncWorker {
                 configs.releases.execute(&caller, release).await.map(drop)
             }
             (SyncKey::Gray(key, name), None) => configs.remove(key, gray_version(&name), &caller).await,
-            (SyncKey::Persistent(service, at), Some(Item::Instance(it))) => {
-                let done = registry
-                    .register_persistent(service.clone(), at.clone(), it.settings(), it.healthy, &caller)
+            (SyncKey::Persistent(service, endpoint), Some(Item::Instance(instance))) => {
+                let result = registry
+                    .register_persistent(
+                        service.clone(),
+                        endpoint.clone(),
+                        instance.settings(),
+                        instance.healthy,
+                        &caller,
+                    )
                     .await;
                 // From feature level 6, the same log entry adjusts the overrides.
-                let shown = registry
-                    .instance(&service, &at)
+                let effective = registry
+                    .instance(&service, &endpoint)
                     .ok()
-                    .filter(|_| unstored.is_some() && done.is_ok());
-                let patches = shown.map(|shown| diff_as_patches(&shown.instance, &it.settings()));
+                    .filter(|_| unstored.is_some() && result.is_ok());
+                let patches =
+                    effective.map(|effective| diff_as_patches(&effective.instance, &instance.settings()));
                 for patch in patches.unwrap_or_default() {
                     registry
-                        .patch_instance(service.clone(), at.clone(), patch, &caller)
+                        .patch_instance(service.clone(), endpoint.clone(), patch, &caller)
                         .await?;
                 }
-                done
+                result
             }
-            (SyncKey::Persistent(service, at), _) => {
-                registry.deregister_persistent(service, at, &caller).await
+            (SyncKey::Persistent(service, endpoint), _) => {
+                registry.deregister_persistent(service, endpoint, &caller).await
             }
-            (_, Some(Item::Namespace(it))) => {
+            (_, Some(Item::Namespace(namespace))) => {
                 namespaces
-                    .create(&it.id, &it.name, &it.description, &caller)
+                    .create(&namespace.id, &namespace.name, &namespace.description, &caller)
                     .await
             }
             (key, _) => Err(Error::Internal(format!("the sync cannot write {key}"))),
         };
-        if let Err(Error::CasMismatch | Error::NamespaceTaken { .. }) = done {
+        if let Err(Error::CasMismatch | Error::NamespaceTaken { .. }) = result {
             return Ok(false);
         }
-        done?;
+        result?;
         self.bases.store(Vec::from_iter(unstored)).await?;
         Ok(true)
     }
 
-    /// Prepares the publish of a remote config, on the condition that the local content has the MD5 `before`.
+    /// Prepares the publish of a remote config, on the condition that the local content has the MD5 `expected_md5`.
     pub(super) async fn prepare_publish(
         &self,
         client: &mut Client,
         key: &ConfigKey,
         content: String,
         attributes: &Attributes,
-        before: Option<Md5>,
+        expected_md5: Option<Md5>,
     ) -> Result<ValidatedPublish> {
         let secrets = self
             .copy_pinned_secrets(client, key, &attributes.secret_versions)
             .await?;
         let attributes = attributes.to_stored_attributes(key.data_id());
         // No content has the MD5 `0`, so the config must not exist.
-        let expected = before.map_or_else(|| "0".to_owned(), |md5| md5.to_string());
+        let expected = expected_md5.map_or_else(|| "0".to_owned(), |md5| md5.to_string());
         let message = format!("{SYNCED_CONFIG_MESSAGE_PREFIX}{}", self.task.redacted_url());
-        let new = PublishRequest {
+        let request = PublishRequest {
             cas_md5: Some(&expected),
             message: Some(&message),
             ..PublishRequest::with_attributes(RawConfigName::from_key(key), Cow::Owned(content), &attributes)
         };
         Ok(self
-            .services
+            .dependencies
             .configs
-            .prepare_publish(new, &Caller::registry_sync())?
+            .prepare_publish(request, &Caller::registry_sync())?
             .mark_as_imported()
             .with_secrets(secrets))
     }

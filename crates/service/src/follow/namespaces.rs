@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::error::{Result, SyncError, isolate_item_failure};
-use super::item_sync::Permit;
+use super::item_sync::AllowedWrites;
 use super::pool::RemoteClientPool;
 use super::sync_state::FailureCategory;
 use super::worker::SyncWorker;
@@ -18,27 +18,38 @@ impl SyncWorker {
     pub(super) async fn sync_namespaces(&self, pool: &mut RemoteClientPool) -> Result<Vec<NamespaceId>> {
         // Several loops call this function. The lock prevents one loop from recreating a namespace that
         // another loop has just seen deleted.
-        let _alone = self.locks.comparing_namespaces.lock().await;
+        let _comparison_guard = self.locks.comparing_namespaces.lock().await;
         let listed = pool.primary_client()?.namespaces().await?.into_iter();
-        let mut theirs: BTreeMap<_, _> = listed.map(|one| (NamespaceId::new(&one.id), one)).collect();
+        let mut remote_namespaces: BTreeMap<_, _> = listed
+            .map(|namespace| (NamespaceId::new(&namespace.id), namespace))
+            .collect();
         let is_wanted = |id: &NamespaceId| self.task.includes_namespace(id) && !id.is_default();
-        theirs.retain(|id, _| is_wanted(id));
-        let ours = self.services.namespaces.all().into_iter();
-        let mut ours: BTreeMap<_, _> = ours.map(|one| (one.id.clone(), one)).collect();
-        ours.retain(|id, _| is_wanted(id));
-        let created: BTreeSet<NamespaceId> = theirs.keys().chain(ours.keys()).cloned().collect();
+        remote_namespaces.retain(|id, _| is_wanted(id));
+        let local_namespaces = self.dependencies.namespaces.all().into_iter();
+        let mut local_namespaces: BTreeMap<_, _> = local_namespaces
+            .map(|namespace| (namespace.id.clone(), namespace))
+            .collect();
+        local_namespaces.retain(|id, _| is_wanted(id));
+        let created: BTreeSet<NamespaceId> = remote_namespaces
+            .keys()
+            .chain(local_namespaces.keys())
+            .cloned()
+            .collect();
         let exists = |id: &NamespaceId| Sides {
-            local: ours.contains_key(id),
-            remote: theirs.contains_key(id),
+            local: local_namespaces.contains_key(id),
+            remote: remote_namespaces.contains_key(id),
         };
         let mut failures = self.create_new_namespaces(pool, &created, exists).await?;
         if self.task.is_read_only {
-            let named = self.task.namespaces.iter();
-            let missing = named.filter(|id| is_wanted(id) && !theirs.contains_key(id));
+            let configured = self.task.namespaces.iter();
+            let missing = configured.filter(|id| is_wanted(id) && !remote_namespaces.contains_key(id));
             failures
                 .extend(missing.map(|id| format!("namespace {id}: does not exist in the remote registry")));
         }
-        let listed = theirs.into_keys().chain([NamespaceId::default()]).collect();
+        let listed = remote_namespaces
+            .into_keys()
+            .chain([NamespaceId::default()])
+            .collect();
         let mut others = created;
         others.extend(
             self.local_namespaces_in_use()
@@ -47,9 +58,9 @@ impl SyncWorker {
         );
         self.add_namespaces(pool.primary_client()?, listed, others, &mut failures)
             .await?;
-        let mut memory = self.lock_sync_state();
-        memory.set_failures(FailureCategory::Namespaces, failures);
-        Ok(memory.namespaces.iter().cloned().collect())
+        let mut sync_state = self.lock_sync_state();
+        sync_state.set_failures(FailureCategory::Namespaces, failures);
+        Ok(sync_state.namespaces.iter().cloned().collect())
     }
 
     /// Adds namespaces to the sync: those `listed` by the remote registry, and any `others` whose IDs the remote
@@ -80,7 +91,9 @@ impl SyncWorker {
     /// The bases of the synced namespaces. Below feature level 6, the report also lists the shared namespaces.
     pub(super) async fn namespace_bases(&self) -> Result<BTreeMap<NamespaceId, ItemBase>> {
         let stored = self.bases.load(vec![SyncKeyRange::Namespaces]).await?.into_iter();
-        let mut bases: BTreeMap<_, _> = stored.map(|(key, it)| (key.namespace_id(), it.own)).collect();
+        let mut bases: BTreeMap<_, _> = stored
+            .map(|(key, known)| (key.namespace_id(), known.own))
+            .collect();
         for id in &self.lock_report().kept.namespaces {
             bases.entry(NamespaceId::new(id)).or_insert_with(|| {
                 SyncRecord::for_current_task(LastSyncedMd5Pair::NAMESPACE_EXISTS, None).into()
@@ -97,17 +110,18 @@ impl SyncWorker {
         created: &BTreeSet<NamespaceId>,
         exists: impl Fn(&NamespaceId) -> Sides<bool>,
     ) -> Result<Vec<String>> {
-        let (mut bases, mut shared, mut failures) =
-            (self.namespace_bases().await?, BTreeSet::new(), Vec::new());
+        let mut bases = self.namespace_bases().await?;
+        let mut shared = BTreeSet::new();
+        let mut failures = Vec::new();
         for id in created {
             bases.entry(id.clone()).or_default();
         }
-        let has_bases = self.services.follow.has_registry_bases();
+        let has_bases = self.dependencies.follow.has_registry_bases();
         for (id, base) in bases {
-            let (Sides { local, remote }, was_shared) =
-                (exists(&id), base.synced.is_some() && base.pending.is_none());
+            let Sides { local, remote } = exists(&id);
+            let was_shared = base.synced.is_some() && base.pending.is_none();
             let deleted = |reason: &str| Err(SyncError::NeedsOperator(reason.to_owned()));
-            let done = match (local, remote) {
+            let result = match (local, remote) {
                 (false, false) if base.is_tombstone() => continue,
                 (true, true) if was_shared && (base.revision > 0 || !has_bases) => Ok(()),
                 (true, false) if self.task.is_read_only => Ok(()),
@@ -118,15 +132,15 @@ impl SyncWorker {
                     deleted("the namespace was deleted locally, but kept in the remote registry")
                 }
                 _ => self
-                    .sync_item(pool, &SyncKey::Namespace(id.clone()), Permit::CreateNew)
+                    .sync_item(pool, &SyncKey::Namespace(id.clone()), AllowedWrites::CreateNew)
                     .await
                     .map(drop),
             };
-            if base.revision == 0 && (local || remote) && (was_shared || (done.is_ok() && !has_bases)) {
+            if base.revision == 0 && (local || remote) && (was_shared || (result.is_ok() && !has_bases)) {
                 shared.insert(id.as_str().to_owned());
             }
             failures.extend(
-                isolate_item_failure(done)?
+                isolate_item_failure(result)?
                     .err()
                     .map(|error| format!("namespace {id}: {error}")),
             );
@@ -138,8 +152,8 @@ impl SyncWorker {
     /// The namespaces with local configs or services, including implicit namespaces, which applications use without
     /// creating them.
     pub(super) fn local_namespaces_in_use(&self) -> Vec<NamespaceId> {
-        let mut used = self.services.configs.state.config_namespaces();
-        let discovery = &self.services.registry.discovery;
+        let mut used = self.dependencies.configs.state.config_namespaces();
+        let discovery = &self.dependencies.registry.discovery;
         discovery.with_registry(|registry, _| used.extend(registry.namespaces_with_services()));
         used
     }
@@ -150,15 +164,15 @@ impl SyncWorker {
             return Ok(());
         }
         let created = client.namespaces().await?;
-        let found = client.find_implicit_namespaces(&created).await?;
-        let mut memory = self.lock_sync_state();
-        memory
+        let implicit = client.find_implicit_namespaces(&created).await?;
+        let mut sync_state = self.lock_sync_state();
+        sync_state
             .namespaces
-            .extend(found.ids.iter().map(|id| NamespaceId::new(id)));
-        let gap = found
+            .extend(implicit.ids.iter().map(|id| NamespaceId::new(id)));
+        let failure = implicit
             .incomplete_reason
             .map(|reason| format!("namespaces that are in use but were never created: {reason}"));
-        memory.set_failures(FailureCategory::ImplicitNamespaces, Vec::from_iter(gap));
+        sync_state.set_failures(FailureCategory::ImplicitNamespaces, Vec::from_iter(failure));
         Ok(())
     }
 }

@@ -92,15 +92,15 @@ impl<K> Default for ChangedKeySet<K> {
 
 impl<K: Eq + Hash> ChangedKeySet<K> {
     pub(super) fn add(&self, names: impl IntoIterator<Item = K>) {
-        let mut all = self.names.lock();
+        let mut queued = self.names.lock();
         for name in names {
-            if all.len() < QUEUED_CHANGED_KEYS_MAX {
-                all.insert(name);
+            if queued.len() < QUEUED_CHANGED_KEYS_MAX {
+                queued.insert(name);
             } else {
                 self.is_incomplete.store(true, Ordering::Release);
             }
         }
-        drop(all);
+        drop(queued);
         self.wake.notify_one();
     }
 

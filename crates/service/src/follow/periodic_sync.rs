@@ -64,7 +64,7 @@ impl SyncWorker {
         let client = pool.primary_client()?;
         if self.task.is_read_only {
             self.copy_attributes(client).await?;
-        } else if self.services.follow.has_registry_bases() {
+        } else if self.dependencies.follow.has_registry_bases() {
             self.verify_next_configs(last_verified).await;
         }
         self.compare_all_resources(client, product).await

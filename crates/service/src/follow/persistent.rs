@@ -12,7 +12,7 @@ use super::SyncKey;
 use super::error::{Result, isolate_item_failure};
 use super::pool::RemoteClientPool;
 use super::progress::SyncLoopKind;
-use super::selection::{Backlog, Listed};
+use super::selection::{ListedItem, SyncBacklog};
 use super::worker::SyncWorker;
 use client::Product;
 use domain::follow::ItemBase;
@@ -47,7 +47,9 @@ impl PersistentLists {
             remote: remote
                 .persistent
                 .iter()
-                .map(|(at, it)| (at.clone(), Fingerprint::of_instance(&it.instance)))
+                .map(|(endpoint, registered)| {
+                    (endpoint.clone(), Fingerprint::of_instance(&registered.instance))
+                })
                 .collect(),
             remote_healthy: remote
                 .persistent
@@ -73,12 +75,12 @@ impl PersistentLists {
 #[derive(Default)]
 struct PersistentSync {
     pool: RemoteClientPool,
-    backlog: Backlog,
+    backlog: SyncBacklog,
     lists: PersistentLists,
     /// The services to compare.
     changed: BTreeSet<ServiceKey>,
     /// The session with the remote registry in which each instance was last listed.
-    listed_in: HashMap<SyncKey, u64>,
+    last_listed_session: HashMap<SyncKey, u64>,
     /// The instances that this worker has seen in this cluster.
     seen_locally: HashSet<SyncKey>,
     /// The bases that record a local registration, each with the time at which it was first read.
@@ -90,16 +92,16 @@ impl SyncWorker {
     pub(super) async fn run_persistent_sync(&self) {
         let mut sync = PersistentSync::default();
         loop {
-            let _is_retry = timeout(RETRY_INTERVAL, self.has_persistent_lists.notified()).await;
-            let new = std::mem::take(&mut self.lock_sync_state().persistent);
-            if new.confirmed.is_some() {
+            let _is_retry = timeout(RETRY_INTERVAL, self.persistent_lists_ready.notified()).await;
+            let new_lists = std::mem::take(&mut self.lock_sync_state().persistent);
+            if new_lists.confirmed.is_some() {
                 sync.lists = PersistentLists {
                     services: BTreeMap::new(),
-                    confirmed: new.confirmed.max(sync.lists.confirmed),
+                    confirmed: new_lists.confirmed.max(sync.lists.confirmed),
                 };
             }
-            sync.changed.extend(new.services.keys().cloned());
-            sync.lists.services.extend(new.services);
+            sync.changed.extend(new_lists.services.keys().cloned());
+            sync.lists.services.extend(new_lists.services);
             match Box::pin(self.sync_persistent(&mut sync)).await {
                 Ok(()) => self.lock_progress().clear_error(SyncLoopKind::Persistent),
                 Err(error) => {
@@ -123,52 +125,58 @@ impl SyncWorker {
         if !listed.is_empty() {
             sync.pool.connect(&self.task).await?;
         }
-        // A list from before the last write would show its instance as deleted, which counts towards a mass deletion.
+        // Read missing instances again. A list that predates the last write omits the written instance, which would
+        // count towards a mass deletion.
         let remote = sync.pool.remote_registry();
         let held = BTreeSet::from_iter(sync.backlog.removals());
         let remote_checks_health = matches!(sync.pool.product, Product::Nacos | Product::Nacos1)
-            && self.services.follow.has_safeguards();
-        for it in &mut listed {
-            if it.prints.remote.is_none()
-                && it.bases.own.synced.is_some()
-                && !held.contains(&it.key)
-                && !it.is_unchanged()
+            && self.dependencies.follow.has_safeguards();
+        for item in &mut listed {
+            if item.fingerprints.remote.is_none()
+                && item.bases.own.synced.is_some()
+                && !held.contains(&item.key)
+                && !item.is_unchanged()
             {
-                let read = remote.read(sync.pool.primary_client()?, &it.key).await.known();
-                // After an error, the list stands. The instance is read again before it is deleted.
-                it.prints.remote = isolate_item_failure(read.map_err(Into::into))?
+                let read = remote.read(sync.pool.primary_client()?, &item.key).await.known();
+                // If the read fails, treat the instance as missing. It is read again before it is deleted.
+                item.fingerprints.remote = isolate_item_failure(read.map_err(Into::into))?
                     .unwrap_or_default()
-                    .map(|it| it.print);
+                    .map(|snapshot| snapshot.fingerprint);
             }
-            if it.prints.local.is_some() {
-                sync.seen_locally.insert(it.key.clone());
-            } else if sync.seen_locally.contains(&it.key) {
-                it.effect = RemovalEffect::Received;
-            } else if remote_checks_health && sync.lists.is_healthy_remotely(&it.key) {
-                // It was deregistered while the sync did not run, and its application may have moved back since.
-                it.effect = RemovalEffect::Unverified;
+            if item.fingerprints.local.is_some() {
+                sync.seen_locally.insert(item.key.clone());
+            } else if sync.seen_locally.contains(&item.key) {
+                item.effect = RemovalEffect::Received;
+            } else if remote_checks_health && sync.lists.is_healthy_remotely(&item.key) {
+                // The instance was deregistered locally while the sync was not running. Its application may have moved
+                // back to the remote registry since.
+                item.effect = RemovalEffect::Unverified;
             }
-            let base = &it.bases.own;
+            let base = &item.bases.own;
             if base.is_registered
                 && sync
                     .registrations
-                    .get(&it.key)
+                    .get(&item.key)
                     .is_none_or(|(known, _)| known != base)
             {
                 sync.registrations
-                    .insert(it.key.clone(), (base.clone(), engine::clock::now()));
+                    .insert(item.key.clone(), (base.clone(), engine::clock::now()));
             }
-            let session = service_of(&it.key)
+            let session = service_of(&item.key)
                 .and_then(|service| sync.lists.services.get(&service)?.as_ref()?.session_id);
             match session {
-                Some(id) if it.prints.remote.is_some() => drop(sync.listed_in.insert(it.key.clone(), id)),
-                Some(id) if sync.listed_in.get(&it.key) == Some(&id) => it.effect = RemovalEffect::Observed,
+                Some(id) if item.fingerprints.remote.is_some() => {
+                    drop(sync.last_listed_session.insert(item.key.clone(), id))
+                }
+                Some(id) if sync.last_listed_session.get(&item.key) == Some(&id) => {
+                    item.effect = RemovalEffect::Observed
+                }
                 _ => {}
             }
         }
-        let keys = BTreeSet::from_iter(listed.iter().map(|it| &it.key));
+        let keys = BTreeSet::from_iter(listed.iter().map(|item| &item.key));
         if sync.lists.confirmed.is_some() {
-            sync.listed_in.retain(|key, _| keys.contains(key));
+            sync.last_listed_session.retain(|key, _| keys.contains(key));
             sync.seen_locally.retain(|key| keys.contains(key));
             sync.backlog.equal.retain(|key| keys.contains(key));
         }
@@ -182,19 +190,21 @@ impl SyncWorker {
             )
             .await;
         self.report_instance_removals(|state| state.persistent_removals = sync.backlog.held);
-        for (key, print) in synced? {
-            if let SyncKey::Persistent(service, at) = key
+        for (key, fingerprint) in synced? {
+            if let SyncKey::Persistent(service, endpoint) = key
                 && let Some(Some(list)) = sync.lists.services.get_mut(&service)
             {
-                list.remote.remove(&at);
-                list.remote.extend(print.map(|print| (at, print)));
+                list.remote.remove(&endpoint);
+                list.remote
+                    .extend(fingerprint.map(|fingerprint| (endpoint, fingerprint)));
             }
         }
         sync.changed.clear();
         self.settle_registrations(sync).await
     }
 
-    /// Ends the protection of registered instances that the remote registry still has, so that a later deletion is copied.
+    /// Clears `is_registered` for instances that the remote registry still has, so that a later remote deletion is
+    /// copied.
     async fn settle_registrations(&self, sync: &mut PersistentSync) -> Result<()> {
         let due = Vec::from_iter(
             sync.registrations
@@ -218,19 +228,20 @@ impl SyncWorker {
         Ok(())
     }
 
-    /// The instances that either side or a base has in the `changed` services or, after a full listing, in any service.
+    /// Lists the persistent instances that exist on either side or have a base. Covers all services after a full
+    /// listing, and otherwise only the `changed` ones.
     pub(super) async fn list_persistent(
         &self,
         lists: &PersistentLists,
         changed: &BTreeSet<ServiceKey>,
-    ) -> Result<Vec<Listed>> {
+    ) -> Result<Vec<ListedItem>> {
         let is_synced = |service: &ServiceKey| !matches!(lists.services.get(service), Some(None));
         let ranges: Vec<_> = match lists.confirmed {
             Some(_) => vec![SyncKeyRange::Instances(None)],
             None => changed
                 .iter()
-                .filter(|it| is_synced(it))
-                .map(|it| SyncKeyRange::Instances(Some(it.clone())))
+                .filter(|service| is_synced(service))
+                .map(|service| SyncKeyRange::Instances(Some(service.clone())))
                 .collect(),
         };
         let mut bases = if ranges.is_empty() {
@@ -241,23 +252,23 @@ impl SyncWorker {
         for (service, list) in lists
             .services
             .iter()
-            .filter(|(it, _)| lists.confirmed.is_some() || changed.contains(it))
+            .filter(|(service, _)| lists.confirmed.is_some() || changed.contains(service))
         {
-            for at in list.iter().flat_map(|list| list.remote.keys().chain(&list.local)) {
+            for endpoint in list.iter().flat_map(|list| list.remote.keys().chain(&list.local)) {
                 bases
-                    .entry(SyncKey::Persistent(service.clone(), at.clone()))
+                    .entry(SyncKey::Persistent(service.clone(), endpoint.clone()))
                     .or_default();
             }
         }
         let namespaces = self.lock_sync_state().namespaces.clone();
         let listed = bases.into_iter().filter_map(|(key, bases)| {
-            let SyncKey::Persistent(service, at) = &key else {
+            let SyncKey::Persistent(service, endpoint) = &key else {
                 return None;
             };
             let remote = lists
                 .services
                 .get(service)
-                .and_then(|list| list.as_ref()?.remote.get(at))
+                .and_then(|list| list.as_ref()?.remote.get(endpoint))
                 .cloned();
             (is_synced(service) && namespaces.contains(&service.namespace_id()))
                 .then(|| self.listed(key, bases, remote))

@@ -6,7 +6,7 @@ use futures_util::future::try_join_all;
 
 use super::error::{Result, isolate_item_failure};
 use super::instance_counts::InstanceCounts;
-use super::pool::{RemoteClientPool, WORKERS};
+use super::pool::{REQUEST_CONCURRENCY, RemoteClientPool};
 use super::progress::SyncLoopKind;
 use super::report::PendingRemovals;
 use super::services::{SYNC_MARKER_METADATA_KEY, mark_mirror_as_removed, to_full_instance};
@@ -37,20 +37,20 @@ impl SyncWorker {
         total: InstanceCounts,
         confirmed: Option<u64>,
     ) -> Result<PendingRemovals> {
-        let mut notes = Vec::new();
+        let mut records = Vec::new();
         for (service, plan) in &mut plans {
-            let noted = plan.records.drain(..);
-            notes.extend(noted.map(|(at, note)| (service.clone(), at, note)));
+            let planned = plan.records.drain(..);
+            records.extend(planned.map(|(endpoint, record)| (service.clone(), endpoint, record)));
         }
-        self.store_instance_sync_records(notes).await?;
-        let removing = self.drop_unconfirmed_removals(&mut plans, total, confirmed);
-        let mut copies = Vec::new();
+        self.store_instance_sync_records(records).await?;
+        let pending_removals = self.drop_unconfirmed_removals(&mut plans, total, confirmed);
+        let mut mirrors = Vec::new();
         for (service, plan) in &mut plans {
             match self.apply_local_changes(service, plan).await {
-                Ok(()) => copies.extend(
+                Ok(()) => mirrors.extend(
                     plan.copies
                         .drain(..)
-                        .map(|(at, copy)| (service.clone(), at, copy)),
+                        .map(|(endpoint, mirror)| (service.clone(), endpoint, mirror)),
                 ),
                 // If the local changes fail, leave the mirrored instances unchanged: they are needed to detect remote
                 // changes.
@@ -60,10 +60,10 @@ impl SyncWorker {
             }
         }
         // Register mirrored instances before removing others, so that no service is left without instances.
-        copies.sort_by_key(|(.., copy)| copy.is_none());
-        self.store_synced_instances(copies).await?;
+        mirrors.sort_by_key(|(.., mirror)| mirror.is_none());
+        self.store_synced_instances(mirrors).await?;
         self.apply_remote_changes(pool, plans).await?;
-        Ok(removing)
+        Ok(pending_removals)
     }
 
     /// Removes from the sync plans all instance deletions that are not confirmed yet.
@@ -73,46 +73,47 @@ impl SyncWorker {
         total: InstanceCounts,
         confirmed: Option<u64>,
     ) -> PendingRemovals {
-        let mut gone = Vec::new();
+        let mut removed = Vec::new();
         for (service, plan) in &mut *plans {
-            gone.extend(
+            removed.extend(
                 plan.stale_copies
                     .drain(..)
-                    .map(|(at, effect)| ((service.clone(), at), effect)),
+                    .map(|(endpoint, effect)| ((service.clone(), endpoint), effect)),
             );
         }
-        let (now_ms, mut memory, mut removing) =
-            (self.now_ms(), self.lock_sync_state(), PendingRemovals::default());
-        let kept = (total.synced as usize).saturating_sub(gone.len());
-        let judged = memory
-            .copy_removals
-            .decide_removals(now_ms, gone, kept, confirmed);
-        removing.add(&judged);
-        let mut copies = BTreeMap::<ServiceKey, Vec<_>>::new();
-        for (service, at) in judged.remove {
-            copies.entry(service).or_default().push((at, None));
+        let now_ms = self.now_ms();
+        let mut sync_state = self.lock_sync_state();
+        let mut pending_removals = PendingRemovals::default();
+        let kept = (total.synced as usize).saturating_sub(removed.len());
+        let decision = sync_state
+            .mirror_removal_guard
+            .decide_removals(now_ms, removed, kept, confirmed);
+        pending_removals.add(&decision);
+        let mut mirrors = BTreeMap::<ServiceKey, Vec<_>>::new();
+        for (service, endpoint) in decision.remove {
+            mirrors.entry(service).or_default().push((endpoint, None));
         }
         for (service, plan) in plans {
-            plan.copies.extend(copies.remove(service).unwrap_or_default());
+            plan.copies.extend(mirrors.remove(service).unwrap_or_default());
         }
-        removing
+        pending_removals
     }
 
     async fn apply_local_changes(&self, service: &ServiceKey, plan: &SyncPlan) -> Result<()> {
-        let registry = &self.services.registry;
+        let registry = &self.dependencies.registry;
         let caller = Caller::registry_sync();
         if !plan.health.is_empty() {
             let health = Vec::from_iter(
                 plan.health
                     .iter()
-                    .map(|(at, healthy)| (service.clone(), at.clone(), *healthy)),
+                    .map(|(endpoint, healthy)| (service.clone(), endpoint.clone(), *healthy)),
             );
             registry.store_health(&health, &caller).await?;
             self.record_progress(SyncLoopKind::Instances);
         }
-        for (at, patch) in &plan.patches {
+        for (endpoint, patch) in &plan.patches {
             registry
-                .patch_instance(service.clone(), at.clone(), patch.clone(), &caller)
+                .patch_instance(service.clone(), endpoint.clone(), patch.clone(), &caller)
                 .await?;
         }
         Ok(())
@@ -131,12 +132,12 @@ impl SyncWorker {
             drop(self.locks.heartbeats.write().await);
         }
         let product = pool.product;
-        let mut asked = Vec::new();
-        for (client, part) in pool.distribute_work(&plans, WORKERS) {
-            asked.push(self.send_remote_writes(client, product, part));
+        let mut requests = Vec::new();
+        for (client, batch) in pool.distribute_work(&plans, REQUEST_CONCURRENCY) {
+            requests.push(self.send_remote_writes(client, product, batch));
         }
-        let ended = try_join_all(asked).await?.into_iter().flatten().collect();
-        self.store_instance_sync_records(ended).await
+        let removed_records = try_join_all(requests).await?.into_iter().flatten().collect();
+        self.store_instance_sync_records(removed_records).await
     }
 
     async fn send_remote_writes(
@@ -145,26 +146,29 @@ impl SyncWorker {
         product: Product,
         plans: &[(ServiceKey, SyncPlan)],
     ) -> Result<Vec<InstanceSyncRecordChange>> {
-        let mut ended = Vec::new();
+        let mut removed_records = Vec::new();
         for (service, plan) in plans {
             let mut failure = None;
-            let mut staying = Vec::new();
+            let mut still_registered = Vec::new();
             for write in &plan.writes {
                 let result = self.send_remote_write(client, product, service, write).await;
                 if let Err(error) = isolate_item_failure(result)? {
-                    staying
+                    still_registered
                         .extend((write.operation == WriteOperation::Deregister).then_some(&write.endpoint));
                     failure = Some(format!("{}: {error}", write.endpoint));
                 }
             }
-            let gone = plan.finished_copies.iter().filter(|at| !staying.contains(at));
-            ended.extend(gone.map(|at| (service.clone(), at.clone(), None)));
+            let removed = plan
+                .finished_copies
+                .iter()
+                .filter(|endpoint| !still_registered.contains(endpoint));
+            removed_records.extend(removed.map(|endpoint| (service.clone(), endpoint.clone(), None)));
             if failure.is_some() {
                 self.lock_sync_state().set_service_failure(service, failure);
             }
             self.record_progress(SyncLoopKind::Instances);
         }
-        Ok(ended)
+        Ok(removed_records)
     }
 
     async fn send_remote_write(
@@ -178,47 +182,52 @@ impl SyncWorker {
         let namespace = id.as_public_str();
         let is_marked = write.target == WriteTarget::Copy
             && !(write.operation == WriteOperation::Edit && product.has_operator_overrides());
-        let mut one = to_full_instance(service, &write.endpoint, &write.registered);
+        let mut instance = to_full_instance(service, &write.endpoint, &write.registered);
         if is_marked {
-            self.add_sync_marker(&mut one);
+            self.add_sync_marker(&mut instance);
         }
         match write.operation {
-            WriteOperation::Register => client.register_instance(namespace, &one).await?,
-            WriteOperation::Edit => client.update_registered_instance(namespace, &one).await?,
+            WriteOperation::Register => client.register_instance(namespace, &instance).await?,
+            WriteOperation::Edit => client.update_registered_instance(namespace, &instance).await?,
             // Do not remove the sync marker on a remote rnacos, where removing the overrides would also hide the same
             // metadata keys that the application has registered.
             WriteOperation::Unmark if product == Product::Own => {}
             WriteOperation::Unmark => {
                 let names = [&HEARTBEAT_METADATA_KEYS[..], &[SYNC_MARKER_METADATA_KEY]].concat();
-                client.remove_metadata_overrides(namespace, &one, &names).await?;
+                client
+                    .remove_metadata_overrides(namespace, &instance, &names)
+                    .await?;
             }
             WriteOperation::Deregister => {
                 if product == Product::RNacos {
                     // r-nacos keeps the metadata of a deregistered instance, and applies it to the next instance at
                     // that address.
-                    mark_mirror_as_removed(&mut one);
-                    client.register_instance(namespace, &one).await?;
+                    mark_mirror_as_removed(&mut instance);
+                    client.register_instance(namespace, &instance).await?;
                 }
-                client.deregister_instance(namespace, &one).await?;
+                client.deregister_instance(namespace, &instance).await?;
             }
         }
         Ok(())
     }
 
     /// Stores the last-synced records of instances in the Raft log, then in memory.
-    async fn store_instance_sync_records(&self, notes: Vec<InstanceSyncRecordChange>) -> Result<()> {
-        let stored = notes
+    async fn store_instance_sync_records(&self, records: Vec<InstanceSyncRecordChange>) -> Result<()> {
+        let stored = records
             .iter()
             .cloned()
-            .map(|(service, at, note)| (SyncKey::Copy(service, at), note));
-        self.services.follow.store_sync_records(stored.collect()).await?;
-        let mut memory = self.lock_sync_state();
-        for (service, at, note) in notes {
-            memory
+            .map(|(service, endpoint, record)| (SyncKey::Copy(service, endpoint), record));
+        self.dependencies
+            .follow
+            .store_sync_records(stored.collect())
+            .await?;
+        let mut sync_state = self.lock_sync_state();
+        for (service, endpoint, record) in records {
+            sync_state
                 .services
                 .entry(service)
                 .or_default()
-                .set_sync_record(&at, note);
+                .set_sync_record(&endpoint, record);
         }
         Ok(())
     }
@@ -228,18 +237,23 @@ impl SyncWorker {
         &self,
         services: &BTreeMap<ServiceKey, LocalInstances>,
     ) -> Result<()> {
-        let mut copies = Vec::new();
-        for (service, sides) in services {
-            copies.extend(sides.copies.keys().map(|at| (service.clone(), at.clone(), None)));
+        let mut mirrors = Vec::new();
+        for (service, local) in services {
+            mirrors.extend(
+                local
+                    .copies
+                    .keys()
+                    .map(|endpoint| (service.clone(), endpoint.clone(), None)),
+            );
         }
-        self.store_synced_instances(copies).await
+        self.store_synced_instances(mirrors).await
     }
 
     /// Registers, updates and removes the instances that are synced from the remote registry.
-    async fn store_synced_instances(&self, copies: Vec<SyncedInstanceChange>) -> Result<()> {
-        for part in copies.chunks(NAMING_BATCH_MAX) {
-            let edit = SyncEdit::Copy(part.to_vec());
-            self.services
+    async fn store_synced_instances(&self, mirrors: Vec<SyncedInstanceChange>) -> Result<()> {
+        for batch in mirrors.chunks(NAMING_BATCH_MAX) {
+            let edit = SyncEdit::Copy(batch.to_vec());
+            self.dependencies
                 .follow
                 .apply_sync_edit(edit, &Caller::registry_sync())
                 .await?;

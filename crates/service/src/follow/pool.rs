@@ -16,7 +16,7 @@ const REQUEST_LIMITS: Limits = Limits {
 };
 
 /// Number of concurrent requests to the remote registry per sync loop.
-pub(super) const WORKERS: usize = 16;
+pub(super) const REQUEST_CONCURRENCY: usize = 16;
 
 /// Creates a client for one node of the remote registry. The client connects on its first request.
 pub(super) fn new_remote_client(task: &SyncTask, url: &str) -> Result<Client> {
@@ -59,14 +59,16 @@ impl RemoteClientPool {
                 client.reuse_token_of(earlier);
             }
             // A starting node reports no version, and would be mistaken for r-nacos.
-            let asked = match client.namespaces().await {
+            let detected = match client.namespaces().await {
                 Ok(_) => client.detect_product().await,
                 Err(error) => Err(error),
             };
             attempts -= 1;
-            match asked {
+            match detected {
                 Ok((product, info)) => {
-                    (self.product, self.info, self.clients) = (product, info, vec![client])
+                    self.product = product;
+                    self.info = info;
+                    self.clients = vec![client];
                 }
                 Err(error) => {
                     self.previous_client
@@ -89,12 +91,15 @@ impl RemoteClientPool {
                 self.previous_client = self.clients.drain(..).next();
                 self.node += 1;
             }
-            SyncError::NeedsOperator(_) => (self.clients, self.previous_client) = (Vec::new(), None),
+            SyncError::NeedsOperator(_) => {
+                self.clients = Vec::new();
+                self.previous_client = None;
+            }
             SyncError::Unreachable(_) | SyncError::Transient(_) => {}
         }
     }
 
-    /// Starts a pass over items whose bases have been read.
+    /// Returns a [`RemoteRegistry`] for one sync pass. Call this after reading the bases of the items.
     pub(super) fn remote_registry(&self) -> RemoteRegistry {
         RemoteRegistry::new(self.product, &self.info)
     }
@@ -120,7 +125,7 @@ impl RemoteClientPool {
         self.clients
             .iter_mut()
             .for_each(|client| client.reuse_token_of(&first));
-        let parts = work.chunks(work.len().div_ceil(count).max(1));
-        self.clients.iter_mut().zip(parts).collect()
+        let batches = work.chunks(work.len().div_ceil(count).max(1));
+        self.clients.iter_mut().zip(batches).collect()
     }
 }

@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::bases::Bases;
+use super::bases::RegistryBaseStore;
 use super::error::Result;
 use super::instances::RemoteServices;
 use super::persistent::PersistentLists;
 use super::remote_configs::RemoteConfigs;
-use super::selection::Listed;
+use super::selection::ListedItem;
 use super::start::SyncOptions;
 use super::sync_loop::{SyncContext, SyncedKind};
 use super::worker::{SyncDependencies, SyncWorker};
@@ -70,28 +70,28 @@ impl Preview {
 /// The comparison that precedes a sync.
 pub(super) struct InitialComparison {
     pub(super) preview: Preview,
-    /// The remote registry, with the bases that it resembles.
+    /// The address of the remote registry, and the known registries that it resembles.
     pub(super) registry: RegistryAddress,
     pub(super) remote_configs: RemoteConfigs,
-    /// All compared items, if the remote registry has gone back in time.
+    /// The keys of all compared items, if the remote registry was restored from a backup.
     pub(super) distrusted: Option<Vec<SyncKey>>,
 }
 
 /// Compares both registries, and writes nothing.
 pub(super) async fn preview(
-    parts: &Arc<SyncDependencies>,
+    dependencies: &Arc<SyncDependencies>,
     task: &mut SyncTask,
     options: SyncOptions,
 ) -> Result<InitialComparison> {
-    let mut context = SyncContext::new(open_worker(parts, task, None).await?);
-    let listed = list_namespaces(parts, task, &mut context, &mut Vec::new()).await?;
-    let is_restored = parts
+    let mut context = SyncContext::new(open_worker(dependencies, task, None).await?);
+    let listed = list_namespaces(dependencies, task, &mut context, &mut Vec::new()).await?;
+    let is_restored = dependencies
         .follow
         .check_restore(context.pool.primary_client()?, options)
         .await?;
     let names: Vec<_> = listed
         .iter()
-        .map(|it| (it.id.as_str(), it.name.as_str()))
+        .map(|namespace| (namespace.id.as_str(), namespace.name.as_str()))
         .collect();
     let unknown = task
         .namespaces
@@ -100,25 +100,28 @@ pub(super) async fn preview(
     let warnings = unknown
         .map(|unknown| format!("in the remote registry, {unknown}"))
         .collect();
-    let created_there = listed.iter().map(|it| NamespaceId::new(&it.id)).collect();
-    let theirs = RemoteConfigs::list(&mut context).await?;
+    let remote_namespaces = listed
+        .iter()
+        .map(|namespace| NamespaceId::new(&namespace.id))
+        .collect();
+    let remote_listing = RemoteConfigs::list(&mut context).await?;
     let mut preview = Preview {
         warnings,
         ..Preview::default()
     };
-    let named = select_bases(parts, task, options, &theirs).await?;
+    let address = select_bases(dependencies, task, options, &remote_listing).await?;
     if !task.is_read_only {
-        let used = if options.ignores_base {
+        let base_address = if options.ignores_base {
             RegistryAddress::default()
         } else {
-            named.clone()
+            address.clone()
         };
-        if parts.follow.has_registry_bases() {
+        if dependencies.follow.has_registry_bases() {
             preview
                 .warnings
-                .extend(parts.follow.select_base(&used).await?.notice());
+                .extend(dependencies.follow.select_base(&base_address).await?.notice());
         }
-        context.worker = open_worker(parts, task, Some(used)).await?;
+        context.worker = open_worker(dependencies, task, Some(base_address)).await?;
         context
             .worker
             .lock_sync_state()
@@ -127,18 +130,18 @@ pub(super) async fn preview(
     }
     let worker = Arc::clone(&context.worker);
     let namespaces = worker.namespace_bases().await?;
-    let configs = worker.list_configs(&theirs, None).await?;
+    let configs = worker.list_configs(&remote_listing, None).await?;
     let (instances, copies_there) = list_all_instances(&mut context.for_other_resource_kind()).await?;
-    worker.preview_namespaces(&created_there, &namespaces, &mut preview);
-    preview.has_base = namespaces.values().any(|it| it.synced.is_some());
+    worker.preview_namespaces(&remote_namespaces, &namespaces, &mut preview);
+    preview.has_base = namespaces.values().any(|base| base.synced.is_some());
     let mut keys = Vec::new();
-    for mut it in configs.into_iter().chain(instances) {
+    for mut item in configs.into_iter().chain(instances) {
         if is_restored {
-            it.bases.own = it.bases.own.distrusted();
+            item.bases.own = item.bases.own.distrusted();
         }
-        preview.has_base |= it.bases.own.synced.is_some();
-        worker.preview_item(&it, &mut preview);
-        keys.push(it.key);
+        preview.has_base |= item.bases.own.synced.is_some();
+        worker.preview_item(&item, &mut preview);
+        keys.push(item.key);
     }
     preview.there.sort_unstable();
     preview.here.sort_unstable();
@@ -147,66 +150,71 @@ pub(super) async fn preview(
             copies_there,
             ..preview
         },
-        registry: named,
-        remote_configs: theirs,
+        registry: address,
+        remote_configs: remote_listing,
         distrusted: is_restored.then_some(keys),
     })
 }
 
-/// Names the registry of a task. At feature level 5, the task also takes over the bases that the registry resembles.
+/// Returns the address that selects the bases of a task. At feature level 5, also adds the bases of similar registries
+/// to the task.
 async fn select_bases(
-    parts: &SyncDependencies,
+    dependencies: &SyncDependencies,
     task: &mut SyncTask,
     options: SyncOptions,
-    theirs: &RemoteConfigs,
+    remote_listing: &RemoteConfigs,
 ) -> Result<RegistryAddress> {
-    let mut named = RegistryAddress::new(task.urls().next().unwrap_or_default());
+    let mut address = RegistryAddress::new(task.urls().next().unwrap_or_default());
     // The marker config has shown that all these addresses lead to the same registry.
-    named.ids.extend(
-        task.urls()
-            .map(RegistryId::from_address)
-            .chain(parts.follow.state.sync_task().map(|it| it.base_id())),
+    address.ids.extend(
+        task.urls().map(RegistryId::from_address).chain(
+            dependencies
+                .follow
+                .state
+                .sync_task()
+                .map(|running| running.base_id()),
+        ),
     );
-    named.same_as = options.same_as;
-    if options.ignores_base || task.is_read_only || !parts.follow.supports_last_synced_state() {
-        return Ok(named);
+    address.same_as = options.same_as;
+    if options.ignores_base || task.is_read_only || !dependencies.follow.supports_last_synced_state() {
+        return Ok(address);
     }
-    let mut base = parts.follow.load_last_synced_state().await?;
+    let mut base = dependencies.follow.load_last_synced_state().await?;
     base.retain(|entry| task.includes_namespace(&entry.key.namespace_id()));
-    let resembles = named
+    let resembles = address
         .resembles
-        .insert(resembling_registries(&base, |key| theirs.md5(key)));
-    if !parts.follow.has_registry_bases() {
-        let ids = named.ids.iter().chain(&named.same_as).chain(&*resembles);
+        .insert(resembling_registries(&base, |key| remote_listing.md5(key)));
+    if !dependencies.follow.has_registry_bases() {
+        let ids = address.ids.iter().chain(&address.same_as).chain(&*resembles);
         task.bases
             .extend(ids.filter(|id| base.iter().any(|entry| entry.registry == **id)));
         task.bases.sort_unstable();
         task.bases.dedup();
     }
-    Ok(named)
+    Ok(address)
 }
 
 /// Lists the persistent instances of both sides. Also returns the number of ephemeral ones to mirror remotely.
 pub(super) async fn list_all_instances(
     context: &mut SyncContext<ServiceKey>,
-) -> Result<(Vec<Listed>, usize)> {
-    let theirs = RemoteServices::list(context).await?;
+) -> Result<(Vec<ListedItem>, usize)> {
+    let remote_listing = RemoteServices::list(context).await?;
     let worker = &context.worker;
-    let mut ours = worker.list_local_services();
-    ours.retain(|name, _| worker.task.includes_namespace(&name.namespace_id()));
-    for name in theirs.services.keys() {
-        ours.entry(name.clone()).or_default();
+    let mut local_services = worker.list_local_services();
+    local_services.retain(|name, _| worker.task.includes_namespace(&name.namespace_id()));
+    for name in remote_listing.services.keys() {
+        local_services.entry(name.clone()).or_default();
     }
     let rules = worker.sync_rules(context.pool.product);
     let now_ms = worker.now_ms();
-    let nothing = RemoteService::default();
+    let empty_service = RemoteService::default();
     let mut lists = PersistentLists::default();
     let mut mirrors = 0;
     lists.confirmed = Some(0);
-    for (name, local) in &ours {
-        let remote = theirs.services.get(name).unwrap_or(&nothing);
-        let mut known = worker.lock_sync_state().services.remove(name).unwrap_or_default();
-        let writes = known
+    for (name, local) in &local_services {
+        let remote = remote_listing.services.get(name).unwrap_or(&empty_service);
+        let mut service_state = worker.lock_sync_state().services.remove(name).unwrap_or_default();
+        let writes = service_state
             .plan_sync(ServiceSyncSnapshot {
                 now_ms,
                 remote,
@@ -216,77 +224,81 @@ pub(super) async fn list_all_instances(
             .writes;
         mirrors += writes
             .iter()
-            .filter(|it| it.operation == WriteOperation::Register)
+            .filter(|write| write.operation == WriteOperation::Register)
             .count();
         lists.add(name, remote, local);
     }
     Ok((worker.list_persistent(&lists, &BTreeSet::new()).await?, mirrors))
 }
 
-/// Creates a worker for a single comparison, with the base of the task or that for `named`.
+/// Creates a worker for a single comparison. It uses the bases for `address` if given, or else those of the task.
 pub(super) async fn open_worker(
-    parts: &Arc<SyncDependencies>,
+    dependencies: &Arc<SyncDependencies>,
     task: &SyncTask,
-    named: Option<RegistryAddress>,
+    address: Option<RegistryAddress>,
 ) -> Result<Arc<SyncWorker>> {
-    let bases = named.map_or_else(
-        || Bases::of_task(&parts.follow, task),
-        |it| Bases::new(&parts.follow, it, Some(task.clone())),
+    let bases = address.map_or_else(
+        || RegistryBaseStore::of_task(&dependencies.follow, task),
+        |address| RegistryBaseStore::new(&dependencies.follow, address, Some(task.clone())),
     );
-    let report = parts
+    let report = dependencies
         .follow
         .task_and_report()?
         .map_or_else(SyncReport::default, |(_, report)| report);
-    let follower = SyncWorker::open(parts, bases, task.clone(), report, false).await;
-    Ok(follower.ok_or_else(|| {
+    let worker = SyncWorker::open(dependencies, bases, task.clone(), report, false).await;
+    Ok(worker.ok_or_else(|| {
         Error::Internal("failed to read the last-synced state of the remote registry".to_owned())
     })?)
 }
 
 /// Sets the namespaces to compare, and returns those that were explicitly created in the remote registry.
 pub(super) async fn list_namespaces<K>(
-    parts: &SyncDependencies,
+    dependencies: &SyncDependencies,
     task: &SyncTask,
     context: &mut SyncContext<K>,
     failures: &mut Vec<String>,
 ) -> Result<Vec<client::Namespace>> {
     let client = context.pool.connect(task).await?;
     let created = client.namespaces().await?;
-    let follower = &context.worker;
-    follower.find_implicit_namespaces(client).await?;
-    let ours = parts.namespaces.all().into_iter().map(|one| one.id.clone());
-    let others = ours
-        .chain(follower.local_namespaces_in_use())
+    let worker = &context.worker;
+    worker.find_implicit_namespaces(client).await?;
+    let local_namespaces = dependencies
+        .namespaces
+        .all()
+        .into_iter()
+        .map(|namespace| namespace.id.clone());
+    let others = local_namespaces
+        .chain(worker.local_namespaces_in_use())
         .chain(task.namespaces.iter().cloned());
     let listed = created
         .iter()
-        .map(|one| NamespaceId::new(&one.id))
+        .map(|namespace| NamespaceId::new(&namespace.id))
         .chain([NamespaceId::default()])
         .collect();
-    follower
+    worker
         .add_namespaces(client, listed, others.collect(), failures)
         .await?;
-    context.namespaces = follower.lock_sync_state().namespaces.iter().cloned().collect();
+    context.namespaces = worker.lock_sync_state().namespaces.iter().cloned().collect();
     Ok(created)
 }
 
 impl SyncWorker {
     fn preview_namespaces(
         &self,
-        theirs: &BTreeSet<NamespaceId>,
+        remote_listing: &BTreeSet<NamespaceId>,
         bases: &BTreeMap<NamespaceId, ItemBase>,
         preview: &mut Preview,
     ) {
-        let ours: BTreeSet<_> = self
-            .services
+        let local_namespaces: BTreeSet<_> = self
+            .dependencies
             .namespaces
             .all()
             .into_iter()
-            .map(|one| one.id.clone())
+            .map(|namespace| namespace.id.clone())
             .collect();
 
-        for id in theirs.symmetric_difference(&ours) {
-            let side = if theirs.contains(id) {
+        for id in remote_listing.symmetric_difference(&local_namespaces) {
+            let side = if remote_listing.contains(id) {
                 SyncSide::Local
             } else {
                 SyncSide::Remote
@@ -302,10 +314,11 @@ impl SyncWorker {
         }
     }
 
-    fn preview_item(&self, it: &Listed, preview: &mut Preview) {
-        let decision = self.predict(it);
-        let item = it.key.to_string();
-        let is_merged = self.is_mapping_conflict(&it.key, it.prints.map(Option::as_ref), &decision);
+    fn preview_item(&self, listed: &ListedItem, preview: &mut Preview) {
+        let decision = self.predict(listed);
+        let item = listed.key.to_string();
+        let is_merged =
+            self.is_mapping_conflict(&listed.key, listed.fingerprints.map(Option::as_ref), &decision);
         if decision.base.undecided.is_some() {
             preview
                 .warnings

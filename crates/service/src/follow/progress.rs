@@ -43,34 +43,34 @@ pub(super) struct SyncProgress {
 
 impl SyncProgress {
     /// Clears the error of an idle sync loop.
-    pub(super) fn clear_error(&mut self, part: SyncLoopKind) {
-        self.errors.remove(&part);
+    pub(super) fn clear_error(&mut self, loop_kind: SyncLoopKind) {
+        self.errors.remove(&loop_kind);
     }
 }
 
 impl SyncWorker {
     /// Records that the remote registry has responded, and that a sync loop has completed its pending work.
-    pub(super) fn record_progress(&self, part: SyncLoopKind) {
+    pub(super) fn record_progress(&self, loop_kind: SyncLoopKind) {
         self.lock_report().heard_ms = clock::wall_ms();
         let mut progress = self.lock_progress();
-        if matches!(part, SyncLoopKind::Instances | SyncLoopKind::Configs) {
-            progress.last_progress.insert(part, clock::now());
+        if matches!(loop_kind, SyncLoopKind::Instances | SyncLoopKind::Configs) {
+            progress.last_progress.insert(loop_kind, clock::now());
         }
-        if progress.errors.remove(&part).is_some() && progress.errors.is_empty() {
+        if progress.errors.remove(&loop_kind).is_some() && progress.errors.is_empty() {
             tracing::info!(url = %self.task.redacted_url(), "sync with the remote registry has recovered");
         }
     }
 
     /// Records why a sync loop currently cannot continue.
-    pub(super) fn record_failure(&self, part: SyncLoopKind, error: &SyncError) {
+    pub(super) fn record_failure(&self, loop_kind: SyncLoopKind, error: &SyncError) {
         let mut progress = self.lock_progress();
-        if matches!(part, SyncLoopKind::Instances | SyncLoopKind::Configs) {
-            progress.last_progress.entry(part).or_insert_with(clock::now);
+        if matches!(loop_kind, SyncLoopKind::Instances | SyncLoopKind::Configs) {
+            progress.last_progress.entry(loop_kind).or_insert_with(clock::now);
         }
         if !progress.errors.values().any(|known| known == error) {
             tracing::warn!(url = %self.task.redacted_url(), "failed to sync with the remote registry: {error}");
         }
-        progress.errors.insert(part, error.clone());
+        progress.errors.insert(loop_kind, error.clone());
     }
 
     /// Periodically reports the registry sync progress to all nodes.
@@ -80,13 +80,17 @@ impl SyncWorker {
         loop {
             let reporting = self.locks.reporting.lock().await;
             let report = self.current_report();
-            let is_known = |(before, at): &(SyncReport, Instant)| {
-                at.elapsed() < REPORT_INTERVAL
-                    && before.lag_ms(0).is_some()
-                    && before.has_same_problems(&report)
+            let is_up_to_date = |(previous, stored_at): &(SyncReport, Instant)| {
+                stored_at.elapsed() < REPORT_INTERVAL
+                    && previous.lag_ms(0).is_some()
+                    && previous.has_same_problems(&report)
             };
-            if !stored.as_ref().is_some_and(is_known) {
-                if report.standstill_ms > 0 && stored.as_ref().is_some_and(|(it, _)| it.standstill_ms == 0) {
+            if !stored.as_ref().is_some_and(is_up_to_date) {
+                if report.standstill_ms > 0
+                    && stored
+                        .as_ref()
+                        .is_some_and(|(previous, _)| previous.standstill_ms == 0)
+                {
                     tracing::warn!(url = %self.task.redacted_url(), "sync with the remote registry has stalled");
                 }
                 if failures.record_result(self.store_report(&report).await).is_some() {
@@ -102,19 +106,22 @@ impl SyncWorker {
     pub(super) fn current_report(&self) -> SyncReport {
         let mut report = self.lock_report().clone();
         {
-            let memory = self.lock_sync_state();
-            report.copies_there = memory.instances_synced_to_remote().count() as u64;
-            report.failures = memory.failures(REPORTED_NAMES_MAX);
-            let held = memory.copy_removals.pending_removals().take(REPORTED_NAMES_MAX);
+            let sync_state = self.lock_sync_state();
+            report.copies_there = sync_state.instances_synced_to_remote().count() as u64;
+            report.failures = sync_state.failures(REPORTED_NAMES_MAX);
+            let held = sync_state
+                .mirror_removal_guard
+                .pending_removals()
+                .take(REPORTED_NAMES_MAX);
             report.held_mirrors = held
                 .map(|(service, endpoint)| SyncKey::Copy(service.clone(), endpoint.clone()).to_string())
                 .collect();
         }
         let progress = self.lock_progress();
         let needs_operator = |error: &&SyncError| matches!(error, SyncError::NeedsOperator(_));
-        let worst = progress.errors.values().find(needs_operator);
-        report.needs_operator = worst.is_some();
-        let error = worst.or(progress.errors.values().next());
+        let permanent_error = progress.errors.values().find(needs_operator);
+        report.needs_operator = permanent_error.is_some();
+        let error = permanent_error.or(progress.errors.values().next());
         report.error = error.map(ToString::to_string).unwrap_or_default();
         let longest = progress.last_progress.values().map(Instant::elapsed).max();
         let standstill = longest
@@ -127,7 +134,7 @@ impl SyncWorker {
     pub(super) async fn store_report(&self, report: &SyncReport) -> Result<()> {
         let edit = SyncEdit::Report(report.to_stored().into());
         Ok(self
-            .services
+            .dependencies
             .follow
             .apply_sync_edit(edit, &Caller::registry_sync())
             .await?)

@@ -14,20 +14,20 @@ use domain::seeded::{self, Bug};
 use domain::state::Reader;
 use engine::error::{Error, Result};
 
-/// A remote registry, as a command names it.
+/// The addresses by which an import, export or sync identifies a remote registry.
 #[derive(Clone, Debug, Default)]
 pub struct RegistryAddress {
     pub(super) address: String,
-    /// The IDs of its addresses.
+    /// The IDs of all addresses of the registry.
     pub(super) ids: Vec<RegistryId>,
     /// An address that the operator has declared to be the same registry.
     pub same_as: Option<RegistryId>,
-    /// The registries whose configs it resembles, the closest first; `None` if they were not compared.
+    /// The known registries with mostly the same configs, best match first; `None` if configs were not compared.
     pub resembles: Option<Vec<RegistryId>>,
 }
 
 impl RegistryAddress {
-    /// Names the registry at an address.
+    /// Identifies a registry by a single address.
     pub fn new(address: &str) -> RegistryAddress {
         RegistryAddress {
             address: without_credentials(address),
@@ -36,52 +36,56 @@ impl RegistryAddress {
         }
     }
 
-    /// The ID of its first address.
+    /// The ID of the first address of the registry.
     pub fn id(&self) -> RegistryId {
         self.ids.first().copied().unwrap_or_default()
     }
 }
 
-/// The base for an address.
+/// The result of looking up which stored bases apply to a registry address.
 #[derive(Clone, Debug, Default)]
-pub struct Selection {
-    /// The registry, as it is stored once its base is opened.
+pub struct BaseSelection {
+    /// The registry record that [`RegistrySync::open_base`] stores.
     pub registry: KnownRegistry,
-    /// The stored registries that have one of its addresses.
+    /// The stored registries that have one of the requested addresses.
     known: Vec<RegistryId>,
     copy_of: Option<KnownRegistry>,
 }
 
-impl Selection {
-    pub(super) fn new(all: &[KnownRegistry], named: &RegistryAddress) -> Selection {
-        let resembling = named
+impl BaseSelection {
+    pub(super) fn new(registries: &[KnownRegistry], address: &RegistryAddress) -> BaseSelection {
+        let resembling = address
             .resembles
             .iter()
             .flatten()
-            .filter_map(|id| all.iter().find(|it| it.id == *id));
+            .filter_map(|id| registries.iter().find(|stored| stored.id == *id));
         let guessed = resembling
             .clone()
             .filter(|_| seeded::is_enabled(Bug::BaseByContent))
-            .map(|it| it.id);
-        let ids = Vec::from_iter(named.ids.iter().copied().chain(named.same_as).chain(guessed));
-        let known = Vec::from_iter(all.iter().filter(|it| ids.iter().any(|id| it.has_address(*id))));
+            .map(|stored| stored.id);
+        let ids = Vec::from_iter(address.ids.iter().copied().chain(address.same_as).chain(guessed));
+        let known = Vec::from_iter(
+            registries
+                .iter()
+                .filter(|stored| ids.iter().any(|id| stored.has_address(*id))),
+        );
         let copy_of = resembling.clone().next().filter(|_| known.is_empty()).cloned();
         let mut registry = known
             .first()
-            .map(|it| (*it).clone())
+            .map(|stored| (*stored).clone())
             .unwrap_or_else(|| KnownRegistry {
-                id: named.id(),
-                is_carried_over: copy_of.as_ref().is_some_and(|it| it.is_carried_over),
+                id: address.id(),
+                is_carried_over: copy_of.as_ref().is_some_and(|stored| stored.is_carried_over),
                 ..KnownRegistry::default()
             });
-        // Messages name the running server rather than its database or dump.
-        let is_first_url = named.address.starts_with("http") && !registry.address.starts_with("http");
+        // Prefer the URL of the server to the address of its database or dump, because messages show this address.
+        let is_first_url = address.address.starts_with("http") && !registry.address.starts_with("http");
         if registry.address.is_empty() || is_first_url {
-            registry.address.clone_from(&named.address);
+            registry.address.clone_from(&address.address);
         }
         for id in known
             .iter()
-            .flat_map(|it| it.aliases.iter().chain([&it.id]))
+            .flat_map(|stored| stored.aliases.iter().chain([&stored.id]))
             .chain(&ids)
         {
             if !registry.has_address(*id) {
@@ -91,17 +95,17 @@ impl Selection {
         registry
             .aliases
             .drain(..registry.aliases.len().saturating_sub(ALIASES_MAX));
-        registry.resembles.extend(resembling.map(|it| it.id));
-        let related = all
-            .iter()
-            .filter(|it| registry.resembles.contains(&it.id) || it.resembles.contains(&registry.id));
+        registry.resembles.extend(resembling.map(|stored| stored.id));
+        let related = registries.iter().filter(|stored| {
+            registry.resembles.contains(&stored.id) || stored.resembles.contains(&registry.id)
+        });
         registry.resembles = related
-            .map(|it| it.id)
+            .map(|stored| stored.id)
             .filter(|id| !registry.has_address(*id))
             .collect();
-        Selection {
+        BaseSelection {
             registry,
-            known: known.iter().map(|it| it.id).collect(),
+            known: known.iter().map(|stored| stored.id).collect(),
             copy_of,
         }
     }
@@ -113,7 +117,7 @@ impl Selection {
 
     /// The message for an operator whose command starts with a copied base.
     pub fn notice(&self) -> Option<String> {
-        let other = Some(&*self.copy_of.as_ref()?.address).filter(|it| !it.is_empty());
+        let other = Some(&*self.copy_of.as_ref()?.address).filter(|address| !address.is_empty());
         Some(format!(
             "{} resembles {}, so it starts with a copy of that sync base; if they are the same registry, add \
              `--same-as {}`",
@@ -124,12 +128,12 @@ impl Selection {
     }
 
     /// Selects the bases of an item that apply to this registry.
-    pub(super) fn bases(&self, all: ItemBases) -> KnownBases {
-        let mut found = KnownBases::default();
-        for (id, base) in all {
+    pub(super) fn bases(&self, item_bases: ItemBases) -> KnownBases {
+        let mut selected = KnownBases::default();
+        for (id, base) in item_bases {
             match &self.copy_of {
                 Some(original) if original.id == id => {
-                    found.own = ItemBase {
+                    selected.own = ItemBase {
                         is_copied: true,
                         conflict: None,
                         undecided: None,
@@ -138,14 +142,15 @@ impl Selection {
                     }
                 }
                 None if self.registry.has_address(id) => {
-                    found.own =
-                        std::cmp::max_by_key(found.own, base, |it| (it.pending.is_some(), it.synced_at));
+                    selected.own = std::cmp::max_by_key(selected.own, base, |candidate| {
+                        (candidate.pending.is_some(), candidate.synced_at)
+                    });
                 }
-                _ if self.registry.resembles.contains(&id) => found.resembling.push(base),
+                _ if self.registry.resembles.contains(&id) => selected.resembling.push(base),
                 _ => {}
             }
         }
-        found
+        selected
     }
 }
 
@@ -154,19 +159,24 @@ impl RegistrySync {
     ///
     /// # Errors
     /// The address in `same_as` has no base, or reading from storage fails.
-    pub async fn select_base(&self, named: &RegistryAddress) -> Result<Selection> {
-        let all = self.read_tables(Reader::sync_registries).await?;
-        if named
+    pub async fn select_base(&self, address: &RegistryAddress) -> Result<BaseSelection> {
+        let registries = self.read_tables(Reader::sync_registries).await?;
+        if address
             .same_as
-            .is_some_and(|id| !all.iter().any(|it| it.has_address(id)))
+            .is_some_and(|id| !registries.iter().any(|registry| registry.has_address(id)))
         {
-            let known =
-                Vec::from_iter(all.iter().map(|it| &*it.address).filter(|it| !it.is_empty())).join(", ");
+            let known = Vec::from_iter(
+                registries
+                    .iter()
+                    .map(|registry| &*registry.address)
+                    .filter(|text| !text.is_empty()),
+            )
+            .join(", ");
             return Err(Error::Invalid(format!(
                 "the address given with --same-as has no sync base; known addresses: [{known}]"
             )));
         }
-        Ok(Selection::new(&all, named))
+        Ok(BaseSelection::new(&registries, address))
     }
 
     /// Creates, copies or merges the base for an address, as [`RegistrySync::select_base`] predicts. `is_listed` is
@@ -176,10 +186,10 @@ impl RegistrySync {
     /// Same as [`RegistrySync::select_base`], or the Raft write fails.
     pub async fn open_base(
         &self,
-        named: &RegistryAddress,
+        address: &RegistryAddress,
         is_listed: impl Fn(&SyncKey) -> bool,
-    ) -> Result<Selection> {
-        let selection = self.select_base(named).await?;
+    ) -> Result<BaseSelection> {
+        let selection = self.select_base(address).await?;
         let id = selection.registry.id;
         if !selection.is_known() {
             self.evict_unused_bases(&selection).await?;
@@ -188,8 +198,8 @@ impl RegistrySync {
         if selection.copy_of.is_some() || selection.known.len() > 1 {
             let selected = Arc::new(selection.clone());
             let mut updates = self
-                .collect_bases(move |key, all| {
-                    let own = selected.bases(all).own;
+                .collect_bases(move |key, item_bases| {
+                    let own = selected.bases(item_bases).own;
                     (own.revision > 0).then_some((
                         key,
                         Some(ItemBase {
@@ -201,7 +211,7 @@ impl RegistrySync {
                 .await?;
             for (key, base) in &mut updates {
                 base.iter_mut()
-                    .for_each(|it| it.is_copied &= it.synced.is_some() && !is_listed(key));
+                    .for_each(|base| base.is_copied &= base.synced.is_some() && !is_listed(key));
             }
             self.put_bases(id, updates).await?;
         }
@@ -216,19 +226,19 @@ impl RegistrySync {
         Ok(selection)
     }
 
-    /// Frees a slot by removing the least recently used base. The oldest one stays, because it is usually that of the
-    /// registry being replaced.
-    async fn evict_unused_bases(&self, new: &Selection) -> Result<()> {
-        let mut all = self.read_tables(Reader::sync_registries).await?;
-        let excess = (all.len() + 1).saturating_sub(REGISTRIES_MAX);
+    /// Removes the bases of the least recently used registries to stay within [`REGISTRIES_MAX`]. The first registry is
+    /// kept, because it is usually the source of the migration.
+    async fn evict_unused_bases(&self, selection: &BaseSelection) -> Result<()> {
+        let mut registries = self.read_tables(Reader::sync_registries).await?;
+        let excess = (registries.len() + 1).saturating_sub(REGISTRIES_MAX);
         let in_use = [
-            self.state.sync_task().map(|it| it.base_id()),
-            new.copy_of.as_ref().map(|it| it.id),
-            all.first().map(|it| it.id),
+            self.state.sync_task().map(|task| task.base_id()),
+            selection.copy_of.as_ref().map(|registry| registry.id),
+            registries.first().map(|registry| registry.id),
         ];
-        all.retain(|it| !in_use.iter().flatten().any(|id| it.has_address(*id)));
-        all.sort_by_key(|it| it.used_at);
-        for unused in all.into_iter().take(excess) {
+        registries.retain(|registry| !in_use.iter().flatten().any(|id| registry.has_address(*id)));
+        registries.sort_by_key(|registry| registry.used_at);
+        for unused in registries.into_iter().take(excess) {
             tracing::warn!(
                 address = unused.address,
                 "removing the least recently used sync base: the limit is {REGISTRIES_MAX} registries"
@@ -246,7 +256,12 @@ impl RegistrySync {
         is_selected: impl Fn(&SyncKey) -> bool,
     ) -> Result<()> {
         let mut keys = self
-            .collect_bases(move |key, all| all.iter().any(|(of, _)| *of == id).then_some((key, None)))
+            .collect_bases(move |key, item_bases| {
+                item_bases
+                    .iter()
+                    .any(|(registry, _)| *registry == id)
+                    .then_some((key, None))
+            })
             .await?;
         keys.retain(|(key, _)| is_selected(key));
         self.put_bases(id, keys).await.map(drop)
@@ -258,9 +273,11 @@ impl RegistrySync {
         select: impl Fn(SyncKey, ItemBases) -> I + Send + 'static,
     ) -> Result<Vec<I::Item>> {
         self.read_tables(move |state| {
-            let mut found = Vec::new();
-            state.for_each_sync_base(&[SyncKeyRange::All], |key, all| found.extend(select(key, all)))?;
-            Ok(found)
+            let mut selected = Vec::new();
+            state.for_each_sync_base(&[SyncKeyRange::All], |key, item_bases| {
+                selected.extend(select(key, item_bases))
+            })?;
+            Ok(selected)
         })
         .await
     }

@@ -20,7 +20,7 @@ struct NamespaceConfigs {
     /// Number of configs that are included in the remote registry's config count but missing from its listing (`md5s`).
     unlisted_count: i64,
     /// Difference between the remote config count and the number of known configs, as of the last poll.
-    unexplained: i64,
+    last_count_difference: i64,
 }
 
 /// Result of comparing the remote config count of a namespace with the known configs.
@@ -64,8 +64,8 @@ impl RemoteConfigs {
 
     /// All synced configs.
     pub(super) fn configs(&self) -> impl Iterator<Item = (&ConfigKey, Md5)> {
-        let all = self.lists.values().flat_map(|list| &list.md5s);
-        all.filter_map(|(key, md5)| Some((key, (*md5)?)))
+        let md5s = self.lists.values().flat_map(|list| &list.md5s);
+        md5s.filter_map(|(key, md5)| Some((key, (*md5)?)))
     }
 
     /// Adds a remote config, or replaces its MD5.
@@ -101,11 +101,11 @@ impl RemoteConfigs {
         let Some(list) = self.lists.get_mut(namespace.as_str()) else {
             return CountComparison::Same;
         };
-        let more = count.cast_signed() - list.md5s.len() as i64 - list.unlisted_count;
-        let before = std::mem::replace(&mut list.unexplained, more);
-        match usize::try_from(more) {
+        let count_difference = count.cast_signed() - list.md5s.len() as i64 - list.unlisted_count;
+        let previous_difference = std::mem::replace(&mut list.last_count_difference, count_difference);
+        match usize::try_from(count_difference) {
             Ok(0) => CountComparison::Same,
-            _ if before == more => CountComparison::StillDifferent,
+            _ if previous_difference == count_difference => CountComparison::StillDifferent,
             Ok(new) if list.unlisted_count == 0 => CountComparison::New(new),
             _ => CountComparison::Different,
         }
@@ -114,22 +114,22 @@ impl RemoteConfigs {
     /// Adopts the config counts of a newer full listing. Returns the configs that differ between the listing
     /// and the known state.
     pub(super) fn diff_with_listing(&mut self, newer: &RemoteConfigs) -> Vec<ConfigKey> {
-        let mut found = Vec::new();
+        let mut differing = Vec::new();
         for (id, list) in &mut self.lists {
             let Some(newer) = newer.lists.get(id) else {
                 continue;
             };
             list.unlisted_count = newer.unlisted_count;
-            list.unexplained = 0;
+            list.last_count_difference = 0;
             let changed = newer
                 .md5s
                 .iter()
                 .filter(|(key, md5)| list.md5s.get(*key) != Some(*md5));
-            found.extend(changed.map(|(key, _)| key.clone()));
-            let gone = list.md5s.keys().filter(|key| !newer.md5s.contains_key(*key));
-            found.extend(gone.cloned());
+            differing.extend(changed.map(|(key, _)| key.clone()));
+            let removed = list.md5s.keys().filter(|key| !newer.md5s.contains_key(*key));
+            differing.extend(removed.cloned());
         }
-        found
+        differing
     }
 }
 

@@ -109,9 +109,9 @@ pub struct PendingRemovals {
 }
 
 impl PendingRemovals {
-    pub(super) fn add<K>(&mut self, judged: &RemovalDecision<K>) {
-        self.waiting += judged.waiting as u64;
-        self.unconfirmed += judged.needs_confirmation.len() as u64;
+    pub(super) fn add<K>(&mut self, decision: &RemovalDecision<K>) {
+        self.waiting += decision.waiting as u64;
+        self.unconfirmed += decision.needs_confirmation.len() as u64;
     }
 
     fn sum(self) -> u64 {

@@ -16,7 +16,7 @@ const NOT_SYNCED_REASON: &str = "it uses secrets, which a live migration does no
 impl SyncWorker {
     /// Whether the stable version of a local config uses secrets.
     pub(super) fn uses_secrets(&self, key: &ConfigKey) -> bool {
-        let entry = self.services.configs.state.get(key);
+        let entry = self.dependencies.configs.state.get(key);
         entry.is_some_and(|entry| !entry.attributes.secret_versions.is_empty())
     }
 
@@ -54,7 +54,7 @@ impl SyncWorker {
         namespace: &NamespaceId,
     ) -> Result<Vec<String>> {
         if !self.task.is_read_only {
-            let versions = self.services.configs.state.versions_with_secrets();
+            let versions = self.dependencies.configs.state.versions_with_secrets();
             let stable = versions.iter().filter(|version| version.gray_name().is_empty());
             let keys = stable
                 .map(|version| version.key())
@@ -69,13 +69,18 @@ impl SyncWorker {
         {
             return Ok(vec![format!("secrets in {namespace}: {error}")]);
         }
-        let unreadable = self.services.configs.releases.resolver.unresolvable_versions();
+        let unreadable = self
+            .dependencies
+            .configs
+            .releases
+            .resolver
+            .unresolvable_versions();
         let unreadable = unreadable
             .iter()
-            .filter(|it| it.key().namespace() == namespace.as_str());
+            .filter(|version| version.key().namespace() == namespace.as_str());
         let reason = "this cluster cannot decrypt its secrets; copy the key file of the primary site";
         Ok(unreadable
-            .map(|it| format!("config {}: {reason}", config_path(it.key())))
+            .map(|version| format!("config {}: {reason}", config_path(version.key())))
             .collect())
     }
 
@@ -83,7 +88,7 @@ impl SyncWorker {
         for listed in client.list_secrets(namespace.as_public_str()).await?.secrets {
             let id = SecretId::new(namespace, &listed.name);
             if !self
-                .services
+                .dependencies
                 .configs
                 .secrets()
                 .get(&id)
@@ -106,7 +111,7 @@ impl SyncWorker {
             reverted: 0,
             ..secret
         };
-        let store = self.services.configs.secrets();
+        let store = self.dependencies.configs.secrets();
         if !store.get(id).is_ok_and(|local| *local == secret) {
             store.copy(id, secret).await?;
         }
@@ -115,12 +120,12 @@ impl SyncWorker {
 }
 
 fn has_same_versions(local: &Secret, remote: &ListedSecret) -> bool {
-    let ours = local
+    let local_versions = local
         .versions
         .iter()
         .map(|version| (version.number, version.created_ms));
     local.released == remote.version
-        && ours.eq(remote
+        && local_versions.eq(remote
             .versions
             .iter()
             .map(|version| (version.version, version.created_ms)))

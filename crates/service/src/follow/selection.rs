@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 
 use super::error::Result;
 use super::gray_versions::keep_config;
-use super::item_sync::{Attempt, Permit, Work};
+use super::item_sync::{AllowedWrites, ItemToSync, SyncAttempt};
 use super::pool::RemoteClientPool;
 use super::report::PendingRemovals;
 use super::worker::SyncWorker;
@@ -20,19 +20,20 @@ use domain::follow::{
 };
 
 /// An item as the lists of both sides show it.
-pub(super) struct Listed {
+pub(super) struct ListedItem {
     pub(super) key: SyncKey,
     pub(super) bases: KnownBases,
-    pub(super) prints: Sides<Option<Fingerprint>>,
-    /// How to judge its absence from one side.
+    pub(super) fingerprints: Sides<Option<Fingerprint>>,
+    /// Determines whether a deletion of the item is copied immediately, delayed or held.
     pub(super) effect: RemovalEffect,
-    /// Set only for a config that the remote list does not have.
+    /// Whether the config has a gray version that was created or changed locally. Only set if the remote list does not
+    /// contain the config.
     pub(super) has_own_gray_version: bool,
 }
 
-/// The progress of one kind of item.
+/// The sync progress of either configs or persistent instances.
 #[derive(Debug, Default)]
-pub(super) struct Backlog {
+pub(super) struct SyncBacklog {
     /// The items that are equal on both sides.
     pub(super) equal: HashSet<SyncKey>,
     /// The items to compare again, even if no list changes.
@@ -44,8 +45,9 @@ pub(super) struct Backlog {
     pub(super) held: PendingRemovals,
 }
 
-impl Backlog {
-    /// The held deletions. They are judged together, so every comparison must include them.
+impl SyncBacklog {
+    /// The delayed and held deletions. Every comparison must include them, because the mass-deletion thresholds apply
+    /// to their total.
     pub(super) fn removals(&self) -> impl Iterator<Item = &SyncKey> {
         self.removals
             .local
@@ -54,15 +56,17 @@ impl Backlog {
     }
 }
 
-impl Listed {
+impl ListedItem {
     /// Whether the base already describes both versions.
     pub(super) fn is_unchanged(&self) -> bool {
         let base = &self.bases.own;
         let matches = |versions: Sides<Option<&Fingerprint>>| {
             [SyncSide::Local, SyncSide::Remote].into_iter().all(|side| {
-                match (&self.prints[side], versions[side]) {
-                    (Some(now), Some(known)) => now.md5 == known.md5 && now.differences(known).is_empty(),
-                    (now, known) => now.is_none() && known.is_none(),
+                match (&self.fingerprints[side], versions[side]) {
+                    (Some(current), Some(known)) => {
+                        current.md5 == known.md5 && current.differences(known).is_empty()
+                    }
+                    (current, known) => current.is_none() && known.is_none(),
                 }
             })
         };
@@ -75,16 +79,16 @@ impl Listed {
             {
                 false
             }
-            (None, synced) => matches(synced.as_ref().map(|it| it.map(Some)).unwrap_or_default()),
+            (None, synced) => matches(synced.as_ref().map(|synced| synced.map(Some)).unwrap_or_default()),
         }
     }
 }
 
 impl SyncWorker {
-    pub(super) fn listed(&self, key: SyncKey, bases: KnownBases, remote: Option<Fingerprint>) -> Listed {
-        Listed {
-            prints: Sides {
-                local: self.services.local_print(&key),
+    pub(super) fn listed(&self, key: SyncKey, bases: KnownBases, remote: Option<Fingerprint>) -> ListedItem {
+        ListedItem {
+            fingerprints: Sides {
+                local: self.dependencies.local_fingerprint(&key),
                 remote,
             },
             key,
@@ -95,13 +99,13 @@ impl SyncWorker {
     }
 
     /// The writes that would be needed if the lists were current.
-    pub(super) fn predict(&self, it: &Listed) -> Decision {
+    pub(super) fn predict(&self, item: &ListedItem) -> Decision {
         let mut decision = decide(
-            it.prints.map(Option::as_ref),
-            &it.bases,
-            self.merge_rules(&it.key, &it.bases),
+            item.fingerprints.map(Option::as_ref),
+            &item.bases,
+            self.merge_rules(&item.key, &item.bases),
         );
-        if it.has_own_gray_version {
+        if item.has_own_gray_version {
             keep_config(&mut decision);
         }
         decision
@@ -112,8 +116,8 @@ impl SyncWorker {
     pub(super) async fn sync_listed(
         &self,
         pool: &mut RemoteClientPool,
-        backlog: &mut Backlog,
-        listed: Vec<Listed>,
+        backlog: &mut SyncBacklog,
+        listed: Vec<ListedItem>,
         confirmed: Option<u64>,
     ) -> Result<Vec<(SyncKey, Option<Fingerprint>)>> {
         if self.is_halted() {
@@ -122,10 +126,11 @@ impl SyncWorker {
         let changed = self.select_changed(backlog, listed);
         let md5s: BTreeMap<_, _> = changed
             .iter()
-            .map(|it| {
+            .map(|item| {
                 (
-                    it.key.clone(),
-                    it.prints.map(|print| print.as_ref().map(|it| it.md5)),
+                    item.key.clone(),
+                    item.fingerprints
+                        .map(|fingerprint| fingerprint.as_ref().map(|version| version.md5)),
                 )
             })
             .collect();
@@ -135,21 +140,21 @@ impl SyncWorker {
         backlog.unfinished.extend(work.iter().map(|(key, _)| key.clone()));
         work.retain(|(key, _)| !self.lock_sync_state().is_in_retry_backoff(key, md5s[key]));
         let results = Mutex::new((backlog, Vec::new()));
-        let record = |key: &SyncKey, result: Result<Attempt>| {
+        let record = |key: &SyncKey, result: Result<SyncAttempt>| {
             let (backlog, remote) = &mut *results.lock();
             match result {
                 Err(error) => self
                     .lock_sync_state()
                     .record_item_failure(key.clone(), md5s[key], &error),
-                Ok(done) => {
+                Ok(attempt) => {
                     self.lock_sync_state().record_item_synced(key);
-                    if done.difference.is_none() {
+                    if attempt.difference.is_none() {
                         backlog.unfinished.remove(key);
-                        backlog.equal.extend(done.remote.as_ref().map(|_| key.clone()));
-                    } else if !done.is_undecided {
+                        backlog.equal.extend(attempt.remote.as_ref().map(|_| key.clone()));
+                    } else if !attempt.is_undecided {
                         backlog.unverified.insert(key.clone());
                     }
-                    remote.push((key.clone(), done.remote));
+                    remote.push((key.clone(), attempt.remote));
                 }
             }
             if let SyncKey::Config(_) = key {
@@ -161,34 +166,37 @@ impl SyncWorker {
     }
 
     /// Stops tracking the unfinished items that no longer exist or are no longer synced.
-    pub(super) fn forget_unlisted(&self, backlog: &mut Backlog, is_listed: impl Fn(&SyncKey) -> bool) {
+    pub(super) fn forget_unlisted(&self, backlog: &mut SyncBacklog, is_listed: impl Fn(&SyncKey) -> bool) {
         backlog.unverified.retain(&is_listed);
         for key in backlog.unfinished.extract_if(.., |key| !is_listed(key)) {
             self.lock_sync_state().record_item_synced(&key);
         }
     }
 
-    fn select_changed(&self, backlog: &mut Backlog, mut listed: Vec<Listed>) -> Vec<Listed> {
-        let has_fields = self.services.follow.has_registry_bases();
-        listed.retain(|it| {
-            let base = &it.bases.own;
+    fn select_changed(&self, backlog: &mut SyncBacklog, mut listed: Vec<ListedItem>) -> Vec<ListedItem> {
+        let has_fields = self.dependencies.follow.has_registry_bases();
+        listed.retain(|item| {
+            let base = &item.bases.own;
             let is_from_level_5 = has_fields
                 && base.undecided.is_none()
-                && base.synced.as_ref().is_some_and(|it| it.local.fields.is_empty());
-            let is_failing = self.lock_sync_state().has_item_failure(&it.key);
-            let is_changed = is_failing || !it.is_unchanged();
+                && base
+                    .synced
+                    .as_ref()
+                    .is_some_and(|synced| synced.local.fields.is_empty());
+            let is_failing = self.lock_sync_state().has_item_failure(&item.key);
+            let is_changed = is_failing || !item.is_unchanged();
             // An undecided item is polled, so that a user's choice takes effect promptly.
             if base.undecided.is_some() {
-                backlog.unfinished.insert(it.key.clone())
+                backlog.unfinished.insert(item.key.clone())
             } else {
-                backlog.unfinished.remove(&it.key)
+                backlog.unfinished.remove(&item.key)
             };
-            if !is_changed && base.undecided.is_none() && it.prints.local.is_some() {
-                backlog.equal.insert(it.key.clone())
+            if !is_changed && base.undecided.is_none() && item.fingerprints.local.is_some() {
+                backlog.equal.insert(item.key.clone())
             } else {
-                backlog.equal.remove(&it.key)
+                backlog.equal.remove(&item.key)
             };
-            backlog.unverified.remove(&it.key) || is_changed || is_from_level_5
+            backlog.unverified.remove(&item.key) || is_changed || is_from_level_5
         });
         listed
     }
@@ -196,49 +204,49 @@ impl SyncWorker {
     /// Returns the work for the changed items, without the deletions that must wait.
     async fn hold_deletions(
         &self,
-        backlog: &mut Backlog,
-        changed: Vec<Listed>,
+        backlog: &mut SyncBacklog,
+        changed: Vec<ListedItem>,
         confirmed: Option<u64>,
         product: Product,
-    ) -> Result<Vec<Work>> {
+    ) -> Result<Vec<ItemToSync>> {
         let mut work = Vec::new();
         let mut missing = Sides::<Vec<_>>::default();
         let mut held = BTreeMap::new();
         let mut settled_bases = BTreeMap::new();
-        let kept = backlog.equal.len()
+        let remaining_count = backlog.equal.len()
             + changed
                 .iter()
-                .filter(|it| it.prints.local.is_some() && it.prints.remote.is_some())
+                .filter(|item| item.fingerprints.local.is_some() && item.fingerprints.remote.is_some())
                 .count();
-        for it in changed {
+        for item in changed {
             let Decision {
                 writes,
                 base: settled,
                 ..
-            } = self.predict(&it);
-            let base = &it.bases.own;
-            let deleted = [SyncSide::Local, SyncSide::Remote]
+            } = self.predict(&item);
+            let base = &item.bases.own;
+            let deletion_side = [SyncSide::Local, SyncSide::Remote]
                 .into_iter()
                 .find(|side| writes[*side] == Some(ItemWrite::Delete));
-            let is_new_config = matches!(it.key, SyncKey::Config(_))
+            let is_new_config = matches!(item.key, SyncKey::Config(_))
                 && base.is_tombstone()
                 && writes.remote == Some(ItemWrite::Create);
-            match deleted {
+            match deletion_side {
                 Some(side) if !base.is_chosen => {
                     let effect =
                         if base.held_deletion == Some(side) || (base.is_copied && side == SyncSide::Local) {
                             RemovalEffect::Unverified
                         } else {
-                            it.effect
+                            item.effect
                         };
-                    missing[side].push((it.key.clone(), effect));
-                    settled_bases.insert(it.key.clone(), settled);
-                    held.insert(it.key, it.bases);
+                    missing[side].push((item.key.clone(), effect));
+                    settled_bases.insert(item.key.clone(), settled);
+                    held.insert(item.key, item.bases);
                 }
                 None if is_new_config && product == Product::Own => {
-                    work.push((it.key, (it.bases, Permit::CreateRemotely)))
+                    work.push((item.key, (item.bases, AllowedWrites::CreateRemotely)))
                 }
-                _ => work.push((it.key, (it.bases, Permit::Copy(deleted)))),
+                _ => work.push((item.key, (item.bases, AllowedWrites::Copy(deletion_side)))),
             }
         }
         backlog.held = PendingRemovals::default();
@@ -248,16 +256,17 @@ impl SyncWorker {
             (SyncSide::Remote, missing.remote),
         ] {
             backlog.removals[side].forget_returned(|key| backlog.equal.contains(key));
-            let judged = backlog.removals[side].decide_removals(self.now_ms(), missing, kept, confirmed);
-            backlog.held.add(&judged);
-            let allowed = judged.remove.iter().filter_map(|key| held.remove_entry(key));
-            work.extend(allowed.map(|(key, bases)| (key, (bases, Permit::Copy(Some(side))))));
-            for (key, bases) in judged
+            let decision =
+                backlog.removals[side].decide_removals(self.now_ms(), missing, remaining_count, confirmed);
+            backlog.held.add(&decision);
+            let allowed = decision.remove.iter().filter_map(|key| held.remove_entry(key));
+            work.extend(allowed.map(|(key, bases)| (key, (bases, AllowedWrites::Copy(Some(side))))));
+            for (key, bases) in decision
                 .needs_confirmation
                 .iter()
                 .filter_map(|key| held.remove_entry(key))
             {
-                // With a pending write, the stored base is not the version that the operator would decide about.
+                // Use the base from the comparison, because the stored base does not reflect a pending write yet.
                 let base = settled_bases.remove(&key).unwrap_or_default();
                 if bases.own.held_deletion != Some(side) {
                     newly_held.push((
@@ -270,7 +279,7 @@ impl SyncWorker {
                 }
             }
         }
-        if self.services.follow.has_safeguards() {
+        if self.dependencies.follow.has_safeguards() {
             self.bases.store(newly_held).await?;
         }
         Ok(work)

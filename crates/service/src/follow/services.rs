@@ -29,16 +29,16 @@ impl SyncWorker {
         for (group, name) in &listed.names {
             instances.insert(ServiceKey::new(id, group, name), Vec::new());
         }
-        for one in listed.instances {
-            let service = ServiceKey::new(id, &one.group, &one.service);
-            instances.entry(service).or_default().push(one);
+        for instance in listed.instances {
+            let service = ServiceKey::new(id, &instance.group, &instance.service);
+            instances.entry(service).or_default().push(instance);
         }
-        let mut found = BTreeMap::new();
+        let mut services = BTreeMap::new();
         for (service, listed) in instances {
-            let there = self.partition_by_kind(client, &service, listed).await?;
-            found.insert(service, there);
+            let remote = self.partition_by_kind(client, &service, listed).await?;
+            services.insert(service, remote);
         }
-        Ok(found)
+        Ok(services)
     }
 
     /// Reads services from the remote registry, in the given order. Nacos rejects queries for some names; these yield
@@ -49,11 +49,11 @@ impl SyncWorker {
         product: Product,
         services: &[ServiceKey],
     ) -> Result<Vec<Option<RemoteService>>> {
-        let mut read = Vec::with_capacity(services.len());
+        let mut remote_services = Vec::with_capacity(services.len());
         for service in services {
             let id = service.namespace_id();
             let key = (id.as_public_str(), service.group(), service.name());
-            read.push(match client.all_service_instances(key, product).await {
+            remote_services.push(match client.all_service_instances(key, product).await {
                 Err(ClientError::Refused(reason)) => {
                     self.lock_sync_state()
                         .set_service_failure(service, Some(reason.into()));
@@ -62,7 +62,7 @@ impl SyncWorker {
                 listed => Some(self.partition_by_kind(client, service, listed?).await?),
             });
         }
-        Ok(read)
+        Ok(remote_services)
     }
 
     /// Partitions the instances of a service into ephemeral and persistent ones.
@@ -72,59 +72,64 @@ impl SyncWorker {
         service: &ServiceKey,
         listed: Vec<FullInstance>,
     ) -> Result<RemoteService> {
-        let mut there = RemoteService::default();
+        let mut remote = RemoteService::default();
         let Some(first) = listed.first().filter(|_| service.is_storable()) else {
             // Forget whether an empty service was ephemeral or persistent: its next instance may be of either
             // kind.
-            self.lock_sync_state().kinds.remove(service);
-            return Ok(there);
+            self.lock_sync_state().is_ephemeral_by_service.remove(service);
+            return Ok(remote);
         };
-        let known = first
-            .ephemeral
-            .or_else(|| self.lock_sync_state().kinds.get(service).copied());
+        let known = first.ephemeral.or_else(|| {
+            self.lock_sync_state()
+                .is_ephemeral_by_service
+                .get(service)
+                .copied()
+        });
         let is_ephemeral = match known {
             Some(is_ephemeral) => is_ephemeral,
             None => {
                 let id = service.namespace_id();
                 let Some(is_ephemeral) = client.fetch_ephemeral_flag(id.as_public_str(), first).await? else {
                     // The service has been deleted in the meantime.
-                    return Ok(there);
+                    return Ok(remote);
                 };
-                self.lock_sync_state().kinds.insert(service.clone(), is_ephemeral);
+                self.lock_sync_state()
+                    .is_ephemeral_by_service
+                    .insert(service.clone(), is_ephemeral);
                 is_ephemeral
             }
         };
-        for one in listed {
-            let endpoint = instance_endpoint(&one);
+        for instance in listed {
+            let endpoint = instance_endpoint(&instance);
             if endpoint.ip.is_empty() || endpoint.ip.contains('\0') {
                 continue;
             }
-            let is_ephemeral = one.ephemeral.unwrap_or(is_ephemeral);
-            let (registered, origin) = self.parse_remote_instance(one);
+            let is_ephemeral = instance.ephemeral.unwrap_or(is_ephemeral);
+            let (registered, origin) = self.parse_remote_instance(instance);
             if is_ephemeral {
-                there.ephemeral.push(RemoteInstance {
+                remote.ephemeral.push(RemoteInstance {
                     endpoint,
                     registered,
                     origin,
                 })
             } else {
-                there.persistent.insert(endpoint, registered);
+                remote.persistent.insert(endpoint, registered);
             }
         }
         // Sort the instances, because servers list them in a different order each time.
-        there
+        remote
             .ephemeral
-            .sort_by(|one, other| one.endpoint.cmp(&other.endpoint));
-        Ok(there)
+            .sort_by(|instance, other| instance.endpoint.cmp(&other.endpoint));
+        Ok(remote)
     }
 
     /// Returns a remote instance without the sync marker in its metadata, and its origin.
     pub(super) fn parse_remote_instance(&self, instance: FullInstance) -> (Registered, InstanceOrigin) {
         let mut metadata = instance.metadata;
-        let created = match metadata.remove(SYNC_MARKER_METADATA_KEY) {
+        let origin = match metadata.remove(SYNC_MARKER_METADATA_KEY) {
             _ if instance.is_copy => InstanceOrigin::ByOtherCluster,
             None => InstanceOrigin::ByApplication,
-            Some(ended) if ended.is_empty() => InstanceOrigin::ByApplication,
+            Some(marker) if marker.is_empty() => InstanceOrigin::ByApplication,
             Some(cluster) if cluster == self.cluster_id() => InstanceOrigin::ByThisCluster,
             Some(_) => InstanceOrigin::ByOtherCluster,
         };
@@ -142,7 +147,7 @@ impl SyncWorker {
             instance: Arc::new(content),
             healthy: instance.healthy,
         };
-        (registered, created)
+        (registered, origin)
     }
 
     /// The local state of these services, including the owners of their instances.
@@ -150,29 +155,29 @@ impl SyncWorker {
         &self,
         names: impl IntoIterator<Item = &'a ServiceKey>,
     ) -> BTreeMap<ServiceKey, LocalInstances> {
-        let mut found = BTreeMap::new();
+        let mut services = BTreeMap::new();
         let names: Vec<&ServiceKey> = names.into_iter().collect();
-        for part in names.chunks(READ_BATCH_SIZE) {
-            self.services.registry.discovery.with_registry(|registry, _| {
-                for name in part {
-                    found.insert((*name).clone(), registry.local_instances(name));
+        for batch in names.chunks(READ_BATCH_SIZE) {
+            self.dependencies.registry.discovery.with_registry(|registry, _| {
+                for name in batch {
+                    services.insert((*name).clone(), registry.local_instances(name));
                 }
             });
         }
-        found
+        services
     }
 
     /// All local services, including the owners of their instances.
     pub(super) fn list_local_services(&self) -> BTreeMap<ServiceKey, LocalInstances> {
-        let mut found = BTreeMap::new();
+        let mut services = BTreeMap::new();
         let mut after: Option<ServiceKey> = None;
-        let discovery = &self.services.registry.discovery;
+        let discovery = &self.dependencies.registry.discovery;
         loop {
             let count = discovery.with_registry(|registry, _| {
                 let names = registry.services(after.as_ref()).take(READ_BATCH_SIZE);
                 let names: Vec<ServiceKey> = names.map(|(name, _)| name.clone()).collect();
                 for name in &names {
-                    found.insert(name.clone(), registry.local_instances(name));
+                    services.insert(name.clone(), registry.local_instances(name));
                 }
                 after = names.last().cloned().or(after.take());
                 names.len()
@@ -181,12 +186,13 @@ impl SyncWorker {
                 break;
             }
         }
-        found
+        services
     }
 
     /// Adds the metadata that marks an instance as synced by this cluster.
-    pub(super) fn add_sync_marker(&self, copy: &mut FullInstance) {
-        copy.metadata
+    pub(super) fn add_sync_marker(&self, mirror: &mut FullInstance) {
+        mirror
+            .metadata
             .insert(SYNC_MARKER_METADATA_KEY.to_owned(), self.cluster_id().to_owned());
     }
 }
@@ -196,12 +202,13 @@ pub(super) fn has_sync_marker(instance: &FullInstance, cluster: &str) -> bool {
     instance
         .metadata
         .get(SYNC_MARKER_METADATA_KEY)
-        .is_some_and(|created| created == cluster)
+        .is_some_and(|marker| marker == cluster)
 }
 
 /// Replaces the sync marker in the metadata with one that shows that the mirrored instance was removed.
-pub(super) fn mark_mirror_as_removed(copy: &mut FullInstance) {
-    copy.metadata
+pub(super) fn mark_mirror_as_removed(mirror: &mut FullInstance) {
+    mirror
+        .metadata
         .insert(SYNC_MARKER_METADATA_KEY.to_owned(), String::new());
 }
 

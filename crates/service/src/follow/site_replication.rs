@@ -74,15 +74,16 @@ async fn query_source_cluster(client: &mut Client) -> client::Result<SiteInfo> {
 
 /// Checks that the local cluster (`id`) can replicate the task's namespaces. Returns the ID of the primary cluster.
 ///
-/// # Errors The remote cluster does not respond, has an incompatible version, or is not the primary of every namespace.
+/// # Errors
+/// The remote cluster does not respond, has an incompatible version, or is not the primary of every namespace.
 pub(super) async fn check_source_cluster(client: &mut Client, task: &SyncTask, id: &str) -> Result<String> {
-    let wrong = |reason: String| Err(SyncError::NeedsOperator(reason));
+    let reject = |reason: String| Err(SyncError::NeedsOperator(reason));
     if task.namespaces.is_empty() {
-        return wrong("specify the namespaces to replicate to this cluster as read-only copies".to_owned());
+        return reject("specify the namespaces to replicate to this cluster as read-only copies".to_owned());
     }
-    let from = task.address();
+    let source_address = task.address();
     let site = query_source_cluster(client).await.map_err(|error| {
-        let reason = format!("cannot replicate from {from} as a remote site: {error}");
+        let reason = format!("cannot replicate from {source_address} as a remote site: {error}");
         match error {
             ClientError::Unreachable(_) => SyncError::Unreachable(reason),
             ClientError::NotAllowed(_) => SyncError::NeedsOperator(reason),
@@ -90,7 +91,7 @@ pub(super) async fn check_source_cluster(client: &mut Client, task: &SyncTask, i
         }
     })?;
     if site.cluster_id == id {
-        return wrong(format!("{from} is an address of this cluster"));
+        return reject(format!("{source_address} is an address of this cluster"));
     }
     let copied = site.copies.iter();
     let mut copied = copied.filter(|copied| task.includes_namespace(&NamespaceId::new(&copied.namespace_id)));
@@ -99,8 +100,8 @@ pub(super) async fn check_source_cluster(client: &mut Client, task: &SyncTask, i
         Some(CopiedNamespace {
             namespace_id,
             from: owner,
-        }) => wrong(format!(
-            "namespace {namespace_id} of {from} is a read-only copy: sync from {owner} instead"
+        }) => reject(format!(
+            "namespace {namespace_id} of {source_address} is a read-only copy: sync from {owner} instead"
         )),
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::preview::InitialComparison;
 use super::preview::{Preview, preview};
 use super::sync_ownership::MarkerOwner;
-use super::{Bases, SyncPhase};
+use super::{RegistryBaseStore, SyncPhase};
 use super::{
     RegistrySync, SyncDependencies, SyncEdit, SyncReport, SyncTask, is_same_cluster, pool, site_replication,
     sync_ownership,
@@ -60,7 +60,7 @@ impl SyncDependencies {
             if !task.is_read_only {
                 let InitialComparison {
                     preview: planned,
-                    registry: named,
+                    registry: address,
                     remote_configs: configs,
                     distrusted,
                 } = Box::pin(preview(&self, &mut task, options)).await?;
@@ -74,23 +74,25 @@ impl SyncDependencies {
                 );
                 // A running sync continues as soon as the marker is written, so its bases are changed first.
                 if let Some(listed) = distrusted {
-                    Bases::of_task(&self.follow, &task).distrust(listed).await?;
+                    RegistryBaseStore::of_task(&self.follow, &task)
+                        .distrust(listed)
+                        .await?;
                 }
                 let is_ignored = |key: &SyncKey, task: &SyncTask| {
                     options.ignores_base && task.includes_namespace(&key.namespace_id())
                 };
                 if options.ignores_base && self.follow.state.sync_task().is_some() {
-                    let id = self.follow.select_base(&named).await?.registry.id;
+                    let id = self.follow.select_base(&address).await?.registry.id;
                     self.follow.remove_bases(id, |key| is_ignored(key, &task)).await?;
                 }
                 self.follow.validate_task(&mut task, options, false).await?;
                 if self.follow.has_registry_bases() {
                     let is_listed =
                         |key: &SyncKey| matches!(key, SyncKey::Config(key) if configs.md5(key).is_some());
-                    let id = self.follow.open_base(&named, is_listed).await?.registry.id;
+                    let id = self.follow.open_base(&address, is_listed).await?.registry.id;
                     if self.follow.state.sync_task().is_none() {
                         self.follow.remove_bases(id, |key| is_ignored(key, &task)).await?;
-                        // Earlier commands have reported their conflicts.
+                        // Clear old conflicts, which earlier imports, exports and syncs have already reported.
                         self.follow.dismiss_conflicts_of(&task).await?;
                         task.bases = Vec::from_iter(planned.has_base.then_some(id));
                     }
@@ -127,7 +129,8 @@ impl RegistrySync {
                 "takeovers of a restored registry without --ignore-base",
             )?;
         }
-        // A backup from during the sync contains the marker. Only the operator's takeover reveals that restore.
+        // A backup taken during the sync contains the marker, so its restore cannot be detected. The operator declares
+        // such a restore with `--take-over`.
         let is_declared_restored = owner == MarkerOwner::ThisCluster
             && options.take_over
             && !options.ignores_base
@@ -147,38 +150,40 @@ impl RegistrySync {
         }
         // Nothing may be written to the remote registry if this cluster rejects the sync task.
         self.log.catch_up().await?;
-        let before = self.task_and_report()?;
-        if let Some((before, _)) = &before {
+        let running_task = self.task_and_report()?;
+        if let Some((running_task, _)) = &running_task {
             // The state machine compares full URLs, and version 0.3 may have stored the remote registry's URL
             // with credentials.
-            if before.redacted_url() == *task.url {
-                task.url.clone_from(&before.url);
+            if running_task.redacted_url() == *task.url {
+                task.url.clone_from(&running_task.url);
             }
-            let replaced = before.check_replacement(task, self.state.has_feature(Feature::SyncOptions));
+            let replaced = running_task.check_replacement(task, self.state.has_feature(Feature::SyncOptions));
             replaced.map_err(|rejection| Error::Invalid(rejection.to_string()))?;
             if is_dry_run {
-                task.bases.clone_from(&before.bases);
+                task.bases.clone_from(&running_task.bases);
             }
         }
-        let moved = before.filter(|(before, _)| before.url != task.url);
-        let mut known = moved.map(|(_, report)| self.stored_remote_identity(task, &report));
-        let mut is_moved = known.is_some();
+        let moved = running_task.filter(|(running_task, _)| running_task.url != task.url);
+        let mut expected_identity = moved.map(|(_, report)| self.stored_remote_identity(task, &report));
+        let mut is_moved = expected_identity.is_some();
         for url in task.urls() {
             let mut client = pool::new_remote_client(task, url)?;
-            let found = self.query_remote_identity(&mut client, task).await?;
-            match known.as_deref() {
-                Some(known) if known == found || known.is_empty() => {}
+            let identity = self.query_remote_identity(&mut client, task).await?;
+            match expected_identity.as_deref() {
+                Some(expected_identity) if expected_identity == identity || expected_identity.is_empty() => {}
                 Some(_) if is_moved => return Err(Error::Invalid(SyncEditRejection::Busy.to_string())),
                 Some(_) => {
                     let reason =
                         format!("{url} belongs to a different registry than the first address in the list");
                     return Err(Error::Invalid(reason));
                 }
-                None if task.is_read_only => known = Some(found),
-                None if is_dry_run => known = Some(self.check_takeover_allowed(found, options.take_over)?),
+                None if task.is_read_only => expected_identity = Some(identity),
+                None if is_dry_run => {
+                    expected_identity = Some(self.check_takeover_allowed(identity, options.take_over)?)
+                }
                 None => {
-                    known = Some(
-                        self.take_over_sync_ownership(&mut client, found, options.take_over)
+                    expected_identity = Some(
+                        self.take_over_sync_ownership(&mut client, identity, options.take_over)
                             .await?,
                     )
                 }
@@ -200,12 +205,12 @@ impl RegistrySync {
 
     /// The identity of the remote registry, as reported by one of its nodes.
     async fn query_remote_identity(&self, client: &mut Client, task: &SyncTask) -> Result<String> {
-        let own = self.node.cluster_id();
+        let cluster_id = self.node.cluster_id();
         if task.is_read_only {
-            let checked = site_replication::check_source_cluster(client, task, own).await;
+            let checked = site_replication::check_source_cluster(client, task, cluster_id).await;
             return checked.map_err(|error| Error::Invalid(error.to_string()));
         }
-        if is_same_cluster(client, own).await {
+        if is_same_cluster(client, cluster_id).await {
             return Err(Error::Invalid(format!(
                 "{} is an address of this cluster",
                 task.address()
@@ -216,29 +221,30 @@ impl RegistrySync {
             .unwrap_or_default())
     }
 
-    /// Checks that this cluster may replace `other`, another cluster's claim on the remote registry, and
+    /// Checks that this cluster may replace `current_owner`, another cluster's claim on the remote registry, and
     /// returns that claim.
-    fn check_takeover_allowed(&self, other: String, take_over: bool) -> Result<String> {
-        if other.is_empty() || other == self.node.cluster_id() || take_over {
-            return Ok(other);
+    fn check_takeover_allowed(&self, current_owner: String, take_over: bool) -> Result<String> {
+        if current_owner.is_empty() || current_owner == self.node.cluster_id() || take_over {
+            return Ok(current_owner);
         }
         Err(Error::Invalid(format!(
-            "rnacos cluster {other} is already syncing with that registry; use --take-over to sync from this cluster \
+            "rnacos cluster {current_owner} is already syncing with that registry; use --take-over to sync from this cluster \
              instead"
         )))
     }
 
-    /// Replaces the claim `other` in the remote marker config with that of this cluster, and returns the new claim.
+    /// Replaces the claim `current_owner` in the remote marker config with that of this cluster, and returns the new
+    /// claim.
     async fn take_over_sync_ownership(
         &self,
         client: &mut Client,
-        other: String,
+        current_owner: String,
         take_over: bool,
     ) -> Result<String> {
-        let own = self.node.cluster_id();
-        if self.check_takeover_allowed(other, take_over)? != own {
-            sync_ownership::acquire_sync_ownership(client, own).await?;
+        let cluster_id = self.node.cluster_id();
+        if self.check_takeover_allowed(current_owner, take_over)? != cluster_id {
+            sync_ownership::acquire_sync_ownership(client, cluster_id).await?;
         }
-        Ok(own.to_owned())
+        Ok(cluster_id.to_owned())
     }
 }

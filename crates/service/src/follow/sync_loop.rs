@@ -47,7 +47,7 @@ pub(super) struct PollResult<K> {
     /// Configs or services with a sync action due. They are compared without being read again.
     pub(super) due: Vec<K>,
     /// Whether a full listing is needed to find out what has changed.
-    pub(super) wants_list: bool,
+    pub(super) needs_full_listing: bool,
     /// Whether deletions are waiting to be confirmed by another full listing.
     pub(super) is_removing: bool,
 }
@@ -101,7 +101,7 @@ pub(super) trait SyncedKind: Sized + Send {
     /// Subscribes to remote change notifications for all resources of this kind.
     fn watch_all(&self, watch: &RemoteChangeWatcher<Self::Key>);
     /// Resolves change notifications to the configs or services that they refer to.
-    fn resolve_notified(&self, noticed: HashSet<Self::Key>, namespaces: &[NamespaceId]) -> Vec<Self::Key>;
+    fn resolve_notified(&self, notified: HashSet<Self::Key>, namespaces: &[NamespaceId]) -> Vec<Self::Key>;
     /// The resources whose known remote state differs from a newer full listing. They are read again, because
     /// the listing may be older than an individual read.
     fn differences(&mut self, newer: Self) -> Vec<Self::Key>;
@@ -126,8 +126,8 @@ pub(super) trait SyncedKind: Sized + Send {
 
 /// Syncs both registries until the future is dropped. `confirmed` is the number of removals that an operator
 /// has confirmed.
-pub(super) async fn run_sync_loop<S: SyncedKind>(follower: Arc<SyncWorker>, mut confirmed: u64) {
-    let mut context = SyncContext::new(follower);
+pub(super) async fn run_sync_loop<S: SyncedKind>(worker: Arc<SyncWorker>, mut confirmed: u64) {
+    let mut context = SyncContext::new(worker);
     let mut watching = JoinSet::new();
     watching.spawn(Arc::clone(&context.watch).run(context.worker.task.clone()));
     loop {
@@ -148,26 +148,26 @@ async fn run_sync_round<S: SyncedKind>(context: &mut SyncContext<S::Key>, confir
     context.namespaces = worker.sync_namespaces(&mut context.pool).await?;
     let started = clock::now();
     let began_ms = clock::wall_ms();
-    let mut subject = S::list(context).await?;
-    let took = started.elapsed();
-    subject.watch_all(&context.watch);
+    let mut remote_state = S::list(context).await?;
+    let listing_duration = started.elapsed();
+    remote_state.watch_all(&context.watch);
     // An operator's confirmation covers only the deletions that are pending now, not later ones.
-    subject
+    remote_state
         .compare(context, ComparisonScope::Listed(std::mem::take(confirmed)))
         .await?;
     worker.record_comparison(S::LOOP_KIND, began_ms);
-    let for_lists = SyncContext {
+    let listing_context = SyncContext {
         worker,
         pool: context.pool.clone(),
         watch: Arc::clone(&context.watch),
         namespaces: context.namespaces.clone(),
     };
-    let relisting = RelistSchedule::default();
+    let schedule = RelistSchedule::default();
     let (lists, newer) = mpsc::channel(1);
     tokio::select! {
         biased;
-        ended = Box::pin(sync_incrementally(&mut subject, context, newer, &relisting)) => ended,
-        ended = Box::pin(relist_periodically::<S>(for_lists, lists, took, &relisting)) => ended.map(|never| match never {}),
+        result = Box::pin(sync_incrementally(&mut remote_state, context, newer, &schedule)) => result,
+        result = Box::pin(relist_periodically::<S>(listing_context, lists, listing_duration, &schedule)) => result.map(|never| match never {}),
     }
 }
 
@@ -176,16 +176,16 @@ async fn run_sync_round<S: SyncedKind>(context: &mut SyncContext<S::Key>, confir
 async fn relist_periodically<S: SyncedKind>(
     mut context: SyncContext<S::Key>,
     lists: Sender<Result<S>>,
-    mut took: Duration,
-    relisting: &RelistSchedule,
+    mut listing_duration: Duration,
+    schedule: &RelistSchedule,
 ) -> Result<Infallible> {
     loop {
-        relisting
-            .wait_until_due(took, S::RELIST_DELAYS, context.watch.is_connected())
+        schedule
+            .wait_until_due(listing_duration, S::RELIST_DELAYS, context.watch.is_connected())
             .await;
         let started = clock::now();
         let listed = S::list(&mut context).await;
-        took = started.elapsed();
+        listing_duration = started.elapsed();
         // The send cannot fail: the receiver lives as long as this future.
         drop(lists.send(listed).await);
     }
@@ -193,48 +193,51 @@ async fn relist_periodically<S: SyncedKind>(
 
 /// Syncs incremental changes from either registry.
 async fn sync_incrementally<S: SyncedKind>(
-    subject: &mut S,
+    remote_state: &mut S,
     context: &mut SyncContext<S::Key>,
     mut lists: Receiver<Result<S>>,
-    relisting: &RelistSchedule,
+    schedule: &RelistSchedule,
 ) -> Result<()> {
-    let follower = Arc::clone(&context.worker);
+    let worker = Arc::clone(&context.worker);
     let watch = Arc::clone(&context.watch);
-    let here = S::local_changes(&follower.services.follow.changes);
-    let mut listed = clock::now();
+    let local_changes = S::local_changes(&worker.dependencies.follow.changes);
+    let mut listed_at = clock::now();
     let mut next_poll = clock::now() + POLL_INTERVAL;
     loop {
         let newer = tokio::select! {
             biased;
             Some(newer) = lists.recv() => Some(newer?),
-            () = here.wait_for_change() => None,
+            () = local_changes.wait_for_change() => None,
             () = watch.pending.wait_for_change() => None,
             () = sleep_until(next_poll) => None,
         };
-        let mut scope = here.take().map_or(ComparisonScope::All, ComparisonScope::Changed);
+        let mut scope = local_changes
+            .take()
+            .map_or(ComparisonScope::All, ComparisonScope::Changed);
         let mut changed = match watch.pending.take() {
-            Some(noticed) => subject.resolve_notified(noticed, &context.namespaces),
+            Some(notified) => remote_state.resolve_notified(notified, &context.namespaces),
             None => {
-                subject.watch_all(&watch);
-                relisting.request();
+                remote_state.watch_all(&watch);
+                schedule.request();
                 Vec::new()
             }
         };
         if let Some(newer) = newer {
-            changed.extend(subject.differences(newer));
+            changed.extend(remote_state.differences(newer));
             scope = ComparisonScope::Listed(0);
-            listed = clock::now();
+            listed_at = clock::now();
         }
         let mut due = Vec::new();
         if clock::now() >= next_poll {
             let client = context.pool.primary_client()?;
-            follower.verify_sync_ownership(client).await?;
-            if follower.sync_namespaces(&mut context.pool).await? != context.namespaces {
+            worker.verify_sync_ownership(client).await?;
+            if worker.sync_namespaces(&mut context.pool).await? != context.namespaces {
                 return Ok(());
             }
-            let polled = subject.poll(context).await?;
-            if polled.wants_list || (polled.is_removing && listed.elapsed() > REMOVAL_RELIST_DELAY) {
-                relisting.request();
+            let polled = remote_state.poll(context).await?;
+            if polled.needs_full_listing || (polled.is_removing && listed_at.elapsed() > REMOVAL_RELIST_DELAY)
+            {
+                schedule.request();
             }
             changed.extend(polled.changed);
             due = polled.due;
@@ -245,11 +248,11 @@ async fn sync_incrementally<S: SyncedKind>(
         if changed.len() > S::FULL_LISTING_THRESHOLD {
             return Ok(());
         }
-        subject.read(context, &changed).await?;
-        if follower.task.is_read_only && !changed.is_empty() {
+        remote_state.read(context, &changed).await?;
+        if worker.task.is_read_only && !changed.is_empty() {
             // The data that was just read may come from a remote cluster that was just restored from a
             // backup, so verify its cluster ID.
-            follower
+            worker
                 .verify_sync_ownership(context.pool.primary_client()?)
                 .await?;
         }
@@ -257,23 +260,23 @@ async fn sync_incrementally<S: SyncedKind>(
             names.extend(changed.into_iter().chain(due));
         }
         let is_up_to_date = matches!(scope, ComparisonScope::Listed(_)) || watch.is_connected();
-        if !matches!(&scope, ComparisonScope::Changed(none) if none.is_empty()) {
-            subject.compare(context, scope).await?;
+        if !matches!(&scope, ComparisonScope::Changed(keys) if keys.is_empty()) {
+            remote_state.compare(context, scope).await?;
             sleep(BATCH_DELAY).await;
         }
         if is_up_to_date {
-            follower.record_comparison(S::LOOP_KIND, clock::wall_ms())
+            worker.record_comparison(S::LOOP_KIND, clock::wall_ms())
         } else {
-            follower.record_progress(S::LOOP_KIND)
+            worker.record_progress(S::LOOP_KIND)
         }
     }
 }
 
 impl SyncWorker {
     /// Records the time of a full comparison of the two registries; `at_ms` is Unix time in milliseconds.
-    fn record_comparison(&self, part: SyncLoopKind, at_ms: i64) {
-        self.record_progress(part);
-        match part {
+    fn record_comparison(&self, loop_kind: SyncLoopKind, at_ms: i64) {
+        self.record_progress(loop_kind);
+        match loop_kind {
             SyncLoopKind::Configs => self.lock_report().configs_ms = at_ms,
             _ => self.lock_report().instances_ms = at_ms,
         }

@@ -56,7 +56,7 @@ impl MarkerOwner {
     }
 }
 
-/// The command replaces the options of the sync, so it must repeat them.
+/// Builds the `--take-over` command line. It repeats the current options, because a takeover replaces them.
 fn takeover_command(task: &SyncTask) -> String {
     let mut command = format!("rnacos follow nacos {} --take-over", task.redacted_url());
     if !task.user.is_empty() {
@@ -78,8 +78,8 @@ fn takeover_command(task: &SyncTask) -> String {
 /// ID of the cluster that has claimed the remote registry for syncing, if any.
 pub(super) async fn sync_owner_cluster(client: &mut Client) -> Result<Option<String>> {
     let marker = client.get_config(MARKER_CONFIG).await?;
-    let first = marker.and_then(|marker| marker.content.lines().next().map(|id| id.trim().to_owned()));
-    Ok(first.filter(|id| !id.is_empty()))
+    let first_line = marker.and_then(|marker| marker.content.lines().next().map(|id| id.trim().to_owned()));
+    Ok(first_line.filter(|id| !id.is_empty()))
 }
 
 /// Writes the marker config that claims the remote registry for the cluster `id`.
@@ -134,7 +134,7 @@ impl SyncWorker {
 
     /// Reads the marker, and halts or continues the sync of stored items accordingly.
     pub(super) async fn check_marker(&self, client: &mut Client) -> Result<MarkerOwner> {
-        let owner = MarkerOwner::read(client, &self.services.follow.node).await?;
+        let owner = MarkerOwner::read(client, &self.dependencies.follow.node).await?;
         let reason = owner.halt_reason(&self.task).unwrap_or_default();
         let mut report = self.lock_report();
         if !reason.is_empty() && reason != report.halt_reason {
@@ -150,7 +150,7 @@ impl SyncWorker {
         Ok(owner)
     }
 
-    /// Whether stored items must not be written.
+    /// Whether the sync of configs and persistent instances is halted until an operator takes over.
     pub(super) fn is_halted(&self) -> bool {
         !self.lock_report().halt_reason.is_empty()
     }
@@ -174,14 +174,14 @@ impl SyncWorker {
     /// Verifies the cluster ID of the remote site. A site gets a new ID when it is restored from a backup,
     /// and this cluster may then have the only copy of newer data.
     async fn verify_remote_cluster_id(&self, id: String) -> Result<()> {
-        let kept = self.lock_report().kept.clone();
-        if kept.site == id {
+        let handover = self.lock_report().kept.clone();
+        if handover.site == id {
             self.lock_report().kept.restored = None;
             return Ok(());
         }
         let confirmed = self.task.confirmed;
         let is_accepted = |restored: RestoredSite| restored.site == id && restored.confirmed < confirmed;
-        if kept.site.is_empty() || kept.restored.is_some_and(is_accepted) {
+        if handover.site.is_empty() || handover.restored.is_some_and(is_accepted) {
             // Copy nothing until the remote cluster ID is stored, so that the next leader can verify it.
             let _reporting = self.locks.reporting.lock().await;
             let mut report = self.current_report();
@@ -205,7 +205,7 @@ impl SyncWorker {
         }
         self.store_report(&self.current_report()).await?;
         tracing::warn!(url = %self.task.redacted_url(), "paused sync with the remote registry: {reason}");
-        self.services
+        self.dependencies
             .follow
             .set_phase(SyncPhase::Paused, &Caller::registry_sync())
             .await?;

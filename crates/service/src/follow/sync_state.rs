@@ -39,9 +39,9 @@ pub(super) enum FailureCategory {
 #[derive(Debug)]
 struct CopyFailure {
     /// The item's MD5 in each of the two registries at the time of the failure.
-    pair: Md5Pair,
+    md5s: Md5Pair,
     reason: String,
-    at: Instant,
+    failed_at: Instant,
     /// The backoff before the next attempt.
     backoff: Duration,
 }
@@ -54,15 +54,15 @@ pub(super) struct SyncState {
     /// The registry sync state of each service.
     pub(super) services: HashMap<ServiceKey, ServiceSyncState>,
     /// Whether each remote service is ephemeral, for registries whose listings do not report this.
-    pub(super) kinds: HashMap<ServiceKey, bool>,
+    pub(super) is_ephemeral_by_service: HashMap<ServiceKey, bool>,
     /// The lists that the loop for persistent instances has yet to compare.
     pub(super) persistent: PersistentLists,
     /// The deletions of persistent instances that are held back.
     pub(super) persistent_removals: PendingRemovals,
-    /// The same for mirrored instances.
+    /// The deletions of mirrored instances that are held back.
     pub(super) mirror_removals: PendingRemovals,
     /// Pending removals of instances that were synced from the remote registry.
-    pub(super) copy_removals: RemovalGuard<(ServiceKey, Endpoint)>,
+    pub(super) mirror_removal_guard: RemovalGuard<(ServiceKey, Endpoint)>,
     item_failures: HashMap<SyncKey, CopyFailure>,
     service_failures: HashMap<ServiceKey, String>,
     other_failures: BTreeMap<FailureCategory, Vec<String>>,
@@ -80,27 +80,30 @@ impl SyncState {
 
     /// The instances that were synced to the remote registry.
     pub(super) fn instances_synced_to_remote(&self) -> impl Iterator<Item = (ServiceKey, Endpoint)> {
-        self.services.iter().flat_map(|(service, known)| {
-            let copies = known.mirrored_endpoints();
+        self.services.iter().flat_map(|(service, service_state)| {
+            let copies = service_state.mirrored_endpoints();
             copies.map(|endpoint| (service.clone(), endpoint.clone()))
         })
     }
 
     /// Whether copying an item failed recently and neither registry has changed since.
-    pub(super) fn is_in_retry_backoff(&self, key: &SyncKey, pair: Md5Pair) -> bool {
+    pub(super) fn is_in_retry_backoff(&self, key: &SyncKey, md5s: Md5Pair) -> bool {
         let failure = self.item_failures.get(key);
-        failure.is_some_and(|failure| failure.pair == pair && failure.at.elapsed() < failure.backoff)
+        failure.is_some_and(|failure| failure.md5s == md5s && failure.failed_at.elapsed() < failure.backoff)
     }
 
     /// Records why an item could not be copied.
-    pub(super) fn record_item_failure(&mut self, key: SyncKey, pair: Md5Pair, error: &SyncError) {
-        let before = self.item_failures.get(&key).filter(|before| before.pair == pair);
+    pub(super) fn record_item_failure(&mut self, key: SyncKey, md5s: Md5Pair, error: &SyncError) {
+        let previous = self
+            .item_failures
+            .get(&key)
+            .filter(|previous| previous.md5s == md5s);
         let failure = CopyFailure {
-            pair,
+            md5s,
             reason: error.to_string(),
-            at: clock::now(),
-            backoff: before.map_or(RETRY_BACKOFF_MIN, |before| {
-                (before.backoff * 2).min(RETRY_BACKOFF_MAX)
+            failed_at: clock::now(),
+            backoff: previous.map_or(RETRY_BACKOFF_MIN, |previous| {
+                (previous.backoff * 2).min(RETRY_BACKOFF_MAX)
             }),
         };
         self.item_failures.insert(key, failure);
@@ -126,8 +129,8 @@ impl SyncState {
     }
 
     /// Replaces the failures of a category. Each message names the affected resource.
-    pub(super) fn set_failures(&mut self, topic: FailureCategory, failures: Vec<String>) {
-        self.other_failures.insert(topic, failures);
+    pub(super) fn set_failures(&mut self, category: FailureCategory, failures: Vec<String>) {
+        self.other_failures.insert(category, failures);
     }
 
     /// All current sync errors, formatted for operators.
@@ -137,10 +140,10 @@ impl SyncState {
         let services = self.service_failures.iter();
         let services =
             services.map(|(service, reason)| format!("service {}: {reason}", service_path(service)));
-        let all = configs
+        let messages = configs
             .chain(services)
             .chain(self.other_failures.values().flatten().cloned());
-        let lines: BTreeSet<String> = all
+        let lines: BTreeSet<String> = messages
             .map(|line| line.chars().take(FAILURE_MESSAGE_CHARS_MAX).collect())
             .collect();
         lines.into_iter().take(max).collect()

@@ -16,7 +16,7 @@ use tokio::time::sleep;
 
 use super::error::{Result, SyncError};
 use super::pending_changes::ChangedKeySet;
-use super::pool::{RemoteClientPool, WORKERS};
+use super::pool::{REQUEST_CONCURRENCY, RemoteClientPool};
 use client::{
     ChangeNotification, Client, ClientError, ConfigName, ConnectionModule, Product, RequestSender,
     SYNC_CLIENT_VERSION,
@@ -46,11 +46,11 @@ pub(super) trait WatchableKey: Clone + Ord + Hash + Send + Sync + 'static {
 
     /// The config or service that a notification is about. Notifications about services do not contain the
     /// namespace.
-    fn from_notification(news: ChangeNotification) -> Option<Self>;
+    fn from_notification(notification: ChangeNotification) -> Option<Self>;
     /// Subscribes to notifications. Returns the configs or services that may have changed since they were read.
     fn send_subscriptions(
-        asker: RequestSender,
-        wishes: &[WatchRequest<Self>],
+        requester: RequestSender,
+        watches: &[WatchRequest<Self>],
     ) -> impl Future<Output = client::Result<Vec<Self>>> + Send;
 }
 
@@ -83,7 +83,7 @@ impl<K> Default for RemoteChangeWatcher<K> {
 struct WatchConnections<K> {
     /// Each connection with its number of subscriptions.
     senders: Vec<(RequestSender, usize)>,
-    known: HashMap<K, usize>,
+    connection_by_key: HashMap<K, usize>,
     /// Receiver tasks, which return the reason why their connection closed.
     receivers: JoinSet<ClientError>,
 }
@@ -91,8 +91,8 @@ struct WatchConnections<K> {
 impl<K: WatchableKey> RemoteChangeWatcher<K> {
     /// Requests change notifications for these configs or services. For a config, also reports the MD5 that was last
     /// read, because some servers repeat the notification until they receive the current MD5.
-    pub(super) fn request_watches(&self, wishes: impl IntoIterator<Item = WatchRequest<K>>) {
-        self.requests.lock().extend(wishes);
+    pub(super) fn request_watches(&self, watches: impl IntoIterator<Item = WatchRequest<K>>) {
+        self.requests.lock().extend(watches);
         self.request_added.notify_one();
     }
 
@@ -104,8 +104,8 @@ impl<K: WatchableKey> RemoteChangeWatcher<K> {
     /// Returns the connection epoch, which changes when the remote registry may have restarted; `None` if a restart
     /// would go unnoticed. Nacos 1 has no gRPC, but polling every second detects its restarts, which take much longer.
     pub(super) fn connection_epoch(&self, product: Product) -> Option<u64> {
-        let breaks = self.connection_epoch.load(Ordering::Acquire);
-        (self.is_connected() || product == Product::Nacos1).then_some(breaks)
+        let epoch = self.connection_epoch.load(Ordering::Acquire);
+        (self.is_connected() || product == Product::Nacos1).then_some(epoch)
     }
 
     /// Records that the remote registry may have restarted.
@@ -142,7 +142,7 @@ impl<K: WatchableKey> RemoteChangeWatcher<K> {
         let client = pool.connect(task).await?;
         let mut connections = WatchConnections {
             senders: Vec::new(),
-            known: HashMap::new(),
+            connection_by_key: HashMap::new(),
             receivers: JoinSet::new(),
         };
         self.connect(client, &mut connections).await?;
@@ -157,8 +157,8 @@ impl<K: WatchableKey> RemoteChangeWatcher<K> {
         connections: &mut WatchConnections<K>,
     ) -> Result<Infallible> {
         loop {
-            let wishes = std::mem::take(&mut *self.requests.lock());
-            let changed = self.subscribe_requested(client, connections, wishes).await?;
+            let watches = std::mem::take(&mut *self.requests.lock());
+            let changed = self.subscribe_requested(client, connections, watches).await?;
             self.is_connected.store(true, Ordering::Release);
             if !changed.is_empty() {
                 self.pending.add(changed);
@@ -166,7 +166,7 @@ impl<K: WatchableKey> RemoteChangeWatcher<K> {
             tokio::select! {
                 biased;
                 () = self.request_added.notified() => {}
-                Some(ended) = connections.receivers.join_next() => return Err(SyncError::from(ended?)),
+                Some(close_reason) = connections.receivers.join_next() => return Err(SyncError::from(close_reason?)),
             }
         }
     }
@@ -176,10 +176,10 @@ impl<K: WatchableKey> RemoteChangeWatcher<K> {
         client: &mut Client,
         connections: &mut WatchConnections<K>,
     ) -> Result<()> {
-        let mut listening = client
+        let mut connection = client
             .open_named_watch_connection(SYNC_CLIENT_VERSION, K::MODULE)
             .await?;
-        let mut requester = listening.request_sender();
+        let mut requester = connection.request_sender();
         if K::MODULE == ConnectionModule::Naming
             && let Err(error) = requester.watch_service(SYNC_MARKER_SERVICE).await
         {
@@ -193,9 +193,9 @@ impl<K: WatchableKey> RemoteChangeWatcher<K> {
         let watch = Arc::clone(self);
         connections.receivers.spawn(async move {
             loop {
-                match listening.next_notification().await {
-                    Ok(news) => watch.pending.add(K::from_notification(news)),
-                    Err(ended) => return ended,
+                match connection.next_notification().await {
+                    Ok(notification) => watch.pending.add(K::from_notification(notification)),
+                    Err(close_reason) => return close_reason,
                 }
             }
         });
@@ -208,45 +208,47 @@ impl<K: WatchableKey> RemoteChangeWatcher<K> {
         self: &Arc<Self>,
         client: &mut Client,
         connections: &mut WatchConnections<K>,
-        wishes: HashMap<K, Option<Md5>>,
+        watches: HashMap<K, Option<Md5>>,
     ) -> Result<Vec<K>> {
         let mut by_connection: HashMap<usize, Vec<WatchRequest<K>>> = HashMap::new();
-        for (name, version) in wishes {
-            let at = match connections.known.get(&name) {
-                Some(_) if version.is_none() => continue,
-                Some(at) => *at,
-                None => {
-                    if connections
-                        .senders
-                        .last()
-                        .is_none_or(|(_, names)| *names >= NAMES_PER_CONNECTION_MAX)
-                    {
-                        self.connect(client, connections).await?;
+        for (name, version) in watches {
+            let connection_index =
+                match connections.connection_by_key.get(&name) {
+                    Some(_) if version.is_none() => continue,
+                    Some(connection_index) => *connection_index,
+                    None => {
+                        if connections.senders.last().is_none_or(|(_, subscription_count)| {
+                            *subscription_count >= NAMES_PER_CONNECTION_MAX
+                        }) {
+                            self.connect(client, connections).await?;
+                        }
+                        if let Some((_, subscription_count)) = connections.senders.last_mut() {
+                            *subscription_count += 1;
+                        }
+                        connections
+                            .connection_by_key
+                            .insert(name.clone(), connections.senders.len() - 1);
+                        connections.senders.len() - 1
                     }
-                    if let Some((_, names)) = connections.senders.last_mut() {
-                        *names += 1;
-                    }
-                    connections
-                        .known
-                        .insert(name.clone(), connections.senders.len() - 1);
-                    connections.senders.len() - 1
-                }
-            };
-            by_connection.entry(at).or_default().push((name, version));
+                };
+            by_connection
+                .entry(connection_index)
+                .or_default()
+                .push((name, version));
         }
         let mut changed = Vec::new();
-        for (at, (requester, _)) in connections.senders.iter_mut().enumerate() {
-            for part in by_connection
-                .remove(&at)
+        for (connection_index, (requester, _)) in connections.senders.iter_mut().enumerate() {
+            for batch in by_connection
+                .remove(&connection_index)
                 .unwrap_or_default()
                 .chunks(SUBSCRIBE_BATCH_SIZE)
             {
-                let mut asked = K::send_subscriptions(requester.clone(), part).await;
-                if let Err(ClientError::NotAllowed(_)) = asked {
+                let mut result = K::send_subscriptions(requester.clone(), batch).await;
+                if let Err(ClientError::NotAllowed(_)) = result {
                     client.refresh_connection_token(requester).await?;
-                    asked = K::send_subscriptions(requester.clone(), part).await;
+                    result = K::send_subscriptions(requester.clone(), batch).await;
                 }
-                changed.extend(asked?);
+                changed.extend(result?);
             }
         }
         Ok(changed)
@@ -260,8 +262,8 @@ fn to_config_key(name: &ConfigName) -> ConfigKey {
 impl WatchableKey for ConfigKey {
     const MODULE: ConnectionModule = ConnectionModule::Config;
 
-    fn from_notification(news: ChangeNotification) -> Option<ConfigKey> {
-        match news {
+    fn from_notification(notification: ChangeNotification) -> Option<ConfigKey> {
+        match notification {
             ChangeNotification::Config(name) => Some(to_config_key(&name)),
             ChangeNotification::Service { .. } => None,
         }
@@ -269,16 +271,16 @@ impl WatchableKey for ConfigKey {
 
     async fn send_subscriptions(
         mut requester: RequestSender,
-        wishes: &[WatchRequest<ConfigKey>],
+        watches: &[WatchRequest<ConfigKey>],
     ) -> client::Result<Vec<ConfigKey>> {
-        let md5s = wishes.iter().map(|(_, md5)| md5.map(|md5| md5.to_string()));
+        let md5s = watches.iter().map(|(_, md5)| md5.map(|md5| md5.to_string()));
         let md5s: Vec<String> = md5s.map(Option::unwrap_or_default).collect();
-        let mut asked = Vec::with_capacity(wishes.len());
-        for ((key, _), md5) in wishes.iter().zip(&md5s) {
-            asked.push(((key.namespace(), key.group(), key.data_id()), md5.as_str()));
+        let mut requests = Vec::with_capacity(watches.len());
+        for ((key, _), md5) in watches.iter().zip(&md5s) {
+            requests.push(((key.namespace(), key.group(), key.data_id()), md5.as_str()));
         }
         Ok(requester
-            .watch_configs(&asked)
+            .watch_configs(&requests)
             .await?
             .iter()
             .map(to_config_key)
@@ -289,8 +291,8 @@ impl WatchableKey for ConfigKey {
 impl WatchableKey for ServiceKey {
     const MODULE: ConnectionModule = ConnectionModule::Naming;
 
-    fn from_notification(news: ChangeNotification) -> Option<ServiceKey> {
-        match news {
+    fn from_notification(notification: ChangeNotification) -> Option<ServiceKey> {
+        match notification {
             ChangeNotification::Service { group, service, .. } => {
                 Some(ServiceKey::new(&NamespaceId::default(), &group, &service))
             }
@@ -300,19 +302,19 @@ impl WatchableKey for ServiceKey {
 
     async fn send_subscriptions(
         requester: RequestSender,
-        wishes: &[WatchRequest<ServiceKey>],
+        watches: &[WatchRequest<ServiceKey>],
     ) -> client::Result<Vec<ServiceKey>> {
-        let mut asked = Vec::new();
-        for part in wishes.chunks(wishes.len().div_ceil(WORKERS).max(1)) {
-            asked.push(subscribe(requester.clone(), part));
+        let mut requests = Vec::new();
+        for batch in watches.chunks(watches.len().div_ceil(REQUEST_CONCURRENCY).max(1)) {
+            requests.push(subscribe(requester.clone(), batch));
         }
-        try_join_all(asked).await?;
-        Ok(wishes.iter().map(|(service, _)| service.clone()).collect())
+        try_join_all(requests).await?;
+        Ok(watches.iter().map(|(service, _)| service.clone()).collect())
     }
 }
 
-async fn subscribe(mut requester: RequestSender, wishes: &[WatchRequest<ServiceKey>]) -> client::Result<()> {
-    for (service, _) in wishes {
+async fn subscribe(mut requester: RequestSender, watches: &[WatchRequest<ServiceKey>]) -> client::Result<()> {
+    for (service, _) in watches {
         let namespace = service.namespace_id();
         let key = (namespace.as_public_str(), service.group(), service.name());
         match requester.watch_service(key).await {

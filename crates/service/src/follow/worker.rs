@@ -7,10 +7,10 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, RwLock};
 
 use super::RegistrySync;
-use super::bases::Bases;
+use super::bases::RegistryBaseStore;
 use super::progress::SyncProgress;
 use super::report::SyncReport;
-use super::selection::Backlog;
+use super::selection::SyncBacklog;
 use super::sync_state::SyncState;
 use crate::ai::resources::AiResources;
 use crate::config::Configs;
@@ -36,12 +36,12 @@ pub struct SyncDependencies {
 
 /// The registry sync worker, which runs on the leader.
 pub(super) struct SyncWorker {
-    pub(super) services: Arc<SyncDependencies>,
+    pub(super) dependencies: Arc<SyncDependencies>,
     pub(super) task: SyncTask,
-    pub(super) bases: Arc<Bases>,
-    pub(super) config_backlog: tokio::sync::Mutex<Backlog>,
+    pub(super) bases: Arc<RegistryBaseStore>,
+    pub(super) config_backlog: tokio::sync::Mutex<SyncBacklog>,
     /// Wakes the loop that syncs persistent instances.
-    pub(super) has_persistent_lists: Notify,
+    pub(super) persistent_lists_ready: Notify,
     /// The pending deletions that an operator has just confirmed.
     pub(super) confirmed: ConfirmedRemovals,
     pub(super) locks: LoopLocks,
@@ -79,39 +79,39 @@ impl SyncWorker {
     /// Creates a worker from the stored state of the registry sync task. `None` if that state cannot be read
     /// at the moment.
     pub(super) async fn open(
-        parts: &Arc<SyncDependencies>,
-        bases: Arc<Bases>,
+        dependencies: &Arc<SyncDependencies>,
+        bases: Arc<RegistryBaseStore>,
         task: SyncTask,
-        before: SyncReport,
+        previous_report: SyncReport,
         is_confirmed: bool,
     ) -> Option<Arc<SyncWorker>> {
-        let state = Arc::clone(&parts.follow.state);
-        let memory = parts.follow.state_failures.run_blocking(move || {
-            let mut memory = SyncState::default();
-            let read = state.for_each_sync_record(|about, note| {
-                if let SyncKey::Copy(service, at) = about {
-                    memory
+        let state = Arc::clone(&dependencies.follow.state);
+        let sync_state = dependencies.follow.state_failures.run_blocking(move || {
+            let mut sync_state = SyncState::default();
+            let read = state.for_each_sync_record(|key, record| {
+                if let SyncKey::Copy(service, endpoint) = key {
+                    sync_state
                         .services
                         .entry(service)
                         .or_default()
-                        .set_sync_record(&at, Some(note));
+                        .set_sync_record(&endpoint, Some(record));
                 }
             });
-            read.map(|()| memory)
+            read.map(|()| sync_state)
         });
-        let memory = memory.await?;
+        let sync_state = sync_state.await?;
         let confirmed = if is_confirmed {
             ConfirmedRemovals {
-                configs: before.config_removals.unconfirmed,
-                instances: before.instance_removals.unconfirmed,
+                configs: previous_report.config_removals.unconfirmed,
+                instances: previous_report.instance_removals.unconfirmed,
             }
         } else {
             ConfirmedRemovals::default()
         };
         let mut report = SyncReport {
-            node: parts.follow.node.id(),
+            node: dependencies.follow.node.id(),
             since_ms: clock::wall_ms(),
-            ..before
+            ..previous_report
         };
         if task.phase == SyncPhase::Running {
             report.displaced_by.clear();
@@ -120,14 +120,14 @@ impl SyncWorker {
             report.difference_count = 0;
         }
         Some(Arc::new(SyncWorker {
-            services: Arc::clone(parts),
+            dependencies: Arc::clone(dependencies),
             task,
             confirmed,
-            sync_state: Mutex::new(memory),
+            sync_state: Mutex::new(sync_state),
             report: Mutex::new(report),
             bases,
             config_backlog: tokio::sync::Mutex::default(),
-            has_persistent_lists: Notify::new(),
+            persistent_lists_ready: Notify::new(),
             locks: LoopLocks::default(),
             has_paused: AtomicBool::new(false),
             progress: Mutex::default(),
@@ -148,11 +148,11 @@ impl SyncWorker {
 
     /// Monotonic time, in milliseconds.
     pub(super) fn now_ms(&self) -> u64 {
-        self.services.registry.discovery.now_ms()
+        self.dependencies.registry.discovery.now_ms()
     }
 
     /// ID of this cluster, which is written to the metadata of the instances that it syncs to the remote registry.
     pub(super) fn cluster_id(&self) -> &str {
-        self.services.follow.node.cluster_id()
+        self.dependencies.follow.node.cluster_id()
     }
 }

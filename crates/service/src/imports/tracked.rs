@@ -7,7 +7,7 @@ use migration::sync::{CHANGED_CONCURRENTLY, Comparison, Snapshot, sync_key};
 use parking_lot::Mutex;
 
 use super::{ImportOptions, Importer, ItemImportResult, Outcome};
-use crate::follow::{Bases, BasesByItem};
+use crate::follow::{BasesByItem, RegistryBaseStore};
 use domain::config::VersionSelector;
 use domain::follow::{
     Field, Fingerprint, ItemBase, ItemWrite, KnownBases, MergeMode, MergeRules, Sides, SyncKey, SyncKeyRange,
@@ -18,7 +18,7 @@ use engine::error::{Error, Result};
 
 /// The bases of one batch of items.
 pub(super) struct Tracking {
-    bases: Arc<Bases>,
+    bases: Arc<RegistryBaseStore>,
     known: BasesByItem,
     /// The bases to store at the end of the batch.
     unstored: Mutex<Vec<(SyncKey, ItemBase)>>,
@@ -68,7 +68,7 @@ impl Importer {
                 follow.open_base(&named, |_| false).await?;
             }
         }
-        let bases = Bases::new(follow, named, None);
+        let bases = RegistryBaseStore::new(follow, named, None);
         let known = bases
             .load(
                 items
@@ -157,13 +157,13 @@ impl Importer {
                 (local, notes) = self.sync.registry.comparable_service(it)?;
                 // The settings of a service expire when it has had no instance for a minute.
                 if revision == Some(None) && it.ephemeral {
-                    bases = bases.ignored(None);
+                    bases = bases.assuming_target_unchanged(None);
                 }
             }
             _ => {}
         }
         if options.ignores_base {
-            bases = bases.ignored(local.as_ref().map(|it| &it.print));
+            bases = bases.assuming_target_unchanged(local.as_ref().map(|it| &it.fingerprint));
         }
         let remote = Some(item.into());
         let item = Comparison::new(key, Sides { local, remote }, &bases, self.merge_rules());
@@ -232,7 +232,7 @@ impl Importer {
         guard
             .base
             .mark_uncertain(complete.as_ref().map(|_| Field::CLUSTERS).as_slice());
-        let (caller, unstored) = tracking.bases.guarded(&options.caller, guard);
+        let (caller, unstored) = tracking.bases.guarded_caller(&options.caller, guard);
         let options = ImportOptions {
             caller,
             overwrites: true,
@@ -254,7 +254,7 @@ impl Importer {
             let revision = tracking.bases.load_one(&item.key).await?.own.revision;
             tracking.store_later(Some((item.key.clone(), ItemBase { revision, ..base })));
         }
-        Ok(item.annotate(SyncSide::Local, done))
+        Ok(item.add_conflict_notes(SyncSide::Local, done))
     }
 
     /// Handles a config whose source has no beta version. Returns a result if the source has stopped the local one.
@@ -279,7 +279,7 @@ impl Importer {
             && !has_records
             && self.sync.configs.is_imported_beta(&name.config_key()).await?
         {
-            bases = bases.ignored(Some(&local.print));
+            bases = bases.assuming_target_unchanged(Some(&local.fingerprint));
         }
         let item = Comparison::new(
             key,

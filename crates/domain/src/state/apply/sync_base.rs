@@ -51,19 +51,20 @@ impl State {
             _ => None,
         };
         let outcome = self.execute_if_approved(pending, command, author, index)?;
-        let is_done = matches!(
+        let has_succeeded = matches!(
             outcome,
             Outcome::Released(_) | Outcome::NamespaceDone | Outcome::NamingDone | Outcome::NamingChanged(_)
         );
-        if !is_done && !outcome.is_change_applied() {
+        if !has_succeeded && !outcome.is_change_applied() {
             return Ok(outcome);
         }
         // An earlier override must not hide the copied values.
-        if let (SyncKey::Persistent(service, at), Some(wanted)) = (&guard.key, registered)
-            && let Some(shown) = self.effective_instance(pending, service, at)?
+        if let (SyncKey::Persistent(service, endpoint), Some(wanted)) = (&guard.key, registered)
+            && let Some(effective) = self.effective_instance(pending, service, endpoint)?
         {
-            let mut patches = diff_as_patches(&shown, &wanted);
-            // Lists do not show who drained an instance. An override keeps it drained when its application moves here.
+            let mut patches = diff_as_patches(&effective, &wanted);
+            // Remote lists do not show whether an operator or the application drained an instance. Store an override,
+            // so that the instance stays drained when its application registers in this cluster.
             let is_replica = guard.registry == RegistryId::CURRENT_SYNC_TASK;
             let has_no_weight = wanted.weight == 0.0;
             let is_drained = has_no_weight || !wanted.enabled;
@@ -75,7 +76,7 @@ impl State {
                 });
             }
             for patch in patches {
-                let patched = self.put_overrides(pending, service, vec![at.clone()], &patch, index)?;
+                let patched = self.put_overrides(pending, service, vec![endpoint.clone()], &patch, index)?;
                 if patched != Outcome::NamingDone {
                     return Ok(patched);
                 }
@@ -85,7 +86,8 @@ impl State {
         Ok(outcome)
     }
 
-    /// Marks the bases of an instance that a client registers. Their new revision cancels any deletion that is in progress.
+    /// Sets `is_registered` in the bases of an instance that a client registers. This changes their revision, so a
+    /// concurrent deletion by the sync is rejected.
     pub(super) fn record_registration(
         &self,
         pending: &mut PendingChanges,
@@ -127,9 +129,10 @@ impl State {
     ) -> Result<Outcome, ApplyError> {
         let mut skipped = 0;
         for (key, base) in updates {
-            // Revision 0 also matches an item that a sync has copied and deleted since an export read it.
-            let is_first_copy = base.as_ref().is_some_and(|it| {
-                it.revision == 0 && it.pending.as_ref().is_some_and(|write| write.after.is_some())
+            // Revision 0 means that no base exists, which is also true if a sync has copied and deleted the item since
+            // an export read it. So check that the item still exists.
+            let is_first_copy = base.as_ref().is_some_and(|base| {
+                base.revision == 0 && base.pending.as_ref().is_some_and(|write| write.after.is_some())
             });
             let is_deleted = is_first_copy
                 && matches!(key, SyncKey::Config(_) | SyncKey::Persistent(..))
@@ -151,20 +154,22 @@ impl State {
             SyncKey::Config(key) => self
                 .current_config_versions(pending, key)
                 .formal
-                .map(|it| Fingerprint::of_config(it.md5, &it.attributes)),
+                .map(|config| Fingerprint::of_config(config.md5, &config.attributes)),
             SyncKey::Gray(key, name) => {
-                let all = self.current_config_versions(pending, key).grays;
-                all.by_name(name)
-                    .map(|it| Fingerprint::of_gray_version(it.md5, &it.rule.expression, it.rule.priority))
+                let grays = self.current_config_versions(pending, key).grays;
+                grays.by_name(name).map(|gray| {
+                    Fingerprint::of_gray_version(gray.md5, &gray.rule.expression, gray.rule.priority)
+                })
             }
-            SyncKey::Persistent(service, at) | SyncKey::Copy(service, at) => self
-                .effective_instance(pending, service, at)?
-                .map(|it| Fingerprint::of_instance(&it)),
+            SyncKey::Persistent(service, endpoint) | SyncKey::Copy(service, endpoint) => self
+                .effective_instance(pending, service, endpoint)?
+                .map(|instance| Fingerprint::of_instance(&instance)),
             SyncKey::Namespace(id) => {
                 let stored = self.reader.current_namespaces();
-                let all = pending.namespaces.as_ref().unwrap_or(&stored);
-                all.get(id)
-                    .map(|it| Fingerprint::of_namespace(&it.name, &it.description))
+                let namespaces = pending.namespaces.as_ref().unwrap_or(&stored);
+                namespaces
+                    .get(id)
+                    .map(|namespace| Fingerprint::of_namespace(&namespace.name, &namespace.description))
             }
             SyncKey::Service(service) => self
                 .read_service_settings(pending, service)?
@@ -186,28 +191,32 @@ impl PendingChanges {
         edit: impl FnOnce(&mut Vec<KnownRegistry>) -> T,
     ) -> Result<T, ApplyError> {
         let row = self.read(rows::SYNC_BASES, rows::REGISTRIES_KEY.to_vec())?;
-        let mut all = rows::read_registries(row.unwrap_or_default())?;
-        let result = edit(&mut all);
+        let mut registries = rows::read_registries(row.unwrap_or_default())?;
+        let result = edit(&mut registries);
         self.write(
             rows::SYNC_BASES,
             rows::REGISTRIES_KEY.to_vec(),
-            rows::encode_registries(&all),
+            rows::encode_registries(&registries),
         )?;
         Ok(result)
     }
 
-    pub(super) fn put_registry(&mut self, mut new: KnownRegistry, index: Index) -> Result<(), ApplyError> {
-        self.edit_registries(|all| {
-            all.retain(|it| !new.aliases.contains(&it.id));
-            new.used_at = index.0;
-            match all.iter_mut().find(|it| it.id == new.id) {
+    pub(super) fn put_registry(
+        &mut self,
+        mut registry: KnownRegistry,
+        index: Index,
+    ) -> Result<(), ApplyError> {
+        self.edit_registries(|registries| {
+            registries.retain(|known| !registry.aliases.contains(&known.id));
+            registry.used_at = index.0;
+            match registries.iter_mut().find(|known| known.id == registry.id) {
                 Some(old) => {
                     *old = KnownRegistry {
                         dropped_at: old.dropped_at,
-                        ..new
+                        ..registry
                     }
                 }
-                None => all.push(new),
+                None => registries.push(registry),
             }
         })
     }
@@ -217,53 +226,54 @@ impl PendingChanges {
         &mut self,
         registry: RegistryId,
         key: &SyncKey,
-        new: Option<ItemBase>,
+        new_base: Option<ItemBase>,
         index: Index,
     ) -> Result<bool, ApplyError> {
-        let mut all = self.item_bases(key)?;
-        let old = all
+        let mut bases = self.item_bases(key)?;
+        let old_base = bases
             .extract_if(.., |(id, _)| *id == registry)
             .last()
             .unwrap_or_default()
             .1;
-        if let Some(mut new) = new {
-            // A command repeats an update whose response was lost.
+        if let Some(mut new_base) = new_base {
+            // Accept an identical update, because the CLI retries when a response is lost.
             let is_repeated = || {
-                old == ItemBase {
-                    revision: old.revision,
-                    synced_at: old.synced_at,
-                    ..new.clone()
-                }
+                old_base
+                    == ItemBase {
+                        revision: old_base.revision,
+                        synced_at: old_base.synced_at,
+                        ..new_base.clone()
+                    }
             };
-            if ![old.revision, ANY_REVISION].contains(&new.revision) && !is_repeated() {
+            if ![old_base.revision, ANY_REVISION].contains(&new_base.revision) && !is_repeated() {
                 return Ok(false);
             }
-            new.revision = index.0;
-            new.synced_at = if new.synced_at == 0 {
+            new_base.revision = index.0;
+            new_base.synced_at = if new_base.synced_at == 0 {
                 index.0
             } else {
-                new.synced_at
+                new_base.synced_at
             };
-            all.push((registry, new));
+            bases.push((registry, new_base));
         }
-        // A tombstone shows that the record of another registry is older. For a namespace or a gray version, it also
-        // turns off the rules for items that were never synced.
-        if all.iter().all(|(_, base)| base.is_tombstone())
+        // Tombstones are needed only to show that another registry's base is outdated, so drop them when no other base
+        // remains. Namespaces and gray versions keep theirs, to distinguish deleted items from those never synced.
+        if bases.iter().all(|(_, base)| base.is_tombstone())
             && !matches!(key, SyncKey::Namespace(_) | SyncKey::Gray(..))
         {
-            for (id, _) in all.drain(..) {
-                self.edit_registries(|known| {
-                    known
+            for (id, _) in bases.drain(..) {
+                self.edit_registries(|registries| {
+                    registries
                         .iter_mut()
-                        .filter(|it| it.id == id)
-                        .for_each(|it| it.dropped_at = index.0)
+                        .filter(|known| known.id == id)
+                        .for_each(|known| known.dropped_at = index.0)
                 })?;
             }
         }
         self.write(
             rows::SYNC_BASES,
             rows::sync_record_key(key),
-            rows::encode_item_bases(&all),
+            rows::encode_item_bases(&bases),
         )?;
         Ok(true)
     }
@@ -319,16 +329,18 @@ impl PendingChanges {
             self.put_base(
                 id,
                 &key,
-                record.map(|it| ItemBase {
+                record.map(|record| ItemBase {
                     revision: ANY_REVISION,
-                    ..it.into()
+                    ..record.into()
                 }),
                 index,
             )?;
             ids.insert(id);
         }
         for id in ids.into_iter().filter(|id| *id != RegistryId::CURRENT_SYNC_TASK) {
-            if !self.edit_registries(|all| all.iter().any(|it| it.has_address(id)))? {
+            if !self
+                .edit_registries(|registries| registries.iter().any(|registry| registry.has_address(id)))?
+            {
                 self.put_registry(
                     KnownRegistry {
                         id,
