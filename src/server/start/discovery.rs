@@ -10,12 +10,10 @@ use raft::NodeId;
 use crate::server::run_blocking;
 use crate::service::follow::pending_changes::LocalChanges;
 use crate::service::naming::lost_services::UnavailableServices;
-use domain::model::ServiceKey;
-use domain::naming::Filter;
 use domain::state::{Event, Reader};
 use engine::capacity::Capacity;
 use engine::consensus::Handle;
-use engine::discovery::{Discovery, DiscoveryParams, RegistryEventCallback, ResponseFormat};
+use engine::discovery::{Discovery, DiscoveryParams, RegistryEventCallback};
 use engine::error::Error;
 use engine::push::{NamingPush, UdpPush};
 

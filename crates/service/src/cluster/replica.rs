@@ -92,8 +92,10 @@ impl Cluster {
             monitor.progress = (applied, now);
         }
         let clock_status = self.clock().status();
-        let mut condition = LeaderCondition::default();
-        condition.stalled_for = is_lagging.then(|| now - monitor.progress.1);
+        let mut condition = LeaderCondition {
+            stalled_for: is_lagging.then(|| now - monitor.progress.1),
+            ..LeaderCondition::default()
+        };
         match &clock_status {
             ClockStatus::Wrong(right) => condition.wrong_clock = Some((now - monitor.right_clock_at, right)),
             _ => monitor.right_clock_at = now,

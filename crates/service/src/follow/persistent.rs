@@ -166,7 +166,7 @@ impl SyncWorker {
                 .and_then(|service| sync.lists.services.get(&service)?.as_ref()?.session_id);
             match session {
                 Some(id) if item.fingerprints.remote.is_some() => {
-                    drop(sync.last_listed_session.insert(item.key.clone(), id))
+                    sync.last_listed_session.insert(item.key.clone(), id);
                 }
                 Some(id) if sync.last_listed_session.get(&item.key) == Some(&id) => {
                     item.effect = RemovalEffect::Observed

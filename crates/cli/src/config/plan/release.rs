@@ -81,8 +81,10 @@ impl PublishPlan {
             )));
         }
         let mut options = options.clone();
-        let mut combined_result = ReleaseResult::default();
-        combined_result.is_dry_run = options.is_dry_run && !batches.is_empty();
+        let mut combined_result = ReleaseResult {
+            is_dry_run: options.is_dry_run && !batches.is_empty(),
+            ..ReleaseResult::default()
+        };
         for (position, batch) in batches.iter().enumerate() {
             let is_only_batch = batches.len() == 1;
             let mut released = match batch

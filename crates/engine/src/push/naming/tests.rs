@@ -1,6 +1,5 @@
 //! Tests of service pushes, in virtual time and without a registry.
 
-use std::sync::Mutex;
 use std::time::Duration;
 
 use super::super::dirty_set::{DirtyItems, ItemSelection};
