@@ -1,20 +1,14 @@
-import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { download, get } from '../api';
+import { download } from '../api';
 import { localizeMessage } from '../i18n/server';
+import { useBackups } from '../lib/backups';
 import { bytes } from '../lib/format';
 import { punct } from '../lib/punctuation';
 import { useSession } from '../session';
 import { useAttempt } from '../ui/attempt';
 import { Loaded } from '../ui/loaded';
 import { Head, Time } from '../ui/parts';
-
-interface Backups {
-  node: number;
-  plan: { dir: string; everyMs: number; keep: number } | null;
-  last: { goodMs: number; bytes: number; failures: number; failure: string };
-}
 
 /** Backup download and the status of scheduled backups. */
 export function Backups() {
@@ -28,7 +22,7 @@ export function Backups() {
     setBusy(true);
     void attempt(() => download('v3/console/rnacos/backup', { users, secrets }).finally(() => setBusy(false)));
   };
-  const query = useQuery({ queryKey: ['backups'], queryFn: () => get<Backups>('v3/console/rnacos/backups'), refetchInterval: 10_000 });
+  const query = useBackups();
   return (
     <>
       <Head title={t('Backups')} about={t('All cluster data in one file.')}>
@@ -63,7 +57,7 @@ export function Backups() {
           {({ node, plan, last }) =>
             plan ? (
               <section className="stack" aria-label={t('Scheduled backups on this node')}>
-                <p>{t('Node {{node}} writes a backup to {{dir}} every {{hours}} h and keeps the latest {{keep}}.', { node, keep: plan.keep, dir: plan.dir, hours: plan.everyMs / 3_600_000 })}</p>
+                <p>{t('Node {{node}} writes a backup to {{dir}} every {{hours}} h and keeps the latest {{keep}}.', { node, keep: plan.keep, dir: plan.dir, hours: Number((plan.everyMs / 3_600_000).toFixed(2)) })}</p>
                 <p>
                   {last.goodMs ? (
                     <>

@@ -62,7 +62,7 @@ export function Configs() {
     placeholderData: keepPreviousData,
   });
   const filters = ['name', 'content', 'group', 'tag', 'type', 'namespaceId'].filter(name => filter(name) !== '');
-  const isFiltered = filters.length > 0;
+  const isFiltered = filters.some(name => name !== 'namespaceId');
   // A selection goes over all pages of a search. Another search begins again, so that no unseen config is deleted.
   const search = JSON.stringify([...filters, 'ai'].map(name => [name, filter(name)]));
   const [choice, setChoice] = useState<{ search: string; hits: ReadonlyMap<string, ConfigHit> }>({ search, hits: new Map() });
@@ -85,13 +85,13 @@ export function Configs() {
   };
   const total = query.data?.totalCount ?? 0;
   // A whole namespace is exported with the hidden configs of AI entries, which the list does not count.
-  const exportLabel = filters.some(name => name !== 'namespaceId') ? t('Export all {{count}}', { count: total }) : t('Export all');
+  const exportLabel = isFiltered ? t('Export all {{count}}', { count: total }) : t('Export all');
   const go = useNavigate();
   const { isAdministrator } = useSession();
   // Other users may import only zip files.
   const openImport = (): void => (isAdministrator ? void go(inNamespace('/migration', params.namespaceId), { state: FROM_FILE }) : setAsked('import'));
   const clearFilters = (): void => {
-    setFilters({ name: '', content: '', group: '', tag: '', type: '', namespaceId: '' });
+    setFilters({ name: '', content: '', group: '', tag: '', type: '' });
   };
   const sort = (order: string, name: string) => (
     <button type="button" onClick={() => setFilters({ order })}>

@@ -8,7 +8,7 @@ import { failureOf } from '../lib/imports';
 import { type ErrorField, idsOf } from '../lib/registry';
 import { useRefresh } from '../session';
 import { Loaded } from '../ui/loaded';
-import { Field } from '../ui/parts';
+import { Field, filterNow } from '../ui/parts';
 import { Import as ZipImport } from './configs/transfer';
 import { JOB, useJob } from './import/job';
 import { FROM_FILE } from './import/link';
@@ -51,7 +51,7 @@ export function Import() {
   const refresh = useRefresh();
   const query = useJob();
   const isFromFile = useLocation().state === FROM_FILE;
-  const [choices, setChoices] = useState<Choices>({ ...NOTHING, from: isFromFile ? 'dump' : 'nacos' });
+  const [choices, setChoices] = useState<Choices>({ ...NOTHING, from: isFromFile ? 'dump' : 'nacos', namespaces: filterNow('namespaceId') });
   /** A zip file has no namespaces or users, so a dialog asks for its target. */
   const [zip, setZip] = useState<File | null>(null);
   const [busy, setBusy] = useState(false);
@@ -141,7 +141,7 @@ export function Import() {
       <div>
         <Loaded query={query}>{now => now && (now.state === 'running' ? <Progress job={now} /> : said && isMine ? null : <Report job={now} />)}</Loaded>
       </div>
-      {zip && <ZipImport zip={zip} onClose={() => setZip(null)} />}
+      {zip && <ZipImport zip={zip} preset={{ namespaceId: choices.namespaces.trim(), policy: choices.policy }} onClose={() => setZip(null)} />}
     </div>
   );
 }

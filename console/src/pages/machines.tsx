@@ -62,7 +62,7 @@ export function Machines() {
   const configsFirst = filter('first') === 'configs';
   return (
     <>
-      <Head title={t('Machines')} about={t('Instances and config listeners by IP address.')} />
+      <Head title={t('Machines')} about={t('Instances and config listeners by IP address, in all namespaces.')} />
       <div className="bar row" role="search">
         <div className="search">
           <SearchField name="address" label={t('Full or partial IP address')} autoFocus />

@@ -4,6 +4,7 @@ import { type UseQueryResult, useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link, Navigate } from 'react-router';
 import { type AuditRow, type ConfigHit, type Page, ApiError, get } from '../api';
+import { useBackups } from '../lib/backups';
 import { ACTIVITY } from '../lib/happened';
 import { hasProblem } from '../lib/nodes';
 import { configPath } from '../lib/paths';
@@ -18,7 +19,7 @@ import { Connect, useIsUnused } from './overview/connect';
 import { Hour } from './overview/hour';
 import { type Found, emptiedOf } from './overview/lost';
 import { NodeProblems } from './overview/nodes';
-import { FailingWebhooks, RunningGrayReleases, WaitingProposals } from './overview/notices';
+import { FailedBackup, FailingWebhooks, RunningGrayReleases, WaitingProposals } from './overview/notices';
 import { OfflineInstances } from './overview/offline';
 import { EmptiedServices, LostServices, UnhealthyServices } from './overview/services';
 import { ClientsTile, ConfigsTile, InstancesTile, NodesTile, ServicesTile } from './overview/tiles';
@@ -71,10 +72,11 @@ export function Overview() {
   const [isUnused, hideConnect] = useIsUnused(services.data && services.data.totalCount + lostCount, configs.data?.pageItems);
   const members = useMembers(session.isAdministrator);
   const nodes = (!members.error && members.data) || [];
-  const problems = nodes.filter(hasProblem).length + lostCount + troubledCount + emptied.length;
+  const backupFailure = useBackups(session.isAdministrator).data?.last.failure;
+  const problems = nodes.filter(hasProblem).length + lostCount + troubledCount + emptied.length + (backupFailure ? 1 : 0);
   const isKnown = (services.data || !seesServices) && isReady && !members.error;
   // Only administrators know more than the state of the services.
-  const isRestHealthy = session.loginsRequired && !hooks.data?.some(isFailing) && members.data;
+  const isRestHealthy = session.loginsRequired && !hooks.data?.some(isFailing) && members.data?.every(member => member.notices.length === 0);
   const headline = (): string => {
     if (lacksLeader) return t('No leader: writes are rejected');
     if (reason) return t('Node {{node}} is not ready', { node: session.node });
@@ -113,6 +115,7 @@ export function Overview() {
           <Missing query={services}>{t('Service status is unavailable.')}</Missing>
           {session.isAdministrator && (
             <>
+              {backupFailure && <FailedBackup reason={backupFailure} />}
               <FailingWebhooks query={hooks} />
               <Notices members={nodes} />
               {!session.loginsRequired && <Open />}

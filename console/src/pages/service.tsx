@@ -139,7 +139,10 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
   const weights = all.filter(receivesTraffic).reduce((sum, one) => sum + one.weight, 0);
   /** Callers choose by weight. */
   const share = (one: Instance): string => `${receivesTraffic(one) ? Math.round((one.weight / weights) * 100) || '< 1' : 0} %`;
-  const places = [...new Map(shown.map(one => [placeOf(one), { site: one.site ?? '', cluster: one.clusterName }]))];
+  // With several clusters, the exceptions of all of them come first, so a cluster can have two groups of rows.
+  const hasClusters = new Set(shown.map(placeOf)).size > 1;
+  const groupOf = (one: Instance): string => `${hasClusters && statusOf(one) !== 'healthy'} ${placeOf(one)}`;
+  const groups = [...new Map(shown.map(one => [groupOf(one), { place: placeOf(one), site: one.site ?? '', cluster: one.clusterName }]))];
   const id = (one: Instance): string => idOf(service, one);
   // Stored as IDs, because the list is refetched while the dialog is open.
   const taken = new Set(taking?.map(id));
@@ -169,19 +172,19 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
       <table>
         <caption className="hidden">{t('Instances by cluster')}</caption>
         <Columns names={[[t('Select'), 'hidden'], t('Address'), t('Status'), [t('Weight'), 'n no-phone'], [t('Traffic'), 'n no-phone wide-only'], [t('Metadata'), 'no-phone'], [t('Action'), 'hidden']]} />
-        {places.map(([place, { site, cluster }]) => {
-          const own = matching.filter(one => placeOf(one) === place);
+        {groups.map(([group, { place, site, cluster }]) => {
+          const own = found.filter(one => placeOf(one) === place);
           const some = own.filter(receivesTraffic).length;
           const out = own.filter(one => !one.enabled).length;
           const told = t('{{some}} of {{all}} receive traffic', { some, all: own.length });
           return (
-            <tbody key={place}>
+            <tbody key={group}>
               <tr className="group">
                 <th colSpan={7} scope="rowgroup">
                   <b>{cluster}</b> {site && <>{t('registered at {{site}}', { site })} </>}<Cells fine={some} bad={own.length - some - out} out={out} label={told} /> {told}
                 </th>
               </tr>
-              {shown.filter(one => placeOf(one) === place).map(one => (
+              {shown.filter(one => groupOf(one) === group).map(one => (
                 <tr key={id(one)}>
                   <td style={{ width: 1 }}>
                     {canWrite && (

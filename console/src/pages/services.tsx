@@ -8,7 +8,7 @@ import { useNamespaces, useRefresh, useRights, useSession } from '../session';
 import { Columns } from '../ui/columns';
 import { Empty, Loaded } from '../ui/loaded';
 import { Cells, Field, FormDialog, Head, Pager, SearchField, Time, useFilters } from '../ui/parts';
-import { NamespaceName, NamespaceOptions } from '../ui/namespace';
+import { NamespaceName, NamespaceOptions, useNamespaceName } from '../ui/namespace';
 import { text } from '../lib/form';
 import { lostNamed } from '../lib/lost';
 import { useNotes } from '../lib/notes';
@@ -32,6 +32,7 @@ export function Services() {
   const [filter, setFilters] = useFilters();
   const [asks, setAsks] = useState(false);
   const rights = useRights();
+  const nameOf = useNamespaceName();
   const { permissions } = useSession();
   const params = {
     name: filter('name'),
@@ -86,8 +87,14 @@ export function Services() {
           found.totalCount === 0 && (
             <Empty
               title={lost.length > 0 ? t('No other matching services') : troubled ? t('No services with unhealthy instances') : isFiltered ? t('No matching services') : permissions ? t('No services visible to you') : t('No services yet')}
-              about={isFiltered ? t('The search covers all services that you can read.') : t('A service appears when its first instance registers.')}
-            />
+              about={params.namespaceId ? t('Only the namespace {{name}} was searched.', { name: nameOf(params.namespaceId) }) : isFiltered ? t('The search covers all services that you can read.') : t('A service appears when its first instance registers.')}
+            >
+              {params.namespaceId && (
+                <button type="button" className="button" onClick={() => setFilters({ namespaceId: '' })}>
+                  {t('Search all namespaces')}
+                </button>
+              )}
+            </Empty>
           )
         }
       >
@@ -150,6 +157,7 @@ function NewService({ onClose }: { onClose: () => void }) {
   const refresh = useRefresh();
   const namespaces = useNamespaces();
   const rights = useRights();
+  const [filter] = useFilters();
   const own = (namespaces.data ?? []).filter(one => rights.any('w', 'naming', one.namespace));
   return (
     <FormDialog
@@ -165,7 +173,7 @@ function NewService({ onClose }: { onClose: () => void }) {
     >
       <p className="second">{t('Services appear when their first instance registers. Create one here only for settings or persistent instances.')}</p>
       <Field name={t('Namespace')}>
-        <select name="namespaceId" key={String(namespaces.isSuccess)}>
+        <select name="namespaceId" key={String(namespaces.isSuccess)} defaultValue={filter('namespaceId')}>
           <NamespaceOptions of={own} />
         </select>
       </Field>

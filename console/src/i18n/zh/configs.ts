@@ -257,7 +257,7 @@ export const configs: Record<string, string> = {
   'Several selected configs would become {{name}}. Select only one of them.': '所选的多个配置都会克隆为 {{name}}，请只选择其中一个。',
   'Configs that this address listens to': '该地址监听的配置',
   'None. The address must match exactly.': '无。地址需要完全匹配。',
-  'Instances and config listeners by IP address.': '按 IP 地址查询实例和配置监听。',
+  'Instances and config listeners by IP address, in all namespaces.': '按 IP 地址查询实例和配置监听，包含所有命名空间。',
   'Enter an IP address to see its services and configs, or to take it offline for maintenance.': '输入 IP 地址，查看它的服务和配置，或将其下线维护。',
   'Running gray releases: {{number}}': '进行中的灰度发布：{{number}}',
   'Older changes are on the Activity page.': '更早的变更请在“动态”页面中查看。',

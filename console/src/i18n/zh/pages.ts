@@ -137,4 +137,7 @@ export const pages: Record<string, string> = {
   'No matching listeners': '没有匹配的监听者',
   'This content cannot be formatted safely, for example because it is JSON with comments.': '无法安全地格式化此内容，例如带注释的 JSON。',
   'release {{number}}': '发布 {{number}}',
+  'An approval rule applies, and only a zip file can be proposed. Import a zip file, or relax the rule during the import.': '目标命名空间有审批规则，而只有 zip 文件可以提交变更申请。请导入 zip 文件，或在导入期间放宽规则。',
+  'The last scheduled backup failed.': '最近一次定时备份失败。',
+  'Open backups': '打开备份',
 };

@@ -215,14 +215,15 @@ function Transfer({ send, incoming, nextPath, onClose, ...rest }: TransferProps)
 }
 
 /** Imports a zip file. Without `zip`, the dialog asks for one. */
-export function Import({ zip, onClose }: { zip?: File; onClose: () => void }) {
+export function Import({ zip, preset, onClose }: { zip?: File; preset?: Goal; onClose: () => void }) {
   const { t } = useTranslation();
   const { own, first = '' } = useWritable(true);
   const [chosen, setGoal] = useState<Goal>();
   /** `turn` distinguishes files with the same name. */
   const [{ file, turn }, setFile] = useState<{ file?: File; turn: number }>({ file: zip, turn: 0 });
   const isDump = file !== undefined && /\.sql$/i.test(file.name);
-  const goal = chosen ?? { namespaceId: first, policy: 'SKIP' };
+  const presetNamespace = own.find(one => one.namespace === preset?.namespaceId)?.namespace;
+  const goal = chosen ?? { namespaceId: presetNamespace ?? first, policy: preset?.policy ?? 'SKIP' };
   const place = useNamespaceName();
   const { mayDiffer } = useNamespaceSettings()(goal.namespaceId);
   return (

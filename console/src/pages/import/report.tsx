@@ -6,6 +6,7 @@ import { remove } from '../../api';
 import { localizeMessage } from '../../i18n/server';
 import { type ItemKind, type Job, type Outcome, type Row, byKind, pathOfItem, percentOf } from '../../lib/imports';
 import { inList, punct } from '../../lib/punctuation';
+import { isApprovalText } from '../../lib/release';
 import { useRefresh } from '../../session';
 import { useAttempt } from '../../ui/attempt';
 import { Time } from '../../ui/parts';
@@ -48,10 +49,10 @@ export function Report({ job }: { job: Job }) {
   const rows = (outcome: Outcome): Row[] => items.filter(one => one.outcome === outcome).map(one => ({ what: one.item, why: one.why }));
   const done = [
     { title: dryRun ? t('To be created') : t('Created'), count: counts.created, rows: rows('created') },
-    { title: dryRun ? t('To be overwritten') : t('Overwritten'), count: counts.changed, rows: rows('changed') },
     { title: t('Unchanged'), count: counts.equal, rows: rows('equal') },
   ].filter(list => list.count > 0);
   const complaints = [
+    { title: dryRun ? t('To be overwritten') : t('Overwritten'), count: counts.changed, rows: rows('changed') },
     { title: dryRun ? t('Cannot be imported') : t('Failed to import'), count: counts.refused, rows: rows('refused') },
     { title: t('Skipped (different content)'), count: counts.kept, rows: rows('kept') },
     { title: t('Not imported'), count: job.leftOut, rows: leftOut },
@@ -59,6 +60,7 @@ export function Report({ job }: { job: Job }) {
   ].filter(list => list.count > 0);
   const passwords = notices.find(notice => notice.topic === 'publicPasswords');
   const otherNotices = notices.filter(notice => notice !== passwords);
+  const refusedConfigs = rows('refused').filter(row => row.what.startsWith('config '));
   const isEmpty = done.length + complaints.length === 0;
   return (
     <section className="stack" aria-label={t('Report')}>
@@ -78,6 +80,7 @@ export function Report({ job }: { job: Job }) {
       )}
       {job.state === 'cancelled' && <Warning text={t('The import was canceled. Imported items are kept, and a new import continues from there.')} />}
       {brokenOff && <Warning text={`${t('The import was interrupted. A new import continues from there.')} ${localizeMessage(brokenOff)}`} />}
+      {refusedConfigs.some(row => isApprovalText(row.why)) && <Warning text={t('An approval rule applies, and only a zip file can be proposed. Import a zip file, or relax the rule during the import.')} />}
       {isEmpty && !brokenOff && <p>{t('The source contains no data.')}</p>}
       {otherNotices.length > 0 && <Notices notices={otherNotices} />}
       {complaints.map(list => (
@@ -95,7 +98,7 @@ export function Report({ job }: { job: Job }) {
       {done.map(list => (
         <List key={list.title} {...list} />
       ))}
-      {!dryRun && job.configs > 0 && (
+      {!dryRun && job.configs > refusedConfigs.length && (
         <div className="row">
           <Link className="button main" to="/configs" onClick={() => void refresh()}>
             {t('Open the imported configs')}

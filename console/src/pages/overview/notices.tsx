@@ -68,6 +68,20 @@ export function FailingWebhooks({ query }: { query: UseQueryResult<Hook[]> }) {
     ));
 }
 
+export function FailedBackup({ reason }: { reason: string }) {
+  const { t } = useTranslation();
+  return (
+    <div className="note warn" role="status">
+      <p>
+        <strong>{t('The last scheduled backup failed.')}</strong> {localizeMessage(reason)}
+      </p>
+      <Link className="button" to="/backups">
+        {t('Open backups')}
+      </Link>
+    </div>
+  );
+}
+
 export function RunningGrayReleases() {
   const { t } = useTranslation();
   const queryFn = () => get<(ConfigName & { grayName: string; startedMs: number })[]>('v3/console/rnacos/gray');
@@ -84,7 +98,7 @@ export function RunningGrayReleases() {
             <Link className="in-text" to={`${configPath(one)}/readers`}>
               {one.dataId}
             </Link>{' '}
-            <NamespaceName id={one.namespaceId} />{punct(', ')}<Time ms={one.startedMs} />
+            <NamespaceName id={one.namespaceId} />{punct(', ')}{one.grayName}{punct(', ')}<Time ms={one.startedMs} />
           </p>
         ))}
       </details>

@@ -11,6 +11,7 @@ import { Empty, Loaded } from '../../ui/loaded';
 import { WriteTarget } from '../../ui/namespace';
 import { Field, FormDialog } from '../../ui/parts';
 import { AffectedCallers } from './callers';
+import { useWithSelection } from '../../lib/selection';
 
 interface ClusterSet {
   healthChecker: { type: string };
@@ -84,6 +85,7 @@ export function ServiceSettings({ service, isEmpty, canWrite }: { service: Servi
   const checkText = useCheckText();
   const refresh = useRefresh();
   const go = useNavigate();
+  const withSelection = useWithSelection();
   const [deleting, setDeleting] = useState(false);
   const [cluster, setCluster] = useState<string | null>(null);
   const query = useQuery({ queryKey: ['service', service], queryFn: () => get<Described>('v3/console/ns/service', { ...service }) });
@@ -130,7 +132,7 @@ export function ServiceSettings({ service, isEmpty, canWrite }: { service: Servi
               onClose={() => setDeleting(false)}
               onDo={async () => {
                 await remove('v3/console/ns/service', { ...service });
-                await go('/services');
+                await go(withSelection('/services'));
                 await refresh();
               }}
             >
