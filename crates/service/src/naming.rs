@@ -20,7 +20,6 @@ pub mod watch;
 use std::borrow::Cow;
 use std::sync::Arc;
 
-
 use self::switches::SwitchStore;
 use super::base::bugs;
 use super::base::dependencies::SharedDependencies;
