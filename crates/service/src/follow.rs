@@ -103,6 +103,7 @@ pub struct RegistrySync {
     cached_task: Mutex<Option<(SyncTask, SyncReport)>>,
     /// Logs failures to read the registry sync task from storage.
     task_failures: FailureLog,
+    /// Logs failures to read the sync records from storage.
     state_failures: FailureLog,
 }
 

@@ -21,17 +21,17 @@ const NOT_COPIED_FROM_NACOS_MESSAGE: &str =
 
 impl SyncWorker {
     /// Compares prompts and skills between the two registries once.
-    pub(super) async fn compare_all_resources(&self, client: &mut Client, product: Product) -> Result<()> {
+    pub(super) async fn sync_ai_resources(&self, client: &mut Client, product: Product) -> Result<()> {
         let namespaces = self.lock_sync_state().namespaces.clone();
         let mut failures = Vec::new();
         let mut skipped = vec![skipped_data::skipped_cluster_data(CopyOperation::Follow)];
-        let mut with_secrets = Vec::new();
+        let mut secret_notices = Vec::new();
         for namespace in &namespaces {
-            with_secrets.extend(self.sync_secrets(client, namespace).await?);
-            with_secrets.truncate(REPORTED_NAMES_MAX);
+            secret_notices.extend(self.sync_secrets(client, namespace).await?);
+            secret_notices.truncate(REPORTED_NAMES_MAX);
             for kind in Kind::ALL {
                 let compared = self
-                    .compare_resources(client, kind, namespace, &mut failures)
+                    .sync_ai_resources_of_kind(client, kind, namespace, &mut failures)
                     .await;
                 if let Err(error) = isolate_item_failure(compared)? {
                     failures.push(format!("{}s of {namespace}: {error}", kind.as_str()));
@@ -58,12 +58,12 @@ impl SyncWorker {
             .iter()
             .map(ToString::to_string)
             .chain(nacos_notice)
-            .chain(with_secrets)
+            .chain(secret_notices)
             .collect();
         Ok(())
     }
 
-    async fn compare_resources(
+    async fn sync_ai_resources_of_kind(
         &self,
         client: &mut Client,
         kind: Kind,
@@ -95,10 +95,10 @@ impl SyncWorker {
                     .iter()
                     .any(|remote_version| remote_version.version == version)
             };
-            let extra = local_resource
+            let local_only_versions = local_resource
                 .online_versions()
                 .filter(|stored| !exists_remotely(&stored.version));
-            local_only.extend(extra.map(|stored| format!("{name} {}", stored.version)));
+            local_only.extend(local_only_versions.map(|stored| format!("{name} {}", stored.version)));
             for remote_version in remote_versions
                 .into_iter()
                 .filter(|remote_version| remote_version.state != State::Draft)

@@ -20,7 +20,7 @@ impl SyncWorker {
                 if !listed
                     .attributes
                     .as_deref()
-                    .is_some_and(|remote| is_equal(remote, &local))
+                    .is_some_and(|remote| has_same_attributes(remote, &local))
                 {
                     self.copy_attributes_of(client, &key).await?;
                 }
@@ -34,7 +34,7 @@ impl SyncWorker {
         let remote = client.get_config(config_name_parts(key)).await?;
         if let Some((remote, local)) = remote.zip(self.dependencies.configs.state.get(key))
             && Md5::of(remote.content.as_bytes()) == local.md5
-            && !is_equal(&remote.attributes, &local)
+            && !has_same_attributes(&remote.attributes, &local)
         {
             let published = async {
                 let publication = self
@@ -54,6 +54,6 @@ impl SyncWorker {
     }
 }
 
-fn is_equal(remote: &Attributes, local: &Entry) -> bool {
+fn has_same_attributes(remote: &Attributes, local: &Entry) -> bool {
     remote.to_stored_attributes(local.key.data_id()) == *local.attributes
 }

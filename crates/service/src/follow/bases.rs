@@ -26,7 +26,7 @@ pub(crate) struct RegistryBaseStore {
     /// The stored record of the registry, as of the last read of its bases.
     registry: Mutex<KnownRegistry>,
     /// Below feature level 6, the log has only MD5s. The complete bases are kept here, until the leader changes.
-    unstored: Mutex<BTreeMap<SyncKey, ItemBase>>,
+    in_memory_bases: Mutex<BTreeMap<SyncKey, ItemBase>>,
 }
 
 impl RegistryBaseStore {
@@ -44,7 +44,7 @@ impl RegistryBaseStore {
             address,
             task,
             registry,
-            unstored: Mutex::default(),
+            in_memory_bases: Mutex::default(),
         })
     }
 
@@ -82,11 +82,11 @@ impl RegistryBaseStore {
         state.for_each_sync_base(ranges, |key, item_bases| {
             bases.extend(self.level_5_base(&key, item_bases).map(|stored| (key, stored)))
         })?;
-        let unstored = self.unstored.lock();
+        let in_memory_bases = self.in_memory_bases.lock();
         for range in ranges {
             let entries = match range {
-                SyncKeyRange::One(key) => unstored.range(key..=key),
-                _ => unstored.range::<SyncKey, _>(..),
+                SyncKeyRange::One(key) => in_memory_bases.range(key..=key),
+                _ => in_memory_bases.range::<SyncKey, _>(..),
             };
             for (key, base) in entries.filter(|(key, _)| range.contains(key)) {
                 let conflict = bases.get(key).and_then(|stored| stored.conflict);
@@ -111,6 +111,7 @@ impl RegistryBaseStore {
         Ok(())
     }
 
+    /// Selects the base of an item below feature level 6, where bases are not stored per registry.
     fn level_5_base(&self, key: &SyncKey, item_bases: ItemBases) -> Option<ItemBase> {
         let is_own = |(id, base): &(RegistryId, ItemBase)| {
             *id == self.address.id() && base.revision > 0
@@ -170,9 +171,9 @@ impl RegistryBaseStore {
                 records.push((key.clone(), base.to_level_5(owner)));
             }
             if base.is_tombstone() {
-                self.unstored.lock().remove(&key)
+                self.in_memory_bases.lock().remove(&key)
             } else {
-                self.unstored.lock().insert(key, base)
+                self.in_memory_bases.lock().insert(key, base)
             };
         }
         if self.task.is_some() {
@@ -208,8 +209,9 @@ impl RegistryBaseStore {
         self.store(updates.collect()).await.map(drop)
     }
 
-    /// Returns a caller whose next write is conditional on the guard, and stores its base. Below feature level 6, also
-    /// returns the base, which must then be stored after the write.
+    /// Attaches `guard` to the caller, so that its next write checks the local version and stores the new base
+    /// atomically. Feature levels below 6 do not support guards: the base is then returned, and must be stored after
+    /// the write.
     pub(crate) fn guarded_caller(
         &self,
         caller: &Caller,
@@ -235,6 +237,7 @@ impl RegistrySync {
         self.state.has_feature(Feature::RegistryBases)
     }
 
+    /// Whether the feature level supports storing held deletions and distrusted bases.
     pub(super) fn has_safeguards(&self) -> bool {
         self.state.has_feature(Feature::SyncSafeguards)
     }
@@ -251,7 +254,8 @@ impl RegistrySync {
             .map_err(table_read_error)
     }
 
-    /// Replaces or removes any number of bases. Returns the revision of the last ones, unless any was skipped.
+    /// Replaces or removes bases in batches. Returns the revision of the last batch, or `None` if any update was
+    /// skipped.
     pub(super) async fn put_bases(
         &self,
         registry: RegistryId,

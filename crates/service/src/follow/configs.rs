@@ -24,7 +24,7 @@ use domain::model::{ConfigKey, Md5, NamespaceId};
 /// Maximum number of new remote configs that are looked up individually instead of by a full listing.
 const NEW_CONFIG_LOOKUPS_MAX: usize = 50;
 /// Number of configs whose attributes are read in each pass of the periodic sync.
-const VERIFIED_PER_PASS: usize = 200;
+const ATTRIBUTE_CHECKS_PER_PASS: usize = 200;
 
 impl SyncedKind for RemoteConfigs {
     type Key = ConfigKey;
@@ -91,7 +91,7 @@ impl SyncedKind for RemoteConfigs {
                 CountComparison::Same | CountComparison::Different => {}
             }
         }
-        let is_removing = context.worker.lock_report().config_removals.waiting > 0;
+        let has_pending_removals = context.worker.lock_report().config_removals.waiting > 0;
         let backlog = context.worker.config_backlog.lock().await;
         Ok(PollResult {
             changed,
@@ -102,7 +102,7 @@ impl SyncedKind for RemoteConfigs {
                 .filter_map(config_key)
                 .collect(),
             needs_full_listing,
-            is_removing,
+            has_pending_removals,
         })
     }
 
@@ -133,8 +133,8 @@ impl SyncedKind for RemoteConfigs {
             }
         }
         let backlog = &mut *worker.config_backlog.lock().await;
-        let (confirmed, keys) = match scope {
-            ComparisonScope::Listed(confirmed) => (Some(confirmed), None),
+        let (confirmed_removals, keys) = match scope {
+            ComparisonScope::Listed(confirmed_removals) => (Some(confirmed_removals), None),
             ComparisonScope::All => (None, None),
             ComparisonScope::Changed(keys) => (
                 None,
@@ -146,19 +146,19 @@ impl SyncedKind for RemoteConfigs {
                 ),
             ),
         };
-        let is_complete = keys.is_none();
+        let is_full_comparison = keys.is_none();
         let listed = worker.list_configs(self, keys).await?;
-        if is_complete {
+        if is_full_comparison {
             let keys: HashSet<_> = listed.iter().map(|item| &item.key).collect();
             backlog.equal.retain(|key| keys.contains(key));
             worker.forget_unlisted(backlog, |key| keys.contains(key));
         }
         let synced = worker
-            .sync_listed(&mut context.pool, backlog, listed, confirmed)
+            .sync_listed(&mut context.pool, backlog, listed, confirmed_removals)
             .await;
         let mut report = worker.lock_report();
         report.configs = backlog.equal.len() as u64;
-        report.config_removals = backlog.held;
+        report.config_removals = backlog.removal_counts;
         drop(report);
         let remote = synced?.into_iter().filter_map(|(key, fingerprint)| {
             Some((config_key(&key)?, fingerprint.map(|version| Some(version.md5))))
@@ -239,7 +239,7 @@ impl SyncWorker {
         };
         let listed = bases.into_iter().filter_map(|(key, bases)| {
             let md5 = remote_configs.md5(&config_key(&key).filter(is_included)?);
-            Some(self.listed(key, bases, md5.map(Into::into)))
+            Some(self.listed_item(key, bases, md5.map(Into::into)))
         });
         let mut listed = Vec::from_iter(listed);
         for config in &mut listed {
@@ -251,7 +251,7 @@ impl SyncWorker {
 
     /// Schedules the configs after `last_verified` for a comparison of their attributes, which lists and notifications
     /// omit.
-    pub(super) async fn verify_next_configs(&self, last_verified: &mut Option<SyncKey>) {
+    pub(super) async fn schedule_attribute_checks(&self, last_verified: &mut Option<SyncKey>) {
         let backlog = &mut *self.config_backlog.lock().await;
         let mut next_keys = Vec::from_iter(
             backlog
@@ -259,11 +259,11 @@ impl SyncWorker {
                 .iter()
                 .filter(|key| Some(*key) > last_verified.as_ref()),
         );
-        *last_verified = (next_keys.len() > VERIFIED_PER_PASS)
-            .then(|| (*next_keys.select_nth_unstable(VERIFIED_PER_PASS - 1).1).clone());
+        *last_verified = (next_keys.len() > ATTRIBUTE_CHECKS_PER_PASS)
+            .then(|| (*next_keys.select_nth_unstable(ATTRIBUTE_CHECKS_PER_PASS - 1).1).clone());
         backlog
             .unverified
-            .extend(next_keys.into_iter().take(VERIFIED_PER_PASS).cloned());
+            .extend(next_keys.into_iter().take(ATTRIBUTE_CHECKS_PER_PASS).cloned());
     }
 }
 

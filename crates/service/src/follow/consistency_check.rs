@@ -56,7 +56,7 @@ struct CheckState {
     pool: RemoteClientPool,
     differences: DifferenceTracker<CheckTarget>,
     /// The last config that the previous consistency check compared; the next check continues after it.
-    last: Option<ConfigKey>,
+    last_checked_config: Option<ConfigKey>,
 }
 
 impl SyncWorker {
@@ -116,7 +116,7 @@ impl SyncWorker {
                     .map(CheckTarget::Service),
             );
             targets.extend(
-                self.next_config_batch(&mut check.last)
+                self.next_config_batch(&mut check.last_checked_config)
                     .into_iter()
                     .map(CheckTarget::Config),
             );

@@ -1,4 +1,5 @@
-//! Resolves a conflict between two of Dubbo's application lists by keeping the names of both.
+//! Dubbo stores the applications that provide an interface as a list in a config. If both registries have changed such
+//! a list, the sync merges the two versions.
 
 use client::Client;
 use domain::follow::{

@@ -68,7 +68,7 @@ pub(super) async fn differences(
             })
             .collect();
         let still_differing = Mutex::new(BTreeMap::new());
-        let record = |key: &SyncKey, result: Result<SyncAttempt>| {
+        let record_result = |key: &SyncKey, result: Result<SyncAttempt>| {
             let reason = result.map_or_else(
                 |error| Some(error.to_string()),
                 |attempt| attempt.difference.map(str::to_owned),
@@ -77,7 +77,7 @@ pub(super) async fn differences(
                 .lock()
                 .extend(reason.map(|reason| (key.clone(), reason)));
         };
-        worker.sync_items(&mut context.pool, work, &record).await?;
+        worker.sync_items(&mut context.pool, work, &record_result).await?;
         differing = still_differing.into_inner();
         if round == ROUNDS_MAX || !(1..=RECHECKED_ITEMS_MAX).contains(&differing.len()) {
             break;

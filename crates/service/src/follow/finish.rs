@@ -103,11 +103,12 @@ impl RegistrySync {
                 .failures
                 .iter()
                 .filter(|line| is_migration && (line.starts_with("service ") || line.starts_with("config ")));
-            let compared = if task.phase == SyncPhase::Running && !seeded::is_enabled(Bug::FinishUnchecked) {
-                Box::pin(final_comparison::differences(dependencies, &task)).await?
-            } else {
-                Vec::new()
-            };
+            let final_differences =
+                if task.phase == SyncPhase::Running && !seeded::is_enabled(Bug::FinishUnchecked) {
+                    Box::pin(final_comparison::differences(dependencies, &task)).await?
+                } else {
+                    Vec::new()
+                };
             let undecided = self.undecided_items(Some(task.base_id())).await?.into_iter();
             let undecided = Vec::from_iter(undecided.map(|undecided_item| {
                 format!(
@@ -120,7 +121,7 @@ impl RegistrySync {
                 .iter()
                 .chain(&report.differences)
                 .chain(failed)
-                .chain(&compared);
+                .chain(&final_differences);
             let items = items.filter(|line| reported_items.insert(line.split(": ").next()));
             for line in items.chain(&standstill).chain(&paused) {
                 let (item, reason) = line.split_once(": ").unwrap_or(("", line));
@@ -156,9 +157,12 @@ async fn remote_clients(follow: &RegistrySync, task: &SyncTask) -> Result<Vec<Re
     let client = pool.primary_client()?;
     let mut namespaces = BTreeSet::from_iter(task.namespaces.iter().cloned());
     if namespaces.is_empty() {
-        let created = client.namespaces().await?;
-        let implicit = client.find_implicit_namespaces(&created).await?.ids;
-        let ids = created.into_iter().map(|namespace| namespace.id).chain(implicit);
+        let explicit_namespaces = client.namespaces().await?;
+        let implicit = client.find_implicit_namespaces(&explicit_namespaces).await?.ids;
+        let ids = explicit_namespaces
+            .into_iter()
+            .map(|namespace| namespace.id)
+            .chain(implicit);
         namespaces.extend(ids.map(|id| NamespaceId::new(&id)));
     }
     let mut remaining = BTreeSet::new();
@@ -278,24 +282,27 @@ impl SyncWorker {
 
     async fn try_finish_sync(self: &Arc<Self>) -> Result<()> {
         if !self.task.is_read_only
-            && let Err(error) = self.remove_remote_mirrored_instances().await
+            && let Err(error) = self.remove_remote_mirrors().await
         {
             if self.task.phase != SyncPhase::Dropping {
                 return Err(error);
             }
             tracing::warn!(%error, "failed to remove synced instances from the remote registry; they will expire there");
         }
-        self.remove_synced_instances(&self.list_local_services()).await?;
+        self.remove_local_mirrors(&self.list_local_services()).await?;
         let follow = &self.dependencies.follow;
         let mut records = follow.stored_sync_records().await?;
         records.retain(|key, record| self.task.owns_sync_record(key, *record));
         if self.task.is_read_only && follow.has_registry_bases() {
             follow.remove_bases(self.task.base_id(), |_| true).await?;
-            // Replication has not updated the base of an earlier import from the same cluster.
+            // Also remove the bases of earlier imports from this site. They are outdated, because replication does not
+            // update them.
             for url in self.task.urls() {
-                let imported = follow.select_base(&RegistryAddress::new(url)).await?.registry.id;
+                let import_base_id = follow.select_base(&RegistryAddress::new(url)).await?.registry.id;
                 follow
-                    .remove_bases(imported, |key| self.task.includes_namespace(&key.namespace_id()))
+                    .remove_bases(import_base_id, |key| {
+                        self.task.includes_namespace(&key.namespace_id())
+                    })
                     .await?;
             }
         }
@@ -322,8 +329,8 @@ impl SyncWorker {
         if self.task.is_read_only || !follow.supports_last_synced_state() || follow.has_registry_bases() {
             return records.into_keys().map(|key| (key, None)).collect();
         }
-        let shared = self.lock_report().kept.namespaces.clone();
-        let namespaces = shared.iter().map(|id| {
+        let shared_namespaces = self.lock_report().kept.namespaces.clone();
+        let namespaces = shared_namespaces.iter().map(|id| {
             (
                 SyncKey::Namespace(NamespaceId::new(id)),
                 Some(LastSyncedMd5Pair::NAMESPACE_EXISTS),
@@ -344,12 +351,12 @@ impl SyncWorker {
     }
 
     /// Removes the instances that were synced to the remote registry, as if their applications had stopped.
-    async fn remove_remote_mirrored_instances(&self) -> Result<()> {
+    async fn remove_remote_mirrors(&self) -> Result<()> {
         let mut pool = RemoteClientPool::default();
         pool.connect(&self.task).await?;
         let services: BTreeSet<ServiceKey> = self
             .lock_sync_state()
-            .instances_synced_to_remote()
+            .remote_mirrors()
             .map(|(service, _)| service)
             .collect();
         let services = Vec::from_iter(services);

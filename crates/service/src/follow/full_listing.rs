@@ -40,9 +40,9 @@ impl RelistSchedule {
         &self,
         listing_duration: Duration,
         delays: RelistDelays,
-        is_notified: bool,
+        has_notifications: bool,
     ) {
-        let delay = if is_notified {
+        let delay = if has_notifications {
             (listing_duration * 99)
                 .clamp(RELIST_DELAY_WITH_WATCH_MIN, RELIST_DELAY_WITH_WATCH_MAX)
                 .max(listing_duration * 9)
@@ -72,7 +72,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn listings_are_infrequent_with_notifications() {
         let relisting = RelistSchedule::default();
-        let rested = async |took: u64, is_notified| {
+        let rested = async |took: u64, has_notifications| {
             let started = Instant::now();
             relisting
                 .wait_until_due(
@@ -81,7 +81,7 @@ mod tests {
                         factor: 9,
                         max: Duration::from_secs(30),
                     },
-                    is_notified,
+                    has_notifications,
                 )
                 .await;
             started.elapsed().as_millis()

@@ -45,6 +45,7 @@ impl SyncWorker {
         Ok(())
     }
 
+    /// Returns the config key if its gray versions can have bases, which requires a live migration and feature level 6.
     fn config_with_gray_bases<'a>(&self, key: &'a SyncKey) -> Option<&'a ConfigKey> {
         match key {
             SyncKey::Config(key)
@@ -79,7 +80,8 @@ impl SyncWorker {
                 continue;
             }
             for gray in state.gray_versions(&key).as_slice() {
-                // Nacos does not list other gray versions, so their absence is never confirmed.
+                // Nacos lists only the beta version. Any other gray version may still exist there, so it is not deleted
+                // locally.
                 let is_listed = *gray.name == *"beta" || pool.product == client::Product::Own;
                 let allowed_writes = if is_listed {
                     AllowedWrites::DeleteLocally
@@ -118,7 +120,7 @@ impl SyncWorker {
     }
 }
 
-/// Turns the local deletion of a config into a conflict that recreates it remotely.
+/// If the decision would delete the local config, changes it to recreate the remote config instead, as a conflict.
 pub(super) fn keep_config(decision: &mut Decision) {
     if decision.writes.local == Some(ItemWrite::Delete) {
         decision.writes.local = None;

@@ -22,7 +22,7 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
 /// two seconds.
 const HEARTBEATS_PER_CONNECTION: usize = 100;
 /// Maximum number of connections for heartbeats.
-const WORKERS_MAX: usize = 64;
+const HEARTBEAT_CONNECTIONS_MAX: usize = 64;
 
 impl SyncWorker {
     /// Sends heartbeats for all instances that were synced to the remote registry, starting immediately because they
@@ -42,9 +42,9 @@ impl SyncWorker {
 
     async fn send_all_heartbeats(&self, pool: &mut RemoteClientPool) -> Result<()> {
         // Let the mirrored instances expire once another cluster has taken over the registry sync.
-        let is_displaced = !self.lock_report().displaced_by.is_empty();
-        let mirrors: Vec<_> = self.lock_sync_state().instances_synced_to_remote().collect();
-        let Some((first, others)) = mirrors.split_at_checked(1).filter(|_| !is_displaced) else {
+        let is_taken_over = !self.lock_report().displaced_by.is_empty();
+        let mirrors: Vec<_> = self.lock_sync_state().remote_mirrors().collect();
+        let Some((first, others)) = mirrors.split_at_checked(1).filter(|_| !is_taken_over) else {
             self.lock_progress().clear_error(SyncLoopKind::Heartbeats);
             return Ok(());
         };
@@ -53,9 +53,12 @@ impl SyncWorker {
         let product = pool.product;
         self.send_heartbeat_batch(pool.primary_client()?, product, first)
             .await?;
-        let workers = others.len().div_ceil(HEARTBEATS_PER_CONNECTION).min(WORKERS_MAX);
+        let connection_count = others
+            .len()
+            .div_ceil(HEARTBEATS_PER_CONNECTION)
+            .min(HEARTBEAT_CONNECTIONS_MAX);
         let mut requests = Vec::new();
-        for (client, batch) in pool.distribute_work(others, workers) {
+        for (client, batch) in pool.distribute_work(others, connection_count) {
             requests.push(self.send_heartbeat_batch(client, product, batch));
         }
         join_all(requests).await.into_iter().collect::<Result<()>>()?;
@@ -100,8 +103,7 @@ impl SyncWorker {
         };
         let discovery = &self.dependencies.registry.discovery;
         let local = discovery.with_registry(|registry, _| registry.instance(service, endpoint));
-        // A mirrored instance must be removed when its source instance is gone, even while the registry sync
-        // is paused.
+        // Let the mirror expire if the local instance is gone. This also works while the sync is paused.
         let Some(local) = local.filter(|local| !local.is_copy) else {
             return Ok(());
         };

@@ -11,7 +11,7 @@ use domain::naming::LocalInstances;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct InstanceCounts {
     /// Number of instances that were synced from the remote registry.
-    pub(super) synced: u64,
+    pub(super) local_mirrors: u64,
     /// Number of instances that applications have registered in this cluster.
     pub(super) local: u64,
     /// Number of instances that applications have registered in the remote registry.
@@ -29,7 +29,7 @@ impl ServiceInstanceCounts {
     /// Recounts the instances of a service.
     pub(super) fn recount_service(&mut self, service: &ServiceKey, local: &LocalInstances, plan: &SyncPlan) {
         let current = InstanceCounts {
-            synced: local.copies.len() as u64,
+            local_mirrors: local.copies.len() as u64,
             local: local.clients.len() as u64,
             remote: plan.applications as u64,
         };
@@ -40,7 +40,7 @@ impl ServiceInstanceCounts {
         };
         let previous = previous.unwrap_or_default();
         let total = &mut self.total;
-        total.synced = total.synced + current.synced - previous.synced;
+        total.local_mirrors = total.local_mirrors + current.local_mirrors - previous.local_mirrors;
         total.local = total.local + current.local - previous.local;
         total.remote = total.remote + current.remote - previous.remote;
     }

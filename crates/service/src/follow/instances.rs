@@ -30,13 +30,13 @@ pub(super) struct RemoteServices {
     /// All listed services, including those without instances.
     pub(super) services: BTreeMap<ServiceKey, RemoteService>,
     /// The remote service count of each namespace at the time when the service names were listed.
-    counts: HashMap<NamespaceId, u64>,
+    service_counts: HashMap<NamespaceId, u64>,
     instance_counts: ServiceInstanceCounts,
     /// Services that must be compared between the two registries again, even if they do not change.
     unfinished: BTreeSet<ServiceKey>,
     /// The services in `unfinished` that have pending removals. Removals are evaluated together, so these services are
     /// part of every comparison.
-    removing: BTreeSet<ServiceKey>,
+    with_pending_removals: BTreeSet<ServiceKey>,
 }
 
 impl SyncedKind for RemoteServices {
@@ -61,7 +61,7 @@ impl SyncedKind for RemoteServices {
             // Read the service count before listing, so that the next count reveals services added during the
             // listing.
             let count = client.service_count(id.as_public_str()).await?;
-            remote_services.counts.insert(id.clone(), count);
+            remote_services.service_counts.insert(id.clone(), count);
             let listed = context.worker.list_remote_services(client, product, id).await?;
             remote_services.services.extend(listed);
         }
@@ -99,7 +99,7 @@ impl SyncedKind for RemoteServices {
         let mut changed = Vec::new();
         for id in &context.namespaces {
             let count = client.service_count(id.as_public_str()).await?;
-            if self.counts.insert(id.clone(), count) == Some(count) {
+            if self.service_counts.insert(id.clone(), count) == Some(count) {
                 continue;
             }
             let listed = client.services(id.as_public_str(), "").await?.into_iter();
@@ -116,13 +116,18 @@ impl SyncedKind for RemoteServices {
         };
         // Poll only the services for which a remote confirmation is pending; change notifications cover the
         // others.
-        let expected = self.unfinished.iter().filter(awaits_confirmation);
-        changed.extend(expected.take(Self::FULL_LISTING_THRESHOLD / 2).cloned());
+        let awaiting_confirmation = self.unfinished.iter().filter(awaits_confirmation);
+        changed.extend(
+            awaiting_confirmation
+                .take(Self::FULL_LISTING_THRESHOLD / 2)
+                .cloned(),
+        );
         Ok(PollResult {
             changed,
             due: self.unfinished.iter().cloned().collect(),
             needs_full_listing: false,
-            is_removing: !self.removing.is_empty() || sync_state.persistent_removals.waiting > 0,
+            has_pending_removals: !self.with_pending_removals.is_empty()
+                || sync_state.persistent_removals.waiting > 0,
         })
     }
 
@@ -158,13 +163,14 @@ impl SyncedKind for RemoteServices {
             return Err(SyncError::Transient(reason.to_owned()));
         }
         let is_synced = |name: &ServiceKey| context.namespaces.contains(&name.namespace_id());
-        let confirmed = match scope {
-            ComparisonScope::Listed(confirmed) => Some(confirmed),
+        let confirmed_removals = match scope {
+            ComparisonScope::Listed(confirmed_removals) => Some(confirmed_removals),
             ComparisonScope::All | ComparisonScope::Changed(_) => None,
         };
         let local_services = match scope {
             ComparisonScope::Changed(changed) => {
-                let mut local_services = worker.read_local_services(changed.iter().chain(&self.removing));
+                let mut local_services =
+                    worker.read_local_services(changed.iter().chain(&self.with_pending_removals));
                 local_services.retain(|name, _| is_synced(name));
                 local_services
             }
@@ -173,9 +179,9 @@ impl SyncedKind for RemoteServices {
                     .list_local_services()
                     .into_iter()
                     .partition(|(name, _)| is_synced(name));
-                // An operator has narrowed the set of synced namespaces.
+                // Remove the local mirrors in namespaces that an operator has excluded from the sync.
                 excluded.retain(|name, _| !worker.task.includes_namespace(&name.namespace_id()));
-                worker.remove_synced_instances(&excluded).await?;
+                worker.remove_local_mirrors(&excluded).await?;
                 let sync_state = worker.lock_sync_state();
                 for name in self.services.keys().chain(sync_state.services.keys()) {
                     local_services.entry(name.clone()).or_default();
@@ -184,19 +190,19 @@ impl SyncedKind for RemoteServices {
                 local_services
             }
         };
-        let plans = self.plan_service_sync(context, &local_services, confirmed);
+        let plans = self.plan_service_sync(context, &local_services, confirmed_removals);
         // Remote writes are read back immediately, before a remote operator can change them unnoticed.
         for (name, _) in plans.iter().filter(|(_, plan)| !plan.writes.is_empty()) {
             self.services.entry(name.clone()).or_default();
             context.watch.pending.add([name.clone()]);
         }
         let total = self.instance_counts.total();
-        let removing = worker
-            .execute_plans(&mut context.pool, plans, total, confirmed)
+        let pending_removals = worker
+            .execute_plans(&mut context.pool, plans, total, confirmed_removals)
             .await?;
-        worker.report_instance_removals(|state| state.mirror_removals = removing);
+        worker.report_instance_removals(|state| state.mirror_removals = pending_removals);
         let mut report = worker.lock_report();
-        report.copies_here = total.synced;
+        report.copies_here = total.local_mirrors;
         report.registered_here = total.local;
         report.registered_there = total.remote;
 
@@ -211,7 +217,7 @@ impl RemoteServices {
         &mut self,
         context: &SyncContext<ServiceKey>,
         local_services: &BTreeMap<ServiceKey, LocalInstances>,
-        confirmed: Option<u64>,
+        confirmed_removals: Option<u64>,
     ) -> Vec<(ServiceKey, SyncPlan)> {
         let worker = &context.worker;
         let rules = worker.sync_rules(context.pool.product);
@@ -219,7 +225,8 @@ impl RemoteServices {
         let empty_service = RemoteService::default();
         let mut plans = Vec::new();
         let mut sync_state = worker.lock_sync_state();
-        sync_state.persistent.confirmed = sync_state.persistent.confirmed.max(confirmed);
+        sync_state.persistent.confirmed_removals =
+            sync_state.persistent.confirmed_removals.max(confirmed_removals);
         worker.persistent_lists_ready.notify_one();
         for (name, local) in local_services {
             let remote = self.services.get(name).unwrap_or(&empty_service);
@@ -235,10 +242,10 @@ impl RemoteServices {
             if service_state.is_empty() && remote.is_empty() {
                 sync_state.services.remove(name);
             }
-            let is_removing = !plan.stale_copies.is_empty();
+            let has_pending_removals = !plan.stale_copies.is_empty();
             for (set, is_member) in [
                 (&mut self.unfinished, is_unfinished),
-                (&mut self.removing, is_removing),
+                (&mut self.with_pending_removals, has_pending_removals),
             ] {
                 if is_member {
                     set.insert(name.clone())
@@ -259,7 +266,8 @@ impl RemoteServices {
 }
 
 impl SyncWorker {
-    /// Updates the held deletions of one kind of instance, and reports the sum of both kinds.
+    /// Lets `update` set the pending removal counts of mirrors or persistent instances, then writes their sum to the
+    /// report.
     pub(super) fn report_instance_removals(&self, update: impl FnOnce(&mut SyncState)) {
         let mut state = self.lock_sync_state();
         update(&mut state);

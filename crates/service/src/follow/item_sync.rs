@@ -21,7 +21,7 @@ use migration::item::Config;
 use migration::sync::{BaseStore, Comparison, RemoteRegistry, WriteOutcome, group_by_address};
 
 /// Number of concurrent instance writes. Each waits about half a second until Nacos lists it.
-const INSTANCE_WORKERS: usize = 64;
+const INSTANCE_WRITE_CONCURRENCY: usize = 64;
 /// Number of unchanged items whose bases are stored in one log entry.
 const BASES_PER_ENTRY: usize = 64;
 
@@ -66,9 +66,9 @@ pub(super) type ItemToSync = (SyncKey, (KnownBases, AllowedWrites));
 
 /// The state of an item after an attempt to sync it.
 pub(super) struct SyncAttempt {
-    /// The remote version.
+    /// The fingerprint of the remote item; `None` if it does not exist.
     pub(super) remote: Option<Fingerprint>,
-    /// The remaining difference.
+    /// How the two sides still differ; `None` if they are in sync.
     pub(super) difference: Option<&'static str>,
     /// Whether a user must choose a side.
     pub(super) is_undecided: bool,
@@ -115,7 +115,7 @@ impl SyncWorker {
         on_result: &(dyn Fn(&SyncKey, Result<SyncAttempt>) + Sync),
     ) -> Result<()> {
         let (kind, workers) = match work.first() {
-            Some((SyncKey::Persistent(..), _)) => (SyncLoopKind::Persistent, INSTANCE_WORKERS),
+            Some((SyncKey::Persistent(..), _)) => (SyncLoopKind::Persistent, INSTANCE_WRITE_CONCURRENCY),
             _ => (SyncLoopKind::Configs, REQUEST_CONCURRENCY),
         };
         let groups = group_by_address(work);
@@ -124,19 +124,19 @@ impl SyncWorker {
         let mut tasks = Vec::new();
         for (client, batch) in pool.distribute_work(&groups, workers) {
             tasks.push(async move {
-                let mut unstored = Vec::new();
+                let mut bases_to_store = Vec::new();
                 let mut outage = Ok(());
                 for (key, (bases, allowed_writes)) in batch.iter().flatten() {
                     if is_stopped.load(Ordering::Relaxed) {
                         break;
                     }
-                    match Box::pin(self.attempt(client, remote, key, bases, *allowed_writes)).await {
+                    match Box::pin(self.attempt_sync(client, remote, key, bases, *allowed_writes)).await {
                         Err(error @ SyncError::Unreachable(_)) => {
                             is_stopped.store(true, Ordering::Relaxed);
                             outage = Err(error);
                         }
                         mut result => {
-                            unstored.extend(
+                            bases_to_store.extend(
                                 result
                                     .as_mut()
                                     .ok()
@@ -146,11 +146,11 @@ impl SyncWorker {
                             on_result(key, result);
                         }
                     }
-                    if unstored.len() == BASES_PER_ENTRY {
-                        self.bases.store(std::mem::take(&mut unstored)).await?;
+                    if bases_to_store.len() == BASES_PER_ENTRY {
+                        self.bases.store(std::mem::take(&mut bases_to_store)).await?;
                     }
                 }
-                self.bases.store(unstored).await?;
+                self.bases.store(bases_to_store).await?;
                 outage
             });
         }
@@ -167,7 +167,7 @@ impl SyncWorker {
         let bases = self.bases.load_one(key).await?;
         let remote = pool.remote_registry();
         let mut attempt =
-            Box::pin(self.attempt(pool.primary_client()?, &remote, key, &bases, allowed_writes)).await?;
+            Box::pin(self.attempt_sync(pool.primary_client()?, &remote, key, &bases, allowed_writes)).await?;
         self.bases
             .store(Vec::from_iter(
                 attempt.base.take().map(|base| (key.clone(), base)),
@@ -177,7 +177,7 @@ impl SyncWorker {
     }
 
     /// Compares an item, and writes at most one side.
-    async fn attempt(
+    async fn attempt_sync(
         &self,
         client: &mut Client,
         registry: &RemoteRegistry,

@@ -124,21 +124,22 @@ impl RegistrySync {
         self.store_last_synced_state(moved.collect()).await
     }
 
-    /// Selects the base for an import or export, and with `opens` also stores it; `None` below feature level 6.
+    /// Returns the base that an import or export uses for `address`; `None` below feature level 6. If `should_open` is
+    /// set, the base is first created or updated with [`RegistrySync::open_base`].
     ///
     /// # Errors
     /// Same as [`RegistrySync::open_base`].
     pub fn describe_base(
         self: Arc<Self>,
         address: RegistryAddress,
-        opens: bool,
+        should_open: bool,
         with_items: bool,
     ) -> BoxFuture<'static, Result<Option<SelectedBase>>> {
         Box::pin(async move {
             if !self.has_registry_bases() {
                 return Ok(None);
             }
-            let selection = if opens {
+            let selection = if should_open {
                 self.open_base(&address, |_| false).await?
             } else {
                 self.select_base(&address).await?
@@ -178,7 +179,8 @@ impl RegistrySync {
 }
 
 impl SyncDependencies {
-    /// Stores the bases of an export. Returns their new revision, unless one had changed.
+    /// Stores the bases of an export. Returns their new revision, or `None` if the request has no bases or one of them
+    /// was changed concurrently.
     ///
     /// # Errors
     /// The updates are invalid, the base has not been opened, or the Raft write fails.
@@ -218,13 +220,14 @@ impl SyncDependencies {
             if let Some(task) = task
                 .filter(|task| task.phase == SyncPhase::Running && task.base_id() == selection.registry.id)
             {
-                // The sync records equal items itself. It may have deleted one since the export compared it, and the
-                // base would then have revision 0 again.
+                // Leave it to the running sync to store the first base of an item. The sync may have deleted the item
+                // since the export compared it. The revision check would miss that, because a removed base has revision
+                // 0 again.
                 items.retain(|(key, base)| {
-                    let is_first = base
+                    let is_first_base = base
                         .as_ref()
                         .is_some_and(|base| base.revision == 0 && base.pending.is_none());
-                    !(is_first
+                    !(is_first_base
                         && matches!(key, SyncKey::Config(_) | SyncKey::Persistent(..))
                         && task.includes_namespace(&key.namespace_id()))
                 });

@@ -36,7 +36,7 @@ const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(2);
 pub fn run(dependencies: Arc<SyncDependencies>) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let mut leads_since: Option<Instant> = None;
-        let mut confirmed = None;
+        let mut handled_confirmation_count = None;
         let mut metrics_read_at = clock::now();
         loop {
             sleep(CHECK_INTERVAL).await;
@@ -54,17 +54,18 @@ pub fn run(dependencies: Arc<SyncDependencies>) -> BoxFuture<'static, ()> {
                 continue;
             }
             let Some((task, report)) = read_sync_task(&dependencies).await else {
-                confirmed = None;
+                handled_confirmation_count = None;
                 sleep(IDLE_POLL_INTERVAL).await;
                 continue;
             };
-            let is_confirmed = *confirmed.get_or_insert(task.confirmed) != task.confirmed;
+            let has_new_confirmation =
+                *handled_confirmation_count.get_or_insert(task.confirmed) != task.confirmed;
             let Some(worker) = SyncWorker::open(
                 &dependencies,
                 RegistryBaseStore::of_task(&dependencies.follow, &task),
                 task,
                 report,
-                is_confirmed,
+                has_new_confirmation,
             )
             .await
             else {
@@ -73,7 +74,7 @@ pub fn run(dependencies: Arc<SyncDependencies>) -> BoxFuture<'static, ()> {
             // `rnacos follow resume --remove` confirms pending deletions before it resumes the registry sync, so
             // a paused sync must not consume the confirmation.
             if worker.task.phase == SyncPhase::Running {
-                confirmed = Some(worker.task.confirmed);
+                handled_confirmation_count = Some(worker.task.confirmed);
             }
             tracing::info!(url = %worker.task.redacted_url(), phase = worker.task.phase.as_str(), "started sync with the remote registry");
             // Boxed, because the compiler cannot prove that such a large future is `Send`.
@@ -142,11 +143,11 @@ impl SyncWorker {
                 let mut tasks = JoinSet::new();
                 tasks.spawn(run_sync_loop::<RemoteConfigs>(
                     Arc::clone(&self),
-                    self.confirmed.configs,
+                    self.confirmed_removals.configs,
                 ));
                 tasks.spawn(run_sync_loop::<RemoteServices>(
                     Arc::clone(&self),
-                    self.confirmed.instances,
+                    self.confirmed_removals.instances,
                 ));
                 let persistent_worker = Arc::clone(&self);
                 tasks.spawn(async move { persistent_worker.run_persistent_sync().await });

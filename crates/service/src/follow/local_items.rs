@@ -25,7 +25,8 @@ use migration::sync::{Comparison, Snapshot, item_name};
 const OVERWRITTEN_GRAY_NAME: &str = "lost-by-follow";
 
 impl SyncDependencies {
-    /// The local version of an item other than the settings of a service, which only an import compares.
+    /// Reads the local version of an item. Returns `None` if it does not exist, and always for mirrors and service
+    /// settings.
     pub(crate) fn local_item(&self, key: &SyncKey) -> Option<Snapshot> {
         let config = |content: &[u8], attributes: &model::Attributes| Config {
             name: item_name(key),
@@ -143,13 +144,13 @@ impl SyncDependencies {
             )
             .await?;
         configs
-            .remove(key, gray_version(OVERWRITTEN_GRAY_NAME), &caller)
+            .remove(key, gray_version_selector(OVERWRITTEN_GRAY_NAME), &caller)
             .await
     }
 }
 
-/// Selects a gray version for removal, which ignores the rule.
-fn gray_version(name: &str) -> VersionSelector {
+/// Selects a gray version to remove. The rule is a placeholder, because removal uses only the name.
+fn gray_version_selector(name: &str) -> VersionSelector {
     VersionSelector::Gray {
         name: name.into(),
         rule: GrayRule::beta("nobody"),
@@ -191,6 +192,8 @@ impl SyncWorker {
             .await
     }
 
+    /// Writes an item in this cluster, or deletes it if `new_version` is `None`, and stores its base. Returns false if
+    /// the item no longer matches `guard`.
     pub(super) async fn write_local(
         &self,
         client: &mut Client,
@@ -199,8 +202,8 @@ impl SyncWorker {
     ) -> Result<bool> {
         let key = guard.key.clone();
         let expected = guard.expected.clone();
-        let (caller, unstored) = self.bases.guarded_caller(&Caller::registry_sync(), guard);
-        if unstored.is_some() && self.dependencies.local_fingerprint(&key) != expected {
+        let (caller, base_to_store) = self.bases.guarded_caller(&Caller::registry_sync(), guard);
+        if base_to_store.is_some() && self.dependencies.local_fingerprint(&key) != expected {
             return Ok(false);
         }
         let configs = &self.dependencies.configs;
@@ -216,7 +219,7 @@ impl SyncWorker {
             }
             (SyncKey::Config(key), _) => {
                 let expected = md5
-                    .filter(|_| unstored.is_some())
+                    .filter(|_| base_to_store.is_some())
                     .map_or(BatchStepPrecondition::Any, BatchStepPrecondition::Content);
                 let mut release = Release::default();
                 release.remove(
@@ -225,7 +228,9 @@ impl SyncWorker {
                 );
                 configs.releases.execute(&caller, release).await.map(drop)
             }
-            (SyncKey::Gray(key, name), None) => configs.remove(key, gray_version(&name), &caller).await,
+            (SyncKey::Gray(key, name), None) => {
+                configs.remove(key, gray_version_selector(&name), &caller).await
+            }
             (SyncKey::Persistent(service, endpoint), Some(Item::Instance(instance))) => {
                 let result = registry
                     .register_persistent(
@@ -236,11 +241,12 @@ impl SyncWorker {
                         &caller,
                     )
                     .await;
-                // From feature level 6, the same log entry adjusts the overrides.
+                // Below feature level 6, operator overrides must be patched separately to match the copied settings.
+                // From level 6, the registration does that itself.
                 let effective = registry
                     .instance(&service, &endpoint)
                     .ok()
-                    .filter(|_| unstored.is_some() && result.is_ok());
+                    .filter(|_| base_to_store.is_some() && result.is_ok());
                 let patches =
                     effective.map(|effective| diff_as_patches(&effective.instance, &instance.settings()));
                 for patch in patches.unwrap_or_default() {
@@ -264,7 +270,7 @@ impl SyncWorker {
             return Ok(false);
         }
         result?;
-        self.bases.store(Vec::from_iter(unstored)).await?;
+        self.bases.store(Vec::from_iter(base_to_store)).await?;
         Ok(true)
     }
 
@@ -281,7 +287,7 @@ impl SyncWorker {
             .copy_pinned_secrets(client, key, &attributes.secret_versions)
             .await?;
         let attributes = attributes.to_stored_attributes(key.data_id());
-        // No content has the MD5 `0`, so the config must not exist.
+        // The MD5 `0` matches no content, so it makes the publish fail if the config already exists.
         let expected = expected_md5.map_or_else(|| "0".to_owned(), |md5| md5.to_string());
         let message = format!("{SYNCED_CONFIG_MESSAGE_PREFIX}{}", self.task.redacted_url());
         let request = PublishRequest {

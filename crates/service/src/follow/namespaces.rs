@@ -30,7 +30,7 @@ impl SyncWorker {
             .map(|namespace| (namespace.id.clone(), namespace))
             .collect();
         local_namespaces.retain(|id, _| is_wanted(id));
-        let created: BTreeSet<NamespaceId> = remote_namespaces
+        let explicit_namespaces: BTreeSet<NamespaceId> = remote_namespaces
             .keys()
             .chain(local_namespaces.keys())
             .cloned()
@@ -39,7 +39,9 @@ impl SyncWorker {
             local: local_namespaces.contains_key(id),
             remote: remote_namespaces.contains_key(id),
         };
-        let mut failures = self.create_new_namespaces(pool, &created, exists).await?;
+        let mut failures = self
+            .create_new_namespaces(pool, &explicit_namespaces, exists)
+            .await?;
         if self.task.is_read_only {
             let configured = self.task.namespaces.iter();
             let missing = configured.filter(|id| is_wanted(id) && !remote_namespaces.contains_key(id));
@@ -50,7 +52,7 @@ impl SyncWorker {
             .into_keys()
             .chain([NamespaceId::default()])
             .collect();
-        let mut others = created;
+        let mut others = explicit_namespaces;
         others.extend(
             self.local_namespaces_in_use()
                 .into_iter()
@@ -88,7 +90,8 @@ impl SyncWorker {
         Ok(())
     }
 
-    /// The bases of the synced namespaces. Below feature level 6, the report also lists the shared namespaces.
+    /// Loads the bases of the synced namespaces. Adds a base for each namespace that only the report records as having
+    /// existed on both sides, as it does below feature level 6.
     pub(super) async fn namespace_bases(&self) -> Result<BTreeMap<NamespaceId, ItemBase>> {
         let stored = self.bases.load(vec![SyncKeyRange::Namespaces]).await?.into_iter();
         let mut bases: BTreeMap<_, _> = stored
@@ -107,36 +110,39 @@ impl SyncWorker {
     async fn create_new_namespaces(
         &self,
         pool: &mut RemoteClientPool,
-        created: &BTreeSet<NamespaceId>,
+        explicit_namespaces: &BTreeSet<NamespaceId>,
         exists: impl Fn(&NamespaceId) -> Sides<bool>,
     ) -> Result<Vec<String>> {
         let mut bases = self.namespace_bases().await?;
         let mut shared = BTreeSet::new();
         let mut failures = Vec::new();
-        for id in created {
+        for id in explicit_namespaces {
             bases.entry(id.clone()).or_default();
         }
         let has_bases = self.dependencies.follow.has_registry_bases();
         for (id, base) in bases {
             let Sides { local, remote } = exists(&id);
-            let was_shared = base.synced.is_some() && base.pending.is_none();
-            let deleted = |reason: &str| Err(SyncError::NeedsOperator(reason.to_owned()));
+            let existed_on_both_sides = base.synced.is_some() && base.pending.is_none();
+            let deletion_error = |reason: &str| Err(SyncError::NeedsOperator(reason.to_owned()));
             let result = match (local, remote) {
                 (false, false) if base.is_tombstone() => continue,
-                (true, true) if was_shared && (base.revision > 0 || !has_bases) => Ok(()),
+                (true, true) if existed_on_both_sides && (base.revision > 0 || !has_bases) => Ok(()),
                 (true, false) if self.task.is_read_only => Ok(()),
-                (true, false) if was_shared => {
-                    deleted("the namespace was deleted in the remote registry, but kept locally")
+                (true, false) if existed_on_both_sides => {
+                    deletion_error("the namespace was deleted in the remote registry, but kept locally")
                 }
-                (false, true) if was_shared && !self.task.is_read_only => {
-                    deleted("the namespace was deleted locally, but kept in the remote registry")
+                (false, true) if existed_on_both_sides && !self.task.is_read_only => {
+                    deletion_error("the namespace was deleted locally, but kept in the remote registry")
                 }
                 _ => self
                     .sync_item(pool, &SyncKey::Namespace(id.clone()), AllowedWrites::CreateNew)
                     .await
                     .map(drop),
             };
-            if base.revision == 0 && (local || remote) && (was_shared || (result.is_ok() && !has_bases)) {
+            if base.revision == 0
+                && (local || remote)
+                && (existed_on_both_sides || (result.is_ok() && !has_bases))
+            {
                 shared.insert(id.as_str().to_owned());
             }
             failures.extend(
@@ -163,8 +169,8 @@ impl SyncWorker {
         if !self.task.namespaces.is_empty() {
             return Ok(());
         }
-        let created = client.namespaces().await?;
-        let implicit = client.find_implicit_namespaces(&created).await?;
+        let explicit_namespaces = client.namespaces().await?;
+        let implicit = client.find_implicit_namespaces(&explicit_namespaces).await?;
         let mut sync_state = self.lock_sync_state();
         sync_state
             .namespaces

@@ -74,7 +74,7 @@ impl Drop for RecordingGuard<'_> {
 /// Keys of the configs or services that have changed in one registry and have not been synced yet.
 #[derive(Debug)]
 pub(super) struct ChangedKeySet<K> {
-    names: Mutex<HashSet<K>>,
+    keys: Mutex<HashSet<K>>,
     /// Set when changes may have been missed: a notification connection has closed, or the set overflowed.
     is_incomplete: AtomicBool,
     wake: Notify,
@@ -83,7 +83,7 @@ pub(super) struct ChangedKeySet<K> {
 impl<K> Default for ChangedKeySet<K> {
     fn default() -> ChangedKeySet<K> {
         ChangedKeySet {
-            names: Mutex::default(),
+            keys: Mutex::default(),
             is_incomplete: AtomicBool::new(false),
             wake: Notify::new(),
         }
@@ -91,11 +91,11 @@ impl<K> Default for ChangedKeySet<K> {
 }
 
 impl<K: Eq + Hash> ChangedKeySet<K> {
-    pub(super) fn add(&self, names: impl IntoIterator<Item = K>) {
-        let mut queued = self.names.lock();
-        for name in names {
+    pub(super) fn add(&self, keys: impl IntoIterator<Item = K>) {
+        let mut queued = self.keys.lock();
+        for key in keys {
             if queued.len() < QUEUED_CHANGED_KEYS_MAX {
-                queued.insert(name);
+                queued.insert(key);
             } else {
                 self.is_incomplete.store(true, Ordering::Release);
             }
@@ -116,7 +116,7 @@ impl<K: Eq + Hash> ChangedKeySet<K> {
 
     /// Takes the changed config or service keys that were added since the last call; `None` if some may be missing.
     pub(super) fn take(&self) -> Option<HashSet<K>> {
-        let names = std::mem::take(&mut *self.names.lock());
-        (!self.is_incomplete.swap(false, Ordering::AcqRel)).then_some(names)
+        let keys = std::mem::take(&mut *self.keys.lock());
+        (!self.is_incomplete.swap(false, Ordering::AcqRel)).then_some(keys)
     }
 }

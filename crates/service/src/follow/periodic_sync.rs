@@ -65,8 +65,8 @@ impl SyncWorker {
         if self.task.is_read_only {
             self.copy_attributes(client).await?;
         } else if self.dependencies.follow.has_registry_bases() {
-            self.verify_next_configs(last_verified).await;
+            self.schedule_attribute_checks(last_verified).await;
         }
-        self.compare_all_resources(client, product).await
+        self.sync_ai_resources(client, product).await
     }
 }

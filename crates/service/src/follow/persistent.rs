@@ -21,29 +21,31 @@ use domain::model::{Endpoint, ServiceKey};
 use domain::naming::LocalInstances;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// After this time, a remote list shows any deregistration that preceded a local registration.
+/// Time to wait after a local registration until the remote list is sure to reflect any earlier deregistration.
 const REMOTE_LIST_DELAY: Duration = Duration::from_secs(2);
 
 /// The persistent instances of the services that have been compared.
 #[derive(Debug, Default)]
 pub(super) struct PersistentLists {
-    /// `None` for a service that has ephemeral instances on either side.
-    services: BTreeMap<ServiceKey, Option<ServiceList>>,
+    /// The instances of each service. `None` means that the service is skipped, because it has ephemeral instances on
+    /// at least one side.
+    services: BTreeMap<ServiceKey, Option<ServiceInstances>>,
     /// Set after a full listing: the number of removals that an operator has confirmed.
-    pub(super) confirmed: Option<u64>,
+    pub(super) confirmed_removals: Option<u64>,
 }
 
 #[derive(Debug, Default)]
-struct ServiceList {
+struct ServiceInstances {
     remote: BTreeMap<Endpoint, Fingerprint>,
     remote_healthy: BTreeSet<Endpoint>,
     local: Vec<Endpoint>,
+    /// The connection epoch in which the remote list was read. It changes when the remote registry may have restarted.
     session_id: Option<u64>,
 }
 
 impl PersistentLists {
     pub(super) fn add(&mut self, service: &ServiceKey, remote: &RemoteService, local: &LocalInstances) {
-        let list = (remote.ephemeral.is_empty() && local.clients.is_empty()).then(|| ServiceList {
+        let list = (remote.ephemeral.is_empty() && local.clients.is_empty()).then(|| ServiceInstances {
             remote: remote
                 .persistent
                 .iter()
@@ -73,13 +75,13 @@ impl PersistentLists {
 }
 
 #[derive(Default)]
-struct PersistentSync {
+struct PersistentInstanceLoopState {
     pool: RemoteClientPool,
     backlog: SyncBacklog,
     lists: PersistentLists,
     /// The services to compare.
     changed: BTreeSet<ServiceKey>,
-    /// The session with the remote registry in which each instance was last listed.
+    /// The connection epoch in which the remote registry last listed each instance.
     last_listed_session: HashMap<SyncKey, u64>,
     /// The instances that this worker has seen in this cluster.
     seen_locally: HashSet<SyncKey>,
@@ -88,16 +90,16 @@ struct PersistentSync {
 }
 
 impl SyncWorker {
-    /// Runs until the future is dropped.
+    /// Syncs persistent instances whenever new lists arrive or a retry is due, until the future is dropped.
     pub(super) async fn run_persistent_sync(&self) {
-        let mut sync = PersistentSync::default();
+        let mut sync = PersistentInstanceLoopState::default();
         loop {
             let _is_retry = timeout(RETRY_INTERVAL, self.persistent_lists_ready.notified()).await;
             let new_lists = std::mem::take(&mut self.lock_sync_state().persistent);
-            if new_lists.confirmed.is_some() {
+            if new_lists.confirmed_removals.is_some() {
                 sync.lists = PersistentLists {
                     services: BTreeMap::new(),
-                    confirmed: new_lists.confirmed.max(sync.lists.confirmed),
+                    confirmed_removals: new_lists.confirmed_removals.max(sync.lists.confirmed_removals),
                 };
             }
             sync.changed.extend(new_lists.services.keys().cloned());
@@ -113,7 +115,7 @@ impl SyncWorker {
         }
     }
 
-    async fn sync_persistent(&self, sync: &mut PersistentSync) -> Result<()> {
+    async fn sync_persistent(&self, sync: &mut PersistentInstanceLoopState) -> Result<()> {
         sync.changed.extend(
             sync.backlog
                 .unfinished
@@ -175,7 +177,7 @@ impl SyncWorker {
             }
         }
         let keys = BTreeSet::from_iter(listed.iter().map(|item| &item.key));
-        if sync.lists.confirmed.is_some() {
+        if sync.lists.confirmed_removals.is_some() {
             sync.last_listed_session.retain(|key, _| keys.contains(key));
             sync.seen_locally.retain(|key| keys.contains(key));
             sync.backlog.equal.retain(|key| keys.contains(key));
@@ -186,10 +188,10 @@ impl SyncWorker {
                 &mut sync.pool,
                 &mut sync.backlog,
                 listed,
-                sync.lists.confirmed.take(),
+                sync.lists.confirmed_removals.take(),
             )
             .await;
-        self.report_instance_removals(|state| state.persistent_removals = sync.backlog.held);
+        self.report_instance_removals(|state| state.persistent_removals = sync.backlog.removal_counts);
         for (key, fingerprint) in synced? {
             if let SyncKey::Persistent(service, endpoint) = key
                 && let Some(Some(list)) = sync.lists.services.get_mut(&service)
@@ -205,7 +207,7 @@ impl SyncWorker {
 
     /// Clears `is_registered` for instances that the remote registry still has, so that a later remote deletion is
     /// copied.
-    async fn settle_registrations(&self, sync: &mut PersistentSync) -> Result<()> {
+    async fn settle_registrations(&self, sync: &mut PersistentInstanceLoopState) -> Result<()> {
         let due = Vec::from_iter(
             sync.registrations
                 .extract_if(.., |_, (_, read_at)| read_at.elapsed() >= REMOTE_LIST_DELAY),
@@ -236,7 +238,7 @@ impl SyncWorker {
         changed: &BTreeSet<ServiceKey>,
     ) -> Result<Vec<ListedItem>> {
         let is_synced = |service: &ServiceKey| !matches!(lists.services.get(service), Some(None));
-        let ranges: Vec<_> = match lists.confirmed {
+        let ranges: Vec<_> = match lists.confirmed_removals {
             Some(_) => vec![SyncKeyRange::Instances(None)],
             None => changed
                 .iter()
@@ -252,7 +254,7 @@ impl SyncWorker {
         for (service, list) in lists
             .services
             .iter()
-            .filter(|(service, _)| lists.confirmed.is_some() || changed.contains(service))
+            .filter(|(service, _)| lists.confirmed_removals.is_some() || changed.contains(service))
         {
             for endpoint in list.iter().flat_map(|list| list.remote.keys().chain(&list.local)) {
                 bases
@@ -271,7 +273,7 @@ impl SyncWorker {
                 .and_then(|list| list.as_ref()?.remote.get(endpoint))
                 .cloned();
             (is_synced(service) && namespaces.contains(&service.namespace_id()))
-                .then(|| self.listed(key, bases, remote))
+                .then(|| self.listed_item(key, bases, remote))
         });
         Ok(listed.collect())
     }

@@ -22,7 +22,7 @@ use domain::naming::LocalInstances;
 use domain::state::NAMING_BATCH_MAX;
 
 /// An instance synced from the remote registry that must be registered, updated or removed locally.
-type SyncedInstanceChange = (ServiceKey, Endpoint, Option<Registered>);
+type LocalMirrorChange = (ServiceKey, Endpoint, Option<Registered>);
 /// The last-synced record of an instance, to store or remove.
 type InstanceSyncRecordChange = (ServiceKey, Endpoint, Option<SyncRecord>);
 
@@ -35,7 +35,7 @@ impl SyncWorker {
         mut plans: Vec<(ServiceKey, SyncPlan)>,
 
         total: InstanceCounts,
-        confirmed: Option<u64>,
+        confirmed_removals: Option<u64>,
     ) -> Result<PendingRemovals> {
         let mut records = Vec::new();
         for (service, plan) in &mut plans {
@@ -43,7 +43,7 @@ impl SyncWorker {
             records.extend(planned.map(|(endpoint, record)| (service.clone(), endpoint, record)));
         }
         self.store_instance_sync_records(records).await?;
-        let pending_removals = self.drop_unconfirmed_removals(&mut plans, total, confirmed);
+        let pending_removals = self.drop_unconfirmed_removals(&mut plans, total, confirmed_removals);
         let mut mirrors = Vec::new();
         for (service, plan) in &mut plans {
             match self.apply_local_changes(service, plan).await {
@@ -61,7 +61,7 @@ impl SyncWorker {
         }
         // Register mirrored instances before removing others, so that no service is left without instances.
         mirrors.sort_by_key(|(.., mirror)| mirror.is_none());
-        self.store_synced_instances(mirrors).await?;
+        self.store_local_mirrors(mirrors).await?;
         self.apply_remote_changes(pool, plans).await?;
         Ok(pending_removals)
     }
@@ -71,7 +71,7 @@ impl SyncWorker {
         &self,
         plans: &mut [(ServiceKey, SyncPlan)],
         total: InstanceCounts,
-        confirmed: Option<u64>,
+        confirmed_removals: Option<u64>,
     ) -> PendingRemovals {
         let mut removed = Vec::new();
         for (service, plan) in &mut *plans {
@@ -84,10 +84,13 @@ impl SyncWorker {
         let now_ms = self.now_ms();
         let mut sync_state = self.lock_sync_state();
         let mut pending_removals = PendingRemovals::default();
-        let kept = (total.synced as usize).saturating_sub(removed.len());
-        let decision = sync_state
-            .mirror_removal_guard
-            .decide_removals(now_ms, removed, kept, confirmed);
+        let remaining_count = (total.local_mirrors as usize).saturating_sub(removed.len());
+        let decision = sync_state.mirror_removal_guard.decide_removals(
+            now_ms,
+            removed,
+            remaining_count,
+            confirmed_removals,
+        );
         pending_removals.add(&decision);
         let mut mirrors = BTreeMap::<ServiceKey, Vec<_>>::new();
         for (service, endpoint) in decision.remove {
@@ -180,10 +183,10 @@ impl SyncWorker {
     ) -> Result<()> {
         let id = service.namespace_id();
         let namespace = id.as_public_str();
-        let is_marked = write.target == WriteTarget::Copy
+        let needs_sync_marker = write.target == WriteTarget::Copy
             && !(write.operation == WriteOperation::Edit && product.has_operator_overrides());
         let mut instance = to_full_instance(service, &write.endpoint, &write.registered);
-        if is_marked {
+        if needs_sync_marker {
             self.add_sync_marker(&mut instance);
         }
         match write.operation {
@@ -233,7 +236,7 @@ impl SyncWorker {
     }
 
     /// Removes all instances of these services that were synced from the remote registry.
-    pub(super) async fn remove_synced_instances(
+    pub(super) async fn remove_local_mirrors(
         &self,
         services: &BTreeMap<ServiceKey, LocalInstances>,
     ) -> Result<()> {
@@ -246,11 +249,11 @@ impl SyncWorker {
                     .map(|endpoint| (service.clone(), endpoint.clone(), None)),
             );
         }
-        self.store_synced_instances(mirrors).await
+        self.store_local_mirrors(mirrors).await
     }
 
     /// Registers, updates and removes the instances that are synced from the remote registry.
-    async fn store_synced_instances(&self, mirrors: Vec<SyncedInstanceChange>) -> Result<()> {
+    async fn store_local_mirrors(&self, mirrors: Vec<LocalMirrorChange>) -> Result<()> {
         for batch in mirrors.chunks(NAMING_BATCH_MAX) {
             let edit = SyncEdit::Copy(batch.to_vec());
             self.dependencies

@@ -42,19 +42,19 @@ pub(super) struct RemoteClientPool {
     /// it starts.
     previous_client: Option<Client>,
     /// Index of the connected remote node in the registry sync task's address list.
-    node: usize,
+    node_index: usize,
     /// The kind of remote server, such as Nacos or r-nacos. Valid only while connected.
     pub(super) product: Product,
-    info: ServerInfo,
+    server_info: ServerInfo,
 }
 
 impl RemoteClientPool {
     /// Returns a client for a responsive node of the remote registry, connecting if needed. Tries each node once.
     pub(super) async fn connect(&mut self, task: &SyncTask) -> Result<&mut Client> {
         let urls: Vec<&str> = task.urls().collect();
-        let mut attempts = urls.len();
+        let mut attempts_left = urls.len();
         while self.clients.is_empty() {
-            let mut client = new_remote_client(task, urls.get(self.node % urls.len()).unwrap_or(&""))?;
+            let mut client = new_remote_client(task, urls.get(self.node_index % urls.len()).unwrap_or(&""))?;
             if let Some(earlier) = &self.previous_client {
                 client.reuse_token_of(earlier);
             }
@@ -63,18 +63,18 @@ impl RemoteClientPool {
                 Ok(_) => client.detect_product().await,
                 Err(error) => Err(error),
             };
-            attempts -= 1;
+            attempts_left -= 1;
             match detected {
-                Ok((product, info)) => {
+                Ok((product, server_info)) => {
                     self.product = product;
-                    self.info = info;
+                    self.server_info = server_info;
                     self.clients = vec![client];
                 }
                 Err(error) => {
                     self.previous_client
                         .take_if(|_| matches!(error, ClientError::NotAllowed(_)));
-                    self.node += 1;
-                    if attempts == 0 {
+                    self.node_index += 1;
+                    if attempts_left == 0 {
                         return Err(error.into());
                     }
                 }
@@ -89,7 +89,7 @@ impl RemoteClientPool {
         match error {
             SyncError::Unreachable(_) if !self.clients.is_empty() => {
                 self.previous_client = self.clients.drain(..).next();
-                self.node += 1;
+                self.node_index += 1;
             }
             SyncError::NeedsOperator(_) => {
                 self.clients = Vec::new();
@@ -101,7 +101,7 @@ impl RemoteClientPool {
 
     /// Returns a [`RemoteRegistry`] for one sync pass. Call this after reading the bases of the items.
     pub(super) fn remote_registry(&self) -> RemoteRegistry {
-        RemoteRegistry::new(self.product, &self.info)
+        RemoteRegistry::new(self.product, &self.server_info)
     }
 
     /// The client for requests that are not spread across the pool.

@@ -131,7 +131,7 @@ pub(super) async fn preview(
     let worker = Arc::clone(&context.worker);
     let namespaces = worker.namespace_bases().await?;
     let configs = worker.list_configs(&remote_listing, None).await?;
-    let (instances, copies_there) = list_all_instances(&mut context.for_other_resource_kind()).await?;
+    let (instances, remote_mirror_count) = list_all_instances(&mut context.for_other_resource_kind()).await?;
     worker.preview_namespaces(&remote_namespaces, &namespaces, &mut preview);
     preview.has_base = namespaces.values().any(|base| base.synced.is_some());
     let mut keys = Vec::new();
@@ -147,7 +147,7 @@ pub(super) async fn preview(
     preview.here.sort_unstable();
     Ok(InitialComparison {
         preview: Preview {
-            copies_there,
+            copies_there: remote_mirror_count,
             ..preview
         },
         registry: address,
@@ -209,8 +209,8 @@ pub(super) async fn list_all_instances(
     let now_ms = worker.now_ms();
     let empty_service = RemoteService::default();
     let mut lists = PersistentLists::default();
-    let mut mirrors = 0;
-    lists.confirmed = Some(0);
+    let mut mirror_count = 0;
+    lists.confirmed_removals = Some(0);
     for (name, local) in &local_services {
         let remote = remote_listing.services.get(name).unwrap_or(&empty_service);
         let mut service_state = worker.lock_sync_state().services.remove(name).unwrap_or_default();
@@ -222,13 +222,16 @@ pub(super) async fn list_all_instances(
                 rules,
             })
             .writes;
-        mirrors += writes
+        mirror_count += writes
             .iter()
             .filter(|write| write.operation == WriteOperation::Register)
             .count();
         lists.add(name, remote, local);
     }
-    Ok((worker.list_persistent(&lists, &BTreeSet::new()).await?, mirrors))
+    Ok((
+        worker.list_persistent(&lists, &BTreeSet::new()).await?,
+        mirror_count,
+    ))
 }
 
 /// Creates a worker for a single comparison. It uses the bases for `address` if given, or else those of the task.
@@ -251,7 +254,8 @@ pub(super) async fn open_worker(
     })?)
 }
 
-/// Sets the namespaces to compare, and returns those that were explicitly created in the remote registry.
+/// Stores the namespaces to compare in `context.namespaces` and in the worker's sync state. Returns the namespaces that
+/// were explicitly created in the remote registry.
 pub(super) async fn list_namespaces<K>(
     dependencies: &SyncDependencies,
     task: &SyncTask,
@@ -259,7 +263,7 @@ pub(super) async fn list_namespaces<K>(
     failures: &mut Vec<String>,
 ) -> Result<Vec<client::Namespace>> {
     let client = context.pool.connect(task).await?;
-    let created = client.namespaces().await?;
+    let explicit_namespaces = client.namespaces().await?;
     let worker = &context.worker;
     worker.find_implicit_namespaces(client).await?;
     let local_namespaces = dependencies
@@ -270,7 +274,7 @@ pub(super) async fn list_namespaces<K>(
     let others = local_namespaces
         .chain(worker.local_namespaces_in_use())
         .chain(task.namespaces.iter().cloned());
-    let listed = created
+    let listed = explicit_namespaces
         .iter()
         .map(|namespace| NamespaceId::new(&namespace.id))
         .chain([NamespaceId::default()])
@@ -279,7 +283,7 @@ pub(super) async fn list_namespaces<K>(
         .add_namespaces(client, listed, others.collect(), failures)
         .await?;
     context.namespaces = worker.lock_sync_state().namespaces.iter().cloned().collect();
-    Ok(created)
+    Ok(explicit_namespaces)
 }
 
 impl SyncWorker {
@@ -303,19 +307,19 @@ impl SyncWorker {
             } else {
                 SyncSide::Remote
             };
-            let is_created = if self.task.is_read_only {
+            let will_be_created = if self.task.is_read_only {
                 side == SyncSide::Local
             } else {
                 bases.get(id).is_none_or(ItemBase::is_tombstone)
             };
-            if is_created && self.task.includes_namespace(id) && !id.is_default() {
+            if will_be_created && self.task.includes_namespace(id) && !id.is_default() {
                 preview.add(side, format!("namespace {id}"), "create", false);
             }
         }
     }
 
     fn preview_item(&self, listed: &ListedItem, preview: &mut Preview) {
-        let decision = self.predict(listed);
+        let decision = self.predict_decision(listed);
         let item = listed.key.to_string();
         let is_merged =
             self.is_mapping_conflict(&listed.key, listed.fingerprints.map(Option::as_ref), &decision);

@@ -107,7 +107,7 @@ impl SyncWorker {
         let mut report = self.lock_report().clone();
         {
             let sync_state = self.lock_sync_state();
-            report.copies_there = sync_state.instances_synced_to_remote().count() as u64;
+            report.copies_there = sync_state.remote_mirrors().count() as u64;
             report.failures = sync_state.failures(REPORTED_NAMES_MAX);
             let held = sync_state
                 .mirror_removal_guard

@@ -49,7 +49,8 @@ pub struct BaseSelection {
     pub registry: KnownRegistry,
     /// The stored registries that have one of the requested addresses.
     known: Vec<RegistryId>,
-    copy_of: Option<KnownRegistry>,
+    /// The similar registry whose bases are copied, if the requested address has none yet.
+    copied_from: Option<KnownRegistry>,
 }
 
 impl BaseSelection {
@@ -69,13 +70,13 @@ impl BaseSelection {
                 .iter()
                 .filter(|stored| ids.iter().any(|id| stored.has_address(*id))),
         );
-        let copy_of = resembling.clone().next().filter(|_| known.is_empty()).cloned();
+        let copied_from = resembling.clone().next().filter(|_| known.is_empty()).cloned();
         let mut registry = known
             .first()
             .map(|stored| (*stored).clone())
             .unwrap_or_else(|| KnownRegistry {
                 id: address.id(),
-                is_carried_over: copy_of.as_ref().is_some_and(|stored| stored.is_carried_over),
+                is_carried_over: copied_from.as_ref().is_some_and(|stored| stored.is_carried_over),
                 ..KnownRegistry::default()
             });
         // Prefer the URL of the server to the address of its database or dump, because messages show this address.
@@ -106,18 +107,18 @@ impl BaseSelection {
         BaseSelection {
             registry,
             known: known.iter().map(|stored| stored.id).collect(),
-            copy_of,
+            copied_from,
         }
     }
 
-    /// Whether the base has been opened before.
+    /// Whether a stored registry already has one of the requested addresses.
     pub(crate) fn is_known(&self) -> bool {
         !self.known.is_empty()
     }
 
     /// The message for an operator whose command starts with a copied base.
     pub fn notice(&self) -> Option<String> {
-        let other = Some(&*self.copy_of.as_ref()?.address).filter(|address| !address.is_empty());
+        let other = Some(&*self.copied_from.as_ref()?.address).filter(|address| !address.is_empty());
         Some(format!(
             "{} resembles {}, so it starts with a copy of that sync base; if they are the same registry, add \
              `--same-as {}`",
@@ -131,7 +132,7 @@ impl BaseSelection {
     pub(super) fn bases(&self, item_bases: ItemBases) -> KnownBases {
         let mut selected = KnownBases::default();
         for (id, base) in item_bases {
-            match &self.copy_of {
+            match &self.copied_from {
                 Some(original) if original.id == id => {
                     selected.own = ItemBase {
                         is_copied: true,
@@ -195,7 +196,7 @@ impl RegistrySync {
             self.evict_unused_bases(&selection).await?;
         }
         // The registry is stored last, so that an interrupted copy starts again.
-        if selection.copy_of.is_some() || selection.known.len() > 1 {
+        if selection.copied_from.is_some() || selection.known.len() > 1 {
             let selected = Arc::new(selection.clone());
             let mut updates = self
                 .collect_bases(move |key, item_bases| {
@@ -233,7 +234,7 @@ impl RegistrySync {
         let excess = (registries.len() + 1).saturating_sub(REGISTRIES_MAX);
         let in_use = [
             self.state.sync_task().map(|task| task.base_id()),
-            selection.copy_of.as_ref().map(|registry| registry.id),
+            selection.copied_from.as_ref().map(|registry| registry.id),
             registries.first().map(|registry| registry.id),
         ];
         registries.retain(|registry| !in_use.iter().flatten().any(|id| registry.has_address(*id)));

@@ -32,7 +32,7 @@ pub(super) enum CountComparison {
     New(usize),
     /// The remote config count differs from the known configs for the first time.
     Different,
-    /// Like [`CountComparison::Different`], but the previous count differed too. A full listing is needed.
+    /// The previous poll found the same count difference. A full listing is needed.
     StillDifferent,
 }
 

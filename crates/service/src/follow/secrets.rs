@@ -106,7 +106,7 @@ impl SyncWorker {
             .await?;
         let secret = decode_secret(row.into())
             .map_err(|error| SyncError::Transient(format!("secret {id}: {error}")))?;
-        // Older members of this cluster would not store the field, and a replica has no pending rotations.
+        // Reset `reverted`: older members of this cluster would not store it, and a replica has no pending rotations.
         let secret = Secret {
             reverted: 0,
             ..secret

@@ -38,11 +38,13 @@ pub(super) struct SyncBacklog {
     pub(super) equal: HashSet<SyncKey>,
     /// The items to compare again, even if no list changes.
     pub(super) unfinished: BTreeSet<SyncKey>,
-    /// The items to read, even if the lists show no change. Lists of configs have no attributes.
+    /// The items to read individually even if the lists show no change, for example to compare config attributes, which
+    /// lists omit.
     pub(super) unverified: BTreeSet<SyncKey>,
     /// The deletions that are held back, by the side that they would apply to.
     removals: Sides<RemovalGuard<SyncKey>>,
-    pub(super) held: PendingRemovals,
+    /// The numbers of delayed and held deletions, for the report.
+    pub(super) removal_counts: PendingRemovals,
 }
 
 impl SyncBacklog {
@@ -57,7 +59,7 @@ impl SyncBacklog {
 }
 
 impl ListedItem {
-    /// Whether the base already describes both versions.
+    /// Whether neither side has changed the item since its base was stored, and the base needs no update.
     pub(super) fn is_unchanged(&self) -> bool {
         let base = &self.bases.own;
         let matches = |versions: Sides<Option<&Fingerprint>>| {
@@ -85,7 +87,12 @@ impl ListedItem {
 }
 
 impl SyncWorker {
-    pub(super) fn listed(&self, key: SyncKey, bases: KnownBases, remote: Option<Fingerprint>) -> ListedItem {
+    pub(super) fn listed_item(
+        &self,
+        key: SyncKey,
+        bases: KnownBases,
+        remote: Option<Fingerprint>,
+    ) -> ListedItem {
         ListedItem {
             fingerprints: Sides {
                 local: self.dependencies.local_fingerprint(&key),
@@ -99,7 +106,7 @@ impl SyncWorker {
     }
 
     /// The writes that would be needed if the lists were current.
-    pub(super) fn predict(&self, item: &ListedItem) -> Decision {
+    pub(super) fn predict_decision(&self, item: &ListedItem) -> Decision {
         let mut decision = decide(
             item.fingerprints.map(Option::as_ref),
             &item.bases,
@@ -111,14 +118,15 @@ impl SyncWorker {
         decision
     }
 
-    /// Syncs the listed items that have changed. `confirmed` is as for [`RemovalGuard::decide_removals`]. Returns the
-    /// remote versions that were read or written.
+    /// Syncs the listed items that have changed, and returns the remote versions that were read or written.
+    /// `confirmed_removals` is set only after a full listing, to the number of deletions that an operator has
+    /// confirmed.
     pub(super) async fn sync_listed(
         &self,
         pool: &mut RemoteClientPool,
         backlog: &mut SyncBacklog,
         listed: Vec<ListedItem>,
-        confirmed: Option<u64>,
+        confirmed_removals: Option<u64>,
     ) -> Result<Vec<(SyncKey, Option<Fingerprint>)>> {
         if self.is_halted() {
             return Ok(Vec::new());
@@ -135,19 +143,19 @@ impl SyncWorker {
             })
             .collect();
         let mut work = self
-            .hold_deletions(backlog, changed, confirmed, pool.product)
+            .hold_deletions(backlog, changed, confirmed_removals, pool.product)
             .await?;
         backlog.unfinished.extend(work.iter().map(|(key, _)| key.clone()));
         work.retain(|(key, _)| !self.lock_sync_state().is_in_retry_backoff(key, md5s[key]));
         let results = Mutex::new((backlog, Vec::new()));
-        let record = |key: &SyncKey, result: Result<SyncAttempt>| {
+        let record_result = |key: &SyncKey, result: Result<SyncAttempt>| {
             let (backlog, remote) = &mut *results.lock();
             match result {
                 Err(error) => self
                     .lock_sync_state()
                     .record_item_failure(key.clone(), md5s[key], &error),
                 Ok(attempt) => {
-                    self.lock_sync_state().record_item_synced(key);
+                    self.lock_sync_state().clear_item_failure(key);
                     if attempt.difference.is_none() {
                         backlog.unfinished.remove(key);
                         backlog.equal.extend(attempt.remote.as_ref().map(|_| key.clone()));
@@ -161,7 +169,7 @@ impl SyncWorker {
                 self.lock_report().configs = backlog.equal.len() as u64;
             }
         };
-        self.sync_items(pool, work, &record).await?;
+        self.sync_items(pool, work, &record_result).await?;
         Ok(results.into_inner().1)
     }
 
@@ -169,15 +177,15 @@ impl SyncWorker {
     pub(super) fn forget_unlisted(&self, backlog: &mut SyncBacklog, is_listed: impl Fn(&SyncKey) -> bool) {
         backlog.unverified.retain(&is_listed);
         for key in backlog.unfinished.extract_if(.., |key| !is_listed(key)) {
-            self.lock_sync_state().record_item_synced(&key);
+            self.lock_sync_state().clear_item_failure(&key);
         }
     }
 
     fn select_changed(&self, backlog: &mut SyncBacklog, mut listed: Vec<ListedItem>) -> Vec<ListedItem> {
-        let has_fields = self.dependencies.follow.has_registry_bases();
+        let stores_field_digests = self.dependencies.follow.has_registry_bases();
         listed.retain(|item| {
             let base = &item.bases.own;
-            let is_from_level_5 = has_fields
+            let is_from_level_5 = stores_field_digests
                 && base.undecided.is_none()
                 && base
                     .synced
@@ -201,17 +209,18 @@ impl SyncWorker {
         listed
     }
 
-    /// Returns the work for the changed items, without the deletions that must wait.
+    /// Returns the items to sync now, each with its allowed writes. Delayed and held deletions are recorded in
+    /// `backlog` instead.
     async fn hold_deletions(
         &self,
         backlog: &mut SyncBacklog,
         changed: Vec<ListedItem>,
-        confirmed: Option<u64>,
+        confirmed_removals: Option<u64>,
         product: Product,
     ) -> Result<Vec<ItemToSync>> {
         let mut work = Vec::new();
         let mut missing = Sides::<Vec<_>>::default();
-        let mut held = BTreeMap::new();
+        let mut deletion_candidates = BTreeMap::new();
         let mut settled_bases = BTreeMap::new();
         let remaining_count = backlog.equal.len()
             + changed
@@ -223,7 +232,7 @@ impl SyncWorker {
                 writes,
                 base: settled,
                 ..
-            } = self.predict(&item);
+            } = self.predict_decision(&item);
             let base = &item.bases.own;
             let deletion_side = [SyncSide::Local, SyncSide::Remote]
                 .into_iter()
@@ -241,7 +250,7 @@ impl SyncWorker {
                         };
                     missing[side].push((item.key.clone(), effect));
                     settled_bases.insert(item.key.clone(), settled);
-                    held.insert(item.key, item.bases);
+                    deletion_candidates.insert(item.key, item.bases);
                 }
                 None if is_new_config && product == Product::Own => {
                     work.push((item.key, (item.bases, AllowedWrites::CreateRemotely)))
@@ -249,22 +258,29 @@ impl SyncWorker {
                 _ => work.push((item.key, (item.bases, AllowedWrites::Copy(deletion_side)))),
             }
         }
-        backlog.held = PendingRemovals::default();
+        backlog.removal_counts = PendingRemovals::default();
         let mut newly_held = Vec::new();
         for (side, missing) in [
             (SyncSide::Local, missing.local),
             (SyncSide::Remote, missing.remote),
         ] {
             backlog.removals[side].forget_returned(|key| backlog.equal.contains(key));
-            let decision =
-                backlog.removals[side].decide_removals(self.now_ms(), missing, remaining_count, confirmed);
-            backlog.held.add(&decision);
-            let allowed = decision.remove.iter().filter_map(|key| held.remove_entry(key));
+            let decision = backlog.removals[side].decide_removals(
+                self.now_ms(),
+                missing,
+                remaining_count,
+                confirmed_removals,
+            );
+            backlog.removal_counts.add(&decision);
+            let allowed = decision
+                .remove
+                .iter()
+                .filter_map(|key| deletion_candidates.remove_entry(key));
             work.extend(allowed.map(|(key, bases)| (key, (bases, AllowedWrites::Copy(Some(side))))));
             for (key, bases) in decision
                 .needs_confirmation
                 .iter()
-                .filter_map(|key| held.remove_entry(key))
+                .filter_map(|key| deletion_candidates.remove_entry(key))
             {
                 // Use the base from the comparison, because the stored base does not reflect a pending write yet.
                 let base = settled_bases.remove(&key).unwrap_or_default();

@@ -60,12 +60,12 @@ impl RegistrySync {
 /// Returns whether the remote registry is in fact the rnacos cluster `id`. Other products do not serve the site info
 /// route.
 pub(crate) async fn is_same_cluster(client: &mut Client, id: &str) -> bool {
-    query_source_cluster(client)
+    query_site_info(client)
         .await
         .is_ok_and(|site| site.cluster_id == id)
 }
 
-async fn query_source_cluster(client: &mut Client) -> client::Result<SiteInfo> {
+async fn query_site_info(client: &mut Client) -> client::Result<SiteInfo> {
     let response = client
         .request_extension(Method::GET, SITE_INFO_ROUTE, &[])
         .await?;
@@ -76,13 +76,13 @@ async fn query_source_cluster(client: &mut Client) -> client::Result<SiteInfo> {
 ///
 /// # Errors
 /// The remote cluster does not respond, has an incompatible version, or is not the primary of every namespace.
-pub(super) async fn check_source_cluster(client: &mut Client, task: &SyncTask, id: &str) -> Result<String> {
+pub(super) async fn check_primary_cluster(client: &mut Client, task: &SyncTask, id: &str) -> Result<String> {
     let reject = |reason: String| Err(SyncError::NeedsOperator(reason));
     if task.namespaces.is_empty() {
         return reject("specify the namespaces to replicate to this cluster as read-only copies".to_owned());
     }
     let source_address = task.address();
-    let site = query_source_cluster(client).await.map_err(|error| {
+    let site = query_site_info(client).await.map_err(|error| {
         let reason = format!("cannot replicate from {source_address} as a remote site: {error}");
         match error {
             ClientError::Unreachable(_) => SyncError::Unreachable(reason),

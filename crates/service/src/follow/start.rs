@@ -157,21 +157,23 @@ impl RegistrySync {
             if running_task.redacted_url() == *task.url {
                 task.url.clone_from(&running_task.url);
             }
-            let replaced = running_task.check_replacement(task, self.state.has_feature(Feature::SyncOptions));
-            replaced.map_err(|rejection| Error::Invalid(rejection.to_string()))?;
+            let replacement_check =
+                running_task.check_replacement(task, self.state.has_feature(Feature::SyncOptions));
+            replacement_check.map_err(|rejection| Error::Invalid(rejection.to_string()))?;
             if is_dry_run {
                 task.bases.clone_from(&running_task.bases);
             }
         }
-        let moved = running_task.filter(|(running_task, _)| running_task.url != task.url);
-        let mut expected_identity = moved.map(|(_, report)| self.stored_remote_identity(task, &report));
-        let mut is_moved = expected_identity.is_some();
+        let task_with_old_address = running_task.filter(|(running_task, _)| running_task.url != task.url);
+        let mut expected_identity =
+            task_with_old_address.map(|(_, report)| self.stored_remote_identity(task, &report));
+        let mut is_new_address = expected_identity.is_some();
         for url in task.urls() {
             let mut client = pool::new_remote_client(task, url)?;
             let identity = self.query_remote_identity(&mut client, task).await?;
             match expected_identity.as_deref() {
                 Some(expected_identity) if expected_identity == identity || expected_identity.is_empty() => {}
-                Some(_) if is_moved => return Err(Error::Invalid(SyncEditRejection::Busy.to_string())),
+                Some(_) if is_new_address => return Err(Error::Invalid(SyncEditRejection::Busy.to_string())),
                 Some(_) => {
                     let reason =
                         format!("{url} belongs to a different registry than the first address in the list");
@@ -188,7 +190,7 @@ impl RegistrySync {
                     )
                 }
             }
-            is_moved = false;
+            is_new_address = false;
         }
         Ok(())
     }
@@ -207,7 +209,7 @@ impl RegistrySync {
     async fn query_remote_identity(&self, client: &mut Client, task: &SyncTask) -> Result<String> {
         let cluster_id = self.node.cluster_id();
         if task.is_read_only {
-            let checked = site_replication::check_source_cluster(client, task, cluster_id).await;
+            let checked = site_replication::check_primary_cluster(client, task, cluster_id).await;
             return checked.map_err(|error| Error::Invalid(error.to_string()));
         }
         if is_same_cluster(client, cluster_id).await {
@@ -221,8 +223,8 @@ impl RegistrySync {
             .unwrap_or_default())
     }
 
-    /// Checks that this cluster may replace `current_owner`, another cluster's claim on the remote registry, and
-    /// returns that claim.
+    /// Fails if the marker names another cluster and `take_over` is not set. Otherwise returns `current_owner`, the
+    /// cluster ID in the marker.
     fn check_takeover_allowed(&self, current_owner: String, take_over: bool) -> Result<String> {
         if current_owner.is_empty() || current_owner == self.node.cluster_id() || take_over {
             return Ok(current_owner);
@@ -233,8 +235,7 @@ impl RegistrySync {
         )))
     }
 
-    /// Replaces the claim `current_owner` in the remote marker config with that of this cluster, and returns the new
-    /// claim.
+    /// Writes this cluster's ID to the remote marker in place of `current_owner`, and returns the new ID.
     async fn take_over_sync_ownership(
         &self,
         client: &mut Client,

@@ -49,7 +49,7 @@ pub(super) struct PollResult<K> {
     /// Whether a full listing is needed to find out what has changed.
     pub(super) needs_full_listing: bool,
     /// Whether deletions are waiting to be confirmed by another full listing.
-    pub(super) is_removing: bool,
+    pub(super) has_pending_removals: bool,
 }
 
 /// The connections and state that a sync loop uses.
@@ -104,7 +104,7 @@ pub(super) trait SyncedKind: Sized + Send {
     fn resolve_notified(&self, notified: HashSet<Self::Key>, namespaces: &[NamespaceId]) -> Vec<Self::Key>;
     /// The resources whose known remote state differs from a newer full listing. They are read again, because
     /// the listing may be older than an individual read.
-    fn differences(&mut self, newer: Self) -> Vec<Self::Key>;
+    fn differences(&mut self, new_listing: Self) -> Vec<Self::Key>;
     /// Polls for changes that notifications do not cover.
     fn poll(
         &mut self,
@@ -124,14 +124,14 @@ pub(super) trait SyncedKind: Sized + Send {
     ) -> impl Future<Output = Result<()>> + Send;
 }
 
-/// Syncs both registries until the future is dropped. `confirmed` is the number of removals that an operator
+/// Syncs both registries until the future is dropped. `confirmed_removals` is the number of removals that an operator
 /// has confirmed.
-pub(super) async fn run_sync_loop<S: SyncedKind>(worker: Arc<SyncWorker>, mut confirmed: u64) {
+pub(super) async fn run_sync_loop<S: SyncedKind>(worker: Arc<SyncWorker>, mut confirmed_removals: u64) {
     let mut context = SyncContext::new(worker);
-    let mut watching = JoinSet::new();
-    watching.spawn(Arc::clone(&context.watch).run(context.worker.task.clone()));
+    let mut watch_task = JoinSet::new();
+    watch_task.spawn(Arc::clone(&context.watch).run(context.worker.task.clone()));
     loop {
-        if let Err(error) = run_sync_round::<S>(&mut context, &mut confirmed).await {
+        if let Err(error) = run_sync_round::<S>(&mut context, &mut confirmed_removals).await {
             context.worker.record_failure(S::LOOP_KIND, &error);
             context.pool.handle_error(&error);
             context.watch.advance_connection_epoch();
@@ -141,7 +141,10 @@ pub(super) async fn run_sync_loop<S: SyncedKind>(worker: Arc<SyncWorker>, mut co
 }
 
 /// Compares full listings, then syncs incremental changes. Returns when full listings must be compared again.
-async fn run_sync_round<S: SyncedKind>(context: &mut SyncContext<S::Key>, confirmed: &mut u64) -> Result<()> {
+async fn run_sync_round<S: SyncedKind>(
+    context: &mut SyncContext<S::Key>,
+    confirmed_removals: &mut u64,
+) -> Result<()> {
     let worker = Arc::clone(&context.worker);
     let client = context.pool.connect(&worker.task).await?;
     worker.verify_sync_ownership(client).await?;
@@ -153,7 +156,10 @@ async fn run_sync_round<S: SyncedKind>(context: &mut SyncContext<S::Key>, confir
     remote_state.watch_all(&context.watch);
     // An operator's confirmation covers only the deletions that are pending now, not later ones.
     remote_state
-        .compare(context, ComparisonScope::Listed(std::mem::take(confirmed)))
+        .compare(
+            context,
+            ComparisonScope::Listed(std::mem::take(confirmed_removals)),
+        )
         .await?;
     worker.record_comparison(S::LOOP_KIND, began_ms);
     let listing_context = SyncContext {
@@ -163,10 +169,10 @@ async fn run_sync_round<S: SyncedKind>(context: &mut SyncContext<S::Key>, confir
         namespaces: context.namespaces.clone(),
     };
     let schedule = RelistSchedule::default();
-    let (lists, newer) = mpsc::channel(1);
+    let (lists, listing_receiver) = mpsc::channel(1);
     tokio::select! {
         biased;
-        result = Box::pin(sync_incrementally(&mut remote_state, context, newer, &schedule)) => result,
+        result = Box::pin(sync_incrementally(&mut remote_state, context, listing_receiver, &schedule)) => result,
         result = Box::pin(relist_periodically::<S>(listing_context, lists, listing_duration, &schedule)) => result.map(|never| match never {}),
     }
 }
@@ -204,9 +210,9 @@ async fn sync_incrementally<S: SyncedKind>(
     let mut listed_at = clock::now();
     let mut next_poll = clock::now() + POLL_INTERVAL;
     loop {
-        let newer = tokio::select! {
+        let new_listing = tokio::select! {
             biased;
-            Some(newer) = lists.recv() => Some(newer?),
+            Some(new_listing) = lists.recv() => Some(new_listing?),
             () = local_changes.wait_for_change() => None,
             () = watch.pending.wait_for_change() => None,
             () = sleep_until(next_poll) => None,
@@ -222,8 +228,8 @@ async fn sync_incrementally<S: SyncedKind>(
                 Vec::new()
             }
         };
-        if let Some(newer) = newer {
-            changed.extend(remote_state.differences(newer));
+        if let Some(new_listing) = new_listing {
+            changed.extend(remote_state.differences(new_listing));
             scope = ComparisonScope::Listed(0);
             listed_at = clock::now();
         }
@@ -235,7 +241,8 @@ async fn sync_incrementally<S: SyncedKind>(
                 return Ok(());
             }
             let polled = remote_state.poll(context).await?;
-            if polled.needs_full_listing || (polled.is_removing && listed_at.elapsed() > REMOVAL_RELIST_DELAY)
+            if polled.needs_full_listing
+                || (polled.has_pending_removals && listed_at.elapsed() > REMOVAL_RELIST_DELAY)
             {
                 schedule.request();
             }

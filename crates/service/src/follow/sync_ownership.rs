@@ -41,7 +41,7 @@ impl MarkerOwner {
         })
     }
 
-    /// Why an operator must take over before stored items are synced again.
+    /// The message that explains why the sync is halted, and how to take over; `None` if the marker names this cluster.
     pub(super) fn halt_reason(&self, task: &SyncTask) -> Option<String> {
         let cause = match self {
   MarkerOwner::ThisCluster => return None,
@@ -116,7 +116,7 @@ impl SyncWorker {
     /// The verification failed, which pauses the sync; or the remote registry or this cluster does not respond.
     pub(super) async fn verify_sync_ownership(&self, client: &mut Client) -> Result<()> {
         if self.task.is_read_only {
-            let id = site_replication::check_source_cluster(client, &self.task, self.cluster_id()).await?;
+            let id = site_replication::check_primary_cluster(client, &self.task, self.cluster_id()).await?;
             return self.verify_remote_cluster_id(id).await;
         }
         match self.check_marker(client).await? {

@@ -79,10 +79,10 @@ impl SyncState {
     }
 
     /// The instances that were synced to the remote registry.
-    pub(super) fn instances_synced_to_remote(&self) -> impl Iterator<Item = (ServiceKey, Endpoint)> {
+    pub(super) fn remote_mirrors(&self) -> impl Iterator<Item = (ServiceKey, Endpoint)> {
         self.services.iter().flat_map(|(service, service_state)| {
-            let copies = service_state.mirrored_endpoints();
-            copies.map(|endpoint| (service.clone(), endpoint.clone()))
+            let endpoints = service_state.mirrored_endpoints();
+            endpoints.map(|endpoint| (service.clone(), endpoint.clone()))
         })
     }
 
@@ -110,7 +110,7 @@ impl SyncState {
     }
 
     /// Records that an item is fully synced.
-    pub(super) fn record_item_synced(&mut self, key: &SyncKey) {
+    pub(super) fn clear_item_failure(&mut self, key: &SyncKey) {
         if !self.item_failures.is_empty() {
             self.item_failures.remove(key);
         }
@@ -135,12 +135,12 @@ impl SyncState {
 
     /// All current sync errors, formatted for operators.
     pub(super) fn failures(&self, max: usize) -> Vec<String> {
-        let configs = self.item_failures.iter();
-        let configs = configs.map(|(key, failure)| format!("{key}: {}", failure.reason));
+        let items = self.item_failures.iter();
+        let items = items.map(|(key, failure)| format!("{key}: {}", failure.reason));
         let services = self.service_failures.iter();
         let services =
             services.map(|(service, reason)| format!("service {}: {reason}", service_path(service)));
-        let messages = configs
+        let messages = items
             .chain(services)
             .chain(self.other_failures.values().flatten().cloned());
         let lines: BTreeSet<String> = messages

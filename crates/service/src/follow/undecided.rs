@@ -1,4 +1,4 @@
-//! Lists and resolves the items for which it cannot be known which side has changed them.
+//! Lists and resolves undecided items, for which the sync cannot tell which side has changed.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -25,7 +25,7 @@ use domain::follow::SyncTask;
 use domain::model::{ConfigKey, Md5, NamespaceId, ServiceKey};
 
 /// Maximum number of watched configs or services per connection. Servers enforce per-client limits.
-const NAMES_PER_CONNECTION_MAX: usize = 50_000;
+const SUBSCRIPTIONS_PER_CONNECTION_MAX: usize = 50_000;
 /// Number of configs or services that are subscribed in one batch.
 const SUBSCRIBE_BATCH_SIZE: usize = 1_000;
 /// Minimum delay before reconnecting after a connection has closed or failed.
@@ -60,6 +60,7 @@ pub(super) struct RemoteChangeWatcher<K> {
     /// The configs or services that have changed remotely. The set is marked incomplete when a connection closes; all
     /// subscriptions must then be renewed.
     pub(super) pending: ChangedKeySet<K>,
+    /// The subscriptions that have not been sent yet, each with the last known MD5 if it is for a config.
     requests: Mutex<HashMap<K, Option<Md5>>>,
     request_added: Notify,
     is_connected: AtomicBool,
@@ -116,14 +117,14 @@ impl<K: WatchableKey> RemoteChangeWatcher<K> {
     /// Maintains the gRPC watch connections to the remote registry until the future is dropped.
     pub(super) async fn run(self: Arc<Self>, task: SyncTask) {
         let mut pool = RemoteClientPool::default();
-        let mut is_logged = false;
+        let mut is_outage_logged = false;
         loop {
             let Err(error) = self.maintain_connections(&mut pool, &task).await;
             if self.is_connected.swap(false, Ordering::AcqRel) {
                 self.advance_connection_epoch();
-                is_logged = false;
+                is_outage_logged = false;
             }
-            if !std::mem::replace(&mut is_logged, true) {
+            if !std::mem::replace(&mut is_outage_logged, true) {
                 tracing::info!(%error, "the remote registry sends no change notifications; polling it more often \
                     instead");
             }
@@ -212,25 +213,24 @@ impl<K: WatchableKey> RemoteChangeWatcher<K> {
     ) -> Result<Vec<K>> {
         let mut by_connection: HashMap<usize, Vec<WatchRequest<K>>> = HashMap::new();
         for (name, version) in watches {
-            let connection_index =
-                match connections.connection_by_key.get(&name) {
-                    Some(_) if version.is_none() => continue,
-                    Some(connection_index) => *connection_index,
-                    None => {
-                        if connections.senders.last().is_none_or(|(_, subscription_count)| {
-                            *subscription_count >= NAMES_PER_CONNECTION_MAX
-                        }) {
-                            self.connect(client, connections).await?;
-                        }
-                        if let Some((_, subscription_count)) = connections.senders.last_mut() {
-                            *subscription_count += 1;
-                        }
-                        connections
-                            .connection_by_key
-                            .insert(name.clone(), connections.senders.len() - 1);
-                        connections.senders.len() - 1
+            let connection_index = match connections.connection_by_key.get(&name) {
+                Some(_) if version.is_none() => continue,
+                Some(connection_index) => *connection_index,
+                None => {
+                    if connections.senders.last().is_none_or(|(_, subscription_count)| {
+                        *subscription_count >= SUBSCRIPTIONS_PER_CONNECTION_MAX
+                    }) {
+                        self.connect(client, connections).await?;
                     }
-                };
+                    if let Some((_, subscription_count)) = connections.senders.last_mut() {
+                        *subscription_count += 1;
+                    }
+                    connections
+                        .connection_by_key
+                        .insert(name.clone(), connections.senders.len() - 1);
+                    connections.senders.len() - 1
+                }
+            };
             by_connection
                 .entry(connection_index)
                 .or_default()

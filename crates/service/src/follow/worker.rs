@@ -43,7 +43,7 @@ pub(super) struct SyncWorker {
     /// Wakes the loop that syncs persistent instances.
     pub(super) persistent_lists_ready: Notify,
     /// The pending deletions that an operator has just confirmed.
-    pub(super) confirmed: ConfirmedRemovals,
+    pub(super) confirmed_removals: ConfirmedRemovals,
     pub(super) locks: LoopLocks,
     /// Whether this worker has paused the sync. It is then replaced, even if the sync is resumed immediately.
     pub(super) has_paused: AtomicBool,
@@ -52,7 +52,7 @@ pub(super) struct SyncWorker {
     progress: Mutex<SyncProgress>,
 }
 
-/// Orders the steps of the concurrent sync loops.
+/// Locks that coordinate the concurrent sync loops.
 #[derive(Debug, Default)]
 pub(super) struct LoopLocks {
     /// Read-locked while an item is written, so that a pause leaves no write pending.
@@ -83,7 +83,7 @@ impl SyncWorker {
         bases: Arc<RegistryBaseStore>,
         task: SyncTask,
         previous_report: SyncReport,
-        is_confirmed: bool,
+        has_new_confirmation: bool,
     ) -> Option<Arc<SyncWorker>> {
         let state = Arc::clone(&dependencies.follow.state);
         let sync_state = dependencies.follow.state_failures.run_blocking(move || {
@@ -100,7 +100,7 @@ impl SyncWorker {
             read.map(|()| sync_state)
         });
         let sync_state = sync_state.await?;
-        let confirmed = if is_confirmed {
+        let confirmed_removals = if has_new_confirmation {
             ConfirmedRemovals {
                 configs: previous_report.config_removals.unconfirmed,
                 instances: previous_report.instance_removals.unconfirmed,
@@ -122,7 +122,7 @@ impl SyncWorker {
         Some(Arc::new(SyncWorker {
             dependencies: Arc::clone(dependencies),
             task,
-            confirmed,
+            confirmed_removals,
             sync_state: Mutex::new(sync_state),
             report: Mutex::new(report),
             bases,
