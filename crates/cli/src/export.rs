@@ -40,7 +40,7 @@ use migration::report::Report;
 use migration::skipped_data;
 use migration::sync::RemoteRegistry;
 
-/// Number of items that are read ahead.
+/// Maximum number of items that have been read but not yet processed.
 const READ_AHEAD_ITEMS: usize = 64;
 
 pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandResult {
@@ -187,10 +187,10 @@ async fn export_to_registry(
     )
     .await?;
     if options.policy == ConflictPolicyArg::Abort {
-        let planned = copy_items_to_target(&base, &mut target, options, prunes, secrets, true).await?;
-        if options.dry_run || planned.has_conflicts_or_rejections() || planned.is_incomplete() {
-            let has_failed = planned.has_conflicts_or_rejections() || planned.is_incomplete();
-            return Ok(output(&planned, context.json, true).with_failure_exit_code(has_failed));
+        let dry_run_report = copy_items_to_target(&base, &mut target, options, prunes, secrets, true).await?;
+        if options.dry_run || dry_run_report.has_conflicts_or_rejections() || dry_run_report.is_incomplete() {
+            let has_failed = dry_run_report.has_conflicts_or_rejections() || dry_run_report.is_incomplete();
+            return Ok(output(&dry_run_report, context.json, true).with_failure_exit_code(has_failed));
         }
     }
     let mut report =
@@ -215,7 +215,8 @@ async fn export_to_registry(
 /// Compares the configs listed in the export report with the configs in the target registry.
 async fn compare_configs(client: &mut Client, report: &mut Report) -> Result<(), Failure> {
     let mut target_md5s = config_md5s(client, report).await?;
-    // A listed MD5 can be that of the ciphertext, or an outdated database column.
+    // The config list can show the MD5 of the ciphertext or an outdated MD5, so encrypted and mismatched configs are
+    // read individually.
     for (name, md5) in &report.md5s {
         if !is_cipher_data_id(&name.name) && target_md5s.get(name).is_none_or(|listed| listed == md5) {
             continue;
@@ -268,7 +269,7 @@ async fn copy_items_to_target(
     if read_result.is_ok() && write_result.is_ok() {
         let mut clients = target.clients.clone();
         if prunes {
-            // A stale read would delete items only because the node has not received them yet.
+            // With a stale read, an item that the source node has not received yet would be deleted in the target.
             clients
                 .source
                 .set_read_consistency(client::ReadConsistency::Linearizable);

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 
 /// The API route for all `follow` subcommands.
 const SYNC_API_PATH: &str = "/v3/console/rnacos/follow";
-/// Before it ends the sync, the server reads every config from the remote registry.
+/// Response timeout of `follow finish`. It is long because the server first reads every remote config.
 const FINISH_TIMEOUT: std::time::Duration = std::time::Duration::from_mins(30);
 
 pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> CommandResult {
@@ -132,12 +132,12 @@ async fn start_sync(
     if remote.registry.contains('@') && remote.remote_user.is_empty() {
         print_error("credentials in the URL are ignored; use --remote-user and RNACOS_REMOTE_PASSWORD");
     }
-    let login = [
+    let connection_params = [
         ("url", registry.as_str()),
         ("remoteUser", &remote.remote_user),
         ("remotePassword", &remote.remote_password),
     ];
-    let params = [&login[..], extra_params].concat();
+    let params = [&connection_params[..], extra_params].concat();
     let plan = match context
         .client
         .request_extension(Method::POST, &format!("{SYNC_API_PATH}/plan"), &params)
@@ -196,7 +196,7 @@ struct FinishResult {
     conflicts: Vec<String>,
 }
 
-/// A client of the remote registry, or a difference between the two sides.
+/// A reason why the sync cannot finish: a client still uses the remote registry, or the two sides differ.
 #[derive(Deserialize, Serialize)]
 struct FinishBlocker {
     service: String,

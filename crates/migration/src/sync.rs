@@ -5,7 +5,7 @@
 //! 3. A local write is one log entry that checks the item and its base, and replaces both ([`Comparison::guard`]).
 //! 4. A remote write is committed as pending, sent, and then made the base ([`RemoteRegistry::write`]).
 //!
-//! Every update of a base names the revision that it replaces, so commands can run at the same time.
+//! Every update of a base is a compare-and-swap on its revision, so imports, exports and the sync can run concurrently.
 
 mod base_store;
 mod comparison;

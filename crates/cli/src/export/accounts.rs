@@ -121,15 +121,15 @@ impl Accounts {
             .into_iter()
             .next();
         self.permissions.iter().any(|row| {
-            let text = |name: &str| row[name].as_str().unwrap_or_default();
+            let column = |name: &str| row[name].as_str().unwrap_or_default();
             let resource = if self.is_older_than_nacos_3() {
-                text("resource").to_owned()
+                column("resource").to_owned()
             } else {
-                normalize_default_namespace(text("resource"))
+                normalize_default_namespace(column("resource"))
             };
-            text("role") == permission.role
+            column("role") == permission.role
                 && Some(resource) == target_resource
-                && text("action").contains(action)
+                && column("action").contains(action)
         })
     }
 

@@ -73,9 +73,9 @@ fn take_config_history(
         if row.key != *key || row.version != Version::Formal {
             continue;
         }
-        let change = to_past_change(&row)?;
+        let change = to_history_entry(&row)?;
         for index in awaiting_content.drain(..) {
-            set_past_change_content(&mut changes, index, &change.content);
+            set_history_entry_content(&mut changes, index, &change.content);
         }
         if content_follows {
             awaiting_content.push(changes.len());
@@ -83,18 +83,18 @@ fn take_config_history(
         changes.push(change);
     }
     for index in awaiting_content {
-        set_past_change_content(&mut changes, index, content_as_utf8(&config.entry.content)?);
+        set_history_entry_content(&mut changes, index, content_as_utf8(&config.entry.content)?);
     }
     Ok(changes)
 }
 
-fn set_past_change_content(changes: &mut [ConfigHistoryEntry], index: usize, content: &str) {
+fn set_history_entry_content(changes: &mut [ConfigHistoryEntry], index: usize, content: &str) {
     if let Some(change) = changes.get_mut(index) {
         content.clone_into(&mut change.content);
     }
 }
 
-fn to_past_change(row: &ConfigHistoryRow) -> Result<ConfigHistoryEntry> {
+fn to_history_entry(row: &ConfigHistoryRow) -> Result<ConfigHistoryEntry> {
     Ok(ConfigHistoryEntry {
         operation: match row.operation {
             Operation::Insert => item::Operation::Insert,

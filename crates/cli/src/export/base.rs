@@ -21,7 +21,7 @@ use migration::last_synced::{BaseUpdates, LAST_SYNCED_API_PATH, LastSyncedJson, 
 use migration::sync::BaseStore;
 
 /// Maximum number of attempts to store a base. A leader election ends before the first attempt times out.
-const ATTEMPTS_MAX: u32 = 3;
+const STORE_ATTEMPTS_MAX: u32 = 3;
 
 #[derive(Debug, Default)]
 pub(super) struct ExportBase {
@@ -41,7 +41,7 @@ pub(super) struct ExportBase {
     /// The error after which the export stopped recording bases.
     pub(super) failure: OnceLock<ClientError>,
     /// The new bases of items that needed no write. They are stored in batches at the end of the export.
-    unstored: Mutex<Vec<(SyncKey, ItemBase)>>,
+    queued_bases: Mutex<Vec<(SyncKey, ItemBase)>>,
 }
 
 impl ExportBase {
@@ -61,8 +61,8 @@ impl ExportBase {
         // Check the login first, so that a rejected login is not mistaken for a registry without configs.
         target.namespaces().await?;
         let target_md5s = remote_md5s(target, &stored).await?;
-        let resembles = resembling_registries(&stored, |key| *target_md5s.get(key)?);
-        base.registry = NamedRegistry::new(address, options, &resembles);
+        let resembling_ids = resembling_registries(&stored, |key| *target_md5s.get(key)?);
+        base.registry = NamedRegistry::new(address, options, &resembling_ids);
         base.has_any_base = !stored.is_empty();
         let selected = match base.registry.select_base(source, !options.dry_run, true).await {
             Ok(selected) => selected,
@@ -91,7 +91,7 @@ impl ExportBase {
         } else {
             let target_ids = [Some(address), options.same_as.as_deref()]
                 .map(|address| address.map(RegistryId::from_address));
-            base.use_level_5_entries(stored, |id| target_ids.contains(&Some(id)), &resembles);
+            base.use_level_5_entries(stored, |id| target_ids.contains(&Some(id)), &resembling_ids);
         }
         let exists_in_target = Vec::from_iter(base.items.iter().filter_map(|(key, bases)| match key {
             SyncKey::Config(key) => bases.own.synced.as_ref().map(|_| target_md5s.contains_key(key)),
@@ -101,20 +101,21 @@ impl ExportBase {
         Ok(base)
     }
 
+    /// Loads the bases from a cluster below feature level 6, which stores only one pair of MD5s per item.
     fn use_level_5_entries(
         &mut self,
         stored: Vec<LastSyncedEntry>,
-        is_own: impl Fn(RegistryId) -> bool,
-        resembles: &[RegistryId],
+        is_target_registry: impl Fn(RegistryId) -> bool,
+        resembling_ids: &[RegistryId],
     ) {
-        if resembles.iter().any(|id| !is_own(*id)) {
+        if resembling_ids.iter().any(|id| !is_target_registry(*id)) {
             let reason = "the target resembles another registry, and an item has only one base below feature level 6; \
                 if they are the same registry, add --same-as";
             self.stop_recording(ClientError::NotAllowed(reason.into()));
         }
         for LastSyncedEntry { key, md5s, registry } in stored {
             let own = SyncRecord::from_last_synced_entry(md5s, registry).into();
-            if is_own(registry) || resembles.contains(&registry) {
+            if is_target_registry(registry) || resembling_ids.contains(&registry) {
                 drop(self.items.insert(
                     key,
                     KnownBases {
@@ -128,7 +129,7 @@ impl ExportBase {
         }
     }
 
-    /// Whether at least one item has a base, which shows the side that has changed the item.
+    /// Whether at least one item has a base. Without a base, the export cannot know which side changed an item.
     pub(super) fn exists(&self) -> bool {
         self.items.values().any(|bases| bases.own.synced.is_some())
     }
@@ -149,11 +150,13 @@ impl ExportBase {
     }
 
     pub(super) fn store_later(&self, key: &SyncKey, base: Option<ItemBase>) {
-        self.unstored.lock().extend(base.map(|base| (key.clone(), base)));
+        self.queued_bases
+            .lock()
+            .extend(base.map(|base| (key.clone(), base)));
     }
 
     pub(super) async fn store_remaining(&self, source: &mut Client) {
-        let updates = std::mem::take(&mut *self.unstored.lock());
+        let updates = std::mem::take(&mut *self.queued_bases.lock());
         for batch in updates.chunks(NAMING_BATCH_MAX) {
             self.store(source, batch).await;
         }
@@ -167,7 +170,7 @@ impl ExportBase {
                 .map(|(key, base)| encode_item_base(key, base))
                 .collect();
             let response = self
-                .post(
+                .post_with_retries(
                     source,
                     REGISTRY_API_PATH,
                     json!(BaseUpdates {
@@ -179,10 +182,10 @@ impl ExportBase {
             return response.map_or(Some(0), |revision| revision.as_u64());
         }
         let id = RegistryId::from_address(&self.registry.address);
-        let own_items = updates
+        let storable_updates = updates
             .iter()
             .filter(|(key, base)| base.pending.is_none() && !self.keys_of_other_registries.contains(key));
-        let rows = own_items.filter_map(|(key, base)| {
+        let rows = storable_updates.filter_map(|(key, base)| {
             LastSyncedJson::new(
                 key,
                 base.synced
@@ -193,14 +196,15 @@ impl ExportBase {
         });
         let rows = Vec::from_iter(rows);
         if !rows.is_empty() {
-            self.post(source, LAST_SYNCED_API_PATH, json!(rows)).await;
+            self.post_with_retries(source, LAST_SYNCED_API_PATH, json!(rows))
+                .await;
         }
         Some(0)
     }
 
     /// Sends a base update to the source cluster, with retries. After one update has failed, no more are sent.
-    async fn post(&self, source: &mut Client, path: &str, body: Value) -> Option<Value> {
-        for attempt in 1..=ATTEMPTS_MAX {
+    async fn post_with_retries(&self, source: &mut Client, path: &str, body: Value) -> Option<Value> {
+        for attempt in 1..=STORE_ATTEMPTS_MAX {
             if self.failure.get().is_some() {
                 break;
             }
@@ -209,7 +213,7 @@ impl ExportBase {
                 .await
             {
                 Ok(response) => return Some(response),
-                Err(error) if error.is_transient() && attempt < ATTEMPTS_MAX => {}
+                Err(error) if error.is_transient() && attempt < STORE_ATTEMPTS_MAX => {}
                 Err(error) => self.stop_recording(error),
             }
         }
@@ -219,8 +223,8 @@ impl ExportBase {
 
 /// Updates the base of one item in the source cluster while the item is written to the target.
 pub(super) struct BaseRecorder<'a> {
-    /// `None` for a config that is exported with the values of its secrets, because nothing derived from those values
-    /// may be stored.
+    /// The bases to update. `None` for a config that is exported with the values of its secrets, because nothing
+    /// derived from those values may be stored.
     pub(super) base: Option<&'a ExportBase>,
     pub(super) source: &'a mut Client,
 }
@@ -230,12 +234,12 @@ impl BaseStore for BaseRecorder<'_> {
 
     async fn put(&mut self, key: &SyncKey, new_base: ItemBase) -> client::Result<Option<u64>> {
         let Some(base) = self.base else { return Ok(Some(0)) };
-        let deletes = new_base
+        let is_deletion = new_base
             .pending
             .as_ref()
             .is_some_and(|write| write.after.is_none());
         let revision = base.store(self.source, &[(key.clone(), new_base)]).await;
-        if deletes && base.is_unavailable() {
+        if is_deletion && base.is_unavailable() {
             Err(ClientError::Refused(
                 "not deleted, because the cluster cannot record it".into(),
             ))
@@ -246,7 +250,7 @@ impl BaseStore for BaseRecorder<'_> {
 
     async fn save_overwritten(&mut self, config: Config) -> client::Result<()> {
         if let Some(base) = self.base.filter(|base| base.has_registry_bases) {
-            base.post(
+            base.post_with_retries(
                 self.source,
                 REGISTRY_API_PATH,
                 json!(BaseUpdates {

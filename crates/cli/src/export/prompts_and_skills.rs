@@ -23,12 +23,12 @@ pub(super) async fn export_version(
     let existing = target_versions
         .iter()
         .find(|existing| existing.version == exported.version);
-    let mut has_content = false;
+    let mut has_same_content = false;
     if let Some(existing) = existing {
-        has_content = exported.has_same_content(&client.resource_content(existing).await?);
+        has_same_content = exported.has_same_content(&client.resource_content(existing).await?);
         let mut differences =
             exported.differing_properties(existing.state, &existing.labels, &existing.settings);
-        differences.extend((!has_content).then_some("content"));
+        differences.extend((!has_same_content).then_some("content"));
         if differences.is_empty() {
             return Ok(Outcome::Equal.into());
         }
@@ -37,7 +37,7 @@ pub(super) async fn export_version(
             return Ok(ItemImportResult::new(Outcome::Kept, reason));
         }
     }
-    if let Some(reason) = unsupported_reason(exported, existing, has_content, &target_versions) {
+    if let Some(reason) = unsupported_reason(exported, existing, has_same_content, &target_versions) {
         let outcome = if overwrites {
             Outcome::Refused
         } else {
@@ -46,7 +46,7 @@ pub(super) async fn export_version(
         return Ok(ItemImportResult::new(outcome, reason));
     }
     if !dry_run {
-        if !has_content {
+        if !has_same_content {
             client.save_resource_draft(exported, existing.is_some()).await?;
         }
         // The settings must be written before the version is published, so that a disabled skill is never served to
@@ -70,12 +70,12 @@ pub(super) async fn export_version(
 fn unsupported_reason(
     exported: &ExportedAiVersion,
     existing: Option<&ExportedAiVersion>,
-    has_content: bool,
+    has_same_content: bool,
     target_versions: &[ExportedAiVersion],
 ) -> Option<String> {
     if existing.is_some_and(|existing| existing.state != State::Draft) {
-        let is_possible = has_content && exported.state != State::Draft;
-        return (!is_possible).then(|| {
+        let can_update = has_same_content && exported.state != State::Draft;
+        return (!can_update).then(|| {
             "this version is already published in the target with different data, and published versions are \
              immutable"
                 .to_owned()
@@ -139,16 +139,21 @@ async fn set_version_state(
     exported: &ExportedAiVersion,
     current_state: State,
 ) -> Result<()> {
-    let steps: &[&str] = match (current_state, exported.state) {
+    let path_suffixes: &[&str] = match (current_state, exported.state) {
         (State::Draft, State::Online) => &["/submit", "/publish"],
         (State::Draft, State::Offline) => &["/submit", "/publish", "/offline"],
         (State::Online, State::Offline) => &["/offline"],
         (State::Offline, State::Online) => &["/online"],
         _ => &[],
     };
-    for step in steps {
+    for path_suffix in path_suffixes {
         client
-            .update_ai_resource(exported, Method::POST, step, &[("version", &exported.version)])
+            .update_ai_resource(
+                exported,
+                Method::POST,
+                path_suffix,
+                &[("version", &exported.version)],
+            )
             .await?;
     }
     Ok(())

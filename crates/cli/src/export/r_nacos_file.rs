@@ -51,8 +51,8 @@ pub(super) async fn export_to_file(
     let backup_path = PathBuf::from(backup_path);
     let with_users = if options.without_users { "false" } else { "true" };
     let params = [("users", with_users), ("secrets", with_users)];
-    // The downloaded backup file is deleted when `unfinished` is dropped.
-    let unfinished = download(&mut context.client, &params, backup_path.clone()).await?;
+    // The downloaded backup file is deleted when `backup_file_guard` is dropped.
+    let backup_file_guard = download(&mut context.client, &params, backup_path.clone()).await?;
     let backup = Backup::open(&backup_path)?;
 
     let secrets = SecretFilter {
@@ -61,18 +61,18 @@ pub(super) async fn export_to_file(
     };
     let (sender, receiver) = mpsc::channel(READ_AHEAD_ITEMS);
     let reading = async {
-        let read = read_blocking(sender.clone(), move |on_item| read_backup(&backup, on_item)).await;
-        ignore_closed_channel(read)?;
+        let read_result = read_blocking(sender.clone(), move |on_item| read_backup(&backup, on_item)).await;
+        ignore_closed_channel(read_result)?;
         ignore_closed_channel(read_data_missing_from_backup(&mut context.client, &sender).await)?;
         drop(sender);
         Ok::<_, Failure>(())
     };
     let writing = write_items(receiver, secrets, temp_file.as_file());
-    let (read, write_result) = tokio::join!(Box::pin(reading), Box::pin(writing));
+    let (read_result, write_result) = tokio::join!(Box::pin(reading), Box::pin(writing));
     // If the disk is full, the task that reads the items only sees a closed channel, so this error is checked first.
     let report = write_result.map_err(Failure::file_error_mapper(file))?;
-    read?;
-    drop(unfinished);
+    read_result?;
+    drop(backup_file_guard);
     if !options.dry_run {
         temp_file
             .as_file()

@@ -25,6 +25,7 @@ const ONLY_IN_TARGET: &str = "exists only in the target";
 /// The configs, instances and other items that were read from the exporting cluster.
 #[derive(Default)]
 pub(super) struct LocalItems {
+    /// The names of the items, as returned by [`canonical_item_names`].
     names: BTreeSet<String>,
     keys: BTreeSet<SyncKey>,
     /// Whether any read has failed.
@@ -33,7 +34,8 @@ pub(super) struct LocalItems {
 
 /// The two servers and the options for a scan for remote-only items.
 pub(super) struct RemoteOnlyScan<'a> {
-    /// With `prunes`, the reads from the source must be linearizable.
+    /// The clients for the source cluster and the target registry. If `prunes` is set, the source client must use
+    /// linearizable reads, because a stale read could cause a wrong deletion.
     pub(super) clients: Clients,
     pub(super) pass: &'a SyncedExport<'a>,
     pub(super) kind: SourceProduct,
@@ -83,7 +85,7 @@ impl RemoteOnlyScan<'_> {
         let kind = self.kind;
         let filter = filter.clone().with_decryption(true);
         let reading = async move { live_server::read_live_server(&mut reader, kind, &filter, &sender).await };
-        // Deletions are deferred to the end, because they would shift the pages of the lists.
+        // Collect all items before deleting any, because a deletion would shift the pages that are still to be read.
         let collecting = async {
             let mut target_only = Vec::new();
             let mut unreadable = Vec::new();
@@ -102,15 +104,15 @@ impl RemoteOnlyScan<'_> {
             }
             (target_only, unreadable)
         };
-        let (read, (target_only, unreadable)) = tokio::join!(Box::pin(reading), collecting);
-        let is_unsafe = (local_items.is_incomplete || self.pass.base.is_unavailable())
+        let (read_result, (target_only, unreadable)) = tokio::join!(Box::pin(reading), collecting);
+        let is_pruning_unsafe = (local_items.is_incomplete || self.pass.base.is_unavailable())
             && !seeded::is_enabled(Bug::PruneUnread);
         let not_pruned = "nothing is deleted in the target, because this cluster could not be read completely or has no quorum";
-        for why in read
+        for why in read_result
             .err()
             .map(|error| error.to_string())
             .into_iter()
-            .chain((is_unsafe && self.prunes).then(|| not_pruned.to_owned()))
+            .chain((is_pruning_unsafe && self.prunes).then(|| not_pruned.to_owned()))
         {
             let what = "scan for items that exist only in the target registry".to_owned();
             report.add_skipped(SkippedItem {
@@ -122,7 +124,7 @@ impl RemoteOnlyScan<'_> {
         for skipped in unreadable {
             report.add_target_only_item(skipped.what, &skipped.why);
         }
-        if is_unsafe {
+        if is_pruning_unsafe {
             for (_, label) in target_only {
                 report.add_target_only_item(label, "was not found in the source");
             }
@@ -146,15 +148,15 @@ impl RemoteOnlyScan<'_> {
             .filter(|(key, bases)| !bases.own.is_tombstone() && !local_items.keys.contains(key));
         let mut labels = BTreeMap::from_iter(unlisted_bases.map(|(key, _)| (key.clone(), None)));
         for (key, label) in target_only {
-            match key.filter(is_pruned_kind) {
+            match key.filter(is_prunable) {
                 Some(key) => drop(labels.insert(key, Some(label))),
                 None => report.add_target_only_item(label, ONLY_IN_TARGET),
             }
         }
-        for (key, label) in labels.into_iter().filter(|(key, _)| is_pruned_kind(key)) {
+        for (key, label) in labels.into_iter().filter(|(key, _)| is_prunable(key)) {
             let label = label.unwrap_or_else(|| key.to_string());
             match Box::pin(self.prune(&key)).await {
-                Ok(PruneOutcome::Nothing) => {}
+                Ok(PruneOutcome::NothingToReport) => {}
                 Ok(PruneOutcome::Kept(reason)) => report.add_target_only_item(label, reason),
                 Ok(PruneOutcome::Result(result)) => report.add(label, result),
                 // This cluster rejects some names that Nacos allows.
@@ -169,7 +171,8 @@ impl RemoteOnlyScan<'_> {
         Ok(())
     }
 
-    /// Deletes an item from the target if only this cluster has deleted it, and still does not have it.
+    /// Checks an item that the source did not list. With `prunes`, deletes it from the target if it was deleted in the
+    /// source, is still missing there, and is unchanged in the target.
     async fn prune(&mut self, key: &SyncKey) -> client::Result<PruneOutcome> {
         let Clients { source, target } = &mut self.clients;
         let pass = self.pass;
@@ -188,10 +191,10 @@ impl RemoteOnlyScan<'_> {
         }
         let this_cluster = RemoteRegistry::new(Product::Own, &ServerInfo::default());
         if !seeded::is_enabled(Bug::PruneUnread) && this_cluster.read(source, key).await.known()?.is_some() {
-            return Ok(PruneOutcome::Nothing);
+            return Ok(PruneOutcome::NothingToReport);
         }
-        let is_deleted = comparison.decision.writes.remote == Some(ItemWrite::Delete);
-        if comparison.decision.hold.is_some() || (is_deleted && self.prunes) {
+        let needs_remote_deletion = comparison.decision.writes.remote == Some(ItemWrite::Delete);
+        if comparison.decision.hold.is_some() || (needs_remote_deletion && self.prunes) {
             return pass
                 .apply(&mut self.clients, &comparison, DELETED_REASON, false)
                 .await
@@ -199,8 +202,8 @@ impl RemoteOnlyScan<'_> {
         }
         pass.record_comparison(&comparison);
         Ok(match comparison.items.remote {
-            None => PruneOutcome::Nothing,
-            _ if is_deleted => {
+            None => PruneOutcome::NothingToReport,
+            _ if needs_remote_deletion => {
                 PruneOutcome::Kept("deleted in the source; use --prune to delete it in the target")
             }
             _ if comparison.decision.conflicts.local => PruneOutcome::Kept(
@@ -211,7 +214,7 @@ impl RemoteOnlyScan<'_> {
     }
 }
 
-fn is_pruned_kind(key: &SyncKey) -> bool {
+fn is_prunable(key: &SyncKey) -> bool {
     matches!(key, SyncKey::Config(_) | SyncKey::Persistent(..))
         || matches!(key, SyncKey::Gray(_, name) if **name == *"beta")
 }
@@ -219,7 +222,7 @@ fn is_pruned_kind(key: &SyncKey) -> bool {
 /// The result of checking an item that the source did not list.
 enum PruneOutcome {
     /// There is nothing to report: neither side has the item, or it was created during the export.
-    Nothing,
+    NothingToReport,
     Kept(&'static str),
     Result(ItemImportResult),
 }

@@ -51,7 +51,7 @@ impl SecretFilter {
                 }
                 Err(error @ ClientError::Unreachable(_)) => return Err(error),
                 Err(error) => {
-                    report.add_skipped(skipped(
+                    report.add_skipped(skipped_item(
                         item.label(),
                         error.to_string(),
                         self.args.resolve_secrets,
@@ -64,7 +64,7 @@ impl SecretFilter {
             .history
             .retain(|entry| entry.attributes.secret_versions.is_empty());
         if config.history.len() < history_len {
-            report.add_skipped(skipped(
+            report.add_skipped(skipped_item(
                 format!("part of the history of {what}"),
                 "it uses secrets".to_owned(),
                 false,
@@ -74,7 +74,7 @@ impl SecretFilter {
     }
 }
 
-fn skipped(what: String, why: String, is_failure: bool) -> SkippedItem {
+fn skipped_item(what: String, why: String, is_failure: bool) -> SkippedItem {
     SkippedItem {
         what,
         why,
@@ -98,7 +98,7 @@ pub(super) async fn configs_excluded_from_zip(
         .iter()
         .map(|config| format!("config {namespace}/{}/{}", config.group, config.data_id));
     Ok(names
-        .map(|name| skipped(name, SKIPPED_REASON.to_owned(), false))
+        .map(|name| skipped_item(name, SKIPPED_REASON.to_owned(), false))
         .collect())
 }
 
@@ -118,8 +118,8 @@ pub(super) async fn write_resolved_zip(
         .parent()
         .filter(|dir| !dir.as_os_str().is_empty())
         .unwrap_or(Path::new("."));
-    let temporary = NamedTempFile::new_in(dir).map_err(Failure::file_error_mapper(dir))?;
-    let mut zip = Writer::new(BufWriter::new(temporary.as_file()), ManifestFormat::V2);
+    let temp_file = NamedTempFile::new_in(dir).map_err(Failure::file_error_mapper(dir))?;
+    let mut zip = Writer::new(BufWriter::new(temp_file.as_file()), ManifestFormat::V2);
     for listed in client.configs(namespace, "", "").await? {
         let key = (namespace, listed.group.as_str(), listed.data_id.as_str());
         let Some(mut config) = client.get_config(key).await? else {
@@ -138,7 +138,7 @@ pub(super) async fn write_resolved_zip(
         zip.add(&descriptor, config.content.as_bytes())
             .map_err(Failure::file_error_mapper(file))?;
     }
-    let written = zip.finish().and_then(|()| temporary.as_file().sync_all());
-    let saved = written.and_then(|()| temporary.persist(file).map_err(|failed| failed.error));
+    let written = zip.finish().and_then(|()| temp_file.as_file().sync_all());
+    let saved = written.and_then(|()| temp_file.persist(file).map_err(|failed| failed.error));
     saved.map(drop).map_err(Failure::file_error_mapper(file))
 }

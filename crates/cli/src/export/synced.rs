@@ -55,35 +55,37 @@ impl SyncedExport<'_> {
             }
             item => item,
         };
-        let item = self.compare(&mut clients.target, key, Some(item.into())).await?;
-        let is_created = item.decision.writes.remote == Some(ItemWrite::Create);
-        let mut omitted = Vec::new();
-        match item.items.local.as_ref().map(|snapshot| &snapshot.item) {
+        let comparison = self.compare(&mut clients.target, key, Some(item.into())).await?;
+        let needs_creation = comparison.decision.writes.remote == Some(ItemWrite::Create);
+        let mut omitted_attributes = Vec::new();
+        match comparison.items.local.as_ref().map(|snapshot| &snapshot.item) {
             Some(Item::Config(config)) => {
-                omitted = config
+                omitted_attributes = config
                     .attributes
                     .differing_attribute_names(&self.remote.storable(&config.attributes))
             }
             Some(Item::Variant(gray))
-                if is_created && item.stored.revision == 0 && self.was_stopped(clients, gray).await? =>
+                if needs_creation
+                    && comparison.stored.revision == 0
+                    && self.was_beta_stopped_in_target(clients, gray).await? =>
             {
                 let reason = "this gray release was imported and has since been stopped in the target; publish it again \
                     in this cluster to export it";
                 return Ok(ItemImportResult::new(Outcome::Kept, reason));
             }
             Some(Item::Instance(instance))
-                if is_created && self.is_in_other_cluster(&mut clients.target, instance).await? =>
+                if needs_creation && self.is_in_other_cluster(&mut clients.target, instance).await? =>
             {
-                return self.move_instance(clients, &item, instance).await;
+                return self.change_instance_cluster(clients, &comparison, instance).await;
             }
             _ => {}
         }
-        let note = if omitted.is_empty() {
+        let note = if omitted_attributes.is_empty() {
             String::new()
         } else {
-            format!("without {}", omitted.join(", "))
+            format!("without {}", omitted_attributes.join(", "))
         };
-        self.apply(clients, &item, &note, uses_secrets).await
+        self.apply(clients, &comparison, &note, uses_secrets).await
     }
 
     /// Reads the target's version of an item, and compares it with `local`.
@@ -231,7 +233,11 @@ impl SyncedExport<'_> {
 
     /// Whether a beta version without a base was stopped in the target. This is assumed if the beta version was
     /// imported and its config has been synced with the target.
-    async fn was_stopped(&self, clients: &mut Clients, gray: &GrayVersionItem) -> Result<bool> {
+    async fn was_beta_stopped_in_target(
+        &self,
+        clients: &mut Clients,
+        gray: &GrayVersionItem,
+    ) -> Result<bool> {
         let name = &gray.config.name;
         let is_synced = self
             .base
@@ -246,7 +252,7 @@ impl SyncedExport<'_> {
             .is_some_and(|change| is_import_message(&change.message)))
     }
 
-    /// Exports a gray version that the target does not list, so that it cannot be compared.
+    /// Exports a gray version without comparing it, because the target's API does not list this type of gray version.
     async fn export_unlisted_gray_version(
         &self,
         target: &mut Client,
@@ -288,7 +294,7 @@ impl SyncedExport<'_> {
         }))
     }
 
-    async fn move_instance(
+    async fn change_instance_cluster(
         &self,
         clients: &mut Clients,
         comparison: &Comparison,
@@ -327,9 +333,10 @@ impl SyncedExport<'_> {
         service: Service,
     ) -> Result<ItemImportResult> {
         let target_settings = clients.target.service_settings(service.name.key()).await?;
-        // Nacos does not return the settings of clusters without instances, so they may differ.
-        let mut unlisted = service.clone();
-        unlisted.clusters.retain(|name, _| {
+        // Nacos does not return the settings of clusters without instances. These settings cannot be compared, so they
+        // are written even if the rest of the service is equal.
+        let mut with_unlisted_clusters = service.clone();
+        with_unlisted_clusters.clusters.retain(|name, _| {
             target_settings
                 .as_ref()
                 .is_none_or(|target_settings| !target_settings.cluster_names.contains(name))
@@ -338,7 +345,9 @@ impl SyncedExport<'_> {
         let remote = target_settings
             .filter(|target_settings| !target_settings.is_default())
             .map(|mut target_settings| {
-                target_settings.clusters.extend(unlisted.clusters.clone());
+                target_settings
+                    .clusters
+                    .extend(with_unlisted_clusters.clusters.clone());
                 Item::Service(Service::new(
                     service.name.clone(),
                     service.ephemeral,
@@ -363,7 +372,7 @@ impl SyncedExport<'_> {
         );
         let result = self.apply(clients, &comparison, note, false).await?;
         if result.outcome == Outcome::Equal && !self.dry_run {
-            remote_writes::write_cluster_settings(&mut clients.target, &unlisted).await?;
+            remote_writes::write_cluster_settings(&mut clients.target, &with_unlisted_clusters).await?;
         }
         Ok(result)
     }

@@ -25,7 +25,7 @@ pub(super) struct TargetRegistry {
     supports_ai_resources: bool,
     accounts: Accounts,
     /// The persistent instances, which are written together at the end.
-    instances: Vec<(SyncKey, Item)>,
+    queued_instances: Vec<(SyncKey, Item)>,
 }
 
 impl TargetRegistry {
@@ -54,7 +54,7 @@ impl TargetRegistry {
             info,
             supports_ai_resources,
             accounts,
-            instances: Vec::new(),
+            queued_instances: Vec::new(),
         })
     }
 
@@ -96,7 +96,7 @@ impl TargetRegistry {
         let client = &mut self.clients.target;
         let result = match (sync_key(&item), item) {
             (Some(key), item @ Item::Instance(_)) => {
-                self.instances.push((key, item));
+                self.queued_instances.push((key, item));
                 return Ok(());
             }
             (Some(key), item) => Box::pin(pass.export(&mut self.clients, &key, item, uses_secrets)).await,
@@ -109,7 +109,7 @@ impl TargetRegistry {
                 )
                 .await
                 {
-                    // Permissions for the AI registry are granted separately from all others.
+                    // The AI registry has its own permissions, so a denial fails only this item, not the whole export.
                     Err(ClientError::NotAllowed(reason)) => Err(ClientError::Refused(reason)),
                     result => result,
                 }
@@ -130,7 +130,7 @@ impl TargetRegistry {
         pass: &SyncedExport<'_>,
         report: &mut Report,
     ) -> Result<(), Failure> {
-        let groups = group_by_address(self.instances.drain(..));
+        let groups = group_by_address(self.queued_instances.drain(..));
         let mut worker_clients = vec![self.clients.clone(); INSTANCE_CONCURRENCY];
         for batch in groups.chunks(INSTANCE_CONCURRENCY) {
             let exports = batch

@@ -45,7 +45,7 @@ pub(super) async fn run(arguments: &ResolveArgs, settings: &Settings) -> Command
         .request_extension(Method::GET, UNDECIDED_API_PATH, &[registry])
         .await?;
     let items: Vec<UndecidedItem> = parse_response(&response)?;
-    let Some(kept) = arguments.keep else {
+    let Some(winner) = arguments.keep else {
         let header = [
             "ITEM",
             "REGISTRY",
@@ -62,7 +62,7 @@ pub(super) async fn run(arguments: &ResolveArgs, settings: &Settings) -> Command
             .with_stderr_message((!rows.is_empty() && !context.json).then(|| hint.to_owned())));
     };
 
-    let (version, command) = match kept {
+    let (version, command) = match winner {
         ConflictWinner::Ours => (
             "this cluster's version",
             "export copies it (a deletion needs --prune)",
@@ -72,7 +72,7 @@ pub(super) async fn run(arguments: &ResolveArgs, settings: &Settings) -> Command
             "import copies it (an import never deletes: delete the item here if it is missing there)",
         ),
     };
-    let deletions = String::from_iter(items.iter().filter_map(|item| item.describe_deletion(kept)));
+    let deletions = String::from_iter(items.iter().filter_map(|item| item.describe_deletion(winner)));
     if arguments.all && !deletions.is_empty() {
         context.confirm_on_terminal(&deletions, arguments.yes)?;
     } else {
@@ -86,7 +86,7 @@ pub(super) async fn run(arguments: &ResolveArgs, settings: &Settings) -> Command
         .map(|item| ("item", item.as_str()))
         .chain(arguments.all.then_some(("all", "true")))
     {
-        let params = [registry, ("keep", kept.as_str()), selection];
+        let params = [registry, ("keep", winner.as_str()), selection];
         count += context
             .client
             .request_extension(Method::PUT, UNDECIDED_API_PATH, &params)
@@ -94,14 +94,14 @@ pub(super) async fn run(arguments: &ResolveArgs, settings: &Settings) -> Command
             .as_u64()
             .unwrap_or_default();
     }
-    let sentence = match count {
+    let message = match count {
         0 => "no item is undecided".to_owned(),
         _ => format!(
             "chose {version} of {}; a running sync or the next {command}",
             format_count(count, "item")
         ),
     };
-    Ok(Output::success(context.json, sentence))
+    Ok(Output::success(context.json, message))
 }
 
 async fn show_versions(context: &mut Context, items: &[String]) -> CommandResult {
@@ -130,23 +130,23 @@ async fn show_versions(context: &mut Context, items: &[String]) -> CommandResult
 
 impl UndecidedItem {
     fn to_row(&self) -> [String; 8] {
-        let state = |exists| if exists { "exists" } else { "missing" }.to_owned();
-        let short = |md5: &Option<String>| md5.as_deref().unwrap_or("-").chars().take(8).collect();
+        let presence_label = |exists| if exists { "exists" } else { "missing" }.to_owned();
+        let short_md5 = |md5: &Option<String>| md5.as_deref().unwrap_or("-").chars().take(8).collect();
         [
             sanitize_line(&self.item),
             sanitize_line(&self.registry),
-            state(self.exists_locally),
-            state(self.exists_remotely),
+            presence_label(self.exists_locally),
+            presence_label(self.exists_remotely),
             self.differences.join(","),
-            short(&self.ours_md5),
-            short(&self.theirs_md5),
+            short_md5(&self.ours_md5),
+            short_md5(&self.theirs_md5),
             sanitize_line(&self.reason),
         ]
     }
 
-    /// A line that names the side on which this choice deletes the item, if it does.
-    fn describe_deletion(&self, kept: ConflictWinner) -> Option<String> {
-        let side = match kept {
+    /// Returns a "to delete in …" line if the item is missing on the `winner` side, and so is deleted on the other.
+    fn describe_deletion(&self, winner: ConflictWinner) -> Option<String> {
+        let side = match winner {
             ConflictWinner::Ours if !self.exists_locally => &self.registry,
             ConflictWinner::Theirs if !self.exists_remotely => "this cluster",
             _ => return None,

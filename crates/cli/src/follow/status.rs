@@ -20,7 +20,9 @@ pub(super) struct Status {
     has_base: Option<bool>,
     lag_ms: Option<u64>,
     configs: u64,
+    /// Number of local mirrors of remote instances.
     copies_here: u64,
+    /// Number of remote mirrors of local instances.
     copies_there: u64,
     registered_here: u64,
     registered_there: u64,
@@ -30,15 +32,19 @@ pub(super) struct Status {
     held_mirrors: Vec<String>,
     error: String,
     needs_operator: bool,
+    /// How long the sync has been stalled, in milliseconds.
     standstill_ms: u64,
+    /// The cluster that has taken over the sync; empty if none has.
     displaced_by: String,
     halt_reason: String,
     difference_count: usize,
     differences: Vec<String>,
     undecided: Vec<String>,
     failures: Vec<String>,
+    /// The items that are excluded from the sync.
     left_out: Vec<String>,
     instance_conflicts: Vec<String>,
+    /// The configs of which one version was overwritten in a conflict.
     lost: Vec<OverwrittenConfig>,
 }
 
@@ -66,9 +72,9 @@ struct OverwrittenConfig {
 
 /// Lines of the form `name: value`.
 #[derive(Default)]
-struct Lines(String);
+struct StatusLines(String);
 
-impl Lines {
+impl StatusLines {
     fn add(&mut self, name: &str, value: impl ToString) {
         self.0
             .push_str(&format!("{name}: {}\n", sanitize_line(&value.to_string())));
@@ -83,26 +89,26 @@ impl Lines {
 
 impl Status {
     pub(super) fn to_text(&self) -> String {
-        let mut lines = Lines::default();
+        let mut lines = StatusLines::default();
         self.add_progress(&mut lines);
         self.add_sync_problems(&mut lines);
         self.add_item_problems(&mut lines);
         lines.0
     }
 
-    /// What `resume --remove` deletes, and where; `None` if no deletion is held.
+    /// Lists the items that `resume --remove` would delete, each with its registry; `None` if no deletion is held.
     pub(super) fn describe_held_deletions(&self) -> Option<String> {
-        let count = self.held_count();
-        let mut lines = Lines::default();
+        let count = self.held_deletion_count();
+        let mut lines = StatusLines::default();
         self.add_held_deletions(&mut lines, usize::MAX);
         (count > 0).then(|| format!("{}This deletes {}.", lines.0, format_count(count, "item")))
     }
 
-    fn held_count(&self) -> u64 {
+    fn held_deletion_count(&self) -> u64 {
         self.config_removals.unconfirmed + self.instance_removals.unconfirmed
     }
 
-    fn add_held_deletions(&self, lines: &mut Lines, max: usize) {
+    fn add_held_deletions(&self, lines: &mut StatusLines, max: usize) {
         for deletion in self.held_deletions.iter().take(max) {
             let name = if deletion.is_local {
                 "to delete in this cluster"
@@ -116,7 +122,7 @@ impl Status {
         }
     }
 
-    fn add_progress(&self, lines: &mut Lines) {
+    fn add_progress(&self, lines: &mut StatusLines) {
         lines.add("registry", &self.url);
         lines.add("state", &self.phase);
         match self.lag_ms {
@@ -142,16 +148,16 @@ impl Status {
         }
     }
 
-    fn add_sync_problems(&self, lines: &mut Lines) {
+    fn add_sync_problems(&self, lines: &mut StatusLines) {
         let waiting = self.config_removals.waiting + self.instance_removals.waiting;
         if waiting > 0 {
             lines.add("deletions pending until the next sync", waiting);
         }
-        if self.held_count() > 0 {
+        if self.held_deletion_count() > 0 {
             let advice = "keep or delete them with `rnacos follow resolve`, or delete all with `rnacos follow resume --remove`";
             lines.add(
                 "deletions awaiting confirmation",
-                format!("{}; {advice}", self.held_count()),
+                format!("{}; {advice}", self.held_deletion_count()),
             );
             self.add_held_deletions(lines, HELD_DELETIONS_MAX);
         }
@@ -193,7 +199,7 @@ impl Status {
         }
     }
 
-    fn add_item_problems(&self, lines: &mut Lines) {
+    fn add_item_problems(&self, lines: &mut StatusLines) {
         lines.add_each("differs", &self.differences);
         let unnamed = self.difference_count.saturating_sub(self.differences.len());
         if unnamed > 0 {

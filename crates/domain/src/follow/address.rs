@@ -26,7 +26,7 @@ pub fn normalize_registry_address(input: &str) -> Result<String, AmbiguousAddres
             Ok(without_credentials(input.trim()))
         }
     };
-    // A password may contain a comma.
+    // An address with credentials is not split at commas, because the password may contain one.
     if input.contains('@') {
         return normalize(input);
     }
@@ -45,8 +45,8 @@ pub fn reason_without_credentials(reason: &str) -> Cow<'_, str> {
     };
     let (url, after) = rest.split_at(rest.find(' ').unwrap_or(rest.len()));
     // The colon distinguishes credentials from an email address.
-    let has_login = url.rsplit_once('@').is_some_and(|(login, _)| login.contains(':'));
-    if has_login && !url_path_and_query(url).contains('@') {
+    let has_credentials = url.rsplit_once('@').is_some_and(|(login, _)| login.contains(':'));
+    if has_credentials && !url_path_and_query(url).contains('@') {
         format!("{before}{}{after}", without_credentials(url)).into()
     } else {
         reason.into()

@@ -96,17 +96,19 @@ pub struct ItemBase {
     pub revision: u64,
     /// The last common state.
     pub synced: Synced,
-    /// The log index that set `synced`. In an update, 0 stands for the index of the update.
+    /// The index of the log entry that last changed `synced`. In an update, 0 means the update's own log index.
     pub synced_at: u64,
     /// A remote write whose outcome is not recorded yet.
     pub pending: Option<PendingWrite>,
     /// The MD5 of the version that lost a conflict, until an operator dismisses it.
     pub conflict: Option<Md5>,
-    /// The versions between which a user must choose.
+    /// For an undecided item, the local and remote versions between which an operator must choose.
     pub undecided: Option<Sides<Option<Fingerprint>>>,
-    /// Whether the record was copied from another registry, and the item has not been seen in this one.
+    /// Whether this base was copied from a similar registry, and the item has not yet been seen in the registry that
+    /// got the copy.
     pub is_copied: bool,
-    /// Whether `synced` is the version that a user has chosen to discard.
+    /// Whether an operator has chosen a side for the item. `synced` is then the discarded version, so that the chosen
+    /// version counts as the only change.
     pub is_chosen: bool,
     /// Whether a client has registered the instance in this cluster since the remote registry was last seen to have it.
     /// Such an instance wins over a remote deletion, even if its values are unchanged.
@@ -117,7 +119,7 @@ pub struct ItemBase {
     pub held_deletion: Option<SyncSide>,
 }
 
-/// A write to the remote registry. It is committed before it is sent.
+/// A remote write that is not confirmed yet. It is recorded in the base before the request is sent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PendingWrite {
     /// The common state if the write takes effect.
@@ -142,7 +144,7 @@ impl PendingWrite {
 }
 
 impl ItemBase {
-    /// Whether the record only says that neither side had the item.
+    /// Whether this base records only that the item was missing on both sides.
     pub fn is_tombstone(&self) -> bool {
         self.synced.is_none() && self.pending.is_none() && self.undecided.is_none() && !self.is_distrusted
     }
@@ -208,7 +210,7 @@ impl ItemBase {
         })
     }
 
-    /// The part of the record that feature level 5 can store.
+    /// Converts this base to the format of feature level 5, which has only MD5s. Returns `None` if `synced` is `None`.
     pub fn to_level_5(&self, registry: RegistryId) -> Option<SyncRecord> {
         let md5s: LastSyncedMd5Pair = self.synced.as_ref()?.map(|fingerprint| fingerprint.md5);
         Some(SyncRecord::InSync {
@@ -256,7 +258,7 @@ impl KnownBases {
     }
 }
 
-/// A registry that has a base.
+/// A remote registry for which this cluster stores sync bases.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KnownRegistry {
     /// The ID derived from the first address of the registry.
@@ -265,13 +267,13 @@ pub struct KnownRegistry {
     pub address: String,
     /// The addresses that an operator has declared to be the same registry.
     pub aliases: Vec<RegistryId>,
-    /// The registries whose configs have resembled those of this one.
+    /// Other registries that may be this one under another address, because most of their configs matched.
     pub resembles: Vec<RegistryId>,
     /// Whether the base stems from version 0.5, which recorded no gray versions.
     pub is_carried_over: bool,
     /// The log index at which an import, export or sync last opened the bases of this registry.
     pub used_at: u64,
-    /// The log index at which the record of a deleted item was last removed.
+    /// The log index of the most recent removal of a deleted item's base.
     pub dropped_at: u64,
 }
 
@@ -292,6 +294,7 @@ pub struct SyncGuard {
     pub key: SyncKey,
     /// The local version that the command replaces.
     pub expected: Option<Fingerprint>,
-    /// The new base, with the revision of the old one.
+    /// The base to store with the write. Its `revision` is that of the base it replaces, so that a concurrent update of
+    /// the base is detected.
     pub base: ItemBase,
 }

@@ -39,19 +39,19 @@ impl Field {
         names.split(',').nth(self.0 as usize).unwrap_or("metadata")
     }
 
-    /// An entry in the metadata of an instance.
+    /// Returns the field for one instance metadata key. The top bit distinguishes it from the constants above.
     pub fn metadata(name: &str) -> Field {
         Field(xxh3_64(name.as_bytes()) as u32 | 1 << 31)
     }
 }
 
 /// The digest of an empty field.
-pub(super) const EMPTY: u64 = 0;
+pub(super) const EMPTY_DIGEST: u64 = 0;
 /// A placeholder digest in a base. It means that either side may have changed the field.
 pub(super) const UNCERTAIN: u64 = 1;
 /// A placeholder digest in a base. It matches no value, so the field counts as changed on both sides.
 pub(super) const DIVERGED: u64 = 2;
-pub(super) const NO_CONTENT: Md5 = Md5([0; 16]);
+pub(super) const NO_CONTENT_MD5: Md5 = Md5([0; 16]);
 
 /// The digests of one version of an item.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -65,7 +65,7 @@ pub struct Fingerprint {
 
 pub(super) fn digest(text: &str) -> u64 {
     if text.is_empty() {
-        EMPTY
+        EMPTY_DIGEST
     } else {
         xxh3_64(text.as_bytes()).max(DIVERGED + 1)
     }
@@ -90,7 +90,7 @@ impl Fingerprint {
 
     /// The fingerprint of an item that has fields but no content.
     pub fn of_settings(fields: &[(Field, &str)]) -> Fingerprint {
-        Fingerprint::new(NO_CONTENT, fields)
+        Fingerprint::new(NO_CONTENT_MD5, fields)
     }
 
     /// A fingerprint that identifies the settings of a service by the log index of their last change. It is used in a
@@ -104,7 +104,7 @@ impl Fingerprint {
         Fingerprint::of_settings(&[(Field::NAME, name), (Field::DESCRIPTION, description)])
     }
 
-    /// The fingerprint of a config. Nacos does not keep the order of tags.
+    /// The fingerprint of a config. The tags are sorted first, because Nacos does not keep their order.
     pub fn of_config(md5: Md5, attributes: &Attributes) -> Fingerprint {
         let mut tags = attributes.tags.clone();
         tags.sort_unstable();
@@ -131,7 +131,7 @@ impl Fingerprint {
         Fingerprint::new(md5, &[(Field::GRAY_RULE, &format!("{priority} {expression}"))])
     }
 
-    /// The fingerprint of a persistent instance. r-nacos stores the weight with 32 bits.
+    /// The fingerprint of a persistent instance. The weight field is rounded to `f32`, the precision of r-nacos.
     pub fn of_instance(instance: &Instance) -> Fingerprint {
         let md5 = instance_md5(instance.weight, instance.enabled, instance.metadata.iter());
         let weight = (instance.weight as f32).to_string();
@@ -147,7 +147,7 @@ impl Fingerprint {
     /// Marks a field as unknown if it is empty.
     pub fn forget_if_empty(&mut self, field: Field) {
         self.fields
-            .retain(|other, digest| (*other, *digest) != (field, EMPTY));
+            .retain(|other, digest| (*other, *digest) != (field, EMPTY_DIGEST));
     }
 
     pub(super) fn is_instance(&self) -> bool {
@@ -162,12 +162,12 @@ impl Fingerprint {
                 .fields
                 .get(&field)
                 .copied()
-                .or(self.is_instance().then_some(EMPTY))
+                .or(self.is_instance().then_some(EMPTY_DIGEST))
                 .map(u128::from),
         }
     }
 
-    /// Takes a field from another version.
+    /// Copies the digest of `field` from `source`, or removes it if `source` has none.
     pub(super) fn copy_field(&mut self, field: Field, source: &Fingerprint) {
         match source.fields.get(&field) {
             _ if field == Field::CONTENT => self.md5 = source.md5,
@@ -178,13 +178,13 @@ impl Fingerprint {
 
     /// The fields whose digests differ. A field that is unknown in either fingerprint is ignored.
     pub fn differences(&self, other: &Fingerprint) -> Vec<Field> {
-        let only_other = other
+        let fields_only_in_other = other
             .fields
             .keys()
             .filter(|field| !self.fields.contains_key(field));
         let fields = [Field::CONTENT]
             .into_iter()
-            .chain(self.fields.keys().chain(only_other).copied());
+            .chain(self.fields.keys().chain(fields_only_in_other).copied());
         fields
             .filter(|field| {
                 self.get(*field)

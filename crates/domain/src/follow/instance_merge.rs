@@ -41,20 +41,20 @@ impl Field<'_> {
     }
 }
 
-/// Returns a copy of `kept` in which the fields selected by `is_chosen` are taken from `other`.
+/// Returns a copy of `kept` in which the fields selected by `is_selected` are taken from `other`.
 fn merge_selected_fields(
     kept: &Arc<Instance>,
     other: &Instance,
-    is_chosen: impl Fn(Field<'_>) -> bool,
+    is_selected: impl Fn(Field<'_>) -> bool,
 ) -> Arc<Instance> {
     if **kept == *other {
         return Arc::clone(kept);
     }
-    let source_of = |field| if is_chosen(field) { other } else { kept };
+    let source_of = |field| if is_selected(field) { other } else { kept };
     let kept_metadata = kept.metadata.iter();
-    let kept_metadata = kept_metadata.filter(|(name, _)| !is_chosen(Field::Metadata(name)));
+    let kept_metadata = kept_metadata.filter(|(name, _)| !is_selected(Field::Metadata(name)));
     let chosen_metadata = other.metadata.iter();
-    let chosen_metadata = chosen_metadata.filter(|(name, _)| is_chosen(Field::Metadata(name)));
+    let chosen_metadata = chosen_metadata.filter(|(name, _)| is_selected(Field::Metadata(name)));
     Arc::new(Instance {
         weight: source_of(Field::Weight).weight,
         enabled: source_of(Field::Enabled).enabled,
@@ -82,9 +82,9 @@ pub(super) struct InstanceMergeState {
     sent: Vec<Arc<Instance>>,
     /// Instance values that this cluster previously wrote to the remote registry for this address. The remote registry
     /// may list them until both registries are in sync.
-    earlier: Vec<Arc<Instance>>,
+    earlier_writes: Vec<Arc<Instance>>,
     /// Time of the last write, in milliseconds.
-    sent_ms: u64,
+    last_write_ms: u64,
     /// Whether the last write was a retry.
     is_retry: bool,
     /// Whether the remote registry is known to have an operator edit for the instance.
@@ -93,16 +93,16 @@ pub(super) struct InstanceMergeState {
 
 impl InstanceMergeState {
     /// Creates the state for an instance that is new in the remote registry. Any listed value that differs
-    /// from the registration counts as a remote edit. `earlier` contains the values that this cluster
+    /// from the registration counts as a remote edit. `earlier_writes` contains the values that this cluster
     /// previously wrote for the address.
     pub(super) fn new(
         registered: &Arc<Instance>,
-        earlier: Vec<Arc<Instance>>,
+        earlier_writes: Vec<Arc<Instance>>,
         is_edited: bool,
     ) -> InstanceMergeState {
         InstanceMergeState {
             base: Some(Arc::clone(registered)),
-            earlier,
+            earlier_writes,
             is_edited,
             ..InstanceMergeState::default()
         }
@@ -111,26 +111,27 @@ impl InstanceMergeState {
     /// Merges the current local and remote values, and returns the instance that both registries must have.
     pub(super) fn merge(&mut self, local: &Arc<Instance>, remote: &Arc<Instance>) -> Arc<Instance> {
         let base = self.base.take().unwrap_or_else(|| Arc::clone(remote));
-        let is_echo = |field: Field<'_>| {
+        let is_own_write = |field: Field<'_>| {
             self.sent
                 .iter()
-                .chain(&self.earlier)
+                .chain(&self.earlier_writes)
                 .any(|sent| field.has_equal_value(sent, remote))
         };
         // If the remote registry lists a value that this cluster did not write, after the local value was written to
         // it, the remote value is assumed to be newer. If this is wrong, the next remote list contains the local value,
         // which then counts as a remote change.
-        let is_written = |field: Field<'_>| {
+        let was_local_value_sent = |field: Field<'_>| {
             self.sent
                 .last()
                 .is_some_and(|last| field.has_equal_value(last, local))
         };
-        let is_newer = |field: Field<'_>| is_written(field) && !field.has_equal_value(remote, &base);
+        let is_remote_newer =
+            |field: Field<'_>| was_local_value_sent(field) && !field.has_equal_value(remote, &base);
         let merged = merge_selected_fields(local, remote, |field| {
-            (field.has_equal_value(local, &base) || is_newer(field)) && !is_echo(field)
+            (field.has_equal_value(local, &base) || is_remote_newer(field)) && !is_own_write(field)
         });
         if merged == *remote {
-            self.earlier.clear();
+            self.earlier_writes.clear();
         }
         if merged != *local {
             self.is_edited = true;
@@ -153,7 +154,7 @@ impl InstanceMergeState {
         remote: Option<&Arc<Instance>>,
     ) -> Option<WriteAttempt> {
         let is_listed = remote == Some(wanted);
-        let waited_ms = now_ms.saturating_sub(self.sent_ms);
+        let waited_ms = now_ms.saturating_sub(self.last_write_ms);
         let attempt = match self.sent.last() {
             None if is_listed => return None,
             Some(last) if last == wanted => {
@@ -183,7 +184,7 @@ impl InstanceMergeState {
                 WriteAttempt::First
             }
         };
-        self.sent_ms = now_ms;
+        self.last_write_ms = now_ms;
         self.is_retry = attempt == WriteAttempt::Retry;
         Some(attempt)
     }
@@ -195,7 +196,7 @@ impl InstanceMergeState {
 
     /// Whether a recent write is expected to appear in the next remote instance list.
     pub(super) fn has_recent_unconfirmed_write(&self, now_ms: u64) -> bool {
-        !self.sent.is_empty() && now_ms < self.sent_ms + STALE_WRITE_WINDOW_MS + FIRST_WRITE_RETRY_MS
+        !self.sent.is_empty() && now_ms < self.last_write_ms + STALE_WRITE_WINDOW_MS + FIRST_WRITE_RETRY_MS
     }
 }
 

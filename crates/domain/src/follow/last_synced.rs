@@ -94,9 +94,9 @@ pub fn resembling_registries(
             };
         }
     }
-    let mut closest = Vec::from_iter(scores.into_iter().filter(|(_, score)| *score > 0));
-    closest.sort_by_key(|(_, score)| -score);
-    closest.into_iter().map(|(id, _)| id).collect()
+    let mut matching_registries = Vec::from_iter(scores.into_iter().filter(|(_, score)| *score > 0));
+    matching_registries.sort_by_key(|(_, score)| -score);
+    matching_registries.into_iter().map(|(id, _)| id).collect()
 }
 
 #[cfg(test)]

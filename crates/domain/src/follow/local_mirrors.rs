@@ -15,15 +15,15 @@ use crate::model::Endpoint;
 /// How long Nacos keeps an instance disabled after it disappears, in milliseconds.
 const DISABLED_STATE_RETENTION_MS: u64 = 60_000;
 
-/// Sync state of the local mirrors of remote instances, in addition to the data in the registry.
+/// In-memory sync state of one service's local mirrors. The mirrors themselves are in the naming registry.
 #[derive(Clone, Debug, Default)]
 pub(super) struct LocalInstanceMirrors {
     /// Instances with a local change that is in flight to the remote registry.
-    edited: BTreeMap<Endpoint, InstanceMergeState>,
+    pending_edits: BTreeMap<Endpoint, InstanceMergeState>,
     /// Local mirrors of disabled instances that disappeared from the remote registry, with the time of disappearance in
     /// milliseconds. If the application starts in this cluster, the mirror keeps the new instance disabled
     /// (`naming::service`) until the remote registry shows whether an operator disabled it.
-    held: BTreeMap<Endpoint, u64>,
+    retained_since_ms: BTreeMap<Endpoint, u64>,
 }
 
 impl LocalInstanceMirrors {
@@ -39,8 +39,8 @@ impl LocalInstanceMirrors {
         let is_in_other_cluster = |endpoint: &Endpoint| {
             local_addresses.contains(&address(endpoint)) && !local.clients.contains_key(endpoint)
         };
-        let mut edited = std::mem::take(&mut self.edited);
-        let held = std::mem::take(&mut self.held);
+        let mut pending_edits = std::mem::take(&mut self.pending_edits);
+        let retained_since_ms = std::mem::take(&mut self.retained_since_ms);
         for (&endpoint, &listed) in &by_registrant.applications {
             if is_in_other_cluster(endpoint) {
                 continue;
@@ -48,7 +48,7 @@ impl LocalInstanceMirrors {
             if local.copies.get(endpoint) != Some(listed) {
                 plan.copies.push((endpoint.clone(), Some(listed.clone())));
             }
-            let merge_state = edited.remove(endpoint);
+            let merge_state = pending_edits.remove(endpoint);
             if !snapshot.rules.is_read_only
                 && (merge_state.is_some() || local.overrides.contains_key(endpoint))
             {
@@ -64,33 +64,37 @@ impl LocalInstanceMirrors {
                     plan,
                 );
                 if !merge_state.unconfirmed_writes().is_empty() || merge_state.is_edited {
-                    self.edited.insert(endpoint.clone(), merge_state);
+                    self.pending_edits.insert(endpoint.clone(), merge_state);
                 }
             }
         }
-        let mut stale = Vec::new();
+        let mut stale_mirrors = Vec::new();
         for (endpoint, mirror) in &local.copies {
             if by_registrant.applications.contains_key(endpoint) && !is_in_other_cluster(endpoint) {
                 continue;
             }
             let has_moved = local_addresses.contains(&address(endpoint))
                 || by_registrant.addresses.contains(&address(endpoint));
-            let can_hold =
+            let can_retain =
                 snapshot.rules.keeps_edits && !snapshot.rules.is_read_only && mirror.instance.is_offline();
-            let since_ms = held.get(endpoint).copied().unwrap_or(snapshot.now_ms);
-            // Operator changes are applied before the local mirrors of remote instances are removed.
-            if can_hold
+            let since_ms = retained_since_ms
+                .get(endpoint)
+                .copied()
+                .unwrap_or(snapshot.now_ms);
+            // Keep an offline mirror until the remote list shows whether an operator has disabled its address, or until
+            // Nacos has dropped the disabled state.
+            if can_retain
                 && !remote_mirrors.is_listed_remotely(endpoint)
                 && snapshot.now_ms < since_ms + DISABLED_STATE_RETENTION_MS
             {
-                self.held.insert(endpoint.clone(), since_ms);
-            } else if has_moved || can_hold {
+                self.retained_since_ms.insert(endpoint.clone(), since_ms);
+            } else if has_moved || can_retain {
                 plan.copies.push((endpoint.clone(), None));
             } else {
-                stale.push(endpoint.clone());
+                stale_mirrors.push(endpoint.clone());
             }
         }
-        let effect = if local.clients.len() >= stale.len() {
+        let effect = if local.clients.len() >= stale_mirrors.len() {
             RemovalEffect::Replaced
         } else if local.clients.is_empty() && by_registrant.applications.is_empty() {
             RemovalEffect::EmptiesService
@@ -98,15 +102,15 @@ impl LocalInstanceMirrors {
             RemovalEffect::LeavesOthers
         };
         plan.stale_copies
-            .extend(stale.into_iter().map(|endpoint| (endpoint, effect)));
+            .extend(stale_mirrors.into_iter().map(|endpoint| (endpoint, effect)));
     }
 
     pub(super) fn has_pending_work(&self) -> bool {
-        !(self.edited.is_empty() && self.held.is_empty())
+        !(self.pending_edits.is_empty() && self.retained_since_ms.is_empty())
     }
 
     pub(super) fn has_recent_unconfirmed_write(&self, now_ms: u64) -> bool {
-        self.edited
+        self.pending_edits
             .values()
             .any(|merge_state| merge_state.has_recent_unconfirmed_write(now_ms))
     }
@@ -126,12 +130,12 @@ fn propagate_operator_overrides(
 ) {
     let remote = &listed.instance;
     let has_override_expired = merge_state.is_edited && !override_may_expire;
-    let stored = snapshot
+    let stored_mirror = snapshot
         .local
         .copies
         .get(endpoint)
         .filter(|_| !(override_may_expire && remote.enabled));
-    let base = stored.map_or(remote, |mirror| &mirror.instance);
+    let base = stored_mirror.map_or(remote, |mirror| &mirror.instance);
     merge_state.base = Some(Arc::clone(base));
     let wanted = Registered {
         instance: merge_state.merge(&snapshot.local.with_overrides(endpoint, base), remote),
@@ -148,6 +152,11 @@ fn propagate_operator_overrides(
         .is_some()
         || has_override_expired
     {
-        plan.add_remote_write(WriteOperation::Edit, WriteTarget::Application, endpoint, &wanted);
+        plan.add_remote_write(
+            WriteOperation::Edit,
+            WriteTarget::ApplicationInstance,
+            endpoint,
+            &wanted,
+        );
     }
 }

@@ -18,7 +18,7 @@ pub struct NewNameSearch<'a, K> {
     rows_left: usize,
     /// Whether the search is reading the end of the list. The end is read first, because servers that do not sort their
     /// lists append new names.
-    is_at_end: bool,
+    is_reading_from_end: bool,
     found: Vec<K>,
 }
 
@@ -29,9 +29,9 @@ struct RowRange {
     /// Position after the last row.
     to: usize,
     /// Number of new names before the first row.
-    new_before: usize,
+    new_names_before: usize,
     /// Number of new names before the end of the range.
-    new_until: usize,
+    new_names_before_end: usize,
 }
 
 impl<'a, K: Ord> NewNameSearch<'a, K> {
@@ -41,14 +41,14 @@ impl<'a, K: Ord> NewNameSearch<'a, K> {
         let range = RowRange {
             from: 0,
             to: total,
-            new_before: 0,
-            new_until: new_count,
+            new_names_before: 0,
+            new_names_before_end: new_count,
         };
         NewNameSearch {
             known,
             ranges: if new_count > 0 { vec![range] } else { Vec::new() },
             rows_left: ROWS_PER_NEW_NAME_MAX * new_count,
-            is_at_end: true,
+            is_reading_from_end: true,
             found: Vec::new(),
         }
     }
@@ -56,7 +56,7 @@ impl<'a, K: Ord> NewNameSearch<'a, K> {
     /// Returns the zero-based position of the next row to read; `None` once all new names are found.
     pub fn next_row_position(&self) -> Option<usize> {
         let range = self.ranges.last()?;
-        Some(if self.is_at_end {
+        Some(if self.is_reading_from_end {
             range.to - 1
         } else {
             range.from + (range.to - range.from) / 2
@@ -75,32 +75,32 @@ impl<'a, K: Ord> NewNameSearch<'a, K> {
             return false;
         }
         self.rows_left -= 1;
-        if self.is_at_end && is_new {
+        if self.is_reading_from_end && is_new {
             self.found.push(name);
-            let new_until = range.new_until - 1;
+            let new_names_before_end = range.new_names_before_end - 1;
             self.add_range(RowRange {
                 to: position,
-                new_until,
+                new_names_before_end,
                 ..range
             });
             return true;
         }
-        self.is_at_end = false;
-        let Some(new_before) = position.checked_sub(known_before) else {
+        self.is_reading_from_end = false;
+        let Some(new_names_before) = position.checked_sub(known_before) else {
             return false;
         };
-        let new_after = new_before + usize::from(is_new);
-        if new_before < range.new_before || new_after > range.new_until {
+        let new_names_including_row = new_names_before + usize::from(is_new);
+        if new_names_before < range.new_names_before || new_names_including_row > range.new_names_before_end {
             return false;
         }
         self.add_range(RowRange {
             from: position + 1,
-            new_before: new_after,
+            new_names_before: new_names_including_row,
             ..range
         });
         self.add_range(RowRange {
             to: position,
-            new_until: new_before,
+            new_names_before_end: new_names_before,
             ..range
         });
         if is_new {
@@ -115,7 +115,7 @@ impl<'a, K: Ord> NewNameSearch<'a, K> {
     }
 
     fn add_range(&mut self, range: RowRange) {
-        if range.new_until > range.new_before && range.to > range.from {
+        if range.new_names_before_end > range.new_names_before && range.to > range.from {
             self.ranges.push(range);
         }
     }

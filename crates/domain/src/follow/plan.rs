@@ -80,8 +80,8 @@ pub struct ServiceSyncSnapshot<'a> {
 pub enum WriteTarget {
     /// The remote mirror of a locally registered instance.
     Copy,
-    /// An instance that its application registered remotely.
-    Application,
+    /// An instance that an application registered directly in the remote registry, as opposed to a mirror.
+    ApplicationInstance,
 }
 
 /// The operation of a remote write.
@@ -179,10 +179,10 @@ impl SyncPlan {
         self.add_remote_write(WriteOperation::Edit, target, endpoint, &registered);
     }
 
-    /// Plans the local override patches that change an instance from its currently visible state (`shown`) to `wanted`.
-    pub(super) fn add_local_overrides(&mut self, endpoint: &Endpoint, shown: &Instance, wanted: &Instance) {
-        if shown != wanted {
-            let patches = diff_as_patches(shown, wanted).into_iter();
+    /// Plans the local override patches that change an instance from its currently `visible` state to `wanted`.
+    pub(super) fn add_local_overrides(&mut self, endpoint: &Endpoint, visible: &Instance, wanted: &Instance) {
+        if visible != wanted {
+            let patches = diff_as_patches(visible, wanted).into_iter();
             self.patches
                 .extend(patches.map(|patch| (endpoint.clone(), patch)));
         }

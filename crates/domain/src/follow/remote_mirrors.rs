@@ -37,10 +37,11 @@ pub(super) fn address(endpoint: &Endpoint) -> Address<'_> {
 /// The instances listed by the remote registry, grouped by who registered them.
 #[derive(Default)]
 pub(super) struct InstancesByRegistrant<'a> {
+    /// The instances that applications registered directly in the remote registry.
     pub(super) applications: BTreeMap<&'a Endpoint, &'a Registered>,
     /// The addresses of the instances that applications registered.
     pub(super) addresses: HashSet<Address<'a>>,
-    copies: BTreeMap<&'a Endpoint, &'a Registered>,
+    mirrors: BTreeMap<&'a Endpoint, &'a Registered>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -50,7 +51,7 @@ struct MirroredInstance {
     /// state record, because the next leader must know all copied instances.
     record: Option<SyncRecord>,
     /// The registered settings; `None` if this node has not compared the mirrored instance yet.
-    content: Option<Registered>,
+    last_registered: Option<Registered>,
     /// The instance as the remote registry last listed it.
     listed: Option<Arc<Instance>>,
     /// Time of deregistration, in milliseconds.
@@ -126,7 +127,7 @@ impl RemoteInstanceMirrors {
                     .get(endpoint)
                     .is_some_and(|local| local.healthy);
             if is_mirror {
-                by_registrant.copies.insert(endpoint, registered);
+                by_registrant.mirrors.insert(endpoint, registered);
             } else if !is_stale_registration {
                 by_registrant.applications.insert(endpoint, registered);
                 by_registrant.addresses.insert(address(endpoint));
@@ -141,16 +142,16 @@ impl RemoteInstanceMirrors {
         by_registrant: &InstancesByRegistrant<'_>,
         plan: &mut SyncPlan,
     ) {
-        let is_wanted = |endpoint: &Endpoint| !by_registrant.addresses.contains(&address(endpoint));
+        let needs_mirror = |endpoint: &Endpoint| !by_registrant.addresses.contains(&address(endpoint));
         // Deregister stale mirrors before registering new ones: a deregistration ignores the cluster name, so it could
         // remove a new mirror at the same address.
         self.0.retain(|endpoint, mirror| {
-            (snapshot.local.clients.contains_key(endpoint) && is_wanted(endpoint))
+            (snapshot.local.clients.contains_key(endpoint) && needs_mirror(endpoint))
                 || mirror.remove_from_remote(snapshot, by_registrant, endpoint, plan)
         });
         for (endpoint, registered) in &snapshot.local.clients {
-            if is_wanted(endpoint) {
-                let listed = by_registrant.copies.get(endpoint).copied();
+            if needs_mirror(endpoint) {
+                let listed = by_registrant.mirrors.get(endpoint).copied();
                 let mirror = self.0.entry(endpoint.clone()).or_default();
                 mirror.sync_with_remote(snapshot, endpoint, registered, listed, plan);
             }
@@ -168,7 +169,7 @@ impl RemoteInstanceMirrors {
 
     pub(super) fn registered_settings(&self, endpoint: &Endpoint) -> Option<Option<&Registered>> {
         let mirror = self.0.get(endpoint).filter(|mirror| mirror.is_active())?;
-        Some(mirror.content.as_ref())
+        Some(mirror.last_registered.as_ref())
     }
 
     /// Whether the mirrored instance has appeared in a remote list, so that operator edits at its address are
@@ -190,8 +191,8 @@ impl RemoteInstanceMirrors {
     }
 
     pub(super) fn has_pending_work(&self) -> bool {
-        let mut copies = self.0.values();
-        copies.any(|mirror| !mirror.is_active() || !mirror.merge_state.unconfirmed_writes().is_empty())
+        let mut mirrors = self.0.values();
+        mirrors.any(|mirror| !mirror.is_active() || !mirror.merge_state.unconfirmed_writes().is_empty())
     }
 
     pub(super) fn has_recent_unconfirmed_write(&self, now_ms: u64) -> bool {
@@ -222,7 +223,7 @@ impl MirroredInstance {
         !snapshot.rules.keeps_edits
             && self.is_active()
             && self.listed.is_some()
-            && self.content.as_ref().is_some_and(differs)
+            && self.last_registered.as_ref().is_some_and(differs)
             && local.is_some_and(differs)
     }
 
@@ -234,11 +235,12 @@ impl MirroredInstance {
             .take()
             .is_some_and(|ms| now_ms < ms + STALE_LISTING_MS);
         let before = self.listed.take().filter(|_| was_just_deregistered);
-        let earlier = before
+        let earlier_writes = before
             .into_iter()
             .chain(self.merge_state.unconfirmed_writes().last().cloned());
         let stripped = without_heartbeat_settings(&registered.instance);
-        self.merge_state = InstanceMergeState::new(&stripped, earlier.collect(), self.merge_state.is_edited);
+        self.merge_state =
+            InstanceMergeState::new(&stripped, earlier_writes.collect(), self.merge_state.is_edited);
     }
 
     /// Registers the mirrored instance in the remote registry and propagates changes in both directions.
@@ -254,7 +256,7 @@ impl MirroredInstance {
             without_heartbeat_settings(&snapshot.local.with_overrides(endpoint, &registered.instance));
         let is_overridden = snapshot.local.overrides.contains_key(endpoint);
         let mut remote = listed.map(|listed| without_heartbeat_settings(&listed.instance));
-        if self.deregistered_ms.is_some() || (self.record.is_none() && self.content.is_none()) {
+        if self.deregistered_ms.is_some() || (self.record.is_none() && self.last_registered.is_none()) {
             self.start_sync(snapshot.now_ms, registered);
             remote = None;
         } else if let (None, Some(record)) = (&self.merge_state.base, self.record) {
@@ -291,7 +293,10 @@ impl MirroredInstance {
         } else {
             attempt
         };
-        let was_healthy = self.content.replace(wanted.clone()).map(|before| before.healthy);
+        let was_healthy = self
+            .last_registered
+            .replace(wanted.clone())
+            .map(|before| before.healthy);
         if attempt.is_some() || was_healthy.is_some_and(|before| before != wanted.healthy) {
             plan.add_remote_write(WriteOperation::Register, WriteTarget::Copy, endpoint, &wanted);
         }
@@ -307,8 +312,8 @@ impl MirroredInstance {
         self.listed = remote.or(self.listed.take());
     }
 
-    /// Whether the remote instance also needs an operator override. `is_listed` is true if the remote registry lists
-    /// the instance.
+    /// Whether the mirror must be written as an operator override in addition to being registered, because an existing
+    /// remote override could hide the registered values. `is_listed` is true if the remote registry lists the mirror.
     fn needs_remote_override(
         &self,
         snapshot: ServiceSyncSnapshot<'_>,
@@ -320,12 +325,13 @@ impl MirroredInstance {
         let is_overridden = snapshot.local.overrides.contains_key(endpoint);
         // A remote override replaces the previous one, which this cluster cannot see until the instance is listed. So a
         // newly mirrored instance gets an override only if it might receive traffic.
-        let is_held = snapshot
+        let has_disabled_local_mirror = snapshot
             .local
             .copies
             .get(endpoint)
             .is_some_and(|mirror| !mirror.instance.enabled);
-        let might_be_served = self.listed.is_none() && is_overridden && !local.enabled && !is_held;
+        let might_be_served =
+            self.listed.is_none() && is_overridden && !local.enabled && !has_disabled_local_mirror;
         match (is_listed, attempt) {
             (false, Some(_)) => snapshot.rules.keeps_edits && might_be_served,
             (true, Some(WriteAttempt::First)) => {
@@ -355,17 +361,20 @@ impl MirroredInstance {
         }
         self.deregistered_ms = Some(snapshot.now_ms);
         plan.finished_copies.push(endpoint.clone());
-        let listed = by_registrant.copies.get(endpoint).copied();
-        let has_returned = by_registrant.addresses.contains(&address(endpoint));
-        self.was_dual_registered = listed.is_some() && has_returned;
-        if listed.is_none() && has_returned {
+        let listed = by_registrant.mirrors.get(endpoint).copied();
+        let is_registered_remotely = by_registrant.addresses.contains(&address(endpoint));
+        self.was_dual_registered = listed.is_some() && is_registered_remotely;
+        if listed.is_none() && is_registered_remotely {
             // The application has registered remotely in place of the mirrored instance.
             return true;
         }
-        let mut last_known = listed.or(self.content.as_ref()).cloned().unwrap_or(Registered {
-            instance: Arc::default(),
-            healthy: true,
-        });
+        let mut last_known = listed
+            .or(self.last_registered.as_ref())
+            .cloned()
+            .unwrap_or(Registered {
+                instance: Arc::default(),
+                healthy: true,
+            });
         plan.add_remote_write(
             WriteOperation::Deregister,
             WriteTarget::Copy,

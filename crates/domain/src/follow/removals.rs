@@ -60,7 +60,8 @@ pub struct RemovalGuard<K> {
 struct RecentRemoval<K> {
     key: K,
     at_ms: u64,
-    /// False for an instance whose application appears to have migrated.
+    /// Whether the removal counts toward the "more than half" threshold. False if the application appears to have
+    /// migrated.
     is_loss: bool,
 }
 
@@ -96,16 +97,17 @@ impl<K: Ord + Clone> RemovalGuard<K> {
     }
 
     /// Decides which missing configs or instances to remove. `remaining_count` is the number that still exist.
-    /// `confirmed` is the maximum number of operator-confirmed removals, which bypass the mass-removal thresholds.
+    /// `confirmed_count` is the maximum number of operator-confirmed removals, which bypass the mass-removal
+    /// thresholds.
     ///
-    /// `confirmed` is `None` if no complete list was read since the last call. In that case deferred removals stay
-    /// pending, and `missing` must still contain them.
+    /// `confirmed_count` is `None` if no complete list was read since the last call. In that case deferred removals
+    /// stay pending, and `missing` must still contain them.
     pub fn decide_removals(
         &mut self,
         now_ms: u64,
         mut missing: Vec<(K, RemovalEffect)>,
         remaining_count: usize,
-        confirmed: Option<u64>,
+        confirmed_count: Option<u64>,
     ) -> RemovalDecision<K> {
         while let Some(removed) = self.recent.front()
             && removed.at_ms + REMOVAL_WINDOW_MS <= now_ms
@@ -114,9 +116,10 @@ impl<K: Ord + Clone> RemovalGuard<K> {
         }
         let is_observed = |(_, effect): &(K, RemovalEffect)| *effect == RemovalEffect::Observed;
         let observed_count = missing.iter().filter(|removal| is_observed(removal)).count();
-        let is_plausible = observed_count <= OBSERVED_REMOVALS_MAX.max(remaining_count);
-        let certain = missing.extract_if(.., |removal| is_plausible && is_observed(removal));
-        let certain: Vec<K> = certain.map(|(key, _)| key).collect();
+        let is_observed_count_plausible = observed_count <= OBSERVED_REMOVALS_MAX.max(remaining_count);
+        let observed_removals =
+            missing.extract_if(.., |removal| is_observed_count_plausible && is_observed(removal));
+        let observed_removals: Vec<K> = observed_removals.map(|(key, _)| key).collect();
         let is_lost = |effect: RemovalEffect| effect != RemovalEffect::Replaced;
         let lost_now = missing.iter().filter(|(_, effect)| is_lost(*effect)).count();
         let lost_in_window = lost_now + self.recent.iter().filter(|removal| removal.is_loss).count();
@@ -129,13 +132,14 @@ impl<K: Ord + Clone> RemovalGuard<K> {
             .iter()
             .filter(|(_, effect)| needs_operator(*effect))
             .count();
-        let confirmation_covers = |count: usize| confirmed.is_some_and(|confirmed| count as u64 <= confirmed);
+        let confirmation_covers =
+            |count: usize| confirmed_count.is_some_and(|confirmed_count| count as u64 <= confirmed_count);
         let previously_waiting = std::mem::take(&mut self.waiting);
         let mut remove = Vec::new();
         let mut needs_confirmation = Vec::new();
         for (key, effect) in missing {
             let since_ms = previously_waiting.get(&key).copied().unwrap_or(now_ms);
-            let is_still_missing = confirmed.is_some() && now_ms - since_ms >= REMOVAL_DELAY_MS;
+            let is_still_missing = confirmed_count.is_some() && now_ms - since_ms >= REMOVAL_DELAY_MS;
             let needs_no_delay = is_still_missing
                 || effect == RemovalEffect::Received
                 || !(exceeds_tenth || effect == RemovalEffect::EmptiesService);
@@ -155,7 +159,7 @@ impl<K: Ord + Clone> RemovalGuard<K> {
                 self.waiting.insert(key, since_ms);
             }
         }
-        remove.extend(certain);
+        remove.extend(observed_removals);
         RemovalDecision {
             remove,
             waiting: self.waiting.len() - needs_confirmation.len(),

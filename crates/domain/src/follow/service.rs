@@ -25,7 +25,7 @@ pub struct ServiceSyncState {
     /// a restart.
     missing_at_session_start: BTreeSet<Endpoint>,
     /// Whether the removal of an instance is pending.
-    is_removing: bool,
+    has_pending_removal: bool,
 }
 
 impl ServiceSyncState {
@@ -35,9 +35,9 @@ impl ServiceSyncState {
         let remote = snapshot.remote;
         let local = snapshot.local;
         let mut plan = SyncPlan::default();
-        let is_mixed = (!remote.ephemeral.is_empty() && !local.persistent.is_empty())
+        let has_mixed_instance_types = (!remote.ephemeral.is_empty() && !local.persistent.is_empty())
             || (!remote.persistent.is_empty() && !local.clients.is_empty());
-        if is_mixed {
+        if has_mixed_instance_types {
             plan.skip_reason = Some(MIXED_INSTANCE_TYPES_REASON);
             return plan;
         }
@@ -49,15 +49,16 @@ impl ServiceSyncState {
         self.local
             .plan_sync(snapshot, &by_registrant, &self.remote, &mut plan);
         if snapshot.rules.copies_health {
-            self.plan_health(snapshot, &mut plan);
+            self.plan_health_updates(snapshot, &mut plan);
         }
         self.mark_observed_removals(remote.session_id, &mut plan);
-        self.is_removing = !plan.stale_copies.is_empty();
+        self.has_pending_removal = !plan.stale_copies.is_empty();
         plan
     }
 
-    /// Copies changes of the remote health status. A status that an operator has set locally stays until then.
-    fn plan_health(&mut self, snapshot: ServiceSyncSnapshot<'_>, plan: &mut SyncPlan) {
+    /// Copies remote health changes of persistent instances to this cluster. A status that an operator has set locally
+    /// is kept until the remote status changes, except in read-only mode.
+    fn plan_health_updates(&mut self, snapshot: ServiceSyncSnapshot<'_>, plan: &mut SyncPlan) {
         let previous_health = std::mem::take(&mut self.health);
         for (endpoint, remote) in &snapshot.remote.persistent {
             let Some(local) = snapshot.local.persistent.get(endpoint) else {
@@ -106,10 +107,10 @@ impl ServiceSyncState {
 
     /// Whether the service must be compared again, even if nothing changes.
     pub fn has_pending_work(&self) -> bool {
-        self.is_removing || self.remote.has_pending_work() || self.local.has_pending_work()
+        self.has_pending_removal || self.remote.has_pending_work() || self.local.has_pending_work()
     }
 
-    /// Whether the remote service must also be read again, because a write is about to become visible.
+    /// Whether a recent write is about to appear in the remote instance list, so that the list must be read again.
     pub fn has_recent_unconfirmed_write(&self, now_ms: u64) -> bool {
         self.remote.has_recent_unconfirmed_write(now_ms) || self.local.has_recent_unconfirmed_write(now_ms)
     }

@@ -28,7 +28,7 @@ pub struct SyncTask {
     pub decrypts: bool,
     /// The current phase of the registry sync task.
     pub phase: SyncPhase,
-    /// Number of times an operator has confirmed pending removals.
+    /// A counter that increases each time an operator confirms the held deletions ([`SyncEdit::Confirm`]).
     pub confirmed: u64,
     /// The IDs under which earlier imports, exports and syncs stored the last-synced state of this remote
     /// registry. Requires feature level 5.
@@ -83,8 +83,8 @@ impl SyncTask {
         self.is_read_only && self.includes_namespace(namespace)
     }
 
-    /// The registry ID under which the task stores its bases from feature level 6. The bases of a read-only replica are
-    /// deleted when the task ends.
+    /// The registry ID under which the task stores its bases at feature level 6 and above. A read-only replica uses the
+    /// placeholder ID, whose bases are deleted when the task ends.
     pub fn base_id(&self) -> RegistryId {
         if self.is_read_only {
             RegistryId::CURRENT_SYNC_TASK
@@ -93,14 +93,18 @@ impl SyncTask {
         }
     }
 
-    /// Checks that `next` may replace this registry sync task. With `can_move`, the address may differ, because the
-    /// proposing node has verified that it points to the same registry.
+    /// Checks that `next` may replace this registry sync task. With `allows_new_address`, the address may differ,
+    /// because the proposing node has verified that it points to the same registry.
     ///
     /// # Errors
     /// `next` uses a different sync mode, or targets another registry, which would not have the instances synced so
     /// far.
-    pub fn check_replacement(&self, next: &SyncTask, can_move: bool) -> Result<(), SyncEditRejection> {
-        if (can_move || self.url == next.url) && self.is_read_only == next.is_read_only {
+    pub fn check_replacement(
+        &self,
+        next: &SyncTask,
+        allows_new_address: bool,
+    ) -> Result<(), SyncEditRejection> {
+        if (allows_new_address || self.url == next.url) && self.is_read_only == next.is_read_only {
             Ok(())
         } else {
             Err(SyncEditRejection::Busy)
@@ -165,7 +169,7 @@ pub enum SyncKey {
     Service(ServiceKey),
 }
 
-/// The items whose bases are read.
+/// Selects the items for which a query returns the sync bases.
 #[derive(Clone, Debug)]
 pub enum SyncKeyRange {
     /// All items.
@@ -312,14 +316,14 @@ pub enum SyncEdit {
     End,
     /// Replaces or removes the bases of items. The batch size limit of naming commands applies.
     PutBases(RegistryId, Vec<(SyncKey, Option<ItemBase>)>),
-    /// Adds or replaces a registry that has a base.
+    /// Adds or replaces an entry in the list of registries that have sync bases.
     PutRegistry(KnownRegistry),
     /// Removes a registry from the list of registries that have a base.
     RemoveRegistry(RegistryId),
 }
 
 impl SyncEdit {
-    /// Whether the change concerns bases by registry, which rnacos 0.5 does not support.
+    /// Whether the change uses per-registry sync bases, which rnacos 0.5 does not support.
     pub fn requires_feature_level_6(&self) -> bool {
         matches!(
             self,
@@ -335,13 +339,13 @@ impl SyncEdit {
     /// Whether the change uses last-synced state shared with imports and exports, which rnacos 0.4 does not
     /// support.
     pub fn requires_feature_level_5(&self) -> bool {
-        let is_base = |(key, record): &(SyncKey, Option<SyncRecord>)| {
+        let needs_level_5 = |(key, record): &(SyncKey, Option<SyncRecord>)| {
             matches!(key, SyncKey::Namespace(_))
                 || record.is_some_and(|record| record.registry() != RegistryId::CURRENT_SYNC_TASK)
         };
         match self {
             SyncEdit::Begin(task) => !task.bases.is_empty(),
-            SyncEdit::PutRecords(records) => records.iter().any(is_base),
+            SyncEdit::PutRecords(records) => records.iter().any(needs_level_5),
             _ => false,
         }
     }

@@ -2,7 +2,7 @@
 //!
 //! Timestamps are never compared, because the clocks of two registries differ. Each field is compared with its base.
 
-use super::fingerprint::{DIVERGED, EMPTY, NO_CONTENT, UNCERTAIN, digest};
+use super::fingerprint::{DIVERGED, EMPTY_DIGEST, NO_CONTENT_MD5, UNCERTAIN, digest};
 use super::{Field, Fingerprint, ItemBase, KnownBases, Sides, SyncSide, Synced};
 use crate::seeded::{self, Bug};
 
@@ -30,7 +30,7 @@ pub struct MergeRules {
 /// The kind of command that merges an item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MergeMode {
-    /// An import or export, whose source is the winner.
+    /// An import or export. The source wins conflicts.
     OneWay,
     /// A live migration.
     TwoWay,
@@ -58,7 +58,7 @@ pub enum Hold {
     Undecided,
     /// It cannot be known which side has changed some attributes. The other fields are synced.
     UndecidedFields,
-    /// A replica has an item that it did not copy.
+    /// The item was created or changed on a read-only replica, and the remote registry does not have it.
     LocalOnly,
 }
 
@@ -69,7 +69,7 @@ pub struct Decision {
     pub writes: Sides<Option<ItemWrite>>,
     /// Whether the write to a side discards a change made there.
     pub conflicts: Sides<bool>,
-    /// Set if a difference remains after the writes.
+    /// Why a difference remains after the writes; `None` if none remains.
     pub hold: Option<Hold>,
     /// The base, updated with what both sides have in common before the writes.
     pub base: ItemBase,
@@ -77,13 +77,14 @@ pub struct Decision {
 
 type Versions<'a> = Sides<Option<&'a Fingerprint>>;
 
-/// Compares the two versions of an item with its bases. `None` must mean a confirmed absence.
+/// Compares the two versions of an item with its bases. A side of `current` may be `None` only if the item is known to
+/// be missing there, never because a read failed.
 pub fn decide(current: Versions<'_>, bases: &KnownBases, rules: MergeRules) -> Decision {
     let base = match &bases.own.pending {
         Some(pending) if pending.is_visible(current.remote) => &bases.own.with_synced(pending.after.clone()),
         _ => &bases.own,
     };
-    let held = |hold| Decision {
+    let decision_on_hold = |hold| Decision {
         hold: Some(hold),
         base: base.clone(),
         ..Decision::default()
@@ -92,19 +93,19 @@ pub fn decide(current: Versions<'_>, bases: &KnownBases, rules: MergeRules) -> D
     if let Some(pending) = &base.pending {
         let is_in_flight = rules.now_ms.abs_diff(pending.at_ms) < IN_FLIGHT_MS;
         if is_in_flight && (rules.can_defer || decision.writes.remote.is_none()) {
-            return held(Hold::InFlight);
+            return decision_on_hold(Hold::InFlight);
         }
         // The pending write either failed, or was applied and then overwritten. Merge under both assumptions, and act
         // only if they lead to the same writes.
-        let if_applied = merge(current, &base.with_synced(pending.after.clone()), rules);
+        let decision_if_applied = merge(current, &base.with_synced(pending.after.clone()), rules);
         // A remote instance can also differ because an old operator override hides the written values.
         let is_ambiguous = decision.writes.local.is_some()
             && (decision.writes.remote.is_some() || current.remote.is_some_and(Fingerprint::is_instance));
-        if rules.can_defer && (if_applied.writes != decision.writes || is_ambiguous) {
-            decision = held(Hold::Undecided);
+        if rules.can_defer && (decision_if_applied.writes != decision.writes || is_ambiguous) {
+            decision = decision_on_hold(Hold::Undecided);
         } else if decision.writes != Sides::default() {
-            decision.conflicts.local |= if_applied.conflicts.local;
-            decision.conflicts.remote |= if_applied.conflicts.remote;
+            decision.conflicts.local |= decision_if_applied.conflicts.local;
+            decision.conflicts.remote |= decision_if_applied.conflicts.remote;
             decision.base.pending.clone_from(&base.pending);
         }
     }
@@ -113,7 +114,7 @@ pub fn decide(current: Versions<'_>, bases: &KnownBases, rules: MergeRules) -> D
         .iter()
         .any(|other| explains_remote_change(other, base, current));
     if may_be_synced_already || (base.is_distrusted && !decision.is_in_sync()) {
-        decision = held(Hold::Undecided);
+        decision = decision_on_hold(Hold::Undecided);
     }
     let is_undecided = matches!(decision.hold, Some(Hold::Undecided | Hold::UndecidedFields));
     decision.base.undecided = is_undecided.then(|| current.map(|fingerprint| fingerprint.cloned()));
@@ -152,8 +153,12 @@ fn explains_remote_change(other: &ItemBase, own: &ItemBase, current: Versions<'_
 /// The base of an item that both sides have created: every field was empty.
 fn empty_base(template: &Fingerprint) -> Fingerprint {
     Fingerprint {
-        md5: NO_CONTENT,
-        fields: template.fields.keys().map(|field| (*field, EMPTY)).collect(),
+        md5: NO_CONTENT_MD5,
+        fields: template
+            .fields
+            .keys()
+            .map(|field| (*field, EMPTY_DIGEST))
+            .collect(),
     }
 }
 
@@ -164,27 +169,29 @@ fn merge(current: Versions<'_>, base: &ItemBase, rules: MergeRules) -> Decision 
             ..Decision::default()
         },
         (Some(local), Some(remote)) => merge_fields(Sides { local, remote }, base, rules),
-        (Some(local), None) => merge_existence(SyncSide::Local, local, base, rules),
-        (None, Some(remote)) => merge_existence(SyncSide::Remote, remote, base, rules),
+        (Some(local), None) => merge_one_sided_item(SyncSide::Local, local, base, rules),
+        (None, Some(remote)) => merge_one_sided_item(SyncSide::Remote, remote, base, rules),
     }
 }
 
-/// Decides about an item that only `side` has. A change wins over a deletion, because deleting again is easy.
-fn merge_existence(
+/// Decides whether to copy or delete an item that only `side` has. A change wins over a deletion, because a deletion is
+/// easy to repeat.
+fn merge_one_sided_item(
     side: SyncSide,
     fingerprint: &Fingerprint,
     base: &ItemBase,
     rules: MergeRules,
 ) -> Decision {
-    let before = base.synced.as_ref().map(|synced| &synced[side]);
-    let is_changed = before.is_none_or(|synced| {
+    let last_synced = base.synced.as_ref().map(|synced| &synced[side]);
+    let is_changed = last_synced.is_none_or(|synced| {
         if synced.fields.is_empty() {
             synced.md5 != fingerprint.md5
         } else {
             !synced.differences(fingerprint).is_empty()
         }
     });
-    let is_uncertain = before.is_some_and(|synced| synced.fields.values().any(|digest| *digest == UNCERTAIN));
+    let is_uncertain =
+        last_synced.is_some_and(|synced| synced.fields.values().any(|digest| *digest == UNCERTAIN));
     let mut decision = Decision {
         base: base.clone(),
         ..Decision::default()
@@ -196,7 +203,7 @@ fn merge_existence(
         _ if is_uncertain && rules.can_defer => decision.hold = Some(Hold::Undecided),
         _ if is_changed => {
             decision.writes[side.other()] = Some(ItemWrite::Create);
-            decision.conflicts[side.other()] = before.is_some();
+            decision.conflicts[side.other()] = last_synced.is_some();
         }
         (_, SyncSide::Local) if base.is_registered => decision.writes.remote = Some(ItemWrite::Create),
         _ => decision.writes[side] = Some(ItemWrite::Delete),
@@ -205,22 +212,22 @@ fn merge_existence(
 }
 
 fn merge_fields(current: Sides<&Fingerprint>, base: &ItemBase, rules: MergeRules) -> Decision {
-    let before = base_fields(current, &base.synced, rules.mode);
+    let last_synced = base_fields(current, &base.synced, rules.mode);
     let mut decision = Decision::default();
     let mut common = current.map(|fingerprint| (*fingerprint).clone());
     let mut fields = Sides::<Vec<Field>>::default();
     let mut content_target = None;
     for field in current.local.differences(current.remote) {
-        common.local.copy_field(field, &before.local);
-        common.remote.copy_field(field, &before.remote);
+        common.local.copy_field(field, &last_synced.local);
+        common.remote.copy_field(field, &last_synced.remote);
         let is_changed = |side: SyncSide| {
-            let known = before[side]
+            let base_digest = last_synced[side]
                 .get(field)
                 .filter(|digest| *digest != u128::from(UNCERTAIN));
-            known.map(|digest| current[side].get(field) != Some(digest))
+            base_digest.map(|digest| current[side].get(field) != Some(digest))
         };
         let (target, is_conflict) = match is_changed(SyncSide::Local).zip(is_changed(SyncSide::Remote)) {
-            // A data key is valid only for its own ciphertext.
+            // A data key decrypts only its own ciphertext, so it is copied in the same direction as the content.
             _ if field == Field::DATA_KEY && current.local.md5 != current.remote.md5 => {
                 (content_target, false)
             }
@@ -265,8 +272,8 @@ fn merge_fields(current: Sides<&Fingerprint>, base: &ItemBase, rules: MergeRules
     decision.writes = fields.map(|fields| (!fields.is_empty()).then(|| ItemWrite::Update(fields.clone())));
     let has_writes = decision.writes != Sides::default();
     if has_writes && current.local.is_instance() {
-        common.local.md5 = before.local.md5;
-        common.remote.md5 = before.remote.md5;
+        common.local.md5 = last_synced.local.md5;
+        common.remote.md5 = last_synced.remote.md5;
     }
     decision.base = ItemBase {
         is_chosen: base.is_chosen && has_writes,
@@ -275,6 +282,7 @@ fn merge_fields(current: Sides<&Fingerprint>, base: &ItemBase, rules: MergeRules
     decision
 }
 
+/// Returns the fingerprints against which each side's fields are compared, even if the item has no complete base.
 fn base_fields(current: Sides<&Fingerprint>, synced: &Synced, mode: MergeMode) -> Sides<Fingerprint> {
     match synced {
         Some(synced) if !current.local.is_instance() || synced.local.is_instance() => synced.clone(),
@@ -286,7 +294,7 @@ fn base_fields(current: Sides<&Fingerprint>, synced: &Synced, mode: MergeMode) -
         None if mode == MergeMode::OneWay => {
             let fields = current.local.fields.keys().chain(current.remote.fields.keys());
             Sides::both(Fingerprint {
-                md5: NO_CONTENT,
+                md5: NO_CONTENT_MD5,
                 fields: fields.map(|field| (*field, DIVERGED)).collect(),
             })
         }
@@ -295,7 +303,7 @@ fn base_fields(current: Sides<&Fingerprint>, synced: &Synced, mode: MergeMode) -
 }
 
 impl Decision {
-    /// Whether nothing is left to do or to decide.
+    /// Whether neither side needs a write and no difference is on hold.
     pub fn is_in_sync(&self) -> bool {
         self.writes == Sides::default() && self.hold.is_none()
     }

@@ -10,7 +10,8 @@ pub trait BaseStore: Send {
     /// The error type of the sync or export that uses the store.
     type Error: From<ClientError> + Send;
 
-    /// Replaces the base that has the revision of `base`. Returns the new revision, or `None` if the base has changed.
+    /// Stores `base` if the stored base still has the revision `base.revision`. Returns the new revision, or `None` if
+    /// the revisions differ.
     fn put(
         &mut self,
         key: &SyncKey,

@@ -19,7 +19,7 @@ pub const UNDECIDED: &str =
 const UNDECIDED_FIELDS: &str =
     "undecided: it is unknown which side changed the attributes; choose one with `rnacos follow resolve`";
 
-/// Both versions of an item, and what to do about them.
+/// The local and remote versions of an item, and the decision on which side to write.
 #[derive(Debug)]
 pub struct Comparison {
     /// The key of the item.
@@ -51,15 +51,15 @@ impl Comparison {
         }) = &mut items.remote
             && response.is_decrypted
         {
-            let written = bases.own.pending.iter().flat_map(|write| &write.after);
-            let mut known = bases
+            let pending_versions = bases.own.pending.iter().flat_map(|write| &write.after);
+            let mut known_versions = bases
                 .own
                 .synced
                 .iter()
-                .chain(written)
+                .chain(pending_versions)
                 .map(|versions| &versions.remote)
                 .chain(items.local.iter().map(|local| &local.fingerprint));
-            if !known.any(|version| version.md5 == fingerprint.md5) {
+            if !known_versions.any(|version| version.md5 == fingerprint.md5) {
                 fingerprint.md5 = Md5::from_hex(&response.md5).unwrap_or(fingerprint.md5);
             }
         }
@@ -84,16 +84,17 @@ impl Comparison {
         let source = self.items[target.other()].as_ref()?;
         let mut item = match (&self.items[target], &self.decision.writes[target]) {
             (Some(old), Some(ItemWrite::Update(fields))) => {
-                let takes_content = fields.contains(&Field::CONTENT)
+                let uses_source_content = fields.contains(&Field::CONTENT)
                     || (target == SyncSide::Remote && old.fingerprint.md5 == source.fingerprint.md5);
                 merge(&old.item, &source.item, |field| match field {
-                    Field::CONTENT => takes_content,
+                    Field::CONTENT => uses_source_content,
                     Field::DATA_KEY => {
                         fields.contains(&field)
                             || fields.contains(&Field::CONTENT)
-                            || (takes_content && old.fingerprint.get(field).is_none())
+                            || (uses_source_content && old.fingerprint.get(field).is_none())
                     }
-                    // A publish deletes what it omits, so attributes that the target does not report are sent again.
+                    // Publishing a config clears omitted attributes, so those that the target does not report are taken
+                    // from the source.
                     _ => fields.contains(&field) || old.fingerprint.get(field).is_none(),
                 })
             }
@@ -113,7 +114,7 @@ impl Comparison {
         self.decision.base_after(target, old, after)
     }
 
-    /// The condition and the new base of the local write of `value`.
+    /// Returns the guard for writing `value` to this cluster: the expected local version and the base to store.
     pub fn guard(&self, registry: RegistryId, value: &Option<Snapshot>) -> SyncGuard {
         SyncGuard {
             registry,
@@ -126,14 +127,15 @@ impl Comparison {
     /// The outcome of the write that an import or export makes to `target`.
     ///
     /// # Errors
-    /// The item is not written. `kept_reason` describes a difference that the policy does not overwrite.
+    /// If the item must not be written, the error is the result to report. `kept_reason` is the message for a
+    /// difference that the conflict policy does not overwrite.
     pub fn outcome_for(
         &self,
         target: SyncSide,
         overwrites: bool,
         kept_reason: &str,
     ) -> Result<Outcome, ItemImportResult> {
-        let kept = |reason: &str, is_newer| {
+        let kept_result = |reason: &str, is_newer| {
             Err(ItemImportResult {
                 is_newer,
                 ..self.add_conflict_notes(target, ItemImportResult::new(Outcome::Kept, reason))
@@ -144,28 +146,30 @@ impl Comparison {
             &self.decision.writes[target],
             &self.decision.writes[target.other()],
         ) {
-            (Some(Hold::InFlight), ..) => kept(CHANGED_CONCURRENTLY, false),
+            (Some(Hold::InFlight), ..) => kept_result(CHANGED_CONCURRENTLY, false),
             (Some(Hold::Undecided), ..) => Err(ItemImportResult::new(Outcome::Refused, UNDECIDED)),
             (_, Some(ItemWrite::Create), _) => Ok(Outcome::Created),
             (_, Some(_), _) if overwrites || self.decision.base.is_chosen => Ok(Outcome::Changed),
-            (_, Some(_), None) if self.stored.synced.is_some() && !self.decision.conflicts[target] => kept(
-                &format!(
-                    "{kept_reason}; only the source has changed it, so --policy overwrite loses nothing"
-                ),
-                false,
-            ),
-            (_, Some(_), _) => kept(kept_reason, false),
-            (_, None, Some(ItemWrite::Delete)) => kept(
+            (_, Some(_), None) if self.stored.synced.is_some() && !self.decision.conflicts[target] => {
+                kept_result(
+                    &format!(
+                        "{kept_reason}; only the source has changed it, so --policy overwrite loses nothing"
+                    ),
+                    false,
+                )
+            }
+            (_, Some(_), _) => kept_result(kept_reason, false),
+            (_, None, Some(ItemWrite::Delete)) => kept_result(
                 "the item was deleted in the target since the last sync; use --ignore-base to recreate it",
                 true,
             ),
             // Without `overwrites`, a change in the target makes the command fail, like any other difference.
-            (_, None, Some(_)) => kept(
+            (_, None, Some(_)) => kept_result(
                 "the item was changed only in the target since the last sync; use --ignore-base --policy overwrite to \
                  replace it",
                 overwrites,
             ),
-            (Some(_), None, None) => kept("", false),
+            (Some(_), None, None) => kept_result("", false),
             (None, None, None) => Err(Outcome::Equal.into()),
         }
     }

@@ -25,14 +25,14 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const LISTING_GAP_MAX: Duration = Duration::from_millis(1_500);
 
 /// The listed state of an instance after a write.
-enum Listing {
+enum ListedState {
     Written,
     /// No list has shown the written values.
     Differs {
         /// The last listed version.
         current: Option<Box<Snapshot>>,
-        /// Whether the lists were frequent enough to have shown the write.
-        is_observed: bool,
+        /// Whether the instance list was read often enough that the written values cannot have been missed.
+        was_polled_without_gaps: bool,
     },
 }
 
@@ -63,7 +63,7 @@ impl RemoteRegistry {
         };
         let namespace = instance.name.public_namespace();
         let mut request = to_request(instance);
-        let overrides =
+        let writes_override =
             is_edit && new_version.is_some() && old.is_some() && self.product.has_operator_overrides();
         let keeps_metadata = write
             .fields
@@ -72,15 +72,15 @@ impl RemoteRegistry {
         match new_version {
             // Skip the registration if the override covers the whole change, because a user could change the instance
             // between the two requests.
-            Some(_) if overrides && keeps_metadata && instance.metadata.is_empty() => {}
+            Some(_) if writes_override && keeps_metadata && instance.metadata.is_empty() => {}
             None => client.deregister_instance(namespace, &request).await?,
             Some(_) => client.register_instance(namespace, &request).await?,
         }
-        if overrides {
+        if writes_override {
             request.metadata.clear();
             client.update_registered_instance(namespace, &request).await?;
         }
-        let listing = self
+        let listed_state = self
             .wait_until_listed(
                 client,
                 &comparison.key,
@@ -92,10 +92,10 @@ impl RemoteRegistry {
         // If a newly registered instance is listed with other values, an earlier operator edit still applies to its
         // address. Keep that edit; the next comparison copies it to this cluster.
         let keeps_remote_edit = comparison.rules.mode == MergeMode::TwoWay && old.is_none() && !is_edit;
-        if keeps_remote_edit && matches!(listing, Listing::Differs { current: Some(_), .. }) {
+        if keeps_remote_edit && matches!(listed_state, ListedState::Differs { current: Some(_), .. }) {
             return Ok(());
         }
-        self.confirm_instance(client, comparison, new_version, write, sent_at, listing)
+        self.confirm_instance(client, comparison, new_version, write, sent_at, listed_state)
             .await
     }
 
@@ -107,15 +107,15 @@ impl RemoteRegistry {
         new_version: &Option<Snapshot>,
         write: &PendingWrite,
         sent_at: Instant,
-        mut listing: Listing,
+        mut listed_state: ListedState,
     ) -> Result<()> {
         let old = &comparison.items.remote;
-        if let Listing::Differs {
+        if let ListedState::Differs {
             current: Some(current),
-            is_observed,
-        } = &listing
+            was_polled_without_gaps,
+        } = &listed_state
             && let Some(new) = new_version
-            && (*is_observed || comparison.decision.base.is_chosen)
+            && (*was_polled_without_gaps || comparison.decision.base.is_chosen)
         {
             // A field that still has its old value is hidden by an override. A field with any other unexpected value
             // has just been changed by a user.
@@ -123,17 +123,17 @@ impl RemoteRegistry {
                 old.as_ref()
                     .is_none_or(|old| old.fingerprint.get(field) == current.fingerprint.get(field))
             };
-            let hidden = Vec::from_iter(
+            let hidden_fields = Vec::from_iter(
                 current
                     .fingerprint
                     .differences(&new.fingerprint)
                     .into_iter()
                     .filter(|field| is_hidden(*field)),
             );
-            if !hidden.is_empty()
+            if !hidden_fields.is_empty()
                 && let Item::Instance(registered) = &new.item
                 && let Item::Instance(mut edit) =
-                    merge(&current.item, &new.item, |field| hidden.contains(&field))
+                    merge(&current.item, &new.item, |field| hidden_fields.contains(&field))
             {
                 // Omit the registered metadata from the override, or it would hide the metadata of later registrations.
                 if self.product.has_operator_overrides() {
@@ -146,7 +146,7 @@ impl RemoteRegistry {
             }
         }
         // If no written field still has its old value, a user has changed or deleted the instance after the write.
-        let is_replaced = |current: &Option<Box<Snapshot>>| {
+        let was_changed_after_write = |current: &Option<Box<Snapshot>>| {
             let differs = |old: &Snapshot, current: &Snapshot| {
                 write
                     .fields
@@ -156,8 +156,9 @@ impl RemoteRegistry {
             old.as_ref()
                 .is_some_and(|old| current.as_ref().is_none_or(|current| differs(old, current)))
         };
-        if matches!(&listing, Listing::Differs { current, .. } if !is_replaced(current)) {
-            listing = self
+        if matches!(&listed_state, ListedState::Differs { current, .. } if !was_changed_after_write(current))
+        {
+            listed_state = self
                 .wait_until_listed(client, &comparison.key, write, sent_at, CONFIRMATION_TIMEOUT)
                 .await?;
         }
@@ -166,14 +167,14 @@ impl RemoteRegistry {
             let is_healthy = matches!(&current.item, Item::Instance(instance) if instance.healthy);
             new_version.is_none() && comparison.rules.mode == MergeMode::TwoWay && is_healthy
         };
-        match listing {
-            Listing::Written => Ok(()),
-            Listing::Differs { current, .. } if is_replaced(&current) => Ok(()),
-            Listing::Differs {
+        match listed_state {
+            ListedState::Written => Ok(()),
+            ListedState::Differs { current, .. } if was_changed_after_write(&current) => Ok(()),
+            ListedState::Differs {
                 current: Some(current),
                 ..
             } if is_registered_again(&current) => Ok(()),
-            Listing::Differs { .. } => Err(ClientError::Refused(
+            ListedState::Differs { .. } => Err(ClientError::Refused(
                 "the registry accepted the instance but does not list it with the written values".into(),
             )),
         }
@@ -184,23 +185,24 @@ impl RemoteRegistry {
         client: &mut Client,
         key: &SyncKey,
         write: &PendingWrite,
-        mut seen_at: Instant,
+        mut last_read_at: Instant,
         timeout: Duration,
-    ) -> Result<Listing> {
+    ) -> Result<ListedState> {
         let mut since = Instant::now();
-        let mut is_observed = true;
+        let mut was_polled_without_gaps = true;
         let deadline = since + timeout;
         loop {
             let listed = self.read_since(client, key, since).await;
             if listed.is_ok() {
-                is_observed &= std::mem::replace(&mut seen_at, Instant::now()).elapsed() <= LISTING_GAP_MAX;
+                was_polled_without_gaps &=
+                    std::mem::replace(&mut last_read_at, Instant::now()).elapsed() <= LISTING_GAP_MAX;
             }
             match listed {
-                Ok(current) if write.is_visible(fingerprint_of(&current)) => return Ok(Listing::Written),
+                Ok(current) if write.is_visible(fingerprint_of(&current)) => return Ok(ListedState::Written),
                 current if since >= deadline => {
-                    return Ok(Listing::Differs {
+                    return Ok(ListedState::Differs {
                         current: current?.map(Box::new),
-                        is_observed,
+                        was_polled_without_gaps,
                     });
                 }
                 _ => {}

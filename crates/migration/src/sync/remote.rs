@@ -12,19 +12,20 @@ use super::instance_lists::InstanceLists;
 use super::snapshot::{ReadResult, Snapshot, item_name};
 use crate::item::{Config, GrayVersionItem, Item, ItemName, Namespace, ReportedAttributes, Service};
 
-/// Reads and writes the items of a remote registry during one command or sync pass. Reads never return data older than
-/// this value, so create it after reading the bases.
+/// Reads and writes the items of a remote registry during one command or sync pass. Instance lists are cached for the
+/// lifetime of this struct. Create it after reading the bases, so that no list is older than the bases.
 #[derive(Debug)]
 pub struct RemoteRegistry {
     pub(super) product: Product,
     pub(super) version: (u32, u32),
+    /// The config attributes that the registry's API returns.
     pub(super) reported: ReportedAttributes,
     pub(super) lists: InstanceLists,
     created_at: Instant,
 }
 
 impl RemoteRegistry {
-    /// Describes a registry of this product and version.
+    /// Creates a handle for a registry of this product and version. Sends no request.
     pub fn new(product: Product, info: &ServerInfo) -> RemoteRegistry {
         RemoteRegistry {
             product,
@@ -111,7 +112,7 @@ impl RemoteRegistry {
         }
     }
 
-    /// Converts an entry of the namespace list.
+    /// Converts an entry of the remote namespace list to a snapshot.
     pub fn namespace(&self, listed: &client::Namespace) -> Snapshot {
         let client::Namespace {
             id,

@@ -32,8 +32,8 @@ pub enum WriteOutcome {
 }
 
 impl RemoteRegistry {
-    /// Makes the remote write that a comparison has decided on. `is_edit` says that an operator has set the values of
-    /// an instance.
+    /// Performs the remote write that `comparison` requires, and updates the base. `is_edit` is true if the item is an
+    /// instance whose values an operator has set.
     ///
     /// # Errors
     /// The base cannot be stored, or overwritten content cannot be saved.
@@ -88,7 +88,7 @@ impl RemoteRegistry {
             return Ok(WriteOutcome::Outdated);
         };
         let outcome = self
-            .send_pending(
+            .recheck_and_send(
                 client,
                 comparison,
                 &new_version,
@@ -102,18 +102,18 @@ impl RemoteRegistry {
             WriteOutcome::Done(_) => {
                 base_after.mark_uncertain(
                     &self
-                        .unstored_attributes(client, comparison, &new_version, &write)
+                        .find_dropped_attributes(client, comparison, &new_version, &write)
                         .await,
                 );
                 base_after
             }
         };
-        // If the base has changed, another command has seen the write and recorded it.
+        // A revision mismatch is ignored: another command has then seen the write and recorded it.
         store.put(&comparison.key, ItemBase { revision, ..base }).await?;
         Ok(outcome)
     }
 
-    async fn send_pending(
+    async fn recheck_and_send(
         &self,
         client: &mut Client,
         comparison: &Comparison,
@@ -133,14 +133,14 @@ impl RemoteRegistry {
             .map_or(comparison.compared_at, |snapshot| snapshot.read_at)
             .elapsed()
             > READ_AGE_MAX;
-        let reads_again = match comparison.key {
+        let needs_fresh_read = match comparison.key {
             SyncKey::Config(_) | SyncKey::Gray(..) => is_stale,
             // Instances and namespaces come from a list, which can be older than the comparison.
             SyncKey::Persistent(..) | SyncKey::Copy(..) | SyncKey::Namespace(_) => true,
-            // The write itself reads a service again.
+            // `replace_service` reads the service again before it writes.
             SyncKey::Service(_) => false,
         };
-        if reads_again {
+        if needs_fresh_read {
             match self.read_since(client, &comparison.key, Instant::now()).await {
                 Ok(current) if is_unchanged(&current) => {}
                 Ok(_) => return WriteOutcome::Outdated,
@@ -148,8 +148,8 @@ impl RemoteRegistry {
             }
         }
         client.take_write_status();
-        let sent = Box::pin(self.send(client, comparison, new_version, write, is_edit)).await;
-        match (sent, client.take_write_status()) {
+        let send_result = Box::pin(self.send(client, comparison, new_version, write, is_edit)).await;
+        match (send_result, client.take_write_status()) {
             (Ok(()), _) => WriteOutcome::Done(fingerprint_of(new_version).cloned()),
             (Err(ClientError::Conflict(_)), WriteStatus::NotApplied | WriteStatus::ServerError) => {
                 WriteOutcome::Outdated
@@ -242,7 +242,7 @@ impl RemoteRegistry {
 
     /// Reads a written config back, and returns the attributes that the registry has silently dropped. They would
     /// otherwise look like remote changes, and be reverted in this cluster.
-    async fn unstored_attributes(
+    async fn find_dropped_attributes(
         &self,
         client: &mut Client,
         comparison: &Comparison,
@@ -279,9 +279,9 @@ async fn save_discarded_content<S: BaseStore>(
     comparison: &Comparison,
     new_version: &Option<Snapshot>,
 ) -> Result<(), S::Error> {
-    let discards = comparison.decision.conflicts.remote || comparison.decision.base.is_chosen;
+    let discards_remote_version = comparison.decision.conflicts.remote || comparison.decision.base.is_chosen;
     let is_replaced = |old: &&Snapshot| {
-        discards
+        discards_remote_version
             && new_version
                 .as_ref()
                 .is_none_or(|new| new.fingerprint.md5 != old.fingerprint.md5)

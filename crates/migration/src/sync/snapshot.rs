@@ -43,7 +43,8 @@ pub struct Snapshot {
     pub item: Item,
     /// The digests of the fields that its registry reports.
     pub fingerprint: Fingerprint,
-    /// For a remote config, the response with its `casMd5`.
+    /// The registry's original response for a remote config or gray version. It provides the `casMd5` for a conditional
+    /// write.
     pub(super) response: Option<client::Config>,
     pub(super) read_at: Instant,
 }
@@ -86,8 +87,8 @@ pub fn item_name(key: &SyncKey) -> ItemName {
     ItemName::new(key.namespace_id().as_str(), group, name)
 }
 
-/// Groups the items that must not be written concurrently: Nacos 2 keeps one instance per address and service, in
-/// whichever cluster.
+/// Groups persistent instances by service, IP address and port. The items of a group must be written sequentially,
+/// because Nacos 2 keeps only one instance per address and service, regardless of the cluster name.
 pub fn group_by_address<T>(items: impl IntoIterator<Item = (SyncKey, T)>) -> Vec<Vec<(SyncKey, T)>> {
     let mut groups = BTreeMap::<SyncKey, Vec<_>>::new();
     for (key, value) in items {
@@ -160,34 +161,36 @@ fn config_fingerprint(config: &Config) -> Fingerprint {
     fingerprint
 }
 
-/// Returns `target` with the fields of `source` for which `takes` is true.
-pub(super) fn merge(target: &Item, source: &Item, takes: impl Fn(Field) -> bool) -> Item {
-    macro_rules! take {
+/// Returns `target` with the fields of `source` for which `is_selected` is true.
+pub(super) fn merge(target: &Item, source: &Item, is_selected: impl Fn(Field) -> bool) -> Item {
+    macro_rules! copy_selected {
         ($new:ident, $from:ident: $($field:ident => $($path:ident).+),*) => {{
-            $(if takes(Field::$field) { $new.$($path).+.clone_from(&$from.$($path).+); })*
+            $(if is_selected(Field::$field) { $new.$($path).+.clone_from(&$from.$($path).+); })*
         }};
     }
     let mut merged = target.clone();
     match (&mut merged, source) {
         (Item::Namespace(new), Item::Namespace(from)) => {
-            take!(new, from: NAME => name, DESCRIPTION => description)
+            copy_selected!(new, from: NAME => name, DESCRIPTION => description)
         }
-        (Item::Config(new), Item::Config(from)) => take!(new, from:
+        (Item::Config(new), Item::Config(from)) => copy_selected!(new, from:
             CONTENT => content, CONTENT => attributes.secret_versions, DATA_KEY => attributes.encrypted_data_key,
             TYPE => attributes.kind, DESCRIPTION => attributes.description, APPLICATION => attributes.app,
             TAGS => attributes.tags, USE => attributes.purpose, EFFECT => attributes.effect,
             SCHEMA => attributes.schema),
-        (Item::Variant(new), Item::Variant(from)) => take!(new, from: CONTENT => config, GRAY_RULE => rule),
-        (Item::Service(new), Item::Service(from)) => take!(new, from:
+        (Item::Variant(new), Item::Variant(from)) => {
+            copy_selected!(new, from: CONTENT => config, GRAY_RULE => rule)
+        }
+        (Item::Service(new), Item::Service(from)) => copy_selected!(new, from:
             THRESHOLD => protect_threshold, SELECTOR => selector, SERVICE_METADATA => metadata, CLUSTERS => clusters),
         (Item::Instance(new), Item::Instance(from)) => {
-            take!(new, from: WEIGHT => weight, ENABLED => enabled);
-            new.metadata.retain(|name, _| !takes(Field::metadata(name)));
+            copy_selected!(new, from: WEIGHT => weight, ENABLED => enabled);
+            new.metadata.retain(|name, _| !is_selected(Field::metadata(name)));
             new.metadata.extend(
                 from.metadata
                     .clone()
                     .into_iter()
-                    .filter(|(name, _)| takes(Field::metadata(name))),
+                    .filter(|(name, _)| is_selected(Field::metadata(name))),
             );
         }
         _ => {}
