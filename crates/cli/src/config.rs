@@ -298,9 +298,11 @@ async fn diff(
     let other_content = match file {
         Some(file) => read_text(file)?.text,
         None => {
-            let mut name = name.clone();
-            other_namespace.clone_into(&mut name.place.namespace);
-            get_existing_config(&mut context, &name).await?.content
+            let mut name_in_other_namespace = name.clone();
+            other_namespace.clone_into(&mut name_in_other_namespace.place.namespace);
+            get_existing_config(&mut context, &name_in_other_namespace)
+                .await?
+                .content
         }
     };
     let diff = unified_diff(&server_content, &other_content);

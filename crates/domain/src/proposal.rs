@@ -344,7 +344,7 @@ pub enum ProposalError {
          proposals` lists them"
     )]
     TooManyOpen,
-    /// The proposal is a rotation that must not take effect.
+    /// The proposal rotates a secret, but the secret or the configs that use it have changed since it was proposed.
     #[error(
         "the rotation is outdated, because the secret or the configs that use it have changed: set the secret again"
     )]

@@ -52,6 +52,7 @@ pub struct Proposals {
     syntax: SyntaxChecker,
     resolver: Arc<SecretResolver>,
     schedule_waker: Arc<ScheduleWaker>,
+    /// Limits the number of proposals that are rendered for review at a time to [`REVIEW_CONCURRENCY`].
     review_permits: Arc<Semaphore>,
 }
 
@@ -97,6 +98,7 @@ impl Proposals {
             .await
     }
 
+    /// Validates and authorizes an edit, and fills in the fields that the server determines, such as preconditions.
     async fn prepare_edit(&self, caller: &Caller, change: &mut ProposalEdit) -> Result<()> {
         // Callers are anonymous in an API area without authentication, but a proposal needs an author.
         if caller.address.is_some()
@@ -114,9 +116,9 @@ impl Proposals {
             .iter_mut()
             .filter(|step| step.expected == BatchStepPrecondition::Any)
         {
-            let live = self.state.current_version(&ProposedChange::from_batch_step(step));
-            step.expected = live.map_or(BatchStepPrecondition::Absent, |live| {
-                BatchStepPrecondition::Content(live.md5)
+            let published_version = self.state.current_version(&ProposedChange::from_batch_step(step));
+            step.expected = published_version.map_or(BatchStepPrecondition::Absent, |published_version| {
+                BatchStepPrecondition::Content(published_version.md5)
             });
         }
         validate_edit(change)?;
@@ -129,13 +131,13 @@ impl Proposals {
             (Some(id), _) => Some(self.require_proposal(id).await?),
             (None, _) => None,
         };
-        // A rotation has no proposed changes here. The release pipeline has already checked its permission.
-        let proposed = change.proposed_changes();
-        self.check_edit_permission(caller, &change.edit, &proposed, existing.as_ref())?;
-        self.check_namespaces_writable(caller, &proposed)?;
+        // This list is empty for a rotation, whose permission `Releases::rotate` has already checked.
+        let proposed_changes = change.proposed_changes();
+        self.check_edit_permission(caller, &change.edit, &proposed_changes, existing.as_ref())?;
+        self.check_namespaces_writable(caller, &proposed_changes)?;
         let Some(existing) = existing else {
             return self
-                .prepare_new_proposal(caller, &mut change.edit, proposed)
+                .prepare_new_proposal(caller, &mut change.edit, proposed_changes)
                 .await;
         };
         if !matches!(change.edit, Edit::Comment { .. }) {
@@ -145,7 +147,7 @@ impl Proposals {
                 .map_err(rejection_error)?;
         }
         match &mut change.edit {
-            Edit::Comment { .. } => self.check_comment(caller, &existing),
+            Edit::Comment { .. } => self.check_comment_limits(caller, &existing),
             Edit::Revise { .. } if existing.rules.is_some() => Err(Error::Invalid(
                 "the approval rules in a proposal cannot be edited: open a new proposal".to_owned(),
             )),
@@ -154,7 +156,7 @@ impl Proposals {
                     .to_owned(),
             )),
             Edit::Revise { time: Some(time), .. } => {
-                self.prepare_schedule(caller, time, existing.id, proposed).await
+                self.prepare_schedule(caller, time, existing.id, proposed_changes).await
             }
             Edit::Schedule { time: Some(time), .. } => {
                 self.prepare_schedule(caller, time, existing.id, existing.configs).await
@@ -171,7 +173,7 @@ impl Proposals {
         &self,
         caller: &Caller,
         edit: &Edit,
-        proposed: &[ProposedChange],
+        proposed_changes: &[ProposedChange],
         existing: Option<&Proposal>,
     ) -> Result<()> {
         let (existing_changes_action, new_changes_action) = match edit {
@@ -194,7 +196,7 @@ impl Proposals {
             }
             _ => (Action::Write, Action::Write),
         };
-        check_change_permissions(&self.access, caller, proposed, new_changes_action)?;
+        check_change_permissions(&self.access, caller, proposed_changes, new_changes_action)?;
         existing.map_or(Ok(()), |existing| {
             check_proposal_permission(
                 &self.state,
@@ -208,7 +210,7 @@ impl Proposals {
 
     /// Limits comments, so that neither a single user nor read-only users together can exhaust the quota that approvers
     /// need.
-    fn check_comment(&self, caller: &Caller, existing: &Proposal) -> Result<()> {
+    fn check_comment_limits(&self, caller: &Caller, existing: &Proposal) -> Result<()> {
         let own_comments = existing
             .comments
             .iter()
@@ -239,7 +241,7 @@ impl Proposals {
         &self,
         caller: &Caller,
         edit: &mut Edit,
-        proposed: Vec<ProposedChange>,
+        proposed_changes: Vec<ProposedChange>,
     ) -> Result<()> {
         if let Edit::SetRules(proposed_rules)
         | Edit::Open {
@@ -271,18 +273,19 @@ impl Proposals {
                 rejection => rejection_error(rejection),
             })?;
         match time {
-            Some(time) => self.prepare_schedule(caller, time, 0, proposed).await,
+            Some(time) => self.prepare_schedule(caller, time, 0, proposed_changes).await,
             None => Ok(()),
         }
     }
 
-    /// Rejects a publish time for the proposal `id` if publishing is already known to fail at that time.
+    /// Rejects a scheduled time at which publishing is already known to fail, and sets `time.is_guarded`. `id` is the
+    /// proposal being scheduled, or 0 for a new one.
     async fn prepare_schedule(
         &self,
         caller: &Caller,
         time: &mut ScheduledTime,
         id: u64,
-        proposed: Vec<ProposedChange>,
+        proposed_changes: Vec<ProposedChange>,
     ) -> Result<()> {
         if time.at_ms <= clock::wall_ms() {
             return Err(Error::Invalid("the scheduled time is in the past".to_owned()));
@@ -299,7 +302,7 @@ impl Proposals {
         let scheduled = self.read_storage(Reader::scheduled_proposals).await?;
         match scheduled
             .iter()
-            .find(|other| other.id != id && other.has_common_target(&proposed))
+            .find(|other| other.id != id && other.has_common_target(&proposed_changes))
         {
             Some(other) if other.changes_ai_resource() => Err(Error::Invalid(format!(
                 "proposal {} is already scheduled to change this prompt or skill: withdraw it, or wait until it is \
@@ -312,7 +315,7 @@ impl Proposals {
                 if other
                     .configs
                     .iter()
-                    .chain(&proposed)
+                    .chain(&proposed_changes)
                     .any(|change| change.subject.is_some()) =>
             {
                 Err(Error::Invalid(format!(

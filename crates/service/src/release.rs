@@ -45,7 +45,8 @@ use engine::error::{Error, Result};
 
 /// Maximum length of the change message that the config history stores with each change, in characters.
 const REASON_LENGTH_MAX: usize = 1_024;
-/// Number of recent audit rows that are searched to verify the author of a release that is being extended.
+/// Maximum number of audit rows that are searched for the author of a release, when a request adds changes to it with
+/// `partOf`.
 const SCANNED_AUDIT_ROWS_MAX: usize = 100_000;
 
 /// Validates, authorizes and commits releases (atomic sets of config or AI registry changes).
@@ -128,7 +129,8 @@ impl Releases {
         }
         self.check_release_permissions(caller, &release)?;
         if caller.release_options.proposal.is_some() {
-            // Reviewers must see everything that is deleted.
+            // Deleting a config also deletes its gray versions. Add those removals as steps, so that reviewers see
+            // them.
             release
                 .steps
                 .extend(self.state.implied_gray_removals(&release.steps));
@@ -231,9 +233,11 @@ impl Releases {
         if limit_bytes == 0 || stored_bytes + added_bytes <= limit_bytes {
             return Ok(());
         }
-        let replaced = publishes.filter_map(|publish| self.state.get(&publish.key));
-        let replaced: usize = replaced.map(|entry| entry.content.len()).sum();
-        if added_bytes <= replaced || (stored_bytes + added_bytes).saturating_sub(replaced) <= limit_bytes {
+        let replaced_configs = publishes.filter_map(|publish| self.state.get(&publish.key));
+        let replaced_bytes: usize = replaced_configs.map(|entry| entry.content.len()).sum();
+        if added_bytes <= replaced_bytes
+            || (stored_bytes + added_bytes).saturating_sub(replaced_bytes) <= limit_bytes
+        {
             return Ok(());
         }
         Err(Error::Unavailable(format!(
@@ -307,7 +311,7 @@ impl Releases {
     ) -> Result<Option<u64>> {
         let multi_part = caller.release_options.multi_part.as_ref();
         if let Some(id) = multi_part.and_then(|multi_part| multi_part.continued_id) {
-            Box::pin(self.check_author(caller, id)).await?;
+            Box::pin(self.check_release_author(caller, id)).await?;
         }
         let outcome = if caller.release_options.is_dry_run {
             Box::pin(self.log.predict_rejection(caller, &command)).await?
@@ -326,7 +330,7 @@ impl Releases {
 
     /// Checks that the caller is the author of a release. Only the author may add to it, because an undo reverts the
     /// entire release and needs the permissions for all of it.
-    async fn check_author(&self, caller: &Caller, id: u64) -> Result<()> {
+    async fn check_release_author(&self, caller: &Caller, id: u64) -> Result<()> {
         self.log.catch_up().await?;
         let state = Arc::clone(&self.state);
         let user = caller.user().to_owned();
@@ -438,7 +442,9 @@ fn attach_reason(caller: &Caller, release: &mut Release) -> Result<String> {
 /// because proposing the release consumes it.
 #[derive(Default)]
 struct RejectionContext {
+    /// The config key of each step of a batch, in step order.
     steps: Vec<ConfigKey>,
+    /// The kind and name of the changed prompt or skill; empty for configs.
     resource: String,
 }
 

@@ -64,9 +64,10 @@ impl Services {
             .require_feature(Feature::ReleaseIds, "release IDs")?;
         self.configs.log.catch_up().await?;
         let services = Arc::clone(self);
-        let author = caller.clone();
-        let planning_task =
-            tokio::task::spawn_blocking(move || services.plan_undo(&author, namespace.as_ref(), target));
+        let planning_caller = caller.clone();
+        let planning_task = tokio::task::spawn_blocking(move || {
+            services.plan_undo(&planning_caller, namespace.as_ref(), target)
+        });
         let UndoPlan {
             release_parts,
             rotations,

@@ -40,6 +40,7 @@ struct ComparedConfig {
     unreadable: Vec<usize>,
 }
 
+/// The config in one of the compared namespaces.
 #[derive(Deserialize)]
 struct ComparisonCell {
     md5: String,

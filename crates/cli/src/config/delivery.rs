@@ -18,7 +18,7 @@ use engine::clock;
 /// Interval at which the listeners of a config are polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Maximum number of gray version listeners that are listed in the output of a stable publish.
-const NAMED_LISTENERS_MAX: usize = 20;
+const PRINTED_GRAY_LISTENERS_MAX: usize = 20;
 
 /// Lists the listeners of a config. Clients can listen to a config that does not exist yet.
 pub(super) async fn list_listeners(mut context: Context, name: &ConfigName) -> CommandResult {
@@ -65,14 +65,14 @@ pub(super) struct Delivery {
     md5: Md5,
     /// The listeners from before the publish that must get the content. A long poll is not listed while its client
     /// fetches a new version, so the present listeners alone would be too few.
-    expected: Vec<Listener>,
+    expected_listeners: Vec<Listener>,
 }
 
 /// The number of listeners that have received the content of a [`Delivery`].
 struct DeliveryProgress {
     updated: usize,
     total: usize,
-    /// Descriptions of the listeners that are not updated, as far as they are listed.
+    /// A label for each listener that has not received the content. Incomplete if the server truncated its list.
     pending: Vec<String>,
 }
 
@@ -82,9 +82,10 @@ impl Delivery {
     }
 
     pub(super) fn of_gray_step(plan: &GrayStepPlan, listeners_before: Listeners) -> Delivery {
-        let is_candidate = |client: &Listener| client.variant.is_empty() || client.variant == plan.gray_name;
+        let uses_stable_or_this_gray =
+            |client: &Listener| client.variant.is_empty() || client.variant == plan.gray_name;
         if matches!(plan.action, GrayAction::Promote | GrayAction::Stop) {
-            return Delivery::new("", &plan.after, listeners_before, is_candidate);
+            return Delivery::new("", &plan.after, listeners_before, uses_stable_or_this_gray);
         }
         let rule = GrayRule {
             kind: RuleKind::from_name(&plan.gray_type),
@@ -96,7 +97,7 @@ impl Delivery {
                     ip: &client.ip,
                     ..Client::default()
                 };
-                is_candidate(client) && !client.is_stable_only && rule.matches(&properties)
+                uses_stable_or_this_gray(client) && !client.is_stable_only && rule.matches(&properties)
             }
             RuleKind::Tag => client.variant == plan.gray_name,
             // Only gRPC clients have labels. They remain in the listener list during an update, so they need not be
@@ -115,7 +116,7 @@ impl Delivery {
         Delivery {
             gray_name: gray_name.to_owned(),
             md5: Md5::of(content.as_bytes()),
-            expected: listeners_before
+            expected_listeners: listeners_before
                 .clients
                 .into_iter()
                 .filter(is_recipient)
@@ -128,7 +129,7 @@ impl Delivery {
     }
 
     fn progress(&self, listeners: &Listeners) -> DeliveryProgress {
-        let assigned_count = if self.is_stable() {
+        let version_listener_count = if self.is_stable() {
             listeners.listening.saturating_sub(listeners.on_variant)
         } else {
             listeners.by_variant.get(&self.gray_name).copied().unwrap_or(0)
@@ -146,27 +147,31 @@ impl Delivery {
             .collect();
 
         // The list can be truncated. Outdated clients come first, but there may be even more of them.
-        let listed_outdated = listeners
+        let listed_outdated_count = listeners
             .clients
             .iter()
             .filter(|client| !client.is_current)
             .count();
-        let unlisted_outdated = listeners
+        let unlisted_outdated_count = listeners
             .listening
-            .saturating_sub(listeners.current + listed_outdated);
-        let updated = assigned_count.saturating_sub(pending.len() + unlisted_outdated);
+            .saturating_sub(listeners.current + listed_outdated_count);
+        let updated = version_listener_count.saturating_sub(pending.len() + unlisted_outdated_count);
         if listeners.clients.len() == listeners.listening {
-            // After a gray release ends, another one may select some of its clients.
-            let present: Vec<_> = if self.is_stable() {
+            // For the stable version, count gray listeners as connected too: when a gray release ends, its clients may
+            // move to another gray release.
+            let current_listeners: Vec<_> = if self.is_stable() {
                 listeners.clients.iter().collect()
             } else {
                 listed.collect()
             };
-            pending.extend(disconnected_listeners(&self.expected, &present));
+            pending.extend(disconnected_listeners(
+                &self.expected_listeners,
+                &current_listeners,
+            ));
         }
         DeliveryProgress {
             updated,
-            total: assigned_count.max(updated + pending.len()),
+            total: version_listener_count.max(updated + pending.len()),
             pending,
         }
     }
@@ -208,7 +213,7 @@ impl Delivery {
                 .iter()
                 .filter(|client| !client.variant.is_empty());
             let mut names: Vec<_> = gray_listeners
-                .take(NAMED_LISTENERS_MAX)
+                .take(PRINTED_GRAY_LISTENERS_MAX)
                 .map(|client| format!("{} ({})", client.ip, client.variant))
                 .collect();
             if names.len() < listeners.on_variant {
@@ -239,7 +244,7 @@ pub(super) async fn wait(
     seconds: u64,
 ) -> Output {
     let deadline = clock::now() + Duration::from_secs(seconds);
-    let progress_bar = Progress::new(Some(delivery.expected.len() as u64), Unit::Clients);
+    let progress_bar = Progress::new(Some(delivery.expected_listeners.len() as u64), Unit::Clients);
     loop {
         let listeners = match context.client.list_config_listeners(key).await {
             Ok(listeners) => listeners,

@@ -184,10 +184,11 @@ type GroupAndDataId = (String, String);
 /// The accumulated results of a running `config pull`.
 struct PullProgress {
     metadata: MetadataFile,
+    /// Detects file names that differ only in case; `None` on a case-sensitive file system.
     names: Option<CaseInsensitiveNames>,
     /// Report text: one line for each change, followed by the totals.
     report: String,
-    written: usize,
+    written_count: usize,
     unchanged_count: usize,
     /// Whether at least one config could not be written.
     is_partial: bool,
@@ -236,7 +237,7 @@ pub(super) async fn pull(mut context: Context, dir: &Path, options: &DirectoryOp
         metadata,
         names: CaseInsensitiveNames::from_dir(dir)?,
         report: String::new(),
-        written: 0,
+        written_count: 0,
         unchanged_count: 0,
         is_partial: false,
     };
@@ -267,7 +268,7 @@ pub(super) async fn pull(mut context: Context, dir: &Path, options: &DirectoryOp
     pulled.report.push_str(&format!(
         "{}: {} written, {} deleted, {} unchanged",
         options.namespace,
-        pulled.written,
+        pulled.written_count,
         obsolete_files.len(),
         pulled.unchanged_count
     ));
@@ -309,12 +310,12 @@ async fn pull_config(
         Err(error) if error.kind() == ErrorKind::NotFound => None,
         Err(error) => return Err(Failure::file_error_mapper(&path)(error)),
     };
-    let is_equal = file_content
+    let file_matches_md5 = file_content
         .as_ref()
         .is_some_and(|file_content| listed_config.md5 == Some(Md5::of(file_content).hex()));
     let key = (options.namespace.as_str(), name.0.as_str(), name.1.as_str());
     let (content, attributes) = match listed_config.attributes {
-        Some(attributes) if is_equal => (None, *attributes),
+        Some(attributes) if file_matches_md5 => (None, *attributes),
         _ => {
             // `None`: the config was deleted after the listing. The next pull will handle this.
             let Some(config) = context.client.get_config(key).await? else {
@@ -328,14 +329,14 @@ async fn pull_config(
         }
     };
     let Some(content) = content.filter(|content| !file_has_content(file_content.as_deref(), content)) else {
-        let differences = pulled.metadata.record_attributes(&name.0, &name.1, &attributes);
-        if differences.is_empty() {
+        let changed_attributes = pulled.metadata.record_attributes(&name.0, &name.1, &attributes);
+        if changed_attributes.is_empty() {
             pulled.unchanged_count += 1;
         } else {
-            pulled.written += 1;
+            pulled.written_count += 1;
             pulled
                 .report
-                .push_str(&format!("~ {config_name} ({})\n", differences.join(", ")));
+                .push_str(&format!("~ {config_name} ({})\n", changed_attributes.join(", ")));
         }
         return Ok(());
     };
@@ -348,7 +349,7 @@ async fn pull_config(
     }
     let sign = if file_content.is_some() { '~' } else { '+' };
     pulled.report.push_str(&format!("{sign} {config_name}\n"));
-    pulled.written += 1;
+    pulled.written_count += 1;
     pulled.metadata.record_attributes(&name.0, &name.1, &attributes);
     if !options.dry_run {
         write_file(&path, &content)?;

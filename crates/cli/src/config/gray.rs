@@ -42,7 +42,7 @@ pub(super) async fn run(command: &GrayCommand, settings: &Settings) -> CommandRe
     let context = Context::open(&args.server, settings)?
         .check_namespaces(&[&args.name.place.namespace])
         .await?;
-    execute(context, args, step).await
+    execute_step(context, args, step).await
 }
 
 async fn list(mut context: Context, namespace: &str) -> CommandResult {
@@ -112,7 +112,7 @@ pub(super) async fn put(mut context: Context, command: PutCommand) -> CommandRes
         allow_shared_addresses: target.allow_shared_addresses,
         ..new_step(GrayAction::Put, &args)
     };
-    execute(context, &args, step).await
+    execute_step(context, &args, step).await
 }
 
 fn new_step(action: GrayAction, args: &GrayStepArgs) -> GrayStep {
@@ -126,11 +126,13 @@ fn new_step(action: GrayAction, args: &GrayStepArgs) -> GrayStep {
     }
 }
 
-async fn execute(mut context: Context, args: &GrayStepArgs, mut step: GrayStep) -> CommandResult {
+async fn execute_step(mut context: Context, args: &GrayStepArgs, mut step: GrayStep) -> CommandResult {
     let options = args.route.release_mode();
     let key = config_key(&args.name);
     if context.is_protected && !options.is_dry_run {
-        let plan = send(&mut context, args, &step, &options.dry_run()).await?.gray;
+        let plan = send_step(&mut context, args, &step, &options.dry_run())
+            .await?
+            .gray;
         print_reached_clients(&step, &plan);
         let question = format!(
             "{} {}\n{}",
@@ -148,7 +150,7 @@ async fn execute(mut context: Context, args: &GrayStepArgs, mut step: GrayStep) 
         None => None,
     };
 
-    let GrayStepResult { released, gray: plan } = send(&mut context, args, &step, &options).await?;
+    let GrayStepResult { released, gray: plan } = send_step(&mut context, args, &step, &options).await?;
     print_reached_clients(&step, &plan);
     let verb = action_verb(plan.action);
     let past_tense = action_past_tense(plan.action);
@@ -172,7 +174,7 @@ async fn execute(mut context: Context, args: &GrayStepArgs, mut step: GrayStep) 
     Ok(output.followed_by(delivery::wait(context, key, &delivery, seconds).await))
 }
 
-async fn send(
+async fn send_step(
     context: &mut Context,
     args: &GrayStepArgs,
     step: &GrayStep,
@@ -189,7 +191,7 @@ async fn send(
                 .to_owned(),
         )),
         Err(refusal @ ClientError::Refused(_)) if step.action != GrayAction::Stop => {
-            if let Err(error) = print_missing_changes(context, args).await {
+            if let Err(error) = print_stable_changes_since_base(context, args).await {
                 warn(format_args!(
                     "failed to compare the gray version with its base: {error}"
                 ));
@@ -201,7 +203,10 @@ async fn send(
 }
 
 /// Prints how the stable version has changed since the base of the gray version, if it has.
-async fn print_missing_changes(context: &mut Context, args: &GrayStepArgs) -> Result<(), ClientError> {
+async fn print_stable_changes_since_base(
+    context: &mut Context,
+    args: &GrayStepArgs,
+) -> Result<(), ClientError> {
     let key = config_key(&args.name);
     let mut running = context.client.list_gray_versions(key).await?;
     running.retain(|gray| args.gray.as_ref().is_none_or(|name| *name == gray.name));

@@ -37,7 +37,7 @@ impl DesiredConfig {
     }
 
     /// Returns a warning if a new config looks encrypted and its data key is unknown. Client plugins decrypt every
-    /// config whose Data ID has this prefix.
+    /// config whose Data ID starts with `cipher-`.
     fn encryption_warning(&self) -> Option<&'static str> {
         let is_key_missing =
             self.attributes.encrypted_data_key.is_none() && self.data_id.starts_with("cipher-");
@@ -84,7 +84,8 @@ pub(crate) struct PlanOptions<'a> {
 struct ChangedConfig {
     desired: DesiredConfig,
     current: ListedConfig,
-    /// Describes a change that only affects attributes or invisible characters.
+    /// A remark that is printed after the config's name, such as the changed attributes or an encryption warning; may
+    /// be empty.
     note: String,
 }
 
@@ -114,11 +115,11 @@ impl PublishPlan {
         if let Some(excluded) = prune {
             excluded.warn_about_unmatched_patterns(server_configs.keys());
         }
-        let sample_data_ids: BTreeMap<_, _> = desired_configs
+        let example_data_id_by_group: BTreeMap<_, _> = desired_configs
             .iter()
             .map(|config| (&config.group, &config.data_id))
             .collect();
-        for (group, data_id) in sample_data_ids {
+        for (group, data_id) in example_data_id_by_group {
             crate::typo_hints::warn_about_new_group(
                 group,
                 data_id,
@@ -132,10 +133,10 @@ impl PublishPlan {
             .iter()
             .any(|config| config.attributes.is_encrypted())
             || context.client.accepts_data_keys().await?;
-        let target = NamespaceId::new(namespace);
+        let target_namespace = NamespaceId::new(namespace);
         for mut desired in desired_configs {
             if let Some(relocated_content) =
-                mcp::relocate_config_content(&desired.group, &desired.content, None, &target)
+                mcp::relocate_config_content(&desired.group, &desired.content, None, &target_namespace)
             {
                 desired.content = relocated_content;
                 desired.file_md5 = None;
@@ -174,7 +175,7 @@ impl PublishPlan {
         mut current: ListedConfig,
     ) -> Result<(), Failure> {
         let has_attributes = desired.attributes != Attributes::default();
-        // Nacos list responses omit some fields.
+        // Fetch the config if its MD5 or attributes are missing, as in the list responses of Nacos.
         if current.md5.is_none() || (has_attributes && current.attributes.is_none()) {
             let key = (namespace, current.group.as_str(), current.data_id.as_str());
             let stored = context.client.get_config(key).await?.unwrap_or_default();
@@ -187,7 +188,7 @@ impl PublishPlan {
             current.attributes = Some(Box::new(stored.attributes));
         }
         let has_same_content = desired.has_same_content(&current);
-        let differences = match &current.attributes {
+        let changed_attributes = match &current.attributes {
             Some(stored) if has_attributes => desired
                 .attributes
                 .clone()
@@ -195,18 +196,18 @@ impl PublishPlan {
                 .differing_attribute_names(stored),
             _ => Vec::new(),
         };
-        if has_same_content && differences.is_empty() {
+        if has_same_content && changed_attributes.is_empty() {
             self.unchanged_count += 1;
             return Ok(());
         }
-        let has_own_key = desired.attributes.encrypted_data_key.is_some();
+        let has_new_data_key = desired.attributes.encrypted_data_key.is_some();
         let is_encrypted = current
             .attributes
             .as_ref()
             .is_some_and(|stored| stored.is_encrypted());
         let note = if has_same_content {
-            differences.join(", ")
-        } else if is_encrypted && !has_own_key {
+            changed_attributes.join(", ")
+        } else if is_encrypted && !has_new_data_key {
             "the config is encrypted; clients will decrypt the new content with the old key".to_owned()
         } else {
             let whitespace_note = desired.describe_whitespace_diff(current.md5);
@@ -283,16 +284,19 @@ impl PublishPlan {
             .deleted
             .iter()
             .map(|config| (config.group.as_str(), config.data_id.as_str()));
-        let written: Vec<_> = published.chain(deleted).collect();
+        let configs_to_authorize: Vec<_> = published.chain(deleted).collect();
         // A proposal requires only read permission.
-        let written = if options.release_options.is_proposed {
+        let configs_to_authorize = if options.release_options.is_proposed {
             &[]
         } else {
-            written.as_slice()
+            configs_to_authorize.as_slice()
         };
-        let not_allowed = context.client.find_unwritable_configs(namespace, written).await?;
+        let unwritable_configs = context
+            .client
+            .find_unwritable_configs(namespace, configs_to_authorize)
+            .await?;
         rejected.extend(
-            not_allowed
+            unwritable_configs
                 .iter()
                 .map(|(group, data_id)| format!("{group}/{data_id}: no write permission")),
         );
@@ -516,21 +520,21 @@ async fn prepare_publish(
     context: &mut Context,
     namespace: &str,
     desired: &DesiredConfig,
-    planned: Option<&ListedConfig>,
+    listed_at_planning: Option<&ListedConfig>,
 ) -> client::Result<(Option<Config>, Attributes)> {
     let key = (namespace, desired.group.as_str(), desired.data_id.as_str());
     let conflict_error =
         |verb: &str| ClientError::Conflict(format!("the config was {verb} concurrently").into());
     // Read the config again: the request must include all attributes, and another user may have changed them.
-    let stored = match planned {
+    let stored = match listed_at_planning {
         None => None,
-        Some(planned) => {
+        Some(listed_at_planning) => {
             let stored = context
                 .client
                 .get_config(key)
                 .await?
                 .ok_or_else(|| conflict_error("deleted"))?;
-            if planned.md5.is_some() && !stored.is_version(planned.md5()) {
+            if listed_at_planning.md5.is_some() && !stored.is_version(listed_at_planning.md5()) {
                 return Err(conflict_error("changed"));
             }
             Some(stored)
@@ -552,10 +556,10 @@ async fn publish_planned_config(
     context: &mut Context,
     namespace: &str,
     desired: &DesiredConfig,
-    planned: Option<&ListedConfig>,
+    listed_at_planning: Option<&ListedConfig>,
     message: &str,
 ) -> client::Result<()> {
-    let (stored, attributes) = prepare_publish(context, namespace, desired, planned).await?;
+    let (stored, attributes) = prepare_publish(context, namespace, desired, listed_at_planning).await?;
     let condition = match &stored {
         None => Condition::Absent,
         Some(stored) => Condition::Md5(&stored.md5),

@@ -76,12 +76,12 @@ pub(super) async fn scheduled_content(
     let pending = proposals
         .iter()
         .filter(|proposal| proposal.is_open() && !proposal.is_outdated && proposal.rotation.is_none());
-    let earlier = pending.filter_map(|proposal| {
+    let earlier_scheduled_changes = pending.filter_map(|proposal| {
         let due_ms = proposal.schedule.as_ref()?.at_ms;
         let position = proposal.configs.iter().position(is_target)?;
         (due_ms <= at_ms).then_some((due_ms, proposal.id, position))
     });
-    let Some((_, id, position)) = earlier.max() else {
+    let Some((_, id, position)) = earlier_scheduled_changes.max() else {
         return Ok(None);
     };
     let review = fetch_review(context, id).await?;

@@ -16,10 +16,11 @@ const RELEASE_CHANGE_GAP_MAX_MS: i64 = 2_000;
 /// A config that a release has changed.
 struct ReleasedConfig {
     listed: ListedConfig,
+    /// The history entry that the release wrote for this config.
     change: Version,
     at_ms: i64,
     /// True if the config has not changed since the release.
-    is_newest: bool,
+    is_latest_change: bool,
 }
 
 pub(super) async fn undo(mut context: Context, command: &UndoCommand) -> CommandResult {
@@ -139,7 +140,7 @@ async fn undo_by_message(
     message: &str,
     command: &UndoCommand,
 ) -> CommandResult {
-    let released_configs = last_release(&mut context, namespace, message).await?;
+    let released_configs = configs_of_last_release(&mut context, namespace, message).await?;
     if released_configs.is_empty() {
         return Err(Failure::Failed(format!(
             "no config in namespace {namespace} was changed with the message {message:?}"
@@ -148,7 +149,7 @@ async fn undo_by_message(
     let mut revert_plan = RevertPlan::default();
     for config in released_configs {
         let name = format!("{}/{}", config.listed.group, config.listed.data_id);
-        if !config.is_newest {
+        if !config.is_latest_change {
             revert_plan.skipped.push(format!(
                 "{name}: skipped because it was modified after the release"
             ));
@@ -181,7 +182,7 @@ async fn undo_by_message(
 }
 
 /// Returns the configs changed by the most recent release with this message.
-async fn last_release(
+async fn configs_of_last_release(
     context: &mut Context,
     namespace: &str,
     message: &str,
@@ -201,7 +202,7 @@ async fn last_release(
             listed,
             at_ms: change.at.parse().unwrap_or_default(),
             change,
-            is_newest: position == 0,
+            is_latest_change: position == 0,
         });
     }
     released_configs.sort_by_key(|config| std::cmp::Reverse(config.at_ms));

@@ -56,8 +56,8 @@ impl<'a> ChangeOptions<'a> {
             .ok_or_else(unsupported_release_mode_error)
     }
 
-    /// Sends the change through the release API. Returns `None` if the server does not have that API; a dry run then
-    /// reports the missing support.
+    /// Sends the change through the release API. If the server does not have that API, returns `None`, or
+    /// [`local_dry_run_result`] for a dry run.
     async fn send_as_release(
         self,
         context: &mut Context,
@@ -76,7 +76,7 @@ impl<'a> ChangeOptions<'a> {
         }
     }
 
-    /// Describes the outcome for a config.
+    /// Returns the result line for the user, such as `published NAME` or `would delete NAME`.
     pub(super) fn outcome_message(
         self,
         name: &ConfigName,
@@ -130,6 +130,7 @@ struct NewContent<'a> {
     attributes: Attributes,
     /// Whether unset attributes are removed instead of keeping their current values.
     replaces_all_attributes: bool,
+    /// The MD5 that the config must currently have, from `--if-md5`.
     if_md5: Option<&'a str>,
     /// Describes the conversion applied to the file's bytes; empty if there was none.
     conversion: &'a str,
@@ -140,15 +141,15 @@ pub(super) async fn put_file(mut context: Context, command: &PutCommand) -> Comm
     let file = read_config(&command.file)?;
     let release_options = command.route.release_mode();
     let options = ChangeOptions::new(command.message.as_deref().unwrap_or_default(), &release_options);
-    let types = domain::model::ConfigType::ALL.map(domain::model::ConfigType::as_str);
+    let known_types = domain::model::ConfigType::ALL.map(domain::model::ConfigType::as_str);
     if let Some(unknown) = command
         .kind
         .as_deref()
-        .filter(|name| !name.is_empty() && !types.contains(name))
+        .filter(|name| !name.is_empty() && !known_types.contains(name))
     {
         crate::output::warn(format_args!(
             "unknown type {unknown} is stored as text; known types: {}",
-            types.join(", ")
+            known_types.join(", ")
         ));
     }
     let new = NewContent {
@@ -239,13 +240,13 @@ async fn previous_version(context: &mut Context, name: &ConfigName) -> Result<(S
         if is_rotation || (before.is_some() && before == after) {
             newer_gray_changes.retain(|gray| gray.release != change.release);
         } else if let Some(version) = before {
-            let same_release = history
+            let gray_changes_in_same_release = history
                 .iter()
                 .filter(|gray| gray.is_variant && !gray.release.is_empty() && gray.release == change.release);
             let follows_gray_release = newer_gray_changes
                 .iter()
                 .any(|gray| gray.release != change.release);
-            newer_gray_changes.extend(same_release);
+            newer_gray_changes.extend(gray_changes_in_same_release);
             check_no_running_gray_release(context, name, &newer_gray_changes).await?;
             if follows_gray_release {
                 crate::output::warn(

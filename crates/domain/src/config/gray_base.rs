@@ -9,7 +9,8 @@ use super::percent_rule::PercentRule;
 use super::{Client, Entry, GrayRule, GrayVersion, RuleKind};
 use crate::model::Md5;
 
-/// Stored when a version is restored whose base can no longer be determined. It matches no content.
+/// Placeholder for a base that can no longer be determined from the history. It matches no content, and is stored when
+/// such a gray version is restored.
 pub const UNKNOWN_BASE: Md5 = Md5([0; 16]);
 
 /// How a publish changes the base of a gray version.
@@ -35,7 +36,8 @@ impl BaseUpdate {
     }
 }
 
-/// The MD5 that a base is compared with. A missing stable version counts as empty, which no config can be.
+/// The MD5 of the stable content, for comparison with a base. Without a stable version, returns the MD5 of empty
+/// content, which no real config has.
 pub fn stable_md5(stable: Option<&Entry>) -> Md5 {
     stable.map_or_else(|| Md5::of(b""), |entry| entry.md5)
 }
@@ -50,13 +52,15 @@ impl GrayRule {
             return !old.includes(&new);
         }
         match self.kind {
-            RuleKind::Beta => self.terms().into_iter().any(|ip| {
+            RuleKind::Beta => self.comma_separated_terms().into_iter().any(|ip| {
                 !earlier.matches(&Client {
                     ip,
                     ..Client::default()
                 })
             }),
-            RuleKind::Label => !self.terms().is_superset(&earlier.terms()),
+            RuleKind::Label => !self
+                .comma_separated_terms()
+                .is_superset(&earlier.comma_separated_terms()),
             _ => self.expression != earlier.expression,
         }
     }
@@ -74,7 +78,7 @@ impl GrayRule {
         }
     }
 
-    fn terms(&self) -> BTreeSet<&str> {
+    fn comma_separated_terms(&self) -> BTreeSet<&str> {
         self.expression
             .split(',')
             .map(str::trim)

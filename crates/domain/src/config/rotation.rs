@@ -27,7 +27,7 @@ pub struct Rotation {
 }
 
 impl Rotation {
-    /// Describes a rotation or, with `replaces`, its undo.
+    /// Creates a rotation to `version`. For an undo, `replaces` is the secret version that is being reverted.
     pub fn new(id: &SecretId, version: u64, replaces: Option<u64>, history_max: u32) -> Rotation {
         Rotation {
             namespace_id: id.namespace.as_public_str().to_owned(),

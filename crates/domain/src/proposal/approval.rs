@@ -7,7 +7,7 @@ use super::{Proposal, ProposedChange, Rules};
 use crate::access::{ADMINISTRATOR_ROLE, Action, Directory, Resource, User};
 use crate::model::NamespaceId;
 
-/// Time after a login for which the roles of an external account stay valid for later checks, in
+/// How long after a login the roles of an external account still count for its approvals and schedules, in
 /// milliseconds. Part of the Raft log format.
 pub const EXTERNAL_ROLES_TTL_MS: i64 = 30 * 86_400_000;
 
@@ -53,8 +53,8 @@ impl ApprovalContext<'_> {
     /// Whether `name` still refers to the same account: one that has the given ID and existed at the log
     /// index `index`.
     fn is_same_account(self, name: &str, id: Option<u64>, index: u64) -> bool {
-        let existed = self.directory.user(name).is_none_or(|user| user.created <= index);
-        !self.has_account_ids || existed && id.is_none_or(|id| id == self.directory.account_id(name))
+        let existed_at_index = self.directory.user(name).is_none_or(|user| user.created <= index);
+        !self.has_account_ids || existed_at_index && id.is_none_or(|id| id == self.directory.account_id(name))
     }
 }
 
@@ -116,8 +116,8 @@ impl Proposal {
 
     /// Whether the user who scheduled the proposal may publish it.
     pub fn is_scheduling_user_authorized(&self, context: ApprovalContext<'_>) -> bool {
-        let guarded = self.schedule.as_ref().filter(|schedule| schedule.time.is_guarded);
-        guarded.is_none_or(|schedule| {
+        let schedule_to_authorize = self.schedule.as_ref().filter(|schedule| schedule.time.is_guarded);
+        schedule_to_authorize.is_none_or(|schedule| {
             context.is_same_account(&schedule.user, schedule.account, self.revision)
                 && self.user_may_still_publish(&schedule.user, context, true)
         })
@@ -146,7 +146,8 @@ impl Proposal {
     }
 
     /// Returns whether a user may publish the proposal. `is_login_recent` returns whether the roles from an external
-    /// login are still valid. With `accepts_secret_permission`, the permission for a rotated secret is sufficient.
+    /// login are still valid. If `accepts_secret_permission` is true, a rotation needs only write permission for its
+    /// secret, not for the configs.
     fn user_may_publish(
         &self,
         name: &str,

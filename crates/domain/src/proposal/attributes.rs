@@ -66,19 +66,21 @@ pub struct AttributeChange {
 
 /// The attributes that a publish would change now, including the rule of a gray version.
 pub(super) fn attribute_changes(live: Option<&PublishedVersion>, publish: &Publish) -> Vec<AttributeChange> {
-    let mut before = live
+    let mut published_values = live
         .into_iter()
         .flat_map(|live| &live.values)
         .map(|(_, value)| value.clone());
-    let after = attribute_values(
+    let proposed_values = attribute_values(
         &publish.attributes(live.map(|live| &live.attributes)),
         gray_rule(publish),
     );
-    let changes = after.into_iter().map(|(name, proposed)| AttributeChange {
-        name,
-        live: before.next().unwrap_or_default(),
-        proposed,
-    });
+    let changes = proposed_values
+        .into_iter()
+        .map(|(name, proposed)| AttributeChange {
+            name,
+            live: published_values.next().unwrap_or_default(),
+            proposed,
+        });
     let pins = live
         .map(|live| live.attributes.secret_versions.clone())
         .unwrap_or_default();

@@ -61,7 +61,7 @@ pub struct PublishedVersion {
     pub content: Bytes,
     /// Attributes of the version.
     pub attributes: Attributes,
-    /// The attributes and the gray rule, by name.
+    /// The attributes and the gray rule as strings, keyed by publish parameter name.
     pub(super) values: AttributeValues,
 }
 
@@ -153,7 +153,8 @@ impl ProposedChange {
         NamespaceId::new(&self.namespace_id)
     }
 
-    /// The entry of [`ProposedChange::secret_versions`] for this secret.
+    /// The version of this secret that the change pins: 0 if it names no explicit version, and `None` if the content
+    /// does not use the secret.
     pub fn secret_version(&self, id: &SecretId) -> Option<u64> {
         self.secret_versions
             .get(&id.name)

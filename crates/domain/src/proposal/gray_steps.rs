@@ -1,6 +1,6 @@
 //! The rules for gray steps that wait for an approval or a scheduled time. They apply from feature level 7.
 //!
-//! Such a step contains a copy of the gray content. It may follow other steps of the same content, but it is outdated
+//! Such a step contains a copy of the gray content. Earlier steps that keep this content are harmless. It is outdated
 //! once the gray content or the stable version has changed.
 
 use super::{Proposal, ProposedChange};
@@ -25,7 +25,7 @@ impl ProposedChange {
 
 impl Proposal {
     /// Whether the proposal publishes the stable version of this config and ends one of its gray releases.
-    fn promotes(&self, change: &ProposedChange) -> bool {
+    fn promotes_gray_version_of(&self, change: &ProposedChange) -> bool {
         let mut changes = self.configs.iter().filter(|other| other.has_same_config(change));
         changes
             .clone()
@@ -33,13 +33,14 @@ impl Proposal {
             && changes.any(|other| !other.is_gray() && other.is_publish())
     }
 
-    /// Whether a change may follow an earlier scheduled change of the same version.
+    /// Whether `change` may still be published after `earlier`, a scheduled change of the same config version, with the
+    /// result of `earlier` as its new base.
     pub fn may_rebase(&self, change: &ProposedChange, earlier: &ProposedChange) -> bool {
         let keeps_content = earlier.is_publish() && earlier.new_md5 == change.old_md5;
         if change.is_gray() && change.is_publish() {
             return keeps_content || earlier.new_md5 == change.new_md5;
         }
-        !self.promotes(change) || (change.is_gray() && keeps_content)
+        !self.promotes_gray_version_of(change) || (change.is_gray() && keeps_content)
     }
 
     /// Whether publishing an earlier scheduled proposal makes a gray step of this one outdated.
@@ -85,9 +86,9 @@ impl Proposal {
         }
         // The step was proposed below level 7, so any publish since the gray release began counts as a change.
         let running = stored.grays.by_name(&change.gray_name);
-        let began_ms = running.map_or(self.opened_ms, |gray| gray.created_ms.min(self.opened_ms));
+        let gray_started_ms = running.map_or(self.opened_ms, |gray| gray.created_ms.min(self.opened_ms));
         match &stored.formal {
-            Some(stable) => stable.modified_ms > began_ms,
+            Some(stable) => stable.modified_ms > gray_started_ms,
             None => running.is_none(),
         }
     }

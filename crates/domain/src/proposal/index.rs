@@ -28,6 +28,7 @@ struct ProposalSummary {
     author: Author,
     is_open: bool,
     is_scheduled_rotation: bool,
+    /// The scheduled publishing time, as Unix time in milliseconds.
     due_ms: Option<i64>,
     kept_bytes: u64,
 }
@@ -99,9 +100,9 @@ impl ProposalIndex {
     }
 
     /// Returns the finished proposal to evict after the proposal `newest` has finished. `newest` itself is retained, so
-    /// that its author can read the outcome. With `by_author`, evicts the oldest proposal of the author who has the
-    /// most finished proposals, so that no author can push out other authors' proposals.
-    pub fn next_to_evict(&self, newest: u64, by_author: bool) -> Option<u64> {
+    /// that its author can read the outcome. The oldest proposal is evicted. If `is_fair_by_author` is true, it is
+    /// taken from the author with the most finished proposals, so that no author can push out other authors' proposals.
+    pub fn next_to_evict(&self, newest: u64, is_fair_by_author: bool) -> Option<u64> {
         let candidates = || {
             self.0
                 .iter()
@@ -111,10 +112,11 @@ impl ProposalIndex {
             return None;
         }
         let counts = self.counts_by_author(|summary| !summary.is_open);
-        let count = |summary: &ProposalSummary| counts.get(&summary.author).filter(|_| by_author).copied();
-        let max = candidates().map(|(_, summary)| count(summary)).max()?;
+        let count =
+            |summary: &ProposalSummary| counts.get(&summary.author).filter(|_| is_fair_by_author).copied();
+        let max_finished_count = candidates().map(|(_, summary)| count(summary)).max()?;
         candidates()
-            .find(|(_, summary)| count(summary) == max)
+            .find(|(_, summary)| count(summary) == max_finished_count)
             .map(|(id, _)| *id)
     }
 
@@ -151,13 +153,13 @@ mod tests {
     use super::*;
 
     fn record_proposal(
-        ledger: &mut ProposalIndex,
+        index: &mut ProposalIndex,
         id: u64,
         author: &str,
         phase: ProposalStatus,
         kept_bytes: u64,
     ) {
-        ledger.record_proposal(&Proposal {
+        index.record_proposal(&Proposal {
             id,
             author: author.to_owned(),
             phase,
@@ -203,20 +205,20 @@ mod tests {
 
     #[test]
     fn retained_content_is_limited_per_author_and_in_total() {
-        let mut ledger = ProposalIndex::default();
+        let mut index = ProposalIndex::default();
         for id in 1..=8 {
             record_proposal(
-                &mut ledger,
+                &mut index,
                 id,
                 &id.to_string(),
                 ProposalStatus::Rejected,
                 32 << 20,
             );
         }
-        assert_eq!(ledger.next_content_to_drop(8), None);
-        record_proposal(&mut ledger, 0, "8", ProposalStatus::Rejected, 1);
-        assert_eq!(ledger.next_content_to_drop(0), Some(8));
-        record_proposal(&mut ledger, 0, "ann", ProposalStatus::Rejected, 1);
-        assert_eq!(ledger.next_content_to_drop(0), Some(1));
+        assert_eq!(index.next_content_to_drop(8), None);
+        record_proposal(&mut index, 0, "8", ProposalStatus::Rejected, 1);
+        assert_eq!(index.next_content_to_drop(0), Some(8));
+        record_proposal(&mut index, 0, "ann", ProposalStatus::Rejected, 1);
+        assert_eq!(index.next_content_to_drop(0), Some(1));
     }
 }

@@ -6,12 +6,13 @@ use crate::config::batch::BatchStep;
 use crate::secret::{Secret, SecretId, Secrets, reference};
 
 impl Proposal {
+    /// Whether no stored version of the secret was created before the proposal was opened or last revised.
     pub(crate) fn is_older_than(&self, secret: &Secret) -> bool {
-        let written_ms = self.opened_ms.max(self.revised_ms);
+        let last_revised_ms = self.opened_ms.max(self.revised_ms);
         secret
             .versions
             .iter()
-            .all(|version| version.created_ms >= written_ms)
+            .all(|version| version.created_ms >= last_revised_ms)
     }
 
     /// Whether a step has a literal reference to a secret that was created after the step was proposed.

@@ -93,7 +93,7 @@ impl ResourceView {
         } = resource;
         let labels = resource.labels_with_latest();
         let other_labels = other.map(Resource::labels_with_latest).unwrap_or_default();
-        let differs = |stored_version: &&StoredVersion| {
+        let differs_from_other = |stored_version: &&StoredVersion| {
             let mut version_labels = labels
                 .iter()
                 .filter(|(_, version)| **version == stored_version.version);
@@ -104,7 +104,7 @@ impl ResourceView {
         let changed_versions = versions
             .iter()
             .rev()
-            .filter(differs)
+            .filter(differs_from_other)
             .filter(|stored_version| Some(*stored_version) != latest);
         let mut contents = Vec::new();
         for stored_version in latest

@@ -56,12 +56,12 @@ pub enum Warning {
          its changes to keep them. This proposal may fail if that one is not published"
     )]
     DependsOn(u64),
-    /// A gray step cannot follow the proposal with this ID.
+    /// The proposal with this ID is published first, and will make a gray step of this proposal outdated.
     #[error(
         "proposal {0} is scheduled to change the same config first, so this gray step will be outdated and fail"
     )]
     OutdatedBy(u64),
-    /// The gray step in the proposal with this ID cannot follow this proposal.
+    /// This proposal is published first, and will make a gray step of the proposal with this ID outdated.
     #[error(
         "proposal {0} is a gray step that is scheduled after this change, so it will be outdated and fail"
     )]

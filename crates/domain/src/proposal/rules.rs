@@ -120,31 +120,32 @@ impl RulesPreview {
             }
             preview.approvers.push(eligible_users);
         }
-        let strictest = rules.iter().map(|rule| rule.approvals).max().unwrap_or_default();
+        let max_required_approvals = rules.iter().map(|rule| rule.approvals).max().unwrap_or_default();
         let count = preview.administrators.len();
-        let needed = strictest as usize + 1;
-        if strictest > 0 && count < needed {
+        let needed = max_required_approvals as usize + 1;
+        if max_required_approvals > 0 && count < needed {
             let text = format!(
                 "relaxing these rules later requires {needed} administrators, and the cluster has {count}. To add one, \
                  assign the role {ADMINISTRATOR_ROLE} in the console, or run `rnacos role add {ADMINISTRATOR_ROLE} USER`"
             );
             preview.warnings.push(text);
         }
-        let is_named = |group: &str| {
+        let is_named_by_rule = |group: &str| {
             let covers =
                 |rule: &&Rule| rule.approvals > 0 && rule.covers_resources == Kind::parse(group).is_some();
             rules.iter().filter(covers).any(|rule| rule.group_name == group)
         };
         preview.left_open = GROUPS_EXCLUDED_FROM_WILDCARDS
             .into_iter()
-            .filter(|group| !is_named(group))
+            .filter(|group| !is_named_by_rule(group))
             .collect();
         preview
     }
 }
 
 impl Rule {
-    /// The stored form of the approval rule, which depends on whether feature level 4 is active.
+    /// Returns the rule as it is stored: `covers_resources` is set for the groups `prompt` and `skill` if
+    /// `has_proposal_checks` is true, which it is from feature level 4.
     #[must_use]
     pub fn to_stored_form(&self, has_proposal_checks: bool) -> Rule {
         Rule {
@@ -154,8 +155,9 @@ impl Rule {
     }
 
     fn matches_config(&self, key: &ConfigKey) -> bool {
-        let is_named = self.group_name == key.group() || !APPLICATION_WRITTEN_GROUPS.contains(&key.group());
-        is_named
+        let may_cover_group =
+            self.group_name == key.group() || !APPLICATION_WRITTEN_GROUPS.contains(&key.group());
+        may_cover_group
             && Pattern::blur(&self.group_name).matches(key.group())
             && Pattern::blur(&self.data_id).matches(key.data_id())
     }

@@ -44,7 +44,8 @@ fn percent_decrease_error(running: &PercentRule<'_>) -> Error {
 }
 
 impl Configs {
-    /// The visible gray versions of a namespace or of all, oldest first.
+    /// Lists the gray releases that pass the `visible` filter, oldest first. Without `namespace`, lists those of all
+    /// namespaces.
     pub fn running_gray_releases(
         &self,
         namespace: Option<&NamespaceId>,
@@ -140,7 +141,7 @@ impl ConfigListenerReports {
     /// Computes the rule that starts or expands a gray release. Changes nothing.
     ///
     /// # Errors
-    /// The share is invalid or smaller than the present one, or the feature level is too low.
+    /// The percentage is invalid or lower than that of the running release, or the feature level is too low.
     pub async fn plan_percent(&self, key: &ConfigKey, name: &str, percent: u8) -> Result<PercentPlan> {
         check_percent_feature(self.state.feature_level())?;
         if !(1..=100).contains(&percent) {

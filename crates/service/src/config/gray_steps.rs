@@ -37,7 +37,8 @@ struct StepPlanner<'a> {
 }
 
 impl Configs {
-    /// Executes a step of a gray release as the caller's options specify.
+    /// Executes a step of a gray release immediately, as a proposal, or as a dry run, depending on
+    /// `caller.release_options`.
     ///
     /// # Errors
     /// See [`Error`]. All errors except `Indeterminate` mean that nothing was done.
@@ -103,23 +104,23 @@ fn parse_md5(text: &str) -> Result<Md5> {
     Md5::from_hex(text.trim()).ok_or_else(|| Error::Invalid(format!("{text:?} is not a valid MD5 hash")))
 }
 
-fn text(content: &[u8]) -> String {
+fn lossy_text(content: &[u8]) -> String {
     String::from_utf8_lossy(content).into_owned()
 }
 
 impl StepPlanner<'_> {
     /// The running gray version that the step names. The name can be omitted if only one is possible.
-    fn running(&self) -> Result<&Arc<GrayVersion>> {
+    fn running_gray_version(&self) -> Result<&Arc<GrayVersion>> {
         let gray_versions = self.stored.grays.as_slice();
         let selected = match (&self.step.gray_name, gray_versions) {
             (Some(name), _) => self.stored.grays.by_name(name),
             (None, [only]) => Some(only),
             (None, _) if self.step.action == GrayAction::Expand => {
-                // An undo can restore a second release by percent.
-                let mut by_percent = gray_versions
+                // Select the percent release only if there is exactly one. An undo can have restored a second one.
+                let mut percent_grays = gray_versions
                     .iter()
                     .filter(|gray| gray.rule.as_percent().is_some());
-                by_percent.next().filter(|_| by_percent.next().is_none())
+                percent_grays.next().filter(|_| percent_grays.next().is_none())
             }
             (None, _) => None,
         };
@@ -136,7 +137,7 @@ impl StepPlanner<'_> {
         })
     }
 
-    fn check_md5(&self, actual: Md5) -> Result<()> {
+    fn check_expected_md5(&self, actual: Md5) -> Result<()> {
         match &self.step.md5 {
             Some(expected) if Md5::from_hex(expected.trim()) != Some(actual) => {
                 Err(Error::Conflict(format!(
@@ -152,7 +153,7 @@ impl StepPlanner<'_> {
         self.stored
             .formal
             .as_ref()
-            .map(|stable| text(&stable.content))
+            .map(|stable| lossy_text(&stable.content))
             .unwrap_or_default()
     }
 
@@ -183,12 +184,12 @@ impl StepPlanner<'_> {
                 )));
             }
         };
-        self.check_md5(source_version.md5())?;
+        self.check_expected_md5(source_version.md5())?;
 
         let content = step
             .content
             .clone()
-            .unwrap_or_else(|| text(source_version.content()));
+            .unwrap_or_else(|| lossy_text(source_version.content()));
         let gray = NewGrayVersion {
             name: &selection.name,
             kind: selection.rule.kind.as_str(),
@@ -235,7 +236,7 @@ impl StepPlanner<'_> {
             before: if step.action == GrayAction::Expand {
                 self.stable_content()
             } else {
-                text(source_version.content())
+                lossy_text(source_version.content())
             },
             after: content,
             share: selection.share,
@@ -243,8 +244,8 @@ impl StepPlanner<'_> {
     }
 
     fn promote(&self, release: &mut Release) -> Result<GrayStepPlan> {
-        let gray = self.running()?;
-        self.check_md5(gray.md5)?;
+        let gray = self.running_gray_version()?;
+        self.check_expected_md5(gray.md5)?;
         let stable = self.stored.formal.as_ref();
         // Attributes that describe the content come from the gray version. The others keep their stable values.
         let attributes = Attributes {
@@ -255,7 +256,7 @@ impl StepPlanner<'_> {
                 .map(|stable| Attributes::clone(&stable.attributes))
                 .unwrap_or_default()
         };
-        let content = text(&gray.content);
+        let content = lossy_text(&gray.content);
         let request = PublishRequest::with_attributes(
             RawConfigName::from_key(&self.key),
             (&content).into(),
@@ -270,10 +271,11 @@ impl StepPlanner<'_> {
     }
 
     fn stop(&self, release: &mut Release) -> Result<GrayStepPlan> {
-        let gray = self.running()?;
-        // A proposal gets its precondition when it is opened.
+        let gray = self.running_gray_version()?;
+        // Remove the gray version regardless of its content. For a proposal, `Proposals::prepare_edit` replaces `Any`
+        // with the current MD5.
         release.remove(self.removal(gray), BatchStepPrecondition::Any);
-        Ok(self.plan_for_promote_or_stop(gray, text(&gray.content), self.stable_content()))
+        Ok(self.plan_for_promote_or_stop(gray, lossy_text(&gray.content), self.stable_content()))
     }
 
     fn removal(&self, gray: &GrayVersion) -> Removal {

@@ -87,12 +87,13 @@ struct VersionChanges {
     /// History row of the release's first change to this stable or gray version. It contains the previous content,
     /// unless the release created the version.
     first: Option<ConfigHistoryRow>,
-    /// The next history row after the one being scanned, if it belongs to another release.
+    /// While the history is scanned from newest to oldest: the row of this version that directly follows in time, if it
+    /// belongs to a release that is not being undone.
     next: Option<ConfigHistoryRow>,
     /// Whether an undo would overwrite what another release has changed.
     is_superseded: bool,
-    /// The newest change of any version of the config.
-    newest: HistoryId,
+    /// ID of the config's newest history row, stable or gray. It is used to detect a change during planning.
+    newest_row_id: HistoryId,
 }
 
 /// The changes of each config version, by config key and gray name. The name is empty for the stable version.
@@ -101,7 +102,7 @@ type ChangesByVersion = BTreeMap<(ConfigKey, String), VersionChanges>;
 /// If the undo skips the stable version of a config, also skips the gray versions that the release removed. Their
 /// clients would otherwise lose the newer stable change.
 fn skip_outdated_gray_versions(changes_by_version: &mut ChangesByVersion) {
-    let skipped: BTreeSet<ConfigKey> = changes_by_version
+    let skipped_config_keys: BTreeSet<ConfigKey> = changes_by_version
         .iter()
         .filter(|((_, gray_name), version_changes)| gray_name.is_empty() && version_changes.is_superseded)
         .map(|((key, _), _)| key.clone())
@@ -111,7 +112,7 @@ fn skip_outdated_gray_versions(changes_by_version: &mut ChangesByVersion) {
             .first
             .as_ref()
             .is_some_and(|row| row.operation == Operation::Delete);
-        version_changes.is_superseded |= was_removed && skipped.contains(key);
+        version_changes.is_superseded |= was_removed && skipped_config_keys.contains(key);
     }
 }
 
@@ -172,7 +173,7 @@ impl Configs {
             } else {
                 self.add_revert_step(caller, &first, &mut release)?
             };
-            self.check_unchanged(&key, version_changes.newest)?;
+            self.check_unchanged(&key, version_changes.newest_row_id)?;
             changes.push(UndoItem {
                 namespace_id: key.public_namespace().to_owned(),
                 group_name: key.group().to_owned(),
@@ -203,14 +204,15 @@ impl Configs {
                     .as_ref()
                     .is_some_and(|row| row.operation == Operation::Insert)
         };
-        let created = changes_by_version
+        let created_stable_versions = changes_by_version
             .iter()
             .filter(|((key, name), version_changes)| {
                 name.is_empty() && is_creation(version_changes) && self.state.get(key).is_some()
             });
-        let created = Vec::from_iter(created.map(|(version_key, _)| version_key.clone()));
+        let created_stable_versions =
+            Vec::from_iter(created_stable_versions.map(|(version_key, _)| version_key.clone()));
         let mut kept_grays = Vec::new();
-        for stable_key in created
+        for stable_key in created_stable_versions
             .into_iter()
             .filter(|_| self.state.has_feature(Feature::GrayRemoval))
         {
@@ -251,7 +253,7 @@ impl Configs {
             let has_other_owner =
                 |current: Arc<Entry>| ai_config_owner(key.group(), &current.attributes) != Some(name);
             if self.state.get(key).is_some_and(has_other_owner)
-                || !self.has_reference_permissions(caller, change, name)
+                || !self.may_access_referenced_services(caller, change, name)
             {
                 return None;
             }
@@ -269,7 +271,7 @@ impl Configs {
 
     /// Whether the caller has permission for each external service that the restored version of an MCP server
     /// refers to.
-    fn has_reference_permissions(&self, caller: &Caller, change: &ConfigHistoryRow, name: &str) -> bool {
+    fn may_access_referenced_services(&self, caller: &Caller, change: &ConfigHistoryRow, name: &str) -> bool {
         let is_restored =
             change.key.group() == mcp::MCP_SERVER_GROUP && change.operation != Operation::Insert;
         let server = is_restored.then(|| serde_json::from_slice::<JsonObject>(&change.content).ok());
@@ -305,7 +307,8 @@ impl Configs {
     ) -> Result<BTreeSet<u64>> {
         let mut forbidden_releases = ReleasesByLogIndex::new();
         let mut newer_rows = Vec::<ConfigHistoryRow>::new();
-        // For each config, select only the latest edit (`None`) and the latest rotation of each secret.
+        // The kinds of change already found for the current config: `None` for an edit, or the ID of a rotated secret.
+        // Only the latest change of each kind is selected.
         let mut matched_changes = BTreeSet::new();
         let scan_result = self.state.for_each_history_row(namespace, |row| {
             newer_rows.retain(|next| next.key == row.key);
@@ -354,7 +357,7 @@ impl Configs {
             candidates = forbidden_releases;
         }
         let mut ids = BTreeSet::new();
-        let mut later_ms = None;
+        let mut later_release_ms = None;
         let author = candidates
             .last_key_value()
             .map(|(_, release)| release.author.clone());
@@ -363,11 +366,13 @@ impl Configs {
             .rev()
             .filter(|release| Some(&release.author) == author.as_ref())
         {
-            if later_ms.is_some_and(|later_ms: i64| later_ms - at_ms > RELEASE_GAP_MAX_MS) {
+            if later_release_ms
+                .is_some_and(|later_release_ms: i64| later_release_ms - at_ms > RELEASE_GAP_MAX_MS)
+            {
                 break;
             }
             ids.insert(id);
-            later_ms = Some(at_ms);
+            later_release_ms = Some(at_ms);
         }
         Ok(ids)
     }
@@ -378,10 +383,10 @@ impl Configs {
         namespace: Option<&NamespaceId>,
         ids: &BTreeSet<u64>,
     ) -> Result<(ChangesByVersion, RotatedSecrets)> {
-        let mut newer_states = BTreeMap::new();
+        let mut state_before_newer_row = BTreeMap::new();
         let mut rotated_secrets = RotatedSecrets::new();
         let mut changes_by_version = BTreeMap::new();
-        let mut newest = BTreeMap::new();
+        let mut newest_row_ids = BTreeMap::new();
         let scan_result = self.state.for_each_history_row(namespace, |row| {
             if ids.first().is_none_or(|oldest| row.id.log_index() < *oldest) {
                 return ControlFlow::Break(());
@@ -389,7 +394,7 @@ impl Configs {
             let version = (row.key.clone(), row.version.gray_name().to_owned());
             // Rows are read newest first, and each has the state from before its change.
             let before = (row.md5, row.attributes.secret_versions.clone());
-            let after = newer_states
+            let after = state_before_newer_row
                 .insert(version.clone(), before)
                 .or_else(|| self.current_md5_and_pins(&row));
             let rotations = rotations::secrets_rotated_by(&row, after);
@@ -397,7 +402,7 @@ impl Configs {
                 first: None,
                 next: None,
                 is_superseded: false,
-                newest: *newest.entry(row.key.clone()).or_insert(row.id),
+                newest_row_id: *newest_row_ids.entry(row.key.clone()).or_insert(row.id),
             });
             if !rotations.is_empty() {
                 if ids.contains(&row.release) {
@@ -486,8 +491,12 @@ impl Configs {
     /// Checks that the config has not changed since its history was read. This is needed because the preconditions of
     /// the undo steps use content that was read after the history.
     fn check_unchanged(&self, key: &ConfigKey, expected_row_id: HistoryId) -> Result<()> {
-        let newest = self.history.page(key, PageRequest { number: 1, size: 1 })?;
-        if newest.items.first().is_some_and(|row| row.id == expected_row_id) {
+        let newest_page = self.history.page(key, PageRequest { number: 1, size: 1 })?;
+        if newest_page
+            .items
+            .first()
+            .is_some_and(|row| row.id == expected_row_id)
+        {
             return Ok(());
         }
         Err(Error::Conflict(format!(
@@ -499,7 +508,7 @@ impl Configs {
     }
 
     /// Builds the publish request that restores the config version in a history row.
-    pub(super) fn restored_version(&self, caller: &Caller, row: &ConfigHistoryRow) -> ValidatedPublish {
+    pub(super) fn build_restore_publish(&self, caller: &Caller, row: &ConfigHistoryRow) -> ValidatedPublish {
         let content = String::from_utf8_lossy(&row.content);
         let request =
             PublishRequest::with_attributes(RawConfigName::from_key(&row.key), content, &row.attributes);
@@ -535,7 +544,7 @@ impl Configs {
             release.remove(removal, expected);
             return Ok(UndoEffect::Remove);
         }
-        let mut publication = self.restored_version(caller, change);
+        let mut publication = self.build_restore_publish(caller, change);
         if change.version != VersionSelector::Formal {
             let base = recorded_base(&self.state, change).map_err(table_read_error)?;
             publication.publish.gray_base = BaseUpdate::Set(base);

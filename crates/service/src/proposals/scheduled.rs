@@ -20,7 +20,7 @@ use engine::clock;
 use engine::error::{Error, Result};
 
 /// Maximum wait before the clock is read again, because it may have been adjusted.
-const CHECK_INTERVAL: Duration = Duration::from_secs(10);
+const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Delay before retrying an attempt that may succeed later, for example once there is a quorum again.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// Maximum delay after its scheduled time at which a proposal is still published, in milliseconds.
@@ -101,7 +101,7 @@ impl Proposals {
                 },
                 // Wait until the schedule changes or the scheduled time may have been reached.
                 Some(remaining) => {
-                    let _changed = timeout(remaining.min(CHECK_INTERVAL), changed).await;
+                    let _changed = timeout(remaining.min(CLOCK_CHECK_INTERVAL), changed).await;
                 }
             }
         }
@@ -124,7 +124,7 @@ impl Proposals {
             let is_delay_uncertain = now_ms - due_ms > SCHEDULED_PUBLISH_DELAY_MAX_MS
                 && wall_clock.now_ms_if_no_recent_jump().is_none();
             if !is_delay_uncertain && !proposal.has_common_target(&postponed_changes) {
-                match self.publish_now(&proposal, now_ms - due_ms).await {
+                match self.publish_or_record_failure(&proposal, now_ms - due_ms).await {
                     Ok(()) => continue,
                     Err(error) => result = Err(error),
                 }
@@ -136,14 +136,14 @@ impl Proposals {
 
     /// Publishes a proposal, or records in the proposal why it was rejected. After an error, the proposal remains
     /// scheduled.
-    async fn publish_now(&self, proposal: &Proposal, delay_ms: i64) -> Result<()> {
+    async fn publish_or_record_failure(&self, proposal: &Proposal, delay_ms: i64) -> Result<()> {
         let id = proposal.id;
         let revision = proposal.revision;
         let Err(error) = self.try_to_publish(proposal, delay_ms).await else {
             tracing::info!(proposal = id, "published scheduled proposal");
             return Ok(());
         };
-        // The publish may succeed shortly, or may have succeeded already; the next check shows which.
+        // Keep the proposal scheduled: a retry may succeed, or this attempt may have been committed after all.
         if error.is_retryable() || matches!(error, Error::Indeterminate(_)) {
             return Err(error);
         }
@@ -171,14 +171,14 @@ impl Proposals {
             let reason = "the scheduled time was missed by more than an hour: publish the proposal now, or reschedule it";
             return Err(Error::Invalid(reason.to_owned()));
         }
-        let server = Caller::default();
+        let server_caller = Caller::default();
         let publish = Edit::Publish {
             id: proposal.id,
             revision: proposal.revision,
             is_due: true,
-            only_removes: self.check_publish(&server, proposal).await?,
+            only_removes: self.check_publish(&server_caller, proposal).await?,
         };
-        self.commit(&server, publish.into()).await
+        self.commit(&server_caller, publish.into()).await
     }
 
     async fn clean_up_old_proposals(&self, now_ms: i64) -> Result<()> {

@@ -17,10 +17,10 @@ use domain::state::{Feature, ReadError, Reader, Record};
 use engine::clock;
 use engine::error::Result;
 
-/// Period within which changes by automated writers are counted, in milliseconds.
-const LOOKBACK_MS: i64 = 30 * 86_400_000;
+/// How far back [`automated_writers`] searches the audit log, in milliseconds.
+const AUTOMATED_WRITERS_LOOKBACK_MS: i64 = 30 * 86_400_000;
 /// Maximum number of audit rows that one query reads.
-const SCANNED_ROWS_MAX: usize = 200_000;
+const SCANNED_AUDIT_ROWS_MAX: usize = 200_000;
 
 type ReadResult<T> = std::result::Result<T, ReadError>;
 
@@ -123,7 +123,7 @@ impl Proposals {
     }
 
     /// The approval rules of a namespace. Administrators also see their effect, or the effect that the
-    /// `proposed_rules` rules would have.
+    /// rules in `proposed_rules` would have.
     ///
     /// # Errors
     /// The requested rules would be rejected, or reading from storage fails.
@@ -218,7 +218,7 @@ fn is_changed_by_others(state: &Reader, proposal: &Proposal, user: &str) -> Read
         match &*record.action {
             "proposal.open" if is_about_proposal => is_changed = false,
             "proposal.change" | "proposal.schedule" if is_about_proposal && record.user != user => {}
-            _ if scanned_rows < SCANNED_ROWS_MAX => return ControlFlow::Continue(()),
+            _ if scanned_rows < SCANNED_AUDIT_ROWS_MAX => return ControlFlow::Continue(()),
             _ => {}
         }
         ControlFlow::Break(())
@@ -230,17 +230,18 @@ fn is_changed_by_others(state: &Reader, proposal: &Proposal, user: &str) -> Read
 /// under an approval rule. Maps token names, or addresses of anonymous clients, to their numbers of changes.
 fn automated_writers(state: &Reader, namespace: &NamespaceId) -> ReadResult<BTreeMap<String, u64>> {
     let directory = state.access_directory();
-    let since_ms = clock::wall_ms() - LOOKBACK_MS;
+    let since_ms = clock::wall_ms() - AUTOMATED_WRITERS_LOOKBACK_MS;
     let target_prefix = format!("{}:", namespace.as_public_str());
     let mut changes_by_writer = BTreeMap::new();
     let mut scanned_rows = 0;
     state.for_each_audit_row(None, |_, record| {
         scanned_rows += 1;
-        if record.at_ms < since_ms || scanned_rows > SCANNED_ROWS_MAX {
+        if record.at_ms < since_ms || scanned_rows > SCANNED_AUDIT_ROWS_MAX {
             return ControlFlow::Break(());
         }
-        let is_config = record.action.starts_with("config.") && record.target.starts_with(&target_prefix);
-        if is_config && directory.user(&record.user).is_none() {
+        let is_config_change_in_namespace =
+            record.action.starts_with("config.") && record.target.starts_with(&target_prefix);
+        if is_config_change_in_namespace && directory.user(&record.user).is_none() {
             let name = Some(record.user).filter(|user| !user.is_empty());
             *changes_by_writer
                 .entry(name.unwrap_or(record.address))

@@ -61,6 +61,7 @@ impl Releases {
             .await
     }
 
+    /// Reads from storage on a blocking thread.
     pub(crate) async fn read_storage<T: Send + 'static>(
         &self,
         read: impl FnOnce(&Reader) -> std::result::Result<T, ReadError> + Send + 'static,
@@ -101,10 +102,10 @@ fn derive_base(
     as_of: HistoryId,
 ) -> std::result::Result<Md5, ReadError> {
     let mut base = state.all_versions(key).stable_md5();
-    let mut start_index = None;
+    let mut start_request_index = None;
     for row in history_rows(state, key) {
         let row = row?;
-        if start_index.is_some_and(|index| row.id.log_index() <= index) {
+        if start_request_index.is_some_and(|index| row.id.log_index() <= index) {
             break;
         }
         let is_creation = row.operation == Operation::Insert;
@@ -115,22 +116,27 @@ fn derive_base(
         }
         // A gray version that an undo has recreated keeps its original base, so that row is not the start.
         let is_start = is_creation && row.version.gray_name() == gray_name && !row.message.contains("undo: ");
-        if is_start && row.id <= as_of && start_index.is_none() {
-            start_index = Some(request_index(state, &row)?);
+        if is_start && row.id <= as_of && start_request_index.is_none() {
+            start_request_index = Some(request_index(state, &row)?);
         }
     }
-    Ok(if start_index.is_some() { base } else { UNKNOWN_BASE })
+    Ok(if start_request_index.is_some() {
+        base
+    } else {
+        UNKNOWN_BASE
+    })
 }
 
-/// The log index at which a change was requested. For a proposal, that is long before it took effect.
+/// The log index at which the change in this row was requested. If a proposal published the change, this is the index
+/// that opened the proposal.
 fn request_index(state: &Reader, row: &ConfigHistoryRow) -> std::result::Result<u64, ReadError> {
     let matches_row =
         |change: &ProposedChange| change.gray_name == row.version.gray_name() && change.key() == row.key;
-    let published_row = |proposal: &Proposal| {
+    let has_published_row = |proposal: &Proposal| {
         proposal.phase == ProposalStatus::Published
             && proposal.ended_ms == row.at_ms
             && proposal.configs.iter().any(matches_row)
     };
-    let proposal = state.proposals()?.into_iter().find(published_row);
+    let proposal = state.proposals()?.into_iter().find(has_published_row);
     Ok(proposal.map_or(row.id.log_index(), |proposal| proposal.id))
 }

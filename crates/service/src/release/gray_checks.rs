@@ -22,6 +22,7 @@ struct GrayPublish<'a> {
     publish: &'a Publish,
     name: &'a str,
     rule: &'a GrayRule,
+    /// The stored gray version that the publish replaces; `None` if it starts a gray release.
     running: Option<Arc<GrayVersion>>,
     /// MD5 of the stable version after the release.
     stable: Md5,
@@ -51,17 +52,19 @@ impl Releases {
         !release.is_rotation && release.steps.iter().any(involves_gray_version)
     }
 
+    /// Checks that no gray publish or promotion in the release reverts a stable change, and adds the preconditions that
+    /// detect a concurrent one.
     pub(super) async fn check_gray_steps(
         &self,
         caller: &Caller,
         release: &mut Release,
         warnings: &mut Vec<String>,
     ) -> Result<()> {
-        let is_copy = release.is_copy || caller.identity == Identity::RegistrySync;
+        let is_imported_or_synced = release.is_copy || caller.identity == Identity::RegistrySync;
         let is_proposal = caller.release_options.proposal.is_some();
-        let is_single = matches!(release.entry_kind, ReleaseEntryKind::Single);
+        let is_single_change = matches!(release.entry_kind, ReleaseEntryKind::Single);
         // A proposal computes these warnings itself, in `Reader::proposal_warnings`.
-        if !is_copy && !is_proposal {
+        if !is_imported_or_synced && !is_proposal {
             let changes: Vec<_> = release
                 .steps
                 .iter()
@@ -69,7 +72,7 @@ impl Releases {
                 .collect();
             warnings.extend(self.state.gray_override_warnings(&changes));
         }
-        if !is_copy && !release.is_undo {
+        if !is_imported_or_synced && !release.is_undo {
             self.check_promotions(&mut release.steps).await?;
         }
 
@@ -92,9 +95,9 @@ impl Releases {
             };
             if release.is_undo {
                 warnings.extend(undo_warnings(&gray));
-            } else if !is_copy {
+            } else if !is_imported_or_synced {
                 // Nacos tools cannot set the base of a gray version, so they get a warning instead of an error.
-                let is_nacos_route = is_single && rule.kind != RuleKind::Percent;
+                let is_nacos_route = is_single_change && rule.kind != RuleKind::Percent;
                 self.check_requested_base(caller, &gray).await?;
                 warnings.extend(self.check_expansion(&gray, is_nacos_route).await?);
             }
@@ -103,7 +106,7 @@ impl Releases {
                 publish.gray_base = BaseUpdate::Keep;
                 continue;
             }
-            // A stable change in the same release has its own precondition.
+            // Require an unchanged stable version, unless this release changes it: that step has its own precondition.
             let relies_on_stable = gray.adds_clients() || publish.gray_base != BaseUpdate::Keep;
             if relies_on_stable && new_stable.is_none() {
                 step.expected_stable = Some(gray.stable);
@@ -119,10 +122,10 @@ impl Releases {
     /// stable version, and removes the gray version in the same release.
     async fn check_promotions(&self, steps: &mut [BatchStep]) -> Result<()> {
         let removals = steps.iter().filter(|step| step.removes_gray_version());
-        let ended_grays: Vec<_> = removals
+        let removed_grays: Vec<_> = removals
             .filter_map(|step| self.state.gray_version(step.key(), step.gray_name()?))
             .collect();
-        for gray in ended_grays {
+        for gray in removed_grays {
             let is_promotion = |step: &&mut BatchStep| {
                 step.gray_name().is_none()
                     && *step.key() == gray.key
@@ -171,17 +174,17 @@ impl Releases {
     /// Rejects the revision of a proposal that starts a gray release, if the stable version has changed since the
     /// proposal was opened. The gray content may be missing that change.
     async fn check_revised_gray_proposal(&self, caller: &Caller, gray: &GrayPublish<'_>) -> Result<()> {
-        let revised = caller
+        let revised_proposal = caller
             .release_options
             .proposal
             .and_then(|options| options.replaces);
-        let Some(revised) = revised.filter(|_| gray.running.is_none()) else {
+        let Some(revised_proposal) = revised_proposal.filter(|_| gray.running.is_none()) else {
             return Ok(());
         };
         let key = &gray.publish.key;
         let stored = self.state.all_versions(key);
         let proposal = self
-            .read_storage(move |state| state.proposal(revised.id))
+            .read_storage(move |state| state.proposal(revised_proposal.id))
             .await?
             .unwrap_or_default();
         let mut changes = proposal.configs.iter().filter(|change| change.key() == *key);

@@ -51,7 +51,7 @@ impl ValidatedPublish {
         self
     }
 
-    /// Marks the content as already in use by applications elsewhere.
+    /// Marks the content as imported from a registry or backup, so that a syntax error does not reject it.
     pub(crate) fn mark_as_imported(mut self) -> ValidatedPublish {
         self.is_copy = true;
         self
@@ -68,12 +68,13 @@ pub struct Release {
     /// The MCP server, agent, prompt or skill that the release changes. Permissions are checked for this entry instead
     /// of its underlying configs.
     pub(super) subject: Option<(NamespaceId, String)>,
-    /// The positions of the steps whose references are not [`References::Detect`].
+    /// How each step treats its secret references, by index in `steps`. Steps without an entry use
+    /// [`References::Detect`].
     pub(super) references: BTreeMap<usize, References>,
     /// Whether the release only pins a new version of a secret. It then requires write permission for the secret
     /// instead of for the configs.
     pub(super) is_rotation: bool,
-    /// Whether the release restores versions from the history, each with its rule and base.
+    /// Whether the release restores config versions from the history. A gray version gets its former rule and base.
     pub(crate) is_undo: bool,
 }
 
@@ -181,7 +182,7 @@ impl Release {
         self.steps.push(BatchStep::remove(removal, expected));
     }
 
-    /// Keeps a gray version although the release deletes its stable version.
+    /// Republishes a gray version unchanged, so that it is not deleted together with its stable version.
     pub(crate) fn keep_gray_version(&mut self, gray: &SelectedVersion, authorship: Authorship) {
         self.references.insert(self.steps.len(), References::Planned);
         let secrets = PinRequest::for_pins(gray.pins(), |_, _| PinnedVersion::Current);

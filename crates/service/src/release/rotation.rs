@@ -12,10 +12,11 @@ use domain::state::{Command, Feature, ProposalEdit, SecretEdit};
 use engine::error::{Error, Result};
 
 /// Maximum number of attempts to republish the configs of a secret while they are modified concurrently.
-const ATTEMPTS_MAX: usize = 10;
+const REPUBLISH_ATTEMPTS_MAX: usize = 10;
 
 impl Releases {
-    /// Executes a rotation as the caller's options specify. It needs only the write permission for the secret.
+    /// Commits a rotation, proposes it, or does a dry run, depending on `caller.release_options`. Committing needs
+    /// write permission for the secret, but not for the configs that use it.
     pub(crate) async fn rotate(
         &self,
         caller: &Caller,
@@ -49,13 +50,13 @@ impl Releases {
             // The log entry of a rotation contains no config content, so only an approval rule can reject it. A dry run
             // of one protected config is enough to detect that.
             let rules = self.state.approval_rules();
-            let protected_step = steps
+            let step_needing_approval = steps
                 .into_iter()
                 .find(|step| rules.required_approvals(step.key()) > 0);
             self.commit(
                 caller,
                 RejectionContext::default(),
-                Command::ConfigBatch(Vec::from_iter(protected_step)),
+                Command::ConfigBatch(Vec::from_iter(step_needing_approval)),
             )
             .await?;
         } else {
@@ -64,12 +65,12 @@ impl Releases {
                 secret_id,
                 SecretEdit::Release(rotation.clone(), authorship),
             )));
-            let blocked_before = self.resolver.blocked_rotations();
+            let previously_blocked_ids = self.resolver.blocked_rotations();
             result.release = self.commit(caller, RejectionContext::default(), command).await?;
-            let blocked = self.resolver.blocked_rotations().into_iter();
+            let blocked_proposal_ids = self.resolver.blocked_rotations().into_iter();
             result.warnings.extend(
-                blocked
-                    .filter(|proposal_id| !blocked_before.contains(proposal_id))
+                blocked_proposal_ids
+                    .filter(|proposal_id| !previously_blocked_ids.contains(proposal_id))
                     .map(|proposal_id| {
                         format!(
                             "the rotation scheduled as proposal {proposal_id} is now outdated; withdraw it"
@@ -86,8 +87,8 @@ impl Releases {
             .map_err(|error| Error::Conflict(format!("{error}; nothing was changed")))
     }
 
-    /// Republishes the configs, including those that start to use the secret in the meantime. This is needed below
-    /// feature level 6, and for more configs than one log entry can change.
+    /// Rotates a secret by republishing each config that uses it, including configs that start to use it in the
+    /// meantime. This is needed below feature level 6, and for more configs than one log entry can change.
     async fn rotate_by_republishing(
         &self,
         caller: &Caller,
@@ -98,7 +99,7 @@ impl Releases {
         let mut result = ReleaseResult::default();
         let is_single_attempt =
             options.is_dry_run || options.proposal.is_some() || rotation.replaces.is_some();
-        for _ in 0..ATTEMPTS_MAX {
+        for _ in 0..REPUBLISH_ATTEMPTS_MAX {
             self.check_rotation(rotation)?;
             let mut steps = self.state.rotation_steps(rotation, authorship);
             for step in steps.iter_mut().filter(|_| !is_single_attempt) {

@@ -80,7 +80,7 @@ impl Releases {
         caller: &Caller,
         publish: &Publish,
         stored: &StoredConfigVersions,
-        is_required: bool,
+        must_resolve: bool,
         warnings: &mut Vec<String>,
     ) -> Result<Vec<PinRequest>> {
         if !reference::is_in(&publish.content) {
@@ -88,8 +88,8 @@ impl Releases {
         }
         // Whether the config used secrets when it last had this content. This matters for a rollback, and for a change
         // of only the attributes.
-        let current = stored.iter().find(|version| version.md5() == publish.md5);
-        let had_pins = match &current {
+        let version_with_same_content = stored.iter().find(|version| version.md5() == publish.md5);
+        let had_pins = match &version_with_same_content {
             Some(version) => Some(!version.pins().is_empty()),
             None => self
                 .syntax
@@ -97,13 +97,13 @@ impl Releases {
                 .await?
                 .map(|old| !old.secret_versions.is_empty()),
         };
-        let was_literal = !is_required && had_pins == Some(false);
+        let was_literal = !must_resolve && had_pins == Some(false);
         let namespace = publish.key.namespace_id();
-        let resolves_references = is_required
+        let resolves_references = must_resolve
             || had_pins == Some(true)
             || stored.uses_secrets()
             || self.state.secrets().in_namespace(&namespace).next().is_some();
-        let changes_only_attributes = current
+        let changes_only_attributes = version_with_same_content
             .is_some_and(|version| publish.attributes(Some(version.attributes())) != *version.attributes());
         let literal_text_warning = |reason: &dyn std::fmt::Display| {
             format!(
@@ -157,7 +157,7 @@ impl Releases {
 
     /// Whether the publish reverts the caller's own latest change of this config version, and the restored version
     /// referred to the requested secret. Such a publish needs no permission for the secret.
-    async fn restores_own_removal(
+    async fn restores_reference_removed_by_caller(
         &self,
         caller: &Caller,
         publish: &Publish,
@@ -223,7 +223,9 @@ impl Releases {
         {
             let secret_id = SecretId::new(&namespace, &request.name);
             if let Err(denied) = SecretAccess(&self.access).check_write_permission(caller, &secret_id)
-                && !self.restores_own_removal(caller, publish, request).await?
+                && !self
+                    .restores_reference_removed_by_caller(caller, publish, request)
+                    .await?
             {
                 return Err(denied);
             }
@@ -239,10 +241,10 @@ impl Releases {
                 )));
             }
         }
-        self.check_size_with_values(caller, publish, requests, stored)
+        self.check_size_with_secret_values(caller, publish, requests, stored)
     }
 
-    fn check_size_with_values(
+    fn check_size_with_secret_values(
         &self,
         caller: &Caller,
         publish: &Publish,
@@ -304,11 +306,11 @@ impl Releases {
                     Err(_) if !is_pinned => continue,
                     value => value?,
                 };
-                let is_added = |escape: Escape| {
+                let adds_secret_value = |escape: Escape| {
                     let mut escaped_value = Vec::new();
                     escape.append(&value, &mut escaped_value);
-                    // A weak value such as `postgres` can also be a harmless part of the stored content, or of a
-                    // reference.
+                    // Compare the number of occurrences outside references, because a weak value such as `postgres` can
+                    // also be a harmless part of the stored content or of a secret's name.
                     let count_occurrences = |content: &[u8]| {
                         memmem::find_iter(&reference::replace(content, |_| Some(b"\0")), &escaped_value)
                             .count()
@@ -321,7 +323,7 @@ impl Releases {
                             .max()
                             .unwrap_or(0)
                 };
-                if Escape::ALL.into_iter().any(is_added) {
+                if Escape::ALL.into_iter().any(adds_secret_value) {
                     return Err(Error::Invalid(format!(
                         "{}: the content contains the value of secret {name}; use ${{rnacos.secret.{name}}} instead",
                         config_display_name(&publish.key)
@@ -333,7 +335,8 @@ impl Releases {
     }
 }
 
-/// Whether some listeners may need a permission for a secret that they do not need now.
+/// Whether the publish may send a secret to listeners that do not get it yet, and so may not have permission to read
+/// it.
 fn may_expose_secret_to_new_listeners(publish: &Publish, stored: &StoredConfigVersions) -> bool {
     let covers_same_listeners = |version: &SelectedVersion| match (version, &publish.version) {
         (SelectedVersion::Formal(_), _) => true,
@@ -341,12 +344,12 @@ fn may_expose_secret_to_new_listeners(publish: &Publish, stored: &StoredConfigVe
         (SelectedVersion::Gray(_), VersionSelector::Formal) => false,
     };
     let versions: Vec<_> = stored.iter().filter(covers_same_listeners).collect();
-    let is_new = |request: &PinRequest| {
+    let is_newly_pinned = |request: &PinRequest| {
         versions
             .iter()
             .all(|version| version.pins().get(&request.name).is_none())
     };
-    publish.secrets.iter().any(is_new)
+    publish.secrets.iter().any(is_newly_pinned)
 }
 
 /// Returns a warning if the publish removes references to secrets. A rollback to content with a hard-coded password

@@ -142,6 +142,7 @@ impl Releases {
     }
 }
 
+/// Returns the secret name and the syntactic context of each reference. Empty if the config has no known format.
 async fn find_reference_places(
     key: &ConfigKey,
     kind: ConfigType,

@@ -15,26 +15,26 @@ const BATCH_CONTENT_BYTES_MAX: usize = 8 << 20;
 /// A batch of changes that fits in one request.
 #[derive(Default)]
 struct ReleaseBatch<'a> {
-    /// Each config with the version that it replaces.
+    /// The configs to publish, each with the server's current version; `None` for a new config.
     published: Vec<(&'a DesiredConfig, Option<&'a ListedConfig>)>,
     deleted: Vec<&'a ListedConfig>,
-    bytes: usize,
+    content_bytes: usize,
 }
 
 /// Returns the last batch, or a new one if a change of this size does not fit in it.
 fn current_or_new_batch<'p, 'a>(
     batches: &'p mut Vec<ReleaseBatch<'a>>,
-    bytes: usize,
+    content_bytes: usize,
 ) -> &'p mut ReleaseBatch<'a> {
     let has_capacity = |batch: &ReleaseBatch<'_>| {
         batch.published.len() + batch.deleted.len() < BATCH_CONFIGS_MAX
-            && batch.bytes + bytes <= BATCH_CONTENT_BYTES_MAX
+            && batch.content_bytes + content_bytes <= BATCH_CONTENT_BYTES_MAX
     };
     if !batches.last().is_some_and(has_capacity) {
         batches.push(ReleaseBatch::default());
     }
     let last = batches.len() - 1;
-    batches[last].bytes += bytes;
+    batches[last].content_bytes += content_bytes;
     &mut batches[last]
 }
 

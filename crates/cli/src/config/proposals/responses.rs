@@ -91,13 +91,14 @@ pub(super) struct ProposedContent {
     pub(super) base: Option<String>,
     /// The published content.
     pub(super) live: Option<String>,
-    /// The stable version, if the diff of a gray version is against it.
+    /// For a gray version that does not exist yet: the stable content, against which its diff is shown.
     pub(super) stable: Option<String>,
     pub(super) earlier: Option<EarlierProposal>,
     pub(super) is_outdated: bool,
     pub(super) syntax_error: Option<String>,
     pub(super) changed_attributes: Option<Vec<AttributeChange>>,
-    /// The new type and attributes are printed as they are, and only for rnacos 0.3.
+    /// The proposed config type. It and `attributes` are printed only if `changed_attributes` is missing, as with
+    /// rnacos 0.3.
     #[serde(rename = "type")]
     pub(super) kind: Value,
     pub(super) attributes: Value,

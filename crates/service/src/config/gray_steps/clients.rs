@@ -9,9 +9,11 @@ use engine::error::{Error, Result};
 /// Priority of a percent rule. Rules that select clients by address, tag or label take precedence.
 const PERCENT_PRIORITY: i32 = LABEL_PRIORITY - 1;
 
+/// The name and the rule of the gray version that a step publishes.
 pub(super) struct ClientSelection {
     pub(super) name: String,
     pub(super) rule: GrayRule,
+    /// For a newly computed percent rule: how many of the current listeners it selects.
     pub(super) share: Option<PercentPlan>,
 }
 
@@ -28,7 +30,7 @@ impl StepPlanner<'_> {
     pub(super) async fn select_clients(&self) -> Result<ClientSelection> {
         let (default_name, rule) = match &self.step.clients {
             None => {
-                let running = self.running()?;
+                let running = self.running_gray_version()?;
                 (running.name.to_string(), running.rule.clone())
             }
             Some(GrayClients::Percent(percent)) => return self.select_by_percent(*percent).await,
@@ -40,7 +42,7 @@ impl StepPlanner<'_> {
             ),
         };
         let name = self.step.gray_name.clone().unwrap_or(default_name);
-        self.check_name(&name, &rule.kind)?;
+        self.check_name_matches_rule_kind(&name, &rule.kind)?;
         Ok(ClientSelection {
             name,
             rule,
@@ -50,7 +52,7 @@ impl StepPlanner<'_> {
 
     async fn select_by_percent(&self, percent: u8) -> Result<ClientSelection> {
         let name = if self.step.action == GrayAction::Expand {
-            self.running()?.name.to_string()
+            self.running_gray_version()?.name.to_string()
         } else {
             self.step.gray_name.as_deref().unwrap_or("percent").to_owned()
         };
@@ -74,7 +76,7 @@ impl StepPlanner<'_> {
             .listeners
             .plan_percent(&self.key, &name, percent)
             .await?;
-        self.check_name(&name, &RuleKind::Percent)?;
+        self.check_name_matches_rule_kind(&name, &RuleKind::Percent)?;
         let priority = running.map_or(PERCENT_PRIORITY, |gray| gray.rule.priority);
         let rule = new_rule(RuleKind::Percent, &share.expression, priority);
         let adds_clients = running.is_none_or(|gray| rule.may_add_clients(&gray.rule));
@@ -93,7 +95,7 @@ impl StepPlanner<'_> {
 
     /// Rejects a name that belongs to another kind of rule: Nacos tools recognize beta and tag versions by name, and
     /// changing the kind of a running release would return its clients to the stable version.
-    fn check_name(&self, name: &str, kind: &RuleKind) -> Result<()> {
+    fn check_name_matches_rule_kind(&self, name: &str, kind: &RuleKind) -> Result<()> {
         let required_kind = match self.stored.grays.by_name(name) {
             Some(running) => &running.rule.kind,
             None if name == BETA_GRAY_NAME => &RuleKind::Beta,

@@ -1,6 +1,6 @@
 //! Rolls a gray release back to an entry of its history.
 
-use super::{StepPlanner, text};
+use super::{StepPlanner, lossy_text};
 use crate::release::gray_base::{history_rows, recorded_base};
 use crate::release::{Release, config_display_name};
 use domain::config::batch::BatchStepPrecondition;
@@ -24,7 +24,7 @@ impl StepPlanner<'_> {
 
         let key = self.key.clone();
         let row = releases
-            .read_storage(move |state| published_version(state, &key, HistoryId(id)))
+            .read_storage(move |state| find_row_to_restore(state, &key, HistoryId(id)))
             .await?;
         let row = row.ok_or_else(not_found)?;
         let VersionSelector::Gray { name, rule } = &row.version else {
@@ -38,7 +38,7 @@ impl StepPlanner<'_> {
         let running = self.stored.grays.by_name(name);
         let stable_md5 = self.stored.stable_md5();
         let current_md5 = running.map_or(stable_md5, |gray| gray.md5);
-        self.check_md5(current_md5)?;
+        self.check_expected_md5(current_md5)?;
         let keeps_base_and_clients = match running {
             Some(gray) => !rule.may_add_clients(&gray.rule) && releases.gray_base(gray).await? == base,
             None => false,
@@ -49,7 +49,7 @@ impl StepPlanner<'_> {
             )));
         }
 
-        let mut publication = self.configs.restored_version(self.caller, &row);
+        let mut publication = self.configs.build_restore_publish(self.caller, &row);
         publication.publish.gray_base = BaseUpdate::Set(base);
         let expected = running.map_or(BatchStepPrecondition::Absent, |gray| {
             BatchStepPrecondition::Content(gray.md5)
@@ -62,16 +62,16 @@ impl StepPlanner<'_> {
             gray_type: rule.kind.as_str().to_owned(),
             gray_rule_exp: rule.expression.to_string(),
             md5: current_md5.to_string(),
-            before: running.map_or_else(|| self.stable_content(), |gray| text(&gray.content)),
-            after: text(&row.content),
+            before: running.map_or_else(|| self.stable_content(), |gray| lossy_text(&gray.content)),
+            after: lossy_text(&row.content),
             share: None,
         })
     }
 }
 
-/// The row that contains what a history entry has published or deleted. The row of an update contains the previous
-/// version, so its result is in the next row.
-fn published_version(
+/// Finds the history row with the content that the entry `id` published or deleted. An update row stores the content
+/// from before the update, so for an update this is the next row of the same version.
+fn find_row_to_restore(
     state: &Reader,
     key: &ConfigKey,
     id: HistoryId,

@@ -12,10 +12,10 @@ use domain::model::{Md5, SecretPins};
 use domain::secret::SecretId;
 use engine::error::Result;
 
-/// The version change of a secret in the releases to undo.
+/// How the releases being undone changed the pinned version of one secret.
 pub(super) struct SecretVersionChange {
-    from: u64,
-    to: u64,
+    old_version: u64,
+    new_version: u64,
     at_ms: i64,
     release: u64,
 }
@@ -26,31 +26,46 @@ pub(super) type RotatedSecrets = BTreeMap<SecretId, SecretVersionChange>;
 /// MD5 and the pins after the row's change.
 pub(super) fn secrets_rotated_by(row: &ConfigHistoryRow, after: Option<(Md5, SecretPins)>) -> RotatedSecrets {
     let after = after.filter(|(md5, _)| row.operation == Operation::Update && *md5 == row.md5);
-    let changed = row.attributes.secret_versions.iter().filter_map(|(name, from)| {
-        let to = after.as_ref()?.1.get(name).filter(|to| *to != from)?;
-        Some((
-            SecretId::new(&row.key.namespace_id(), name),
-            SecretVersionChange {
-                from,
-                to,
-                at_ms: row.at_ms,
-                release: row.release,
-            },
-        ))
-    });
-    changed.collect()
+    let version_changes = row
+        .attributes
+        .secret_versions
+        .iter()
+        .filter_map(|(name, old_version)| {
+            let new_version = after
+                .as_ref()?
+                .1
+                .get(name)
+                .filter(|new_version| *new_version != old_version)?;
+            Some((
+                SecretId::new(&row.key.namespace_id(), name),
+                SecretVersionChange {
+                    old_version,
+                    new_version,
+                    at_ms: row.at_ms,
+                    release: row.release,
+                },
+            ))
+        });
+    version_changes.collect()
 }
 
-/// Adds the rotations of a row. Consecutive rotations of a secret are undone as one.
+/// Adds the rotations of one history row to `rotated_secrets`. Consecutive rotations of a secret are combined, so that
+/// they are undone together.
 pub(super) fn merge(rotated_secrets: &mut RotatedSecrets, row_rotations: RotatedSecrets) {
-    for (id, new) in row_rotations {
+    for (id, row_change) in row_rotations {
         match rotated_secrets.get_mut(&id) {
-            None => drop(rotated_secrets.insert(id, new)),
-            Some(existing) if new.to == existing.from && new.release < existing.release => {
-                (existing.from, existing.release) = (new.from, new.release)
+            None => drop(rotated_secrets.insert(id, row_change)),
+            Some(existing)
+                if row_change.new_version == existing.old_version
+                    && row_change.release < existing.release =>
+            {
+                (existing.old_version, existing.release) = (row_change.old_version, row_change.release)
             }
-            Some(existing) if new.from == existing.to && new.release > existing.release => {
-                existing.to = new.to
+            Some(existing)
+                if row_change.old_version == existing.new_version
+                    && row_change.release > existing.release =>
+            {
+                existing.new_version = row_change.new_version
             }
             Some(_) => {}
         }
@@ -67,7 +82,8 @@ fn item_key(item: &UndoItem) -> [&str; 4] {
 }
 
 impl Configs {
-    /// The rotations that restore the previous values. Adds the configs that the caller may read to `items`.
+    /// Returns the rotations that restore the previous version of each secret. Adds the affected configs that the
+    /// caller may read to `items`.
     pub(super) fn plan_rotation_undo(
         &self,
         caller: &Caller,
@@ -76,16 +92,26 @@ impl Configs {
     ) -> Result<Vec<Rotation>> {
         let secrets = self.state.secrets();
         let mut rotations = Vec::new();
-        for (id, SecretVersionChange { from, to, at_ms, .. }) in rotated_secrets {
+        for (
+            id,
+            SecretVersionChange {
+                old_version,
+                new_version,
+                at_ms,
+                ..
+            },
+        ) in rotated_secrets
+        {
             SecretAccess(&self.releases.access).check_write_permission(caller, &id)?;
-            let rotation = Rotation::new(&id, from, Some(to), self.settings.history_max);
-            let Some(secret) = secrets.get(&id).filter(|secret| secret.released != from) else {
+            let rotation = Rotation::new(&id, old_version, Some(new_version), self.settings.history_max);
+            let Some(secret) = secrets.get(&id).filter(|secret| secret.released != old_version) else {
                 continue;
             };
-            // A secret that was deleted and created again reuses the version numbers.
-            let is_current = secret.released == to
+            // Also compare the creation time, because a secret that was deleted and recreated reuses its version
+            // numbers.
+            let is_revertible = secret.released == new_version
                 && secret
-                    .version(from)
+                    .version(old_version)
                     .is_none_or(|version| version.created_ms <= at_ms);
             let new_item = |group_name, data_id, gray_name| UndoItem {
                 namespace_id: rotation.namespace_id.clone(),
@@ -93,7 +119,7 @@ impl Configs {
                 data_id,
                 gray_name,
                 is_resource: false,
-                action: if is_current {
+                action: if is_revertible {
                     UndoEffect::Change
                 } else {
                     UndoEffect::Keep
@@ -120,7 +146,7 @@ impl Configs {
                     .then(|| new_item("secret".to_owned(), id.name, String::new())),
             );
             items.extend(config_items);
-            rotations.extend(is_current.then_some(rotation));
+            rotations.extend(is_revertible.then_some(rotation));
         }
         Ok(rotations)
     }
