@@ -22,11 +22,21 @@ function remember(key: string, namespaceId: string): void {
   }
 }
 
-function useSelectedNamespace(): string {
+function useStorageKey(): string {
   const { cluster, user } = useSession();
+  return `namespace:${cluster}:${user ?? ''}`;
+}
+
+/** Returns a function that stores a selection immediately, because the user may leave before its list is rendered. */
+export function useRememberSelection(): (namespaceId: string) => void {
+  const key = useStorageKey();
+  return namespaceId => remember(key, namespaceId);
+}
+
+function useSelectedNamespace(): string {
   const { pathname, search } = useLocation();
   const { data: namespaces = [] } = useNamespaces();
-  const key = `namespace:${cluster}:${user ?? ''}`;
+  const key = useStorageKey();
   const inUrl = hasNamespaces(pathname) ? (new URLSearchParams(search).get('namespaceId') ?? '') : null;
   useEffect(() => {
     if (inUrl !== null) remember(key, inUrl);

@@ -10,7 +10,7 @@ import type { Span } from '../lib/span';
 export interface LaneOf {
   name: string;
   values: (number | null)[];
-  /** Whether any value above zero is a fault. */
+  /** Whether a current value above zero is a fault. */
   countsErrors?: boolean;
 }
 
@@ -77,7 +77,7 @@ function Lane({ name, values, countsErrors = false }: LaneOf) {
   const line = known.map(({ value, at }) => place(value, at)).join('L');
   const now = known.at(-1);
   return (
-    <div className={countsErrors && peak > 0 ? 'lane errors' : 'lane'}>
+    <div className={countsErrors && now?.value ? 'lane errors' : 'lane'}>
       <dt>
         {name} <b>{now ? `${short(now.value)} /s` : '–'}</b>
       </dt>

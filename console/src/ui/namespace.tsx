@@ -28,10 +28,10 @@ function useIsRechecked(id: string): boolean {
 
 const PRODUCTION = /^(prod|prd|production)$|^(生产|线上|正式)/i;
 
-/** A namespace that is named like production is red until it gets a colour. */
+/** A namespace that is named like production is purple until it gets a color. Red would look like a fault. */
 export function useNamespaceColour(id: string): string | undefined {
   const name = useNamespaceName()(id);
-  return useNamespaceSettings()(id).colour || (PRODUCTION.test(name) || PRODUCTION.test(id) ? 'red' : undefined);
+  return useNamespaceSettings()(id).colour || (PRODUCTION.test(name) || PRODUCTION.test(id) ? 'purple' : undefined);
 }
 
 /** The namespaces that a dialog is about to change; by default that of the page. */

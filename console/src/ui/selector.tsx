@@ -1,5 +1,6 @@
 import { useId } from 'react';
 import { useTranslation } from 'react-i18next';
+import { useRememberSelection } from '../lib/selection';
 import { useNamespaces, useReadable, useRights } from '../session';
 import { NamespaceOptions, useNamespaceColour, useNamespaceName } from './namespace';
 import { useFilters } from './parts';
@@ -16,10 +17,15 @@ export function NamespaceSelector() {
   const selected = filter('namespaceId');
   const nameOf = useNamespaceName();
   const colour = useNamespaceColour(selected);
+  const remember = useRememberSelection();
+  const select = (namespaceId: string): void => {
+    remember(namespaceId);
+    setFilters({ namespaceId });
+  };
   return (
     <div className="namespace-selector">
       <label htmlFor={id}>{t('Namespace')}</label>
-      <select id={id} className={colour && `coloured ${colour}`} value={selected} onChange={event => setFilters({ namespaceId: event.target.value })}>
+      <select id={id} className={colour && `coloured ${colour}`} value={selected} onChange={event => select(event.target.value)}>
         <option value="">{t('All namespaces')}</option>
         <NamespaceOptions of={offered} />
         {/* A link can name a namespace that was deleted or is not readable. */}

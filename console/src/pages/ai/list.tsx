@@ -88,8 +88,19 @@ export function List({ kind }: { kind: AiKind }) {
 function Nothing({ kind, name, namespaceId, canAdd }: { kind: AiKind; name: string; namespaceId: string; canAdd: boolean }) {
   const { t } = useTranslation();
   const [, setFilters] = useFilters();
-  const mayRead = useRights().any('r', 'ai');
-  if (!mayRead) return <Empty title={t('Access denied')} about={t('An administrator can grant you permission under Access.')} />;
+  const mayRead = useRights().any('r', 'ai', namespaceId || undefined);
+  const searchAll = namespaceId && (
+    <button type="button" className="button" onClick={() => setFilters({ namespaceId: '' })}>
+      {t('Search all namespaces')}
+    </button>
+  );
+  if (!mayRead) {
+    return (
+      <Empty title={t('Access denied')} about={t('An administrator can grant you permission under Access.')}>
+        {searchAll}
+      </Empty>
+    );
+  }
   const about = {
     mcpServer: t('Applications register their MCP servers, for example with Spring AI. You can also create one here, or with “rnacos mcp put”.'),
     agent: t('An agent appears when it publishes its Agent Card.'),
@@ -98,11 +109,7 @@ function Nothing({ kind, name, namespaceId, canAdd }: { kind: AiKind; name: stri
   }[kind];
   return (
     <Empty title={name ? t('No matching entries') : t('No entries yet')} about={name ? undefined : about}>
-      {namespaceId && (
-        <button type="button" className="button" onClick={() => setFilters({ namespaceId: '' })}>
-          {t('Search all namespaces')}
-        </button>
-      )}
+      {searchAll}
     </Empty>
   );
 }

@@ -7,6 +7,7 @@ import { get, put } from '../../api';
 import { localizeMessage } from '../../i18n/server';
 import { inList } from '../../lib/punctuation';
 import { useRefresh } from '../../session';
+import { MaskedText } from '../../ui/masked';
 import { FormDialog } from '../../ui/parts';
 import { FOLLOW } from './status';
 
@@ -75,7 +76,7 @@ function Versions({ item }: { item: string }) {
   return SIDES.map(side => (
     <details key={side}>
       <summary>{side === 'ours' ? t('Local version') : t('Remote version')}</summary>
-      <pre style={{ whiteSpace: 'pre-wrap' }}>{data[side] ?? (side === 'ours' ? t('missing locally') : t('missing remotely'))}</pre>
+      <MaskedText text={data[side] ?? (side === 'ours' ? t('missing locally') : t('missing remotely'))} />
     </details>
   ));
 }
