@@ -16,10 +16,12 @@ const change = async page => {
   await page.keyboard.type('# checked by two people\n');
 };
 
+const showCharts = page => page.setViewportSize({ ...size, height: 900 });
+
 /** By name: the page, and what is done there before the picture. Each returns how to revert that. A name with `-zh` is in Chinese. */
 const PICTURES = {
-  overview: ['', async () => undefined],
-  'overview-zh': ['', async () => undefined],
+  overview: ['', showCharts],
+  'overview-zh': ['', showCharts],
   activity: ['activity', async () => undefined],
   review: [
     `config/${config}`,
