@@ -399,6 +399,8 @@ test('a reader of one namespace sees its entries and no button that changes them
   const { page, wrong } = await visit(at, 'ai/prompts?namespaceId=public', { user: 'ann' });
   const refused = [];
   page.on('response', response => response.status() === 403 && refused.push(response.url()));
+  await page.getByText('Access denied').waitFor();
+  await button(page, 'Search all namespaces').click();
   await page.getByRole('link', { name: 'answer' }).waitFor();
   assert.equal(await page.locator('tbody tr').count(), 1);
   assert.equal(await button(page, 'New prompt').count(), 0);

@@ -67,7 +67,8 @@ releasing('a new version is released to one client, then to all clients', async 
   // The list, the overview and the page of a listener lead back to the release.
   await go(page, 'configs');
   await page.getByRole('rowheader', { name: 'shop.yaml Gray release' }).waitFor();
-  await page.getByRole('link', { name: 'Find by client IP' }).click();
+  await page.getByRole('button', { name: 'More actions' }).click();
+  await page.getByRole('menuitem', { name: 'Find by client IP' }).click();
   await page.getByRole('heading', { name: 'Machines', level: 1 }).waitFor();
   await page.getByRole('searchbox').fill('127.0.0.12');
   await page.getByRole('table', { name: 'Configs that this address listens to' }).getByRole('link', { name: 'shop.yaml' }).waitFor();
@@ -239,7 +240,7 @@ releasing('a gray release to an unused address reaches no client', async () => {
   assert.deepEqual(wrong, []);
 });
 
-test('outdated clients are listed with the reason and notified again', async () => {
+test('outdated clients are listed with the reason, notified again, and filtered by status', async () => {
   const { page, wrong } = await visit(at, 'settings', { viewport: { width: 400, height: 800 }, colorScheme: 'dark' });
   const client = (ip, more) => ({ ip, id: `1_${ip}_4`, md5: 'a', variant: '', isCurrent: true, agent: 'Nacos-Java-Client:v2.5.1', app: 'order', heardMs: Date.now(), ...more });
   const clients = [client('10.0.0.1', { isCurrent: false, heardMs: Date.now() - 60_000 }), client('10.0.0.2', { isCurrent: false }), client('10.0.0.3')];
@@ -258,5 +259,32 @@ test('outdated clients are listed with the reason and notified again', async () 
   await page.getByRole('button', { name: 'Notify again' }).click();
   await page.getByText('Notified 2 clients again.').waitFor();
   assert.equal(notified, 1);
+  for (const [label, shown, hidden] of [['Up to date (1)', '10.0.0.3', '10.0.0.1'], ['Not up to date (2)', '10.0.0.1', '10.0.0.3']]) {
+    await page.getByLabel('Filter by status').selectOption({ label });
+    await page.getByText(hidden).waitFor({ state: 'detached' });
+    await page.getByText(shown).waitFor();
+  }
+  await page.getByLabel('Filter by status').selectOption('gray');
+  await page.getByText('No matching listeners').waitFor();
+  assert.deepEqual(wrong, []);
+});
+
+test('the focus stays in the page when a gray release starts and stops', async () => {
+  const name = { namespaceId: 'public', groupName: GROUP, dataId: 'focus.yaml' };
+  await at.server.publish(name.dataId, 'size: 1');
+  const all = ['127.0.0.51', '127.0.0.52'].map(address => application(address, name.dataId));
+  await until('both listen', async () => (await at.server.ask('GET', '/v3/console/rnacos/configs/listeners', name)).listening === all.length);
+  const { page, wrong } = await visit(at, `config/public/${GROUP}/focus.yaml`);
+  const stop = page.getByRole('button', { name: 'Stop gray release…' });
+  await typeAtEnd(page, name.dataId, '0');
+  await page.getByRole('button', { name: 'Start gray release (10%)…' }).click();
+  await confirm(page, 'Start gray release');
+  await stop.waitFor();
+  await page.locator('main:focus-within').waitFor();
+  await stop.click();
+  await confirm(page, 'Stop gray release');
+  await stop.waitFor({ state: 'detached' });
+  await page.locator('main:focus-within').waitFor();
+  for (const one of all) one.end();
   assert.deepEqual(wrong, []);
 });

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { UNDER_RULE, confirm, go, goOn, isAccessible, published, release, releaseAtOnce, releasing, setUp, shoot, until, visit } from './server.mjs';
+import { UNDER_RULE, confirm, go, goOn, isAccessible, published, release, releaseAtOnce, releasing, selectImportFile, setUp, shoot, until, visit } from './server.mjs';
 
 const at = setUp();
 
@@ -150,15 +150,15 @@ releasing('many configs are exported, imported with each policy, copied and dele
 
   await choose(page, 'many-a', 'many-b');
   const [saved] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Export', exact: true }).click()]);
-  const file = { name: 'configs.zip', mimeType: 'application/zip', buffer: readFileSync(await saved.path()) };
-  assert.equal(file.buffer.subarray(0, 2).toString(), 'PK');
+  const zip = readFileSync(await saved.path());
+  assert.equal(zip.subarray(0, 2).toString(), 'PK');
 
   await server.publish('many-a', 'many-a: new', { namespaceId: 'imports' });
   const texts = async place => Promise.all(['many-a', 'many-b'].map(name => server.read(name, 'DEFAULT_GROUP', place)));
   const dialog = page.getByRole('dialog');
   const choice = async policy => {
-    await page.getByRole('button', { name: 'Import…' }).click();
-    await dialog.getByLabel('Zip file').setInputFiles(file);
+    await go(page, 'configs');
+    await selectImportFile(page, 'configs.zip', zip);
     await dialog.getByLabel('Target namespace').selectOption('imports');
     await dialog.getByLabel('If a config exists').selectOption(policy);
   };
@@ -194,6 +194,7 @@ releasing('many configs are exported, imported with each policy, copied and dele
   }
 
   await server.publish('many-a', 'many-a: new', { namespaceId: 'copies' });
+  await go(page, 'configs?name=many-');
   const copy = async policy => {
     await choose(page, 'many-a', 'many-b');
     await page.getByRole('button', { name: 'Clone…' }).click();
@@ -295,6 +296,7 @@ test('lists leave out the configs of AI entries until they are asked for, and a 
   await page.getByRole('link', { name: 'db.yaml' }).waitFor();
   const stored = page.getByRole('button', { name: 'mcp-server-versions' });
   assert.equal(await stored.count(), 0);
+  await page.getByRole('button', { name: 'Filters', exact: true }).click();
   await page.getByLabel('Show AI registry configs').click();
   await stored.waitFor();
   await go(page, 'configs?content=password');
@@ -403,8 +405,11 @@ test('a config gets an application, is found by its tag, and is cloned under ano
   await page.getByLabel('Application', { exact: true }).fill('billing');
   await published(page);
   await go(page, 'configs');
+  await page.getByRole('button', { name: 'Filters', exact: true }).click();
   await page.getByLabel('Exact tag').fill('starter');
-  await page.getByRole('button', { name: 'Export all 1', exact: true }).waitFor();
+  await page.getByRole('button', { name: 'More actions' }).click();
+  await page.getByRole('menuitem', { name: 'Export all 1', exact: true }).waitFor();
+  await page.keyboard.press('Escape');
   await page.getByRole('row', { name: /template\.txt/ }).getByRole('checkbox').check();
   await page.getByRole('button', { name: 'Clone…' }).click();
   const dialog = page.getByRole('dialog');
@@ -418,5 +423,29 @@ test('a config gets an application, is found by its tag, and is cloned under ano
   await confirm(page, 'Clone');
   const { content, appName, configTags } = await at.server.ask('GET', '/v3/admin/cs/config', { namespaceId: 'public', groupName: 'finance', dataId: 'billing.txt' });
   assert.deepEqual([content, appName, configTags], ['size: 1', 'billing', 'starter']);
+  assert.deepEqual(wrong, []);
+});
+
+test('Format uses the Data ID of a config without a type, and reports JSON with comments', async () => {
+  await at.server.publish('app.yaml', 'size:     1');
+  await at.server.publish('commented.json', '{"size":1 // per node\n}', { type: 'json' });
+  const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/app.yaml');
+  await page.getByRole('button', { name: 'Format' }).click();
+  await published(page);
+  assert.equal(await at.server.read('app.yaml'), 'size: 1\n');
+  await go(page, 'config/public/DEFAULT_GROUP/commented.json');
+  await page.getByLabel('Content of commented.json').waitFor();
+  await page.getByRole('button', { name: 'Format' }).click();
+  await page.getByText('This content cannot be formatted safely').waitFor();
+  assert.deepEqual(wrong, []);
+});
+
+test('a full-width comma separates tags', async () => {
+  await at.server.publish('tagged.txt', 'text');
+  const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/tagged.txt');
+  await page.getByLabel('Tags').fill('核心，支付');
+  await published(page);
+  const { configTags } = await at.server.ask('GET', '/v3/admin/cs/config', { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'tagged.txt' });
+  assert.deepEqual(configTags.split(',').sort(), ['支付', '核心']);
   assert.deepEqual(wrong, []);
 });

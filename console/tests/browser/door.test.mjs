@@ -1,7 +1,7 @@
 // Before the console: the first administrator, the login, and where the page is served.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PASSWORD, isAccessible, login, openPage, setUp, shoot, until } from './server.mjs';
+import { PASSWORD, isAccessible, login, makeNode, openPage, setUp, shoot, until } from './server.mjs';
 
 const at = setUp({ administrator: false });
 
@@ -46,4 +46,20 @@ test('the console is served under any path prefix and cannot be framed', async (
     await page.getByRole('button', { name: 'Log in' }).waitFor();
     assert.deepEqual(wrong, [], path);
   }
+});
+
+test('the setup link in the log fills in the setup code', async context => {
+  const node = await makeNode(at.folder);
+  await node.start();
+  context.after(() => node.end('SIGKILL'));
+  const [, link, code] = await until('the log has a setup link', () => /setup link: (\S+#\/\?code=(\w+))/.exec(node.said()));
+  assert.equal(new URL(link).origin, node.address);
+  const { page, wrong } = await openPage(at.browser, node.address);
+  await page.goto(link);
+  assert.equal(await page.getByLabel('Setup code').inputValue(), code);
+  await page.getByRole('textbox', { name: /^Password/ }).fill(PASSWORD);
+  await page.getByLabel('Confirm password').fill(PASSWORD);
+  await page.getByRole('button', { name: 'Create administrator' }).click();
+  await page.getByRole('heading', { name: 'Welcome to rnacos' }).waitFor();
+  assert.deepEqual(wrong, []);
 });

@@ -1,7 +1,7 @@
 // Whoever uses the console for the first time is told what is so, and offered what works.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PASSWORD, confirm, fits, go, isAccessible, login, openPage, published, release, releaseAtOnce, releasing, setUp, shoot, until, visit } from './server.mjs';
+import { PASSWORD, confirm, fits, go, isAccessible, login, openPage, published, release, releaseAtOnce, releasing, selectImportFile, setUp, shoot, until, visit } from './server.mjs';
 
 const at = setUp();
 
@@ -35,7 +35,7 @@ test('an instance without a health check is not shown as healthy', async () => {
   await at.server.register('unchecked', '10.3.1.1');
   const { page, wrong } = await visit(at, 'service/public/DEFAULT_GROUP/unchecked');
   await page.getByText('No health check').waitFor();
-  assert.equal(await page.getByText('Healthy').count(), 0);
+  assert.equal(await page.getByRole('table').getByText('Healthy').count(), 0);
   await page.getByRole('link', { name: 'Settings' }).last().click();
   await page.getByText('No health check: TCP checks are off on this server').waitFor();
   await shoot(page, 'first-unchecked');
@@ -166,9 +166,8 @@ releasing('a promotion can be reverted', async () => {
 
 test('an invalid import file shows a clear error, and a finished import can only be closed', async () => {
   const { page, wrong } = await visit(at, 'configs');
-  await page.getByRole('button', { name: 'Import…' }).click();
+  await selectImportFile(page, 'a.zip', Buffer.from('no zip file'));
   const dialog = page.getByRole('dialog');
-  await dialog.getByLabel('Zip file').setInputFiles({ name: 'a.zip', mimeType: 'application/zip', buffer: Buffer.from('no zip file') });
   await dialog.getByText('This file is not a valid zip file.').waitFor();
   await shoot(page, 'first-import');
   assert.deepEqual(wrong, []);
@@ -208,7 +207,7 @@ test('a read-only user sees no write actions and only permitted namespaces', asy
 
 test('deleted configs are reachable on a phone, and the menu stays closed', async () => {
   const { page, wrong } = await visit(at, 'configs', PHONE);
-  await page.getByRole('button', { name: 'More' }).click();
+  await page.getByRole('button', { name: 'More', exact: true }).click();
   const dialog = page.getByRole('dialog');
   await dialog.getByRole('link', { name: 'Settings' }).click();
   await page.getByRole('heading', { name: 'Settings', level: 1 }).waitFor();
@@ -216,7 +215,8 @@ test('deleted configs are reachable on a phone, and the menu stays closed', asyn
   await page.getByRole('heading', { name: 'Configs', level: 1 }).waitFor();
   assert.equal(await dialog.count(), 0);
   await fits(page, 'configs');
-  await page.getByRole('link', { name: 'Deleted configs' }).click();
+  await page.getByRole('button', { name: 'More actions' }).click();
+  await page.getByRole('menuitem', { name: 'Deleted configs' }).click();
   await page.getByRole('heading', { name: 'Deleted configs', level: 1 }).waitFor();
   assert.deepEqual(wrong, []);
 });

@@ -1,7 +1,7 @@
 // What libraries and the browser draw looks like the rest of the console, in both themes.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { go, isAccessible, setUp, shoot, visit } from './server.mjs';
+import { go, isAccessible, selectImportFile, setUp, shoot, visit } from './server.mjs';
 import { areHalves, looksRight } from './sight.mjs';
 
 const at = setUp();
@@ -28,10 +28,11 @@ for (const colorScheme of ['light', 'dark']) {
     await check('compare');
 
     await go(page, 'configs');
-    await page.getByRole('button', { name: 'Import…' }).click();
-    await page.getByLabel(/^Zip file/).waitFor();
+    await selectImportFile(page, 'a.zip', Buffer.from('no zip file'));
+    await page.getByText('This file is not a valid zip file.').waitFor();
     await check('import');
     await page.getByRole('button', { name: 'Cancel' }).click();
+    await check('import-file');
 
     await go(page, 'activity');
     await page.getByRole('button', { name: 'Show diff' }).first().click();

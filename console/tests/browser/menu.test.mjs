@@ -43,15 +43,15 @@ test('connection instructions are shown until an application connects', async ()
   await at.server.publish('shop.yaml', 'size: 2');
   await listening;
   await page.reload();
-  await page.getByRole('heading', { name: 'Last hour' }).waitFor();
+  await page.getByRole('heading', { name: 'Since startup' }).waitFor();
   assert.equal(await help.count(), 0);
   assert.deepEqual(wrong, []);
 });
 
-test('an administrator sees nine menu entries, with other pages as tabs', async () => {
+test('an administrator sees twelve menu entries, with other pages as tabs', async () => {
   const { page, wrong } = await visit(at, '');
-  assert.deepEqual(await entries(page), ['Overview', 'Configs', 'Services', 'Proposals', 'AI', 'Activity', 'Namespaces', 'Access', 'Administration']);
-  const tabs = { Services: ['Services', 'Machines', 'Clients'], Access: ['Users', 'Roles', 'API tokens'], Administration: ['Cluster', 'Backups', 'Webhooks', 'Migration'] };
+  assert.deepEqual(await entries(page), ['Overview', 'Configs', 'Services', 'Machines', 'Clients', 'Proposals', 'AI', 'Activity', 'Namespaces', 'Access', 'Backups', 'Administration']);
+  const tabs = { Configs: ['Configs', 'Secrets'], Access: ['Users', 'Roles', 'API tokens'], Administration: ['Cluster', 'Webhooks', 'Migration'] };
   for (const [name, pages] of Object.entries(tabs)) {
     await menu(page).getByRole('link', { name }).click();
     const links = page.getByRole('navigation', { name }).getByRole('link');
@@ -134,7 +134,7 @@ test('an outage ranks above authentication advice, and a lost service shows its 
   await page.route('**/v3/console/rnacos/services?*', route => route.fulfill({ json: { code: 0, data: { totalCount: 1, pageItems: [], troubled: 0, out: 0, lost: [lost], lostCount: 1 } } }));
   await go(page, '');
   await page.getByText('just before the failure').waitFor();
-  const notes = await page.locator('.problem, main > .note').allInnerTexts();
+  const notes = await page.locator('.problems > *').allInnerTexts();
   assert.match(notes[0], /checkout lost all instances.*Its last instance was 10\.0\.0\.7:8080\. Configs it used: pool\.yaml/s);
   assert.match(notes[0], /pool\.yaml was changed by nacos just before.*the last instance of checkout listened to this config/s);
   assert.match(notes.at(-1), /without logging in/);

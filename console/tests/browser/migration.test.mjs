@@ -1,7 +1,7 @@
 // Moving from another registry, here a second server: the import, and following it.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PASSWORD, confirm, fits, go, isAccessible, makeNode, setUp, shoot, until, visit } from './server.mjs';
+import { PASSWORD, confirm, fits, go, isAccessible, makeNode, selectImportFile, setUp, shoot, until, visit } from './server.mjs';
 import { looksRight } from './sight.mjs';
 
 const at = setUp();
@@ -55,8 +55,8 @@ test('all data of a source registry is previewed, then imported', async context 
   await page.getByRole('button', { name: 'Import', exact: true }).click();
   await page.getByText('All 2 configs have the same content on both sides.').waitFor();
   assert.equal(await at.server.read('shop.yaml'), 'size: 1');
-  // The result comes first, and is what the preview has promised.
-  assert.match(await page.getByRole('region', { name: 'Report' }).innerText(), new RegExp(`same content on both sides\\.\\s+${promised}\\b.*Not imported`, 's'));
+  // Warnings come first, and the result is what the preview has promised.
+  assert.match(await page.getByRole('region', { name: 'Report' }).innerText(), new RegExp(`Not imported.*same content on both sides\\.\\s+${promised}\\b`, 's'));
   await isAccessible(page);
   await looksRight(page, 'report');
   await shoot(page, 'import-report');
@@ -140,5 +140,53 @@ test('sync problems are listed, and finishing requires confirmation', async () =
   Object.assign(status, { phase: 'paused', isRestored: true });
   await page.getByRole('button', { name: 'Sync anyway…' }).click();
   await dialog.getByText('Its configs replace the local ones').waitFor();
+  await page.keyboard.press('Escape');
+
+  const item = 'config prod/DEFAULT_GROUP/db.yaml';
+  await page.route('**/follow/versions?*', route => route.fulfill({ json: { code: 0, data: { ours: 'user: shop\npassword: hunter2', theirs: null } } }));
+  Object.assign(status, { phase: 'running', isRestored: false, configRemovals: { waiting: 0, unconfirmed: 1 }, heldDeletions: [{ item, isLocal: true }] });
+  await page.getByRole('alert').filter({ hasText: 'needs confirmation' }).getByRole('button').click();
+  await dialog.getByText(`In this cluster: ${item}`).waitFor();
+  await confirm(page, 'Cancel');
+  await page.getByRole('button', { name: 'Keep the local version…' }).click();
+  await dialog.getByText('Local version', { exact: true }).click();
+  await dialog.getByText('user: shop').waitFor();
+  assert.doesNotMatch(await dialog.innerText(), /hunter2/);
+  assert.deepEqual(wrong, []);
+});
+
+test('an SQL dump is imported from the config list, and leads to its configs', async () => {
+  const dump = "INSERT INTO config_info (id, data_id, group_id, content, tenant_id) VALUES (1, 'dumped.yaml', 'DEFAULT_GROUP', 'size: 4', '');";
+  const { page, wrong } = await visit(at, 'configs');
+  await selectImportFile(page, 'nacos.sql', Buffer.from(dump));
+  await page.getByRole('button', { name: 'Preview', exact: true }).click();
+  await page.getByText('To be created: ').waitFor();
+  assert.equal(await at.server.read('dumped.yaml'), undefined);
+  await page.getByRole('button', { name: 'Import', exact: true }).click();
+  await page.getByRole('link', { name: 'Open the imported configs' }).click();
+  await page.getByRole('link', { name: 'dumped.yaml' }).waitFor();
+  assert.equal(await at.server.read('dumped.yaml'), 'size: 4');
+  assert.deepEqual(wrong, []);
+});
+
+test('a zip file is imported into the selected namespace, and leads to its configs', async () => {
+  await at.server.publish('zipped.yaml', 'size: 5');
+  await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'target', namespaceName: 'Target' });
+  const exported = await fetch(`${at.server.address}/v3/console/cs/config/export2?namespaceId=public`, { headers: { accessToken: at.server.token } });
+  const { page, wrong } = await visit(at, 'configs?namespaceId=target');
+  await selectImportFile(page, 'configs.zip', Buffer.from(await exported.arrayBuffer()));
+  await page.getByText('To be written: ').waitFor();
+  await confirm(page, 'Import');
+  await page.waitForURL(/#\/configs\?namespaceId=target$/);
+  await page.getByRole('link', { name: 'zipped.yaml' }).waitFor();
+  assert.deepEqual(wrong, []);
+});
+
+test('only an administrator can import an SQL dump', async () => {
+  await at.server.addUser('writer');
+  const { page, wrong } = await visit(at, 'configs', { user: 'writer' });
+  await page.getByRole('button', { name: 'Import…' }).click();
+  await page.getByRole('dialog').getByLabel('Zip file').setInputFiles({ name: 'nacos.sql', mimeType: 'text/plain', buffer: Buffer.from('BEGIN;') });
+  await page.getByText('Only an administrator can import an SQL dump.').waitFor();
   assert.deepEqual(wrong, []);
 });

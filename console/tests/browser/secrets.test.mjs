@@ -11,7 +11,7 @@ const SECRETS = '/v3/admin/rnacos/secrets';
 const FORCE = 'Force, even though some listeners lose access to the config';
 
 const reference = name => `\${rnacos.secret.${name}}`;
-const row = (page, name) => page.getByRole('row').filter({ has: page.getByRole('rowheader', { name, exact: true }) });
+const row = (page, name) => page.getByRole('row').filter({ has: page.getByRole('rowheader', { name: new RegExp(`^${name} `) }) });
 const stored = (dataId, namespaceId = 'public') => at.server.ask('GET', '/v3/admin/cs/config', { namespaceId, groupName: 'DEFAULT_GROUP', dataId });
 const secretNames = async () => (await at.server.ask('GET', SECRETS, { namespaceId: 'public' })).secrets.map(one => one.name);
 const addNamespace = id => at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: id, namespaceName: id });
@@ -201,7 +201,7 @@ test('users see only the secrets and actions that their permissions allow', asyn
   const keeper = await visit(at, '', { user: 'keeper' });
   await keeper.page.getByRole('navigation', { name: 'Main' }).getByRole('link', { name: 'Secrets' }).click();
   await row(keeper.page, 'shop-db').getByText('1 config that you cannot read').waitFor();
-  assert.deepEqual(await keeper.page.getByRole('rowheader').allInnerTexts(), ['shop-db']);
+  assert.deepEqual(await keeper.page.getByRole('rowheader').allInnerTexts(), ['shop-db\npublic']);
   await enterValue(keeper.page, 'shop-db', 'hush-new');
   await confirm(keeper.page, 'Publish to public');
   assert.equal(await resolved('shop-db.yaml'), 'password: hush-new');

@@ -274,6 +274,12 @@ export async function go(page, path) {
   await page.evaluate(to => (window.location.hash = to), `/${path}`);
 }
 
+/** Opens the import from the config list of an administrator, and selects a file. */
+export async function selectImportFile(page, name, buffer) {
+  await page.getByRole('button', { name: 'Import…' }).click();
+  await page.getByLabel('Dump of the Nacos database, or exported configs').setInputFiles({ name, mimeType: 'application/octet-stream', buffer });
+}
+
 /** Logs in as people do. */
 export async function login(page, user = 'nacos', password = PASSWORD) {
   await page.getByLabel('User').fill(user);

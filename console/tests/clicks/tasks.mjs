@@ -200,7 +200,8 @@ async function resetPassword({ page, dialog, click, type }) {
 
 async function exportAll({ page, click }) {
   await click('link', 'Configs');
-  const [saved] = await Promise.all([page.waitForEvent('download'), click('button', /^Export all/)]);
+  await click('button', 'More actions');
+  const [saved] = await Promise.all([page.waitForEvent('download'), click('menuitem', /^Export all/)]);
   return saved.path();
 }
 
@@ -213,7 +214,7 @@ async function importFile({ page, dialog, click, choose, steps }) {
   await page.reload();
   await click('link', 'Configs');
   await click('button', 'Import…');
-  await dialog.getByLabel(/^Zip file/).setInputFiles({ name: 'test.zip', mimeType: 'application/zip', buffer });
+  await page.getByLabel('Dump of the Nacos database, or exported configs').setInputFiles({ name: 'test.zip', mimeType: 'application/zip', buffer });
   steps.push('Zip file');
   await choose('Target namespace', 'copy');
   await dialog.getByText(/^To be written/).waitFor();
@@ -225,7 +226,8 @@ async function restore({ click }) {
   await server.publish('gone.txt', 'kept');
   await server.ask('DELETE', '/v3/admin/cs/config', { namespaceId: 'public', groupName: GROUP, dataId: 'gone.txt' });
   await click('link', 'Configs');
-  await click('link', 'Deleted configs');
+  await click('button', 'More actions');
+  await click('menuitem', 'Deleted configs');
   await click('link', 'gone.txt');
   await click('button', /^Restore version from /);
   await click('button', 'Restore');
@@ -359,7 +361,7 @@ async function findWaiting(hand) {
 
 const PHONE = { viewport: { width: 390, height: 780 } };
 
-/** `limit`: clicks when the tasks were counted first, or fewer. Those that publish a change include a look at it. */
+/** `limit`: clicks when the tasks were counted first, or fewer, plus one for an action under “More actions”. Those that publish a change include a look at it. */
 export const tasks = [
   { name: 'Publish a change to a config, and roll it back', limit: 8, work: publishAndRollBack },
   { name: 'Find which config of all namespaces holds a value', limit: 2, work: findValue },
@@ -375,8 +377,8 @@ export const tasks = [
   { name: 'Revoke a role', limit: 3, work: revoke },
   { name: 'Reset a password', limit: 3, work: resetPassword },
   { name: 'Import a zip file', limit: 5, work: importFile },
-  { name: 'Export all configs', limit: 2, work: exportAll },
-  { name: 'Restore a deleted config', limit: 5, work: restore },
+  { name: 'Export all configs', limit: 3, work: exportAll },
+  { name: 'Restore a deleted config', limit: 6, work: restore },
   { name: 'See who changed a config, and what', limit: 3, work: whoChangedWhat },
   { name: 'See who changed what last night', limit: 3, work: lastNight },
   { name: 'See how to add a node', limit: 1, work: addNode },
