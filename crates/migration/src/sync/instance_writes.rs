@@ -29,7 +29,7 @@ enum ListedState {
     Written,
     /// No list has shown the written values.
     Differs {
-        /// The last listed version.
+        /// The instance in the most recent remote list; `None` if it was absent.
         current: Option<Box<Snapshot>>,
         /// Whether the instance list was read often enough that the written values cannot have been missed.
         was_polled_without_gaps: bool,
@@ -37,7 +37,8 @@ enum ListedState {
 }
 
 impl RemoteRegistry {
-    pub(super) fn list_delay(&self, key: &SyncKey) -> Duration {
+    /// How long the registry may still list an old version of an item.
+    pub fn list_delay(&self, key: &SyncKey) -> Duration {
         match (key, self.product) {
             (SyncKey::Persistent(..), Product::Nacos | Product::Nacos1 | Product::RNacos) => LIST_DELAY,
             _ => Duration::ZERO,
@@ -89,12 +90,6 @@ impl RemoteRegistry {
                 self.list_delay(&comparison.key),
             )
             .await?;
-        // If a newly registered instance is listed with other values, an earlier operator edit still applies to its
-        // address. Keep that edit; the next comparison copies it to this cluster.
-        let keeps_remote_edit = comparison.rules.mode == MergeMode::TwoWay && old.is_none() && !is_edit;
-        if keeps_remote_edit && matches!(listed_state, ListedState::Differs { current: Some(_), .. }) {
-            return Ok(());
-        }
         self.confirm_instance(client, comparison, new_version, write, sent_at, listed_state)
             .await
     }

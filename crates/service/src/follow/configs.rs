@@ -91,7 +91,7 @@ impl SyncedKind for RemoteConfigs {
                 CountComparison::Same | CountComparison::Different => {}
             }
         }
-        let has_pending_removals = context.worker.lock_report().config_removals.waiting > 0;
+        let has_deletions_to_recheck = context.worker.lock_report().config_removals.waiting > 0;
         let backlog = context.worker.config_backlog.lock().await;
         Ok(PollResult {
             changed,
@@ -102,7 +102,7 @@ impl SyncedKind for RemoteConfigs {
                 .filter_map(config_key)
                 .collect(),
             needs_full_listing,
-            has_pending_removals,
+            has_deletions_to_recheck,
         })
     }
 

@@ -18,7 +18,7 @@ use super::watch::SYNC_MARKER_SERVICE;
 use super::worker::SyncWorker;
 use super::{
     RegistrySync, SyncDependencies, SyncEdit, SyncKey, SyncPhase, SyncRecord, SyncTask, final_comparison,
-    sync_ownership,
+    marker,
 };
 use crate::base::caller::Caller;
 use client::{Client, FullInstance};
@@ -383,6 +383,6 @@ impl SyncWorker {
             plans.push((service, plan));
         }
         self.apply_remote_changes(&mut pool, plans).await?;
-        sync_ownership::release_sync_ownership(pool.primary_client()?, self.cluster_id()).await
+        marker::release_sync_ownership(pool.primary_client()?, self.cluster_id()).await
     }
 }

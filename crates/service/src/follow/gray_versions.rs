@@ -9,7 +9,7 @@ use super::pool::RemoteClientPool;
 use super::sync_state::FailureCategory;
 use super::worker::SyncWorker;
 use client::Client;
-use domain::follow::{Decision, ItemWrite, SyncGuard};
+use domain::follow::SyncGuard;
 use domain::model::ConfigKey;
 
 impl SyncWorker {
@@ -117,14 +117,5 @@ impl SyncWorker {
         self.lock_sync_state()
             .set_failures(FailureCategory::GrayVersions, failures);
         Ok(())
-    }
-}
-
-/// If the decision would delete the local config, changes it to recreate the remote config instead, as a conflict.
-pub(super) fn keep_config(decision: &mut Decision) {
-    if decision.writes.local == Some(ItemWrite::Delete) {
-        decision.writes.local = None;
-        decision.writes.remote = Some(ItemWrite::Create);
-        decision.conflicts.remote = true;
     }
 }

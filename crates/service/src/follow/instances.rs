@@ -126,7 +126,7 @@ impl SyncedKind for RemoteServices {
             changed,
             due: self.unfinished.iter().cloned().collect(),
             needs_full_listing: false,
-            has_pending_removals: !self.with_pending_removals.is_empty()
+            has_deletions_to_recheck: !self.with_pending_removals.is_empty()
                 || sync_state.persistent_removals.waiting > 0,
         })
     }

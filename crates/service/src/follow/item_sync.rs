@@ -5,16 +5,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use futures_util::future::join_all;
 
 use super::error::{Result, SyncError};
-use super::gray_versions::keep_config;
+use super::marker::MarkerOwner;
 use super::pool::{REQUEST_CONCURRENCY, RemoteClientPool};
 use super::progress::SyncLoopKind;
-use super::sync_ownership::MarkerOwner;
 use super::worker::SyncWorker;
 use super::{SyncKey, SyncSide};
 use client::Client;
 use domain::follow::{
-    Field, Fingerprint, Hold, ItemBase, ItemWrite, KnownBases, LOCAL_ONLY_REASON, MergeMode, MergeRules,
-    Sides,
+    Decision, Field, Fingerprint, Hold, ItemBase, ItemWrite, KnownBases, LOCAL_ONLY_REASON, MergeMode,
+    MergeRules, Sides,
 };
 use engine::clock;
 use migration::item::Config;
@@ -104,6 +103,35 @@ impl SyncWorker {
             .registry
             .discovery
             .with_registry(|registry, _| registry.has_override(service, endpoint))
+    }
+
+    /// Whether an instance without a base may be in the remote list only because that list is delayed. If the two were
+    /// merged now, the remote deregistration would then delete the local registration.
+    fn may_have_just_moved(&self, comparison: &Comparison, registry: &RemoteRegistry) -> bool {
+        let delay = registry.list_delay(&comparison.key);
+        if delay.is_zero() {
+            return false;
+        }
+        let is_on_both_sides = comparison.items.local.is_some() && comparison.items.remote.is_some();
+        let base = &comparison.stored;
+        let is_new = base
+            .pending
+            .as_ref()
+            .map_or(&base.synced, |write| &write.after)
+            .is_none();
+        let first_seen = &mut self.lock_sync_state().new_on_both_sides;
+        let is_recent = is_on_both_sides
+            && is_new
+            && base.undecided.is_none()
+            && first_seen
+                .entry(comparison.key.clone())
+                .or_insert_with(clock::now)
+                .elapsed()
+                < delay;
+        if !is_recent {
+            first_seen.remove(&comparison.key);
+        }
+        is_recent
     }
 
     /// Syncs items concurrently, and passes each result to `on_result`. After an outage or an unconfirmed write, no
@@ -218,6 +246,10 @@ impl SyncWorker {
         {
             return Err(SyncError::NeedsOperator(LOCAL_ONLY_REASON.to_owned()));
         }
+        if self.may_have_just_moved(&comparison, registry) {
+            attempt.difference = attempt.difference.or(Some("just registered on both sides"));
+            return Ok(attempt);
+        }
         // Check the marker before a local write, because the remote registry may just have been restored from a backup.
         let takes_remote_version =
             allowed_writes.allows(&comparison, SyncSide::Local) && !self.task.is_read_only;
@@ -288,5 +320,14 @@ impl BaseStore for &SyncWorker {
 
     fn stores_plaintext(&self) -> bool {
         self.task.decrypts
+    }
+}
+
+/// If the decision would delete the local config, changes it to recreate the remote config instead, as a conflict.
+pub(super) fn keep_config(decision: &mut Decision) {
+    if decision.writes.local == Some(ItemWrite::Delete) {
+        decision.writes.local = None;
+        decision.writes.remote = Some(ItemWrite::Create);
+        decision.conflicts.remote = true;
     }
 }

@@ -7,8 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use parking_lot::Mutex;
 
 use super::error::Result;
-use super::gray_versions::keep_config;
-use super::item_sync::{AllowedWrites, ItemToSync, SyncAttempt};
+use super::item_sync::{AllowedWrites, ItemToSync, SyncAttempt, keep_config};
 use super::pool::RemoteClientPool;
 use super::report::PendingRemovals;
 use super::worker::SyncWorker;

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
+use super::marker::MarkerOwner;
 use super::preview::InitialComparison;
 use super::preview::{Preview, preview};
-use super::sync_ownership::MarkerOwner;
 use super::{RegistryBaseStore, SyncPhase};
 use super::{
-    RegistrySync, SyncDependencies, SyncEdit, SyncReport, SyncTask, is_same_cluster, pool, site_replication,
-    sync_ownership,
+    RegistrySync, SyncDependencies, SyncEdit, SyncReport, SyncTask, is_same_cluster, marker, pool,
+    site_replication,
 };
 use crate::base::caller::Caller;
 use client::Client;
@@ -218,9 +218,7 @@ impl RegistrySync {
                 task.address()
             )));
         }
-        Ok(sync_ownership::sync_owner_cluster(client)
-            .await?
-            .unwrap_or_default())
+        Ok(marker::sync_owner_cluster(client).await?.unwrap_or_default())
     }
 
     /// Fails if the marker names another cluster and `take_over` is not set. Otherwise returns `current_owner`, the
@@ -244,7 +242,7 @@ impl RegistrySync {
     ) -> Result<String> {
         let cluster_id = self.node.cluster_id();
         if self.check_takeover_allowed(current_owner, take_over)? != cluster_id {
-            sync_ownership::acquire_sync_ownership(client, cluster_id).await?;
+            marker::acquire_sync_ownership(client, cluster_id).await?;
         }
         Ok(cluster_id.to_owned())
     }

@@ -49,7 +49,7 @@ pub(super) struct PollResult<K> {
     /// Whether a full listing is needed to find out what has changed.
     pub(super) needs_full_listing: bool,
     /// Whether deletions are waiting to be confirmed by another full listing.
-    pub(super) has_pending_removals: bool,
+    pub(super) has_deletions_to_recheck: bool,
 }
 
 /// The connections and state that a sync loop uses.
@@ -242,7 +242,7 @@ async fn sync_incrementally<S: SyncedKind>(
             }
             let polled = remote_state.poll(context).await?;
             if polled.needs_full_listing
-                || (polled.has_pending_removals && listed_at.elapsed() > REMOVAL_RELIST_DELAY)
+                || (polled.has_deletions_to_recheck && listed_at.elapsed() > REMOVAL_RELIST_DELAY)
             {
                 schedule.request();
             }

@@ -57,6 +57,8 @@ pub(super) struct SyncState {
     pub(super) is_ephemeral_by_service: HashMap<ServiceKey, bool>,
     /// The lists that the loop for persistent instances has yet to compare.
     pub(super) persistent: PersistentLists,
+    /// When each instance without a base was first seen on both sides.
+    pub(super) new_on_both_sides: HashMap<SyncKey, tokio::time::Instant>,
     /// The deletions of persistent instances that are held back.
     pub(super) persistent_removals: PendingRemovals,
     /// The deletions of mirrored instances that are held back.
