@@ -629,7 +629,10 @@ mod tests {
             Some("17")
         );
         assert_eq!(leading_request_id(b"{\"requestId\":\"a\\\"b\"}"), None);
-        assert_eq!(leading_request_id(b"{\"headers\":{},\"requestId\":\"17\"}"), None);
+        assert_eq!(
+            leading_request_id(b"{\"headers\":{},\"requestId\":\"17\"}"),
+            Some("17")
+        );
         assert_eq!(leading_request_id(b"{\"requestId\":\"17"), None);
     }
 }

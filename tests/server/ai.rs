@@ -66,17 +66,27 @@ async fn query_mcp(client: &mut Client) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn large_mcp_release_is_one_log_entry_and_endpoints_are_ephemeral() {
+async fn large_mcp_release_is_one_log_entry() {
     let server = TestServer::start_ready(&[]).await;
     let mut client = server.client().await;
-    let before = server.applied_index();
+    // A new node also stores its token signing secret, at some time during one of these releases.
+    let mut entries = Vec::new();
+    for version in ["1.0.0", "1.0.1", "1.0.2"] {
+        let before = server.applied_index();
+        let released = release_mcp_server(&mut client, version, &tool_spec(200)).await;
+        assert_eq!(released["resultCode"], 200, "{released}");
+        entries.push(server.applied_index() - before);
+    }
+    entries.sort_unstable();
+    assert_eq!(entries[..2], [1, 1]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn endpoints_of_mcp_server_are_ephemeral() {
+    let server = TestServer::start_ready(&[]).await;
+    let mut client = server.client().await;
     let released = release_mcp_server(&mut client, "1.0.0", &tool_spec(200)).await;
     assert_eq!(released["resultCode"], 200, "{released}");
-    assert_eq!(
-        server.applied_index() - before,
-        1,
-        "a release is one entry of the log"
-    );
 
     let found = query_mcp(&mut client).await;
     assert_eq!(found["id"], released["mcpId"]);

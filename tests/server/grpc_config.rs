@@ -609,12 +609,12 @@ async fn python_sdk_is_served_again_after_one_failed_health_check() {
         setup.client_version = version.into();
         let (mut sdk, mut stream) =
             client::Client::connect_with_setup(node.grpc_address(), &setup, "10.1.1.1").await;
-        // Each request to move has this effect.
-        for _ in 0..2 {
+        // Only the first request to move fails a health check of the Python SDK.
+        for is_first in [true, false] {
             let moved = node.get("/nacos/v2/core/loader/reloadCurrent?count=0").await;
             assert_eq!(moved.status, 200);
             while stream.next().await.expect("a push").type_name() != "ConnectResetRequest" {}
-            for expected in [false, is_served_again] {
+            for expected in [is_served_again && !is_first, is_served_again] {
                 let outcomes = [sdk.call(&listen).await, sdk.health_check().await];
                 let succeeded = outcomes.map(|outcome| outcome.result_and_error_code().0 == 200);
                 assert_eq!(succeeded, [expected; 2], "{version}");

@@ -134,7 +134,7 @@ pub struct Proposal {
     pub ended_ms: i64,
     /// Why the scheduled publish failed, or why the server closed the proposal.
     pub error: String,
-    /// Account IDs of the editors. This and the following fields require feature level 4.
+    /// The account ID of each user who has edited the proposal. This and the following fields require feature level 4.
     #[serde(skip_serializing_if = "is_default")]
     pub accounts: BTreeMap<String, u64>,
     /// When this revision was created, as Unix time in milliseconds.

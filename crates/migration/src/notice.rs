@@ -50,7 +50,8 @@ impl Topic {
     pub fn explanation(self) -> &'static str {
         match self {
             Topic::PublicPasswords => {
-                "Anyone can log in as these users, because their passwords are publicly known: change the passwords, or import without users"
+                "Anyone can log in as these users, because their passwords are publicly known: \
+                 change the passwords, or import without users"
             }
             Topic::Logins => {
                 "Client authentication is enabled in the source but not in this cluster: set \

@@ -29,12 +29,10 @@ use crate::base::caller::Caller;
 use domain::model::{Endpoint, NamespaceId, ServiceKey, validate};
 use domain::naming::{Filter, HEARTBEAT_INTERVAL_MS, Instance, InstanceKind, Metadata, Registry};
 use domain::state::Reader;
-pub use engine::discovery::ResponseLookup;
 use engine::discovery::{Discovery, InstanceOperation, OperationKind, OperationResult, Readiness};
-pub use engine::discovery::{ResponseFormat, instance_id};
+pub use engine::discovery::{ResponseFormat, ResponseLookup, instance_id};
 use engine::error::{Error, NamingRejection, Result};
 use engine::settings::{self, HealthChecks};
-use engine::shared_json::SharedJson;
 
 /// The name of a service as sent by a client.
 #[derive(Clone, Copy, Debug, Default)]
@@ -461,11 +459,6 @@ impl ServiceRegistry {
     ) -> Result<ResponseLookup> {
         self.check_service_readable(service)?;
         Ok(self.discovery.query(service, filter, form))
-    }
-
-    /// Waits for the JSON of a list that `query` has returned. A large list is shared, not copied.
-    pub async fn render(&self, list: ResponseLookup) -> SharedJson {
-        self.discovery.render(list).await
     }
 
     /// `ip:port_healthy` for every instance of a service.

@@ -128,7 +128,7 @@ impl Services {
             .registry
             .query(&key, &filter, ResponseFormat::Http)
             .ok()?;
-        let json = self.naming.registry.render(list).await;
+        let json = self.naming.subscribers.render(list).await;
         String::from_utf8(json.into_bytes().into()).ok()
     }
 

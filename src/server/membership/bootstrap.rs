@@ -183,7 +183,8 @@ fn log_bootstrap_progress(next_log: &mut Instant, waits_for: &[String], is_first
     *next_log = clock::now() + LOG_INTERVAL;
     if is_first && !may_found {
         tracing::warn!(
-            "this node has tried to join a cluster before, so it does not bootstrap a new one: start a node that has data, or restore a backup into an empty data directory"
+            "this node has tried to join a cluster before, so it does not bootstrap a new one: \
+             start a node that has data, or restore a backup into an empty data directory"
         );
     } else if waits_for.is_empty() {
         tracing::info!(

@@ -169,7 +169,8 @@ impl MemberWatch {
                 winner.cluster,
             )),
             (None, Some(loser)) => Some(format!(
-                "the members are split: {} belongs to cluster {}. Keep the data of this node, and follow the advice in the log of that node",
+                "the members are split: {} belongs to cluster {}. Keep the data of this node, and \
+                 follow the advice in the log of that node",
                 loser.address, loser.cluster
             )),
             (None, None) => self.join_address_warning(own),

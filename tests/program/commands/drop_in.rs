@@ -75,6 +75,29 @@ fn initial_data_is_imported_completely_and_only_once() {
 }
 
 #[test]
+fn publicly_known_password_replaces_no_other() {
+    let server = TestServer::start();
+    let import = |user: &str, password: &str| {
+        let hash = PasswordHash::from_password(password).unwrap();
+        let account = format!(
+            "INSERT users (username, password) VALUES ('{user}', '{}');",
+            hash.expose()
+        );
+        server.write("dump.sql", &format!("{DUMP}{account}"));
+        let result = server.run("import sql dump.sql --policy overwrite");
+        assert_eq!(result.code, 0, "{}", result.stderr);
+        result.stderr + &result.stdout
+    };
+    import("ann", "own-password");
+    import("ann", "nacos");
+    let login = server
+        .node
+        .send_request("POST", "/nacos/v1/auth/login?username=ann&password=own-password");
+    assert_eq!(login.status, 200);
+    assert!(import("demo", "nacos").contains("publicly known"));
+}
+
+#[test]
 fn standard_input_is_named_in_the_history() {
     let server = TestServer::start();
     server.write("dump.sql", DUMP);

@@ -436,6 +436,27 @@ async fn check_sync_routes(api: &mut ValidatingClient, remote: &TestServer) {
     api.call_until_non_empty("listRemainingClients", "").await;
     api.call("finishSync", "").await;
     api.call("controlSync", "action=pause").await;
+    // After a takeover, a config that differs is undecided.
+    assert_eq!(
+        remote
+            .post(
+                "/nacos/v1/cs/configs",
+                "tenant=prod&group=g&dataId=restored&content=x"
+            )
+            .await
+            .status,
+        200
+    );
+    api.call("startSync", &task.replace("takeOver=false", "takeOver=true"))
+        .await;
+    wait_until("the config is undecided", async || {
+        api.call("listUndecidedItems", "")
+            .await
+            .to_string()
+            .contains("prod/g/restored")
+    })
+    .await;
+    api.call("getUndecidedVersions", "item=prod/g/restored").await;
     api.call("finishSync", "force=true").await;
 }
 

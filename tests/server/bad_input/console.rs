@@ -206,6 +206,11 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
     );
     row("GET", undecided, vec![]);
     row(
+        "GET",
+        "/v3/console/rnacos/follow/versions",
+        vec![case("", 400, "item")],
+    );
+    row(
         "PUT",
         undecided,
         vec![

@@ -133,10 +133,7 @@ pub(super) async fn list(mut context: Context) -> CommandResult {
             )
         };
         if let Some(schedule) = proposal.schedule {
-            state.push_str(&format!(
-                ", scheduled for {} UTC",
-                format_date_time(schedule.at_ms)
-            ));
+            state = format!("{state}, scheduled for {} UTC", format_date_time(schedule.at_ms));
         }
         [
             proposal.id.to_string(),

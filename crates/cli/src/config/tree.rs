@@ -30,7 +30,7 @@ pub(super) struct ConfigDirListing {
     pub(super) configs: Vec<ConfigFile>,
     /// One message for each misplaced file, and for each entry that is not a regular file.
     pub(super) misplaced: BTreeSet<String>,
-    /// The messages in `misplaced` that report broken symlinks.
+    /// One message for each broken symlink. Each is also in `misplaced`.
     pub(super) broken_links: Vec<String>,
 }
 

@@ -250,7 +250,8 @@ async fn previous_version(context: &mut Context, name: &ConfigName) -> Result<(S
             check_no_running_gray_release(context, name, &newer_gray_changes).await?;
             if follows_gray_release {
                 crate::output::warn(
-                    "the newest gray release has already been stopped, so this reverts the stable change before it; a second rollback restores that change",
+                    "the newest gray release has already been stopped, so this reverts the stable \
+                     change before it; a second rollback restores that change",
                 );
             }
             return Ok(version);
@@ -286,7 +287,9 @@ async fn check_no_running_gray_release(
             .find(|gray| gray_name.is_empty() || gray.name == gray_name)
         {
             return Err(Failure::Failed(format!(
-                "nothing was changed: the newest change of {} is the gray release {}; to revert that, run `rnacos config gray stop` instead of this command. To revert the stable version, name one from `rnacos config history`",
+                "nothing was changed: the newest change of {} is the gray release {}; to revert \
+                 that, run `rnacos config gray stop` instead of this command. To revert the stable \
+                 version, name one from `rnacos config history`",
                 full_name(name),
                 gray.name
             )));

@@ -29,7 +29,7 @@ const OBSERVED_REMOVALS_MAX: usize = 10;
 /// How deleting a synced config or instance would affect the clients that use it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RemovalEffect {
-    /// Other configs or instances remain.
+    /// After the deletion, the registry still has configs, or the service still has instances.
     LeavesOthers,
     /// A service is left without instances.
     EmptiesService,

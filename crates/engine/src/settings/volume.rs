@@ -53,6 +53,7 @@ pub(super) fn find_problem(dir: &Path, mountinfo: &str) -> Option<VolumeProblem>
         _ => return None,
     };
     Some(VolumeProblem::Temporary(format!(
-        "the data of this node would be lost with its temporary volume ({kind}): mount a persistent volume at {target}, {opt_out}"
+        "the data of this node would be lost with its temporary volume ({kind}): mount a \
+         persistent volume at {target}, {opt_out}"
     )))
 }

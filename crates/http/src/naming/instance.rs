@@ -71,7 +71,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
             }
             let registry = &services.naming.registry;
             let list = registry.query(&service, &filter, ResponseFormat::Http)?;
-            Ok(dialect.reply_json(registry.render(list).await.into_bytes()))
+            Ok(dialect.reply_json(services.naming.subscribers.render(list).await.into_bytes()))
         }));
     }
     let agent = request.client_version();
@@ -94,7 +94,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
     }
     let services = Arc::clone(services);
     Ok(HandlerOutput::deferred(async move {
-        let json = services.naming.registry.render(found).await;
+        let json = services.naming.subscribers.render(found).await;
         Ok(dialect.reply_json(json.into_bytes()))
     }))
 }

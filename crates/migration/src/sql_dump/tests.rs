@@ -206,3 +206,32 @@ async fn random_statements_match_a_model_and_truncation_is_detected() {
         assert!(contents(&file.as_bytes()[..end]).await.is_err(), "seed {seed}");
     }
 }
+
+#[tokio::test]
+async fn indexed_searches_follow_every_change() {
+    for seed in 0..20 {
+        let mut random = StdRng::seed_from_u64(seed);
+        let mut script = SCHEMA.to_owned();
+        let mut expected = BTreeMap::new();
+        for id in 1..60 {
+            let name = format!("n{}", random.random_range(0..6));
+            let content = format!("c{}", random.random_range(0..3));
+            let statement = match random.random_range(0..4) {
+                0 => {
+                    expected.remove(&name);
+                    format!("DELETE FROM config_info WHERE data_id = '{name}';")
+                }
+                1 => {
+                    expected.retain(|_, stored| *stored != content);
+                    format!("DELETE FROM config_info WHERE content = '{content}';")
+                }
+                _ => {
+                    expected.insert(name.clone(), content.clone());
+                    format!("REPLACE INTO config_info VALUES ({id}, '{name}', '{content}');")
+                }
+            };
+            script.push_str(&statement);
+        }
+        assert_eq!(contents(script.as_bytes()).await, Ok(expected), "seed {seed}");
+    }
+}

@@ -179,7 +179,11 @@ impl Configs {
         let warning = self.publish(publication, &options.caller).await?;
         let mut notes = Vec::from_iter(warning);
         if outcome == Outcome::Created && self.state.get(&key).is_some() {
-            notes.push("the base of this gray version is not imported: compare it with the stable version before you promote it".to_owned());
+            notes.push(
+                "the base of this gray version is not imported: compare it with the stable version \
+                 before you promote it"
+                    .to_owned(),
+            );
         }
         Ok(ItemImportResult::new(outcome, notes.join("; ")))
     }

@@ -131,6 +131,11 @@ impl Subscribers {
             .update_registry(|registry, now_ms| registry.on_client_connected(now_ms, id));
     }
 
+    /// Waits for the JSON of a list that a query has returned. A large list is shared, not copied.
+    pub async fn render(&self, list: ResponseLookup) -> SharedJson {
+        self.registry.discovery.render(list).await
+    }
+
     /// The component that tracks service subscriptions and pushes changes to subscribers.
     pub fn naming_push(&self) -> &Arc<NamingPush> {
         &self.naming_push

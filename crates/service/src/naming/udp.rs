@@ -201,7 +201,7 @@ impl UdpPushSender {
         let filter = naming::parse_cluster_filter(clusters, false).ok()?;
         let registry = &self.subscribers.registry;
         let list = registry.query(service, &filter, ResponseFormat::Http).ok()?;
-        let json = registry.render(list).await.into_bytes();
+        let json = self.subscribers.render(list).await.into_bytes();
         let reference = self.reference;
         if json.len() < BLOCKING_COMPRESSION_THRESHOLD_BYTES {
             return encode_datagram(&json, reference);

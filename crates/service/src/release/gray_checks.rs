@@ -190,7 +190,8 @@ impl Releases {
         let mut changes = proposal.configs.iter().filter(|change| change.key() == *key);
         if changes.any(|change| proposal.misses_stable_change(change, &stored)) {
             return Err(Error::Invalid(format!(
-                "{}: the stable version has changed since this gray release was proposed; withdraw the proposal, and start from the current version",
+                "{}: the stable version has changed since this gray release was proposed; withdraw \
+                 the proposal, and start from the current version",
                 config_display_name(key)
             )));
         }
@@ -228,12 +229,14 @@ impl Releases {
             )
         } else {
             format!(
-                "{config}: the stable version has changed since the gray release {name} began, and this step would revert that change"
+                "{config}: the stable version has changed since the gray release {name} began, and \
+                 this step would revert that change"
             )
         };
         let advice = if self.state.has_feature(Feature::GrayBases) {
             format!(
-                "merge both in the console, or publish the merged file with `rnacos config put {} FILE -n {} -g {} --gray {name} --base {stable}`",
+                "merge both in the console, or publish the merged file with `rnacos config put {} \
+                 FILE -n {} -g {} --gray {name} --base {stable}`",
                 key.data_id(),
                 key.public_namespace(),
                 key.group()
@@ -261,8 +264,11 @@ fn undo_warnings(gray: &GrayPublish<'_>) -> Vec<String> {
     let mut warnings = Vec::new();
     if gray.running.is_none() {
         warnings.push(format!(
-            "{}: the gray release {} ({:.100}) resumes, so its clients get the gray version; to end it, run `rnacos config gray stop`",
-            config_display_name(&gray.publish.key), gray.name, gray.rule.describe_clients()
+            "{}: the gray release {} ({:.100}) resumes, so its clients get the gray version; to \
+             end it, run `rnacos config gray stop`",
+            config_display_name(&gray.publish.key),
+            gray.name,
+            gray.rule.describe_clients()
         ));
     }
     if matches!(gray.publish.gray_base, BaseUpdate::Set(base) if base != gray.stable) {

@@ -153,9 +153,9 @@ fn level_6_commands(key: &ConfigKey) -> Vec<(&'static str, Command)> {
     use crate::follow::*;
     let [local, remote] = ["a", "b"].map(|name| Fingerprint::of_namespace(name, "d"));
     let base = ItemBase {
-        is_registered: true,
-        is_distrusted: true,
-        held_deletion: Some(crate::follow::SyncSide::Remote),
+        is_registered: false,
+        is_distrusted: false,
+        held_deletion: None,
         revision: 7,
         synced: Some(Sides {
             local: local.clone(),
@@ -211,6 +211,12 @@ fn level_6_commands(key: &ConfigKey) -> Vec<(&'static str, Command)> {
         ..open.into()
     };
     let release = SecretEdit::Release(rotation, Authorship::default());
+    let safeguarded = ItemBase {
+        is_registered: true,
+        is_distrusted: true,
+        held_deletion: Some(SyncSide::Remote),
+        ..ItemBase::default()
+    };
     vec![
         ("level-6-rotation", Command::Secret(Box::new((secret, release)))),
         ("level-6-proposed-rotation", Command::Proposal(Box::new(proposal))),
@@ -218,6 +224,13 @@ fn level_6_commands(key: &ConfigKey) -> Vec<(&'static str, Command)> {
         ("level-6-put-registry", edit(SyncEdit::PutRegistry(registry))),
         ("level-6-remove-registry", edit(SyncEdit::RemoveRegistry(id))),
         ("level-6-sync-write", Command::SyncWrite(Box::new((guard, put)))),
+        (
+            "level-7-put-bases",
+            edit(SyncEdit::PutBases(
+                id,
+                vec![(SyncKey::Config(key.clone()), Some(safeguarded))],
+            )),
+        ),
     ]
 }
 

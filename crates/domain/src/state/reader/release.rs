@@ -62,8 +62,12 @@ impl Reader {
                     .any(|other| *other.gray_name == *gray.name && other.key() == key);
                 if !is_changed_too {
                     warnings.push(format!(
-                        "{}/{}: the clients of the gray release {} ({:.100}) do not get this change; merge it into the gray version, or run `rnacos config gray stop`",
-                        key.group(), key.data_id(), gray.name, gray.rule.describe_clients()
+                        "{}/{}: the clients of the gray release {} ({:.100}) do not get this \
+                         change; merge it into the gray version, or run `rnacos config gray stop`",
+                        key.group(),
+                        key.data_id(),
+                        gray.name,
+                        gray.rule.describe_clients()
                     ));
                 }
             }

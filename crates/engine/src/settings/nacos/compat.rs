@@ -118,7 +118,13 @@ pub(in crate::settings) fn adopt(sources: &mut Sources, read_file: ReadFile<'_>)
     let auth = auth_refusal(sources, &nacos);
     let topology = topology_refusal(sources, &nacos, read_file);
     if topology.is_none() && !has_explicit_topology(sources, &nacos) {
-        without_data.extend(cluster_sign(sources, &nacos, read_file).map(|sign| format!("{sign}, so this may be one node of a Nacos cluster, and each node would become a separate registry. For one node, set MODE=standalone. For a cluster, see {CHART_GUIDE}")));
+        without_data.extend(cluster_sign(sources, &nacos, read_file).map(|sign| {
+            format!(
+                "{sign}, so this may be one node of a Nacos cluster, and each node would become a \
+             separate registry. For one node, set MODE=standalone. For a cluster, see \
+             {CHART_GUIDE}"
+            )
+        }));
         sources.warn_once(
             "MODE=standalone is not set, but this node has no cluster settings and runs alone".to_owned(),
         );

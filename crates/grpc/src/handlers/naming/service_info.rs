@@ -179,7 +179,7 @@ async fn current_instance_list(
 ) -> Result<SharedJson, Failure> {
     let registry = &call.services().naming.registry;
     let list = registry.query(key, filter, response_format(call))?;
-    let json = registry.render(list).await;
+    let json = call.services().naming.subscribers.render(list).await;
     call.compress(&json).await;
     Ok(json)
 }

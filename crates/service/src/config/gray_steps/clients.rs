@@ -82,7 +82,8 @@ impl StepPlanner<'_> {
         let adds_clients = running.is_none_or(|gray| rule.may_add_clients(&gray.rule));
         if adds_clients && share.exceeds_share && !self.step.allow_shared_addresses {
             return Err(Error::Invalid(format!(
-                "{percent}% would reach {} of {} clients, because they share addresses; select them by label with --label, or pass --allow-shared-addresses",
+                "{percent}% would reach {} of {} clients, because they share addresses; select \
+                 them by label with --label, or pass --allow-shared-addresses",
                 share.reached_clients, share.clients
             )));
         }

@@ -45,7 +45,8 @@ impl StepPlanner<'_> {
         };
         if base != stable_md5 && base != UNKNOWN_BASE && row.md5 != stable_md5 && !keeps_base_and_clients {
             return Err(Error::Invalid(format!(
-                "{config_name}: the stable version has changed since that gray version, and restoring it would revert that change; edit the current version instead"
+                "{config_name}: the stable version has changed since that gray version, and \
+                 restoring it would revert that change; edit the current version instead"
             )));
         }
 

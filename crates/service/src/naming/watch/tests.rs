@@ -508,7 +508,11 @@ async fn exceeded_limits_are_reported_without_side_effects() {
     assert!(matches!(too_many, Err(engine::error::Error::Invalid(_))));
     assert_eq!(world.instance_ports(), [0; 0]);
     client.register_batch(&service(), many(10_000)).expect("room");
-    assert_eq!(world.instance_ports().len(), 10_000);
+    let list = world
+        .discovery
+        .query(&service(), &Filter::default(), ResponseFormat::Grpc);
+    let json = world.discovery.render(list).await.into_bytes();
+    assert_eq!(parse_instance_ports(&json).len(), 10_000);
 }
 
 /// For any order of registrations, subscriptions, acknowledgements and losses, every subscriber eventually has the

@@ -133,6 +133,10 @@ fn unsafe_starts_are_refused_until_the_named_setting_is_added() {
             &[VOLUME],
             "RNACOS_ENABLE_OPEN_API_AUTH=true",
         ),
+        ("MODE=cluster", &[VOLUME], "MODE=standalone"),
+        ("KUBERNETES_SERVICE_HOST=api", &[VOLUME], "MODE=standalone"),
+        ("NACOS_REPLICAS=3", &[VOLUME], "MODE=standalone"),
+        ("", &[VOLUME, ("peer-finder", "")], "MODE=standalone"),
         ("", &[VOLUME, derby], "RNACOS_INIT_DATA=none"),
         (
             "SPRING_SQL_INIT_PLATFORM=postgresql",
@@ -151,4 +155,26 @@ fn unsafe_starts_are_refused_until_the_named_setting_is_added() {
             .unwrap()
             .contains("ldap.md")
     );
+}
+
+#[test]
+fn temporary_volume_is_refused_only_for_initial_data() {
+    for mount in [
+        "2 1 8:1 /pods/a/volumes/kubernetes.io~empty-dir/data /home/nacos/data rw - ext4 /dev/a rw",
+        "2 1 0:9 / /home/nacos/data rw shared:1 - tmpfs tmpfs rw",
+    ] {
+        let files = [("mountinfo", mount)];
+        let empty = load("MODE=standalone", &files);
+        assert!(empty.printed.contains("temporary volume"), "{}", empty.printed);
+        assert_eq!(empty.settings.cluster.start_refusal, None);
+        let importing = load("MODE=standalone RNACOS_INIT_DATA=dump.sql", &files);
+        assert!(
+            importing
+                .settings
+                .cluster
+                .start_refusal
+                .unwrap()
+                .contains("temporary volume")
+        );
+    }
 }
