@@ -235,6 +235,7 @@ impl Run {
             self.command("follow pause").await?;
             wait(2).await;
             Side::Remote.start(Some(&backup)).await;
+            wait(20).await;
             self.command(&format!("follow nacos {REMOTE} --take-over --yes"))
                 .await?;
         } else {
