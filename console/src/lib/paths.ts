@@ -9,7 +9,10 @@ export const configPath = ({ namespaceId, groupName, dataId }: ConfigName): stri
 
 export const servicePath = (namespaceId: string, groupName: string, name: string): string => pathOf('service', namespaceId, groupName, name);
 
-export const secretsPath = (namespaceId: string): string => `/secrets?namespaceId=${encodeURIComponent(namespaceId)}`;
+/** The address of a list in one namespace. An empty ID stands for all namespaces. */
+export const inNamespace = (path: string, namespaceId: string): string => (namespaceId === '' ? path : `${path}?namespaceId=${encodeURIComponent(namespaceId)}`);
+
+export const secretsPath = (namespaceId: string): string => inNamespace('/secrets', namespaceId);
 
 /** Location state of a page that was opened from a search: the editor gets the focus. */
 export const FOUND = 'found';

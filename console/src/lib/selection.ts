@@ -3,14 +3,12 @@
 import { useEffect } from 'react';
 import { useLocation } from 'react-router';
 import { useNamespaces, useSession } from '../session';
+import { inNamespace } from './paths';
 
 const NAMESPACED_LISTS = /^\/(configs(\/deleted)?|secrets|services|proposals|activity|ai(\/[^/?]+)?)$/;
 
 /** Whether the page at a path is filtered by the selected namespace. */
 export const hasNamespaces = (path: string): boolean => NAMESPACED_LISTS.test(path);
-
-/** An empty ID stands for all namespaces. */
-export const inNamespace = (path: string, namespaceId: string): string => (namespaceId === '' ? path : `${path}?namespaceId=${encodeURIComponent(namespaceId)}`);
 
 /** Each tab has its own selection. A new tab starts with the latest one. */
 function remember(key: string, namespaceId: string): void {

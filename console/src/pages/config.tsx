@@ -4,7 +4,7 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useNavigate, useParams } from 'react-router';
 import type { Config, ConfigName, GrayVersion } from '../api';
-import { configPath } from '../lib/paths';
+import { configPath, inNamespace } from '../lib/paths';
 import type { ConfigRights } from '../lib/published';
 import { changeOf } from '../lib/release';
 import { Empty, Loaded } from '../ui/loaded';
@@ -41,7 +41,7 @@ export function ConfigPage() {
         title={dataId}
         path={
           <>
-            <ListLink to="/configs">{t('Configs')}</ListLink> / <Link to={`/configs?namespaceId=${encodeURIComponent(namespaceId)}`}>
+            <ListLink to="/configs">{t('Configs')}</ListLink> / <Link to={inNamespace('/configs', namespaceId)}>
               <NamespaceName id={namespaceId} />
             </Link>{' '}
             / {groupName}

@@ -7,10 +7,9 @@ import { Link, useNavigate } from 'react-router';
 import { type ConfigHit, type Page, get } from '../api';
 import { AI_GROUPS } from '../lib/ai';
 import { TYPES } from '../lib/checker';
-import { configPath } from '../lib/paths';
+import { configPath, inNamespace } from '../lib/paths';
 import { punct } from '../lib/punctuation';
 import { maskedLine } from '../lib/secrets';
-import { inNamespace } from '../lib/selection';
 import { useReadable, useRights, useSession } from '../session';
 import { useAttempt } from '../ui/attempt';
 import { Empty, Loaded } from '../ui/loaded';
@@ -24,6 +23,7 @@ import { MoreActions } from './configs/actions';
 import { ConfigFilters } from './configs/filters';
 import { Copy, Import, NamespaceField } from './configs/transfer';
 import { FROM_FILE, FromNacos } from './import/link';
+import { SearchAllNamespaces } from '../ui/selector';
 
 const SIZE = 50;
 
@@ -122,11 +122,7 @@ export function Configs() {
               title={isFiltered ? t('No matching configs') : t('No configs yet')}
               about={params.namespaceId ? t('Only the namespace {{name}} was searched.', { name: place(params.namespaceId) }) : isFiltered || !canCreate ? t('The search covers all configs that you can read.') : t('Create one, or import your configs from Nacos.')}
             >
-              {params.namespaceId && filters.length > 1 && (
-                <button type="button" className="button main" onClick={() => setFilters({ namespaceId: '' })}>
-                  {t('Search all namespaces')}
-                </button>
-              )}
+              {params.namespaceId && filters.length > 1 && <SearchAllNamespaces isMain />}
               {isFiltered ? (
                 <button type="button" className="button" onClick={clearFilters}>
                   {t('Clear filters')}

@@ -11,6 +11,7 @@ import { Empty, Loaded } from '../ui/loaded';
 import { NamespaceName } from '../ui/namespace';
 import { Head, Pager, Time, useFilters } from '../ui/parts';
 import { ProposalState, useTitleOf } from '../ui/proposal';
+import { SearchAllNamespaces } from '../ui/selector';
 
 const SIZE = 50;
 
@@ -44,9 +45,7 @@ export function Proposals() {
       {elsewhere > 0 && (
         <div className="note">
           <p>{t('Proposals in other namespaces: {{number}}', { number: elsewhere })}</p>
-          <button type="button" className="button" onClick={() => setFilters({ namespaceId: '' })}>
-            {t('Search all namespaces')}
-          </button>
+          <SearchAllNamespaces />
         </div>
       )}
       <Loaded

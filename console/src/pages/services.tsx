@@ -15,6 +15,7 @@ import { useNotes } from '../lib/notes';
 import { servicePath } from '../lib/paths';
 import type { Found } from './overview/lost';
 import { LostList } from './service/lost';
+import { SearchAllNamespaces } from '../ui/selector';
 
 const SIZE = 50;
 
@@ -89,11 +90,7 @@ export function Services() {
               title={lost.length > 0 ? t('No other matching services') : troubled ? t('No services with unhealthy instances') : isFiltered ? t('No matching services') : permissions ? t('No services visible to you') : t('No services yet')}
               about={params.namespaceId ? t('Only the namespace {{name}} was searched.', { name: nameOf(params.namespaceId) }) : isFiltered ? t('The search covers all services that you can read.') : t('A service appears when its first instance registers.')}
             >
-              {params.namespaceId && (
-                <button type="button" className="button" onClick={() => setFilters({ namespaceId: '' })}>
-                  {t('Search all namespaces')}
-                </button>
-              )}
+              {params.namespaceId && <SearchAllNamespaces />}
             </Empty>
           )
         }

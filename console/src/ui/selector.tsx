@@ -34,3 +34,14 @@ export function NamespaceSelector() {
     </div>
   );
 }
+
+/** Widens the current list to all namespaces. */
+export function SearchAllNamespaces({ isMain = false }: { isMain?: boolean }) {
+  const { t } = useTranslation();
+  const [, setFilters] = useFilters();
+  return (
+    <button type="button" className={isMain ? 'button main' : 'button'} onClick={() => setFilters({ namespaceId: '' })}>
+      {t('Search all namespaces')}
+    </button>
+  );
+}

@@ -39,7 +39,7 @@ pub struct ConfigChangeResults {
     pub cpu: Duration,
 }
 
-/// What all listeners share.
+/// The shared state of the listeners.
 struct Fleet {
     address: SocketAddr,
     data_id: String,

@@ -54,7 +54,7 @@ pub struct RedeploymentPlan {
     pub subscribers: usize,
 }
 
-/// What a redeployment has cost.
+/// The resource usage and latencies of a redeployment.
 #[derive(Debug)]
 pub struct RedeploymentResults {
     /// CPU time of the server, until the lists were correct or the run failed.

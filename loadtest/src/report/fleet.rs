@@ -10,6 +10,7 @@ use crate::fleet::config_change;
 use crate::fleet::redeployment::{self, RedeploymentPlan, RedeploymentResults};
 use crate::grpc::wait_for_grpc_ports;
 use crate::peers::RunningServer;
+use crate::run::resolve_addresses;
 
 const INSTANCES_PER_SUBSCRIBER: usize = 10;
 
@@ -94,9 +95,9 @@ pub(super) async fn measure_redeployment(
 }
 
 async fn ready_address(server: &RunningServer) -> anyhow::Result<SocketAddr> {
-    let address = server.addresses[0].parse()?;
-    wait_for_grpc_ports(&[address]).await?;
-    Ok(address)
+    let addresses = resolve_addresses(&server.addresses)?;
+    wait_for_grpc_ports(&addresses).await?;
+    Ok(addresses[0])
 }
 
 fn samples(measured: &RedeploymentResults) -> [Sample<'static>; 7] {

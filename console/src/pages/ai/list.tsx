@@ -15,6 +15,7 @@ import { Field, FormDialog, Head, Pager, SearchField, Tabs, useFilters } from '.
 import { NewServer } from './newserver';
 import { NamespaceField, useKindsName } from './parts';
 import { Upload } from './upload';
+import { SearchAllNamespaces } from '../../ui/selector';
 
 const SIZE = 50;
 
@@ -87,13 +88,8 @@ export function List({ kind }: { kind: AiKind }) {
 
 function Nothing({ kind, name, namespaceId, canAdd }: { kind: AiKind; name: string; namespaceId: string; canAdd: boolean }) {
   const { t } = useTranslation();
-  const [, setFilters] = useFilters();
   const mayRead = useRights().any('r', 'ai', namespaceId || undefined);
-  const searchAll = namespaceId && (
-    <button type="button" className="button" onClick={() => setFilters({ namespaceId: '' })}>
-      {t('Search all namespaces')}
-    </button>
-  );
+  const searchAll = namespaceId && <SearchAllNamespaces />;
   if (!mayRead) {
     return (
       <Empty title={t('Access denied')} about={t('An administrator can grant you permission under Access.')}>

@@ -14,7 +14,7 @@ import { part } from '../../lib/part';
 import { nameOf, newest } from '../../lib/published';
 import { inList, punct } from '../../lib/punctuation';
 import { type Released, type Version, changeOf, isApprovalText, isDeniedListenersText } from '../../lib/release';
-import { inNamespace } from '../../lib/selection';
+import { inNamespace } from '../../lib/paths';
 import { useNamespaces, useRights } from '../../session';
 import { Loaded } from '../../ui/loaded';
 import { NamespaceOptions, useNamespaceName } from '../../ui/namespace';

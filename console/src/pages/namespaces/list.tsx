@@ -15,6 +15,7 @@ import { type Asked, Dialogs } from './dialogs';
 import { NewNamespace } from './names';
 import { useRulesInShort } from './rules';
 import { useSyntaxInShort } from './syntax';
+import { inNamespace } from '../../lib/paths';
 
 export function List() {
   const { t } = useTranslation();
@@ -58,7 +59,7 @@ export function List() {
         <td className={syntax.mode === 'off' ? 'no-phone quiet' : 'no-phone'}>{setting('syntax', checked, t('Syntax check for {{name}}', { name }))}</td>
         <td className="n">
           {rights.any('r', 'config', id) && (
-            <Link to={`/configs?namespaceId=${encodeURIComponent(id)}`} aria-label={t('{{count}} configs', { count: namespace.configCount })}>
+            <Link to={inNamespace('/configs', id)} aria-label={t('{{count}} configs', { count: namespace.configCount })}>
               {namespace.configCount}
             </Link>
           )}

@@ -218,17 +218,16 @@ impl SyncedExport<'_> {
 
     /// Queues the updated base of an item that is not written.
     pub(super) fn record_comparison(&self, comparison: &Comparison) {
-        match self.ignores_base {
-            _ if self.dry_run => {}
-            true => self.base.store_later(
-                &comparison.key,
-                comparison
-                    .decision
-                    .is_in_sync()
-                    .then(|| comparison.decision.base.clone()),
-            ),
-            false => self.base.store_later(&comparison.key, comparison.changed_base()),
+        if self.dry_run {
+            return;
         }
+        let decision = &comparison.decision;
+        let base = if self.ignores_base {
+            decision.is_in_sync().then(|| decision.base.clone())
+        } else {
+            comparison.changed_base()
+        };
+        self.base.store_later(&comparison.key, base);
     }
 
     /// Whether a beta version without a base was stopped in the target. This is assumed if the beta version was

@@ -259,7 +259,9 @@ impl MirroredInstance {
         if self.deregistered_ms.is_some() || (self.record.is_none() && self.last_registered.is_none()) {
             self.start_sync(snapshot.now_ms, registered);
             remote = None;
-        } else if let (None, Some(record)) = (&self.merge_state.base, self.record) {
+        } else if self.merge_state.base.is_none()
+            && let Some(record) = self.record
+        {
             let base = remote
                 .as_ref()
                 .map(|remote| merge_base_from_record(record, &local, remote));

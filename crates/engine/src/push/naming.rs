@@ -188,7 +188,8 @@ impl NamingPush {
 
     async fn dispatch_changes(&self, begin_push: &(impl Fn(&ServiceKey) -> usize + Send)) {
         let due = {
-            let (mut shared, now) = (self.lock(), clock::now());
+            let mut shared = self.lock();
+            let now = clock::now();
             shared.dispatching_since = Some(now);
             shared.pacing.take_due(now)
         };

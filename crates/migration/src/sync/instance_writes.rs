@@ -81,16 +81,7 @@ impl RemoteRegistry {
             request.metadata.clear();
             client.update_registered_instance(namespace, &request).await?;
         }
-        let listed_state = self
-            .wait_until_listed(
-                client,
-                &comparison.key,
-                write,
-                sent_at,
-                self.list_delay(&comparison.key),
-            )
-            .await?;
-        self.confirm_instance(client, comparison, new_version, write, sent_at, listed_state)
+        self.confirm_instance(client, comparison, new_version, write, sent_at)
             .await
     }
 
@@ -102,8 +93,16 @@ impl RemoteRegistry {
         new_version: &Option<Snapshot>,
         write: &PendingWrite,
         sent_at: Instant,
-        mut listed_state: ListedState,
     ) -> Result<()> {
+        let mut listed_state = self
+            .wait_until_listed(
+                client,
+                &comparison.key,
+                write,
+                sent_at,
+                self.list_delay(&comparison.key),
+            )
+            .await?;
         let old = &comparison.items.remote;
         if let ListedState::Differs {
             current: Some(current),

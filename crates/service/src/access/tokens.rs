@@ -214,7 +214,8 @@ impl Access {
 
     /// Records console logouts: this node no longer renews the tokens of those sessions.
     pub(crate) fn record_logouts(&self, logins: &[(u64, u64)]) {
-        let (mut ended, now_s) = (self.tokens.revoked_sessions.lock(), self.now_s());
+        let mut ended = self.tokens.revoked_sessions.lock();
+        let now_s = self.now_s();
         for (login, until_s) in logins {
             ended.record_logout(*login, *until_s, now_s);
         }

@@ -359,7 +359,7 @@ mod tests {
                 .eq((19_000..20_000).rev())
         );
         assert_eq!(
-            log.shards.iter().map(|it| it.lock().len()).sum::<usize>(),
+            log.shards.iter().map(|shard| shard.lock().len()).sum::<usize>(),
             UNAUTHORIZED_ENTRIES_MAX
         );
     }

@@ -87,7 +87,7 @@ impl ReplicatedLog {
         // progress.
         let left = self.write_timeout.saturating_sub(caller.queue_time);
         let deadline = clock::now() + left.max(self.write_timeout / 5);
-        let guard = caller.sync_guard.as_ref().and_then(|it| it.lock().take());
+        let guard = caller.sync_guard.as_ref().and_then(|guard| guard.lock().take());
         let guarded = guard.map(|guard| Box::new(Command::SyncWrite(Box::new((guard, command.clone())))));
         loop {
             self.readiness.check_not_lagging()?;

@@ -14,13 +14,13 @@ pub(super) enum MarkerOwner {
     FormerCluster,
     OtherCluster(String),
     /// The marker is missing, as after a restore of the remote registry.
-    Nobody,
+    Missing,
 }
 
 impl MarkerOwner {
     pub(super) async fn read(client: &mut Client, node: &ThisNode) -> Result<MarkerOwner> {
         Ok(match sync_owner_cluster(client).await? {
-            None => MarkerOwner::Nobody,
+            None => MarkerOwner::Missing,
             Some(id) if id == node.cluster_id() => MarkerOwner::ThisCluster,
             Some(id) if node.cluster.former_id.as_ref() == Some(&id) => MarkerOwner::FormerCluster,
             Some(id) => MarkerOwner::OtherCluster(id),
@@ -35,7 +35,7 @@ impl MarkerOwner {
                 "this cluster was restored, and the sync still belongs to the original cluster".to_owned()
             }
             MarkerOwner::OtherCluster(id) => format!("cluster {id} has taken over the sync"),
-            MarkerOwner::Nobody => "the config rnacos.follow is missing, so the remote registry \
+            MarkerOwner::Missing => "the config rnacos.follow is missing, so the remote registry \
                 may have been restored from a backup"
                 .to_owned(),
         };

@@ -122,7 +122,7 @@ impl RegistrySync {
         {
             return Err(Error::Invalid(reason));
         }
-        let is_restored = owner == MarkerOwner::Nobody && !options.ignores_base;
+        let is_restored = owner == MarkerOwner::Missing && !options.ignores_base;
         if is_restored {
             self.log.require_feature(
                 Feature::SyncSafeguards,

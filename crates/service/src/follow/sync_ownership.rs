@@ -30,11 +30,11 @@ impl SyncWorker {
             return self.verify_remote_cluster_id(id).await;
         }
         match self.check_marker(client).await? {
-            MarkerOwner::Nobody if seeded::is_enabled(Bug::MarkerRewritten) => {
+            MarkerOwner::Missing if seeded::is_enabled(Bug::MarkerRewritten) => {
                 acquire_sync_ownership(client, self.cluster_id()).await
             }
             // Without a marker, ephemeral instances are still synced, because applications depend on them.
-            MarkerOwner::ThisCluster | MarkerOwner::Nobody => Ok(()),
+            MarkerOwner::ThisCluster | MarkerOwner::Missing => Ok(()),
             other => {
                 self.pause(other.halt_reason(&self.task).unwrap_or_default())
                     .await
@@ -52,7 +52,7 @@ impl SyncWorker {
         }
         report.halt_reason = reason;
         report.heard_ms = engine::clock::wall_ms();
-        report.kept.is_marker_missing = owner == MarkerOwner::Nobody;
+        report.kept.is_marker_missing = owner == MarkerOwner::Missing;
         report.displaced_by = match &owner {
             MarkerOwner::OtherCluster(id) => id.clone(),
             _ => String::new(),

@@ -163,7 +163,7 @@ impl Importer {
             _ => {}
         }
         if options.ignores_base {
-            bases = bases.assuming_target_unchanged(local.as_ref().map(|it| &it.fingerprint));
+            bases = bases.assuming_target_unchanged(local.as_ref().map(|snapshot| &snapshot.fingerprint));
         }
         let remote = Some(item.into());
         let item = Comparison::new(key, Sides { local, remote }, &bases, self.merge_rules());

@@ -317,7 +317,8 @@ fn next_outage_without_details(
     list: &Mutex<UnavailableServiceList>,
     age: Duration,
 ) -> Option<UnavailableService> {
-    let (list, until_ms) = (list.lock(), clock::wall_ms() - age.as_millis() as i64);
+    let list = list.lock();
+    let until_ms = clock::wall_ms() - age.as_millis() as i64;
     let old_enough = list.services.values().rev().filter(|one| one.at_ms <= until_ms);
     let mut shown = old_enough.take(SHOWN_SERVICES_MAX);
     shown.find(|lost| lost.subscribers.is_none()).cloned()

@@ -25,7 +25,7 @@ use crate::session::{ADMIN, PASSWORD, Session, retry};
 
 /// The Python SDK does not move while it sends requests more often than every 5 s.
 const READ_INTERVAL: Duration = Duration::from_secs(8);
-/// An isolated node asks nobody to move before this time.
+/// An isolated node asks no client to move before this time.
 const BEFORE_FIRST_MOVE: Duration = Duration::from_secs(18);
 /// The lease that the Java client program requests.
 const LEASE: Duration = Duration::from_secs(20);

@@ -240,5 +240,9 @@ fn filters_of_large_service_share_one_registry_read() {
     for _ in 0..IDLE_SWEEPS_BEFORE_EVICTION {
         responses.sweep(&registry, bucket_index(&service_key()));
     }
-    assert_eq!(responses.size_bytes(), 0, "nobody asked for what was made of it");
+    assert_eq!(
+        responses.size_bytes(),
+        0,
+        "unread responses are evicted with their snapshot"
+    );
 }

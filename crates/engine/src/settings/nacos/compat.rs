@@ -237,7 +237,7 @@ fn topology_refusal(sources: &Sources, nacos: &Properties, read_file: ReadFile<'
         .iter()
         .flatten()
         .map(|list| grpc_addresses(list, port))
-        .find(|it| it.len() > 1)?;
+        .find(|members| members.len() > 1)?;
     let nodes = (1..)
         .zip(&members)
         .map(|(id, address)| format!("\n  RNACOS_RAFT_NODE_ID={id} RNACOS_RAFT_NODE_ADDR={address}"));

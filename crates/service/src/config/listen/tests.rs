@@ -178,7 +178,7 @@ async fn poll_without_change_returns_empty_at_deadline() {
     let started = clock::now();
     assert_eq!(node.poll(&[("a", "1"), ("b", "")]).await, ok_with_data_ids(&[]));
     assert_eq!(started.elapsed(), Duration::from_secs(30));
-    assert_eq!(*node.rounds.lock(), 0, "nobody is asked for nothing");
+    assert_eq!(*node.rounds.lock(), 0, "no read round is needed");
 }
 
 #[tokio::test(start_paused = true)]
