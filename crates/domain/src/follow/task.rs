@@ -323,6 +323,17 @@ pub enum SyncEdit {
 }
 
 impl SyncEdit {
+    /// Whether the change stores a base that requires feature level 7.
+    pub fn uses_safeguards(&self) -> bool {
+        let SyncEdit::PutBases(_, updates) = self else {
+            return false;
+        };
+        updates
+            .iter()
+            .flat_map(|(_, base)| base)
+            .any(ItemBase::uses_safeguards)
+    }
+
     /// Whether the change uses per-registry sync bases, which rnacos 0.5 does not support.
     pub fn requires_feature_level_6(&self) -> bool {
         matches!(

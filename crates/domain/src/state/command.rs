@@ -348,6 +348,8 @@ impl Command {
             Command::Proposal(edit) if edit.steps.iter().any(BatchStep::uses_gray_base) => {
                 Some(Feature::GrayBases)
             }
+            Command::Follow(edit) if edit.uses_safeguards() => Some(Feature::SyncSafeguards),
+            Command::SyncWrite(write) if write.0.base.uses_safeguards() => Some(Feature::SyncSafeguards),
             Command::SyncWrite(write) => write.1.level_7_feature(),
             Command::Naming(NamingCommand::OverridePut { patch, .. }) => match patch.metadata {
                 MetadataPatch::Unset(_) => Some(Feature::LabelRemoval),
