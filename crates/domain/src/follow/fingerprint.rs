@@ -167,6 +167,20 @@ impl Fingerprint {
         }
     }
 
+    /// The attributes of `written` that a registry may have dropped, if this is the config that it returned afterwards.
+    /// `old` is the version that the write replaced. A new value beside new content stems from a later publish.
+    pub fn dropped_attributes(&self, written: &Fingerprint, old: Option<&Fingerprint>) -> Vec<Field> {
+        let is_republished = self.md5 != written.md5;
+        let mut fields = self.differences(written);
+        fields.retain(|field| {
+            let value = self.get(*field);
+            let is_empty = value == Some(EMPTY_DIGEST.into());
+            let is_old = value == old.and_then(|old| old.get(*field));
+            *field != Field::CONTENT && (!is_republished || is_empty || is_old)
+        });
+        fields
+    }
+
     /// Copies the digest of `field` from `source`, or removes it if `source` has none.
     pub(super) fn copy_field(&mut self, field: Field, source: &Fingerprint) {
         match source.fields.get(&field) {

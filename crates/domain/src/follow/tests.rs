@@ -9,6 +9,31 @@ use crate::model::{Endpoint, Md5, NamespaceId};
 use crate::naming::{Instance, LocalInstances};
 
 #[test]
+fn attribute_of_a_later_publish_is_not_taken_for_a_dropped_one() {
+    let version = |content: &str, description| Fingerprint {
+        md5: Md5::of(content.as_bytes()),
+        ..Fingerprint::of_settings(&[(Field::DESCRIPTION, description)])
+    };
+    let old = version("0", "old");
+    let written = version("1", "written");
+    for (content, description, is_dropped) in [
+        ("1", "written", false),
+        ("1", "", true),
+        ("1", "writ", true),
+        ("2", "later", false),
+        ("2", "old", true),
+        ("2", "", true),
+    ] {
+        let dropped = version(content, description).dropped_attributes(&written, Some(&old));
+        assert_eq!(
+            dropped,
+            Vec::from_iter(is_dropped.then_some(Field::DESCRIPTION)),
+            "{content} with {description:?}"
+        );
+    }
+}
+
+#[test]
 fn conflict_record_survives_config_change() {
     let synced = |byte| Some(Sides::both(Fingerprint::from(Md5([byte; 16]))));
     let base = ItemBase {

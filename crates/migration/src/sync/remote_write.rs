@@ -266,10 +266,10 @@ impl RemoteRegistry {
         let Ok(Some(current)) = self.read_since(client, &comparison.key, Instant::now()).await else {
             return Vec::new();
         };
-        let differing = current.fingerprint.differences(fingerprint).into_iter();
-        differing
-            .filter(|field| *field != Field::CONTENT && write.fields.contains(field))
-            .collect()
+        let old = fingerprint_of(&comparison.items.remote);
+        let mut dropped = current.fingerprint.dropped_attributes(fingerprint, old);
+        dropped.retain(|field| write.fields.contains(field));
+        dropped
     }
 }
 

@@ -83,7 +83,7 @@ struct PersistentInstanceLoopState {
     changed: BTreeSet<ServiceKey>,
     /// The connection epoch in which the remote registry last listed each instance.
     last_listed_session: HashMap<SyncKey, u64>,
-    /// The instances that this worker has seen in this cluster.
+    /// The instances that this worker has seen in this cluster, or is about to copy to it.
     seen_locally: HashSet<SyncKey>,
     /// The bases that record a local registration, each with the time at which it was first read.
     registrations: BTreeMap<SyncKey, (ItemBase, Instant)>,
@@ -145,7 +145,7 @@ impl SyncWorker {
                     .unwrap_or_default()
                     .map(|snapshot| snapshot.fingerprint);
             }
-            if item.fingerprints.local.is_some() {
+            if item.fingerprints.local.is_some() || item.bases.own.is_tombstone() {
                 sync.seen_locally.insert(item.key.clone());
             } else if sync.seen_locally.contains(&item.key) {
                 item.effect = RemovalEffect::Received;
