@@ -33,6 +33,9 @@ const OPERATIONS: [(Workload, &str); 10] = [
 /// Duration of one rate sample during the warm-up of Nacos.
 const WARM_UP_SAMPLE_DURATION: Duration = Duration::from_secs(2);
 
+/// CPU time is counted in ticks of 10 ms, so a light load must run longer.
+const FIXED_RATE_DURATION_FACTOR: u32 = 2;
+
 /// Maximum time to wait for a server's background work to finish between two measurements.
 const CLEANUP_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -120,7 +123,12 @@ async fn measure_at_fixed_rate(
         let plan = LoadPlan {
             rate: Some(rate as f64),
             keys: 100,
-            ..load_plan(running, work, options.seconds, options.rounds + round)
+            ..load_plan(
+                running,
+                work,
+                options.seconds * FIXED_RATE_DURATION_FACTOR,
+                options.rounds + round,
+            )
         };
         let outcome = run(plan).await;
         if let Some(measured) = results.ok_or_note_failure(server, round, &label, outcome) {
