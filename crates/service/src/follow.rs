@@ -38,6 +38,7 @@ mod last_synced;
 pub mod leader;
 mod local_items;
 mod marker;
+mod moved_instances;
 mod namespaces;
 pub mod pending_changes;
 mod periodic_sync;

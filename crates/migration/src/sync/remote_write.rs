@@ -74,13 +74,20 @@ impl RemoteRegistry {
         let base_before = comparison.decision.base.clone();
         let pending = (!seeded::is_enabled(Bug::SyncWithoutPending)).then(|| write.clone());
         let conflict = base_after.conflict.or(base_before.conflict);
+        // A registration undoes only one remote deletion. The write uses it up, even if its outcome is never recorded.
+        let copies_registration = base_before.is_registered && comparison.items.remote.is_none();
+        let base_during = if copies_registration {
+            base_before.with_synced(None)
+        } else {
+            base_before.clone()
+        };
         let Some(revision) = store
             .put(
                 &comparison.key,
                 ItemBase {
                     pending,
                     conflict,
-                    ..base_before.clone()
+                    ..base_during
                 },
             )
             .await?

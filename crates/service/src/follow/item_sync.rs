@@ -105,35 +105,6 @@ impl SyncWorker {
             .with_registry(|registry, _| registry.has_override(service, endpoint))
     }
 
-    /// Whether an instance without a base may be in the remote list only because that list is delayed. If the two were
-    /// merged now, the remote deregistration would then delete the local registration.
-    fn may_have_just_moved(&self, comparison: &Comparison, registry: &RemoteRegistry) -> bool {
-        let delay = registry.list_delay(&comparison.key);
-        if delay.is_zero() {
-            return false;
-        }
-        let is_on_both_sides = comparison.items.local.is_some() && comparison.items.remote.is_some();
-        let base = &comparison.stored;
-        let is_new = base
-            .pending
-            .as_ref()
-            .map_or(&base.synced, |write| &write.after)
-            .is_none();
-        let first_seen = &mut self.lock_sync_state().new_on_both_sides;
-        let is_recent = is_on_both_sides
-            && is_new
-            && base.undecided.is_none()
-            && first_seen
-                .entry(comparison.key.clone())
-                .or_insert_with(clock::now)
-                .elapsed()
-                < delay;
-        if !is_recent {
-            first_seen.remove(&comparison.key);
-        }
-        is_recent
-    }
-
     /// Syncs items concurrently, and passes each result to `on_result`. After an outage or an unconfirmed write, no
     /// further item is started, but those in progress are completed.
     pub(super) async fn sync_items(
@@ -250,6 +221,7 @@ impl SyncWorker {
             attempt.difference = attempt.difference.or(Some("just registered on both sides"));
             return Ok(attempt);
         }
+        self.record_early_registration(&mut comparison, registry).await?;
         // Check the marker before a local write, because the remote registry may just have been restored from a backup.
         let takes_remote_version =
             allowed_writes.allows(&comparison, SyncSide::Local) && !self.task.is_read_only;

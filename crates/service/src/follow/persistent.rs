@@ -192,7 +192,10 @@ impl SyncWorker {
             )
             .await;
         self.report_instance_removals(|state| state.persistent_removals = sync.backlog.removal_counts);
-        for (key, fingerprint) in synced? {
+        let synced = synced?;
+        // List these services once more, because their new bases can have registrations to settle.
+        sync.changed = synced.iter().filter_map(|(key, _)| service_of(key)).collect();
+        for (key, fingerprint) in synced {
             if let SyncKey::Persistent(service, endpoint) = key
                 && let Some(Some(list)) = sync.lists.services.get_mut(&service)
             {
@@ -201,7 +204,6 @@ impl SyncWorker {
                     .extend(fingerprint.map(|fingerprint| (endpoint, fingerprint)));
             }
         }
-        sync.changed.clear();
         self.settle_registrations(sync).await
     }
 
