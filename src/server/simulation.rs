@@ -68,6 +68,11 @@ impl SimulatedNode {
             let applied = handle.applied();
             stopping.spawn_until_shutdown(async move { cluster.catch_up_after_start(applied).await });
             stopping.spawn_until_shutdown(Arc::clone(&observers.discovery).run());
+            stopping.spawn_until_shutdown(observers.config_push.run());
+            stopping.spawn_until_shutdown(start::discovery::push_to_subscribers(
+                observers.naming_push,
+                Arc::clone(&observers.discovery),
+            ));
             stopping.spawn_until_shutdown(start::discovery::watch_members(handle, observers.discovery));
             Ok((
                 SimulatedNode {

@@ -64,6 +64,14 @@ pub(super) async fn converge(random: &mut StdRng) {
             follow(Address::Nacos, "").await;
         }
         sleep(Duration::from_secs(3 * round)).await;
+        if world(|w| w.has_cancelled_finish)
+            && let Some(address) = followed()
+            && run("follow status").await.1.contains("--take-over")
+        {
+            // A takeover creates the namespaces again that the remote registry has lost.
+            world(|w| w.user_chose(LOCAL, Key::Namespace));
+            follow(address, "--take-over").await;
+        }
         resolve(random).await;
         confirm_deletions().await;
         if finish().await || world(|w| w.verdict.violation.is_some()) {
@@ -85,9 +93,17 @@ fn followed() -> Option<Address> {
     world(|w| w.node.state.sync_task().map(|_| w.writer))
 }
 
+fn is_ending() -> bool {
+    let task = world(|w| w.node.state.sync_task());
+    task.is_some_and(|task| task.phase.as_str() == "ending")
+}
+
 /// Runs a command. Returns whether it succeeded, and its output.
 async fn run(line: &str) -> (bool, String) {
     world(|w| w.note(format!("$ rnacos {line}")));
+    if is_ending() && (line == "follow pause" || line.starts_with("follow resume")) {
+        world(|w| w.has_cancelled_finish = true);
+    }
     let words = format!("rnacos {line} --url http://rnacos.test");
     let (succeeded, output) = cli::run_in_process(
         &Vec::from_iter(words.split_whitespace()),
@@ -180,12 +196,7 @@ async fn finish() -> bool {
         return false;
     };
     check_conflicts_were_reported();
-    let is_ending = world(|w| {
-        w.node
-            .state
-            .sync_task()
-            .is_some_and(|task| task.phase.as_str() == "ending")
-    });
+    let is_ending = is_ending();
     let (succeeded, _) = run("follow finish").await;
     if succeeded && !is_ending {
         world(|w| {

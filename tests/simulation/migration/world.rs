@@ -99,6 +99,8 @@ pub(super) struct World {
     /// Cancels the running import or export.
     pub(super) cancel: Option<AbortHandle>,
     pub(super) has_confirmed_deletions: bool,
+    /// Whether a pause or resume has cancelled `follow finish`, which may have removed the marker by then.
+    pub(super) has_cancelled_finish: bool,
     pub(super) checkers: [Checker; 2],
     /// The registry through which a command last wrote each item.
     pub(super) last_written: BTreeMap<Key, usize>,
@@ -129,6 +131,7 @@ impl World {
             without_export: None,
             cancel: None,
             has_confirmed_deletions: false,
+            has_cancelled_finish: false,
             checkers: [Checker::new(), Checker::new()],
             last_written: BTreeMap::new(),
             servers: Default::default(),

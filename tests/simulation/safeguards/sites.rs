@@ -27,6 +27,7 @@ struct Site {
     node: SimulatedNode,
     settings: Settings,
     grpc: Arc<ListenerState>,
+    gateway: Arc<rnacos::grpc::Gateway>,
     stopping: Shutdown,
     _tasks: JoinSet<()>,
     _directory: TempDir,
@@ -126,7 +127,7 @@ impl Side {
         let metrics = Arc::clone(&node.services.operation.metrics.grpc);
         let grpc = ListenerState::new(
             None,
-            gateway,
+            gateway.clone(),
             Limits::default(),
             ([127, 0, 0, 1], 1).into(),
             metrics,
@@ -147,11 +148,13 @@ impl Side {
             node,
             settings,
             grpc: Arc::new(grpc),
+            gateway,
             stopping,
             _tasks: tasks,
             _directory: directory,
         };
         if let Some(replaced) = SITES.with_borrow_mut(|sites| sites.insert(self, site)) {
+            replaced.gateway.connections().close_all();
             replaced.stopping.begin();
             replaced.node.stop();
         }
