@@ -325,7 +325,7 @@ impl Leader {
             in_restarts: core.is_bug_injected(Bug::R44) || core.is_bug_injected(Bug::R53),
             in_suspects: core.is_bug_injected(Bug::R44),
         };
-        if peer.record_sender_state(sender, belief)
+        if peer.record_sender_state(sender, self.round, belief)
             && let Some(suspect) = &mut peer.suspect
         {
             suspect.target = target;
@@ -395,7 +395,8 @@ impl Leader {
         let Some(peer) = self.peers.get(&id) else { return };
         let Some(suspect) = peer.suspect else { return };
         let is_refilled = suspect.target.is_some_and(|target| peer.matched >= target);
-        if is_refilled || core.is_bug_injected(Bug::R43) {
+        let is_repaired = is_refilled && !self.may_have_been_replaced(core, suspect.noticed_in_round);
+        if is_repaired || core.is_bug_injected(Bug::R43) {
             let boot = peer.boot;
             core.send(
                 id,
@@ -405,6 +406,18 @@ impl Leader {
                 }),
             );
         }
+    }
+
+    /// Whether the members that have acknowledged no heartbeat after `round` could have elected another leader. A
+    /// suspect peer is one of them: with an older copy of its data directory, it has also forgotten later terms.
+    fn may_have_been_replaced(&self, core: &Core, round: u64) -> bool {
+        core.configuration().has_quorum(|id| {
+            id != core.id()
+                && self
+                    .peers
+                    .get(&id)
+                    .is_none_or(|peer| peer.acked_round_for_quorum() <= round)
+        })
     }
 
     /// Advances the commit index to the last entry that a quorum has stored, but only if that is an entry of the

@@ -99,7 +99,8 @@
 //! count neither its acknowledgements nor its heartbeat replies, and ignore replies from its earlier boots. Once a
 //! leader that has committed its own no-op sees the node's log durable up to the leader's last index (as of that commit
 //! or of learning that the node is suspect, whichever is later), it sends [`Body::Cleared`]; the node persists this
-//! ([`Persist::clear_suspicion`]) and counts towards quorums again (R43, R51).
+//! ([`Persist::clear_suspicion`]) and counts towards quorums again (R43, R51). The node may have forgotten a later
+//! term, so the leader first confirms with a new heartbeat that the other members have not replaced it.
 //!
 //! A log may also lose acknowledged entries at its end without any sign of corruption. Each heartbeat therefore names
 //! the last entry that its receiver has acknowledged in this term ([`AcknowledgedEntry`]); a node that is missing this

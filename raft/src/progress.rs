@@ -73,6 +73,8 @@ pub(crate) struct PeerDataLoss {
     /// the time when the leader committed its no-op or learned of the peer's possible data loss, whichever was later.
     /// `None` before that commit.
     pub(crate) target: Option<Index>,
+    /// The last heartbeat round before the leader learned of the possible data loss.
+    pub(crate) noticed_in_round: u64,
 }
 
 /// Deliberate bugs: whether to keep relying on a peer's earlier acknowledgements. Both must be false in
@@ -149,7 +151,12 @@ impl Progress {
     }
 
     /// Records the sender information of a message. Returns true if the peer has become suspect (may have lost data).
-    pub(crate) fn record_sender_state(&mut self, sender: &Sender, belief: InjectedStaleAckBugs) -> bool {
+    pub(crate) fn record_sender_state(
+        &mut self,
+        sender: &Sender,
+        round: u64,
+        belief: InjectedStaleAckBugs,
+    ) -> bool {
         self.space = sender.space;
         if sender.boot > self.boot {
             // The peer has restarted: in-flight messages are lost, and possibly data as well. For a peer seen for the
@@ -164,7 +171,11 @@ impl Progress {
         if known == sender.suspicion {
             return false;
         }
-        self.suspect = sender.suspicion.map(|since| PeerDataLoss { since, target: None });
+        self.suspect = sender.suspicion.map(|since| PeerDataLoss {
+            since,
+            target: None,
+            noticed_in_round: round,
+        });
         if self.suspect.is_none() {
             return false;
         }

@@ -293,6 +293,13 @@ fn member_with_data_loss_counts_toward_quorum_only_after_catch_up() {
         Index(2),
         "a suspect's acknowledgement was counted"
     );
+    assert!(
+        !is_clearing(&node.take_sent_messages()),
+        "cleared by a leader that nodes 2 and 3 may have replaced"
+    );
+    node.tick(2);
+    node.receive_message(3, 1, heartbeat_reply(1));
+    node.receive_message_from(suspect, 1, heartbeat_reply(1));
     let cleared = DataLossRepaired {
         suspicion: Boot(2),
         boot: Boot(2),
