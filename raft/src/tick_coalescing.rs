@@ -51,8 +51,12 @@ impl Leader {
             return core.config.election_ticks;
         }
         let next_heartbeat = core.now + u64::from(core.config.heartbeat_ticks);
-        let is_settled = self.peers.values().all(|peer| {
+        let is_settled = self.peers.iter().all(|(id, peer)| {
+            // A learner can become promotable without an input, at the end of a failed transfer.
+            let awaits_promotion = peer.round.is_done && core.configuration().is_learner(*id);
+
             matches!(peer.mode, ReplicationMode::Replicate)
+                && !awaits_promotion
                 && peer.load.is_none()
                 && peer.suspect.is_none()
                 && peer.is_active(next_heartbeat, core.config.election_ticks)

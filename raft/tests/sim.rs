@@ -67,6 +67,18 @@ fn invariants_hold_for_random_seeds() {
 }
 
 #[test]
+fn invariants_hold_for_seeds_that_found_rare_bugs() {
+    for seed in [1_798_819_756_685_305_912, 1_798_820_151_533_767_311] {
+        let outcome = batch::run_seed(seed, STEPS_PER_SEED, SimOptions::default());
+        assert_eq!(
+            outcome.result.err().map(|violation| violation.text),
+            None,
+            "seed {seed}"
+        );
+    }
+}
+
+#[test]
 fn single_seed_is_reproducible() {
     let seed = env_number("SIM_SEED").unwrap_or(1);
     let steps = env_number("SIM_STEPS").unwrap_or(STEPS_PER_SEED);
