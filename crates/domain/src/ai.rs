@@ -5,6 +5,7 @@
 //! - [`resource`]: the life cycle rules for versions of prompts and skills; [`version`] orders versions.
 //! - [`prompt`] and [`skill`]: their contents. A skill's zip file is untrusted input.
 //! - [`copy`]: transfer of a prompt or skill version to another registry.
+//! - [`promotion`]: what the target of a promotion keeps of an MCP server or agent.
 //!
 //! All functions are pure: they use no clock, random numbers or lookups.
 
@@ -13,6 +14,7 @@ pub mod change;
 pub mod copy;
 pub mod mcp;
 pub mod owner;
+pub mod promotion;
 pub mod prompt;
 pub mod resource;
 pub mod skill;

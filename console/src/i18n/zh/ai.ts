@@ -191,4 +191,5 @@ export const ai: Record<string, string> = {
   'Enter an http or https URL without a username or password.': '请输入不含用户名和密码的 http 或 https URL。',
   'The MCP server {{name}} already exists.': 'MCP 服务 {{name}} 已存在。',
   'To publish tools or packages too, use “rnacos mcp put”.': '如需同时发布工具或软件包，请使用“rnacos mcp put”。',
+  'MCP Registry clients no longer find it. Nacos SDKs still get its addresses, with enabled=false. To hide it from them, take its versions offline.': 'MCP Registry 客户端将无法再找到它。Nacos SDK 仍会获取到它的地址，并带有 enabled=false。如需对 SDK 隐藏，请下线它的各个版本。',
 };

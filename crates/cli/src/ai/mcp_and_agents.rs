@@ -210,7 +210,7 @@ fn latest_version_message(document: &McpOrAgentVersion, previous: Option<&str>, 
         Some(previous) => {
             let version = &document.version;
             warn(format_args!(
-                "version {previous} remains the latest; use --latest to mark {version} as the latest"
+                "version {previous} remains the latest; {version} was published without --latest"
             ));
             not_latest_version_hint(previous)
         }

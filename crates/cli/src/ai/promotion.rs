@@ -5,11 +5,11 @@ use super::publishing::{NewVersion, supports_release_modes};
 use crate::{Context, Failure};
 use client::{ClientError, ReleaseOptions};
 use domain::ai::copy::ExportedAiVersion;
-use domain::ai::mcp::{self, McpServerSummary};
 use domain::ai::prompt::Prompt;
 use domain::ai::resource::{Kind, State};
 use domain::ai::skill::Skill;
 use domain::ai::version;
+use domain::ai::{mcp, promotion};
 use domain::config::Pattern;
 use domain::kinds::CopyOperation;
 use domain::model::NamespaceId;
@@ -230,7 +230,7 @@ impl Promotion {
 }
 
 /// Adapts the content of a config in namespace `from` for the target config `to`. An MCP server definition is rewritten
-/// to refer to the services of the target namespace, and stays disabled if an operator disabled it there.
+/// to refer to the services of the target namespace, and a summary is merged with the one that is there.
 pub(crate) async fn adapt_content_to_target(
     context: &mut Context,
     from: &str,
@@ -238,20 +238,10 @@ pub(crate) async fn adapt_content_to_target(
     content: String,
 ) -> Result<String, Failure> {
     let (namespace, group, _) = to;
-    let is_off = |summary: &McpServerSummary| {
-        summary
-            .0
-            .get(mcp::ENABLED_FIELD)
-            .is_some_and(|enabled| *enabled == false)
-    };
-    if group == mcp::MCP_SUMMARY_GROUP
-        && let Some(there) = context.client.get_config(to).await?
-        && McpServerSummary::parse(there.content.as_bytes()).is_some_and(|there| is_off(&there))
-        && let Some(mut summary) =
-            McpServerSummary::parse(content.as_bytes()).filter(|summary| !is_off(summary))
+    if promotion::is_summary_group(group)
+        && let Some(existing) = context.client.get_config(to).await?
     {
-        summary.0.insert(mcp::ENABLED_FIELD.to_owned(), false.into());
-        return Ok(summary.to_config_content());
+        return Ok(promotion::merge_summaries(group, &content, &existing.content).unwrap_or(content));
     }
     let source = NamespaceId::new(from);
     let target = NamespaceId::new(namespace);

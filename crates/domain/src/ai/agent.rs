@@ -352,7 +352,7 @@ pub fn apply_registered_endpoints(card: &mut JsonObject, endpoints: &[Endpoint])
 }
 
 /// Name of the JSON field that marks the latest version of an agent.
-const LATEST_FIELD: &str = "latest";
+pub(super) const LATEST_FIELD: &str = "latest";
 
 /// The fields shared by all versions of an agent, and the list of versions.
 #[derive(Clone, Debug, Default, PartialEq)]

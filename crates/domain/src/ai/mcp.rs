@@ -56,6 +56,9 @@ pub const COMPUTED_FIELDS: [&str; 6] = [
 /// Summary field that an operator uses to disable the MCP server.
 pub const ENABLED_FIELD: &str = "enabled";
 
+/// Summary field that lists the draft and the offline versions.
+pub(super) const HIDDEN_VERSIONS_FIELD: &str = "hiddenVersions";
+
 const SUMMARY_SUFFIX: &str = "-mcp-versions.json";
 
 /// Fields that an MCP server summary copies from the most recently published version.
@@ -345,7 +348,7 @@ fn parse_host_port(text: &str, default_port: u16) -> Address {
 }
 
 /// Name of the JSON field that marks the latest version of an MCP server.
-const IS_LATEST_FIELD: &str = "is_latest";
+pub(super) const IS_LATEST_FIELD: &str = "is_latest";
 
 /// The fields shared by all versions of an MCP server, and the list of versions.
 #[derive(Clone, Debug, Default, PartialEq)]

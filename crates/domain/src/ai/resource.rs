@@ -261,10 +261,10 @@ impl Resource {
         match (version, label) {
             (Some(version), _) => online(version),
             (None, None | Some(LATEST_LABEL)) => self.latest_version(),
-            (None, Some(label)) => {
-                let labelled = self.labels.get(label).and_then(|version| online(version));
-                labelled.or_else(|| (kind == Kind::Prompt).then(|| self.latest_version()).flatten())
-            }
+            (None, Some(label)) => match self.labels.get(label) {
+                Some(version) => online(version),
+                None => self.latest_version().filter(|_| kind == Kind::Prompt),
+            },
         }
     }
 
@@ -713,6 +713,9 @@ mod tests {
         assert_eq!(selected(Kind::Skill, None, Some("nosuch")), None);
         assert_eq!(selected(Kind::Skill, None, Some(LATEST_LABEL)), some("2.0.0"));
         assert_eq!(selected(Kind::Skill, Some("3.0.0"), None), None);
+        let mut withdrawn = resource.clone();
+        withdrawn.versions[0].state = State::Offline;
+        assert_eq!(withdrawn.select_version(Kind::Prompt, None, Some("stable")), None);
         let mut disabled = resource.clone();
         disabled.is_disabled = true;
         assert_eq!(disabled.select_version(Kind::Skill, None, None), None);

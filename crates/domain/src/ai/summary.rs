@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::{JsonObject, array_field, string_field, version};
 
-const VERSION_DETAILS_FIELD: &str = "versionDetails";
+pub(super) const VERSION_DETAILS_FIELD: &str = "versionDetails";
 const LATEST_VERSION_FIELD: &str = "latestPublishedVersion";
 
 /// Parses a summary. `None` if it is not an object with a name, which can happen after a manual edit.
@@ -45,7 +45,14 @@ pub(super) fn remove_version(summary: &mut JsonObject, version: &str, mark: &str
     let mut all = array_field(summary, VERSION_DETAILS_FIELD).to_vec();
     all.retain(|detail| detail.get("version").is_some_and(|found| found != version));
     summary.insert(VERSION_DETAILS_FIELD.to_owned(), all.into());
-    if string_field(summary, LATEST_VERSION_FIELD) == Some(version) {
+    update_latest_version(summary, mark);
+    versions(summary).next().is_some()
+}
+
+/// Marks the latest version. If it is no longer published, the highest version replaces it.
+pub(super) fn update_latest_version(summary: &mut JsonObject, mark: &str) {
+    let latest = string_field(summary, LATEST_VERSION_FIELD);
+    if latest.is_some_and(|latest| versions(summary).all(|version| version != latest)) {
         summary.remove(LATEST_VERSION_FIELD);
         if let Some(greatest) = latest_version(summary).map(str::to_owned) {
             summary.insert(LATEST_VERSION_FIELD.to_owned(), greatest.into());
@@ -53,5 +60,4 @@ pub(super) fn remove_version(summary: &mut JsonObject, version: &str, mark: &str
     }
     let marked = version_details_with_latest_flag(summary, mark);
     summary.insert(VERSION_DETAILS_FIELD.to_owned(), marked);
-    versions(summary).next().is_some()
 }

@@ -6,12 +6,10 @@
 
 use serde_json::{Value, json};
 
-use super::{MCP_SUMMARY_FIELDS, McpServerSummary};
+use super::{HIDDEN_VERSIONS_FIELD, MCP_SUMMARY_FIELDS, McpServerSummary};
 use crate::ai::resource::State;
 use crate::ai::version::Version;
 use crate::ai::{array_field, format_utc_timestamp, string_field};
-
-const HIDDEN_VERSIONS_FIELD: &str = "hiddenVersions";
 
 /// A state transition of a version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
