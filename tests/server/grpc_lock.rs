@@ -2,6 +2,7 @@
 
 use proto::nacos::lock::{LockInstance, LockOperationRequest};
 use serde_json::{Value, json};
+use support::cluster::{Cluster, small_log_tuning};
 use support::grpc_client as client;
 use support::grpc_node::Client;
 use support::test_server::TestServer;
@@ -155,4 +156,32 @@ async fn locks_are_released_on_lease_expiry_or_disconnect() {
         "the short lease ends before the default lease that began earlier"
     );
     node.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn renewal_outlasts_a_short_quorum_loss() {
+    let mut cluster = Cluster::start_with_voters(2, small_log_tuning()).await;
+    let mut holder = cluster.node(1).client().await;
+    let request = |operation| lock_request(operation, "REENTRANT", Some("uuid:1"), (300_000, 0));
+    wait_until("the lock is acquired", async || {
+        holder.send_request(&request("ACQUIRE")).await.body["result"] == true
+    })
+    .await;
+    let stopped = cluster.take_node(2).stop_keeping_data().await;
+    let mut other = cluster.node(1).client().await;
+    let restart = async {
+        // The outage lasts until requests that are not retried have failed.
+        for _ in 0..2 {
+            assert_eq!(
+                other.send_request(&request("CANCEL_WAIT")).await.body["resultCode"],
+                500
+            );
+        }
+        stopped.try_start().await.expect("it starts again")
+    };
+    let renewal = request("RENEW");
+    let (renewed, restarted) = tokio::join!(holder.send_request(&renewal), restart);
+    assert_eq!(renewed.body["result"], true, "{}", renewed.body);
+    cluster.add(restarted);
+    cluster.stop().await;
 }

@@ -30,6 +30,10 @@ const LOCK_HANDOFF_TIMEOUT: Duration = Duration::from_secs(5);
 /// Grace period after a client's wait timeout, before the client is removed from the lock's wait queue.
 const LOCK_WAIT_GRACE_PERIOD: Duration = Duration::from_secs(10);
 
+/// Maximum time for which a renewal is retried: what remains of the default lease when the SDK renews it.
+const RENEWAL_RETRY_MAX: Duration = Duration::from_secs(20);
+const RENEWAL_RETRY_DELAY: Duration = Duration::from_millis(250);
+
 /// Handles lock requests.
 #[derive(Debug)]
 pub struct Locks {
@@ -84,6 +88,24 @@ impl Locks {
     /// The Raft write fails.
     pub async fn apply_edit(&self, edit: LockEdit, caller: &Caller) -> Result<LockOutcome> {
         self.log.require_feature(Feature::Locks, "locks")?;
+        let LockEdit::Renew { lease_ms, .. } = edit else {
+            return self.propose_edit(edit, caller).await;
+        };
+        // After one failed renewal the SDK never renews again, and does not tell the holder. A renewal is idempotent.
+        let deadline = clock::now() + RENEWAL_RETRY_MAX.min(Duration::from_millis(lease_ms));
+        loop {
+            match self.propose_edit(edit.clone(), caller).await {
+                Err(Error::Unavailable(_) | Error::Indeterminate(_) | Error::Overloaded(_))
+                    if clock::now() < deadline =>
+                {
+                    tokio::time::sleep(RENEWAL_RETRY_DELAY).await
+                }
+                outcome => return outcome,
+            }
+        }
+    }
+
+    async fn propose_edit(&self, edit: LockEdit, caller: &Caller) -> Result<LockOutcome> {
         match self.log.propose(caller, Command::Lock(Box::new(edit))).await? {
             Outcome::Lock(response) => Ok(response),
             other => Err(unexpected_outcome_error(other)),
