@@ -206,10 +206,12 @@ impl DeliveryCursor {
     /// Returns a position that replaces the stored one and restarts delivery from the given audit row.
     pub(super) fn restart_from_row(next: u64, seen: &DocumentSnapshot) -> DeliveryCursor {
         // If the stored position cannot be parsed, no delivery is running, so the previous resume count is irrelevant.
-        let before = seen.value::<DeliveryCursor>().ok().flatten();
+        let before = seen.value::<DeliveryCursor>().ok().flatten().unwrap_or_default();
         DeliveryCursor {
             next,
-            resumed: before.map_or(0, |before| before.resumed) + 1,
+            resumed: before.resumed + 1,
+            // The receiver must still learn when these alerts end.
+            troubles: before.troubles,
             ..DeliveryCursor::default()
         }
     }
