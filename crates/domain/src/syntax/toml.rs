@@ -6,6 +6,7 @@ use std::cell::Cell;
 use std::collections::HashMap;
 
 use toml_parser::decoder::{Encoding, ScalarKind};
+use toml_parser::lexer::{Lexer, Token, TokenKind};
 use toml_parser::parser::{EventReceiver, ValidateWhitespace, parse_document};
 use toml_parser::{ErrorSink, Expected, ParseError, Raw, Source, Span};
 
@@ -31,7 +32,12 @@ pub(super) fn check(text: &str) -> Result<(), PositionedError> {
         first.get_or_insert(error);
     };
     let mut receiver = ValidateWhitespace::new(&mut tables, source);
-    parse_document(&source.lex().into_vec(), &mut receiver, &mut note);
+    // The parser needs its tokens in memory and does not stop at an error, so it gets one statement at a time.
+    let mut lexer = source.lex();
+    let mut statement = Vec::new();
+    while !has_failed.get() && read_statement(&mut lexer, &mut statement) {
+        parse_document(&statement, &mut receiver, &mut note);
+    }
     match first {
         None => Ok(()),
         Some(error) => {
@@ -43,6 +49,22 @@ pub(super) fn check(text: &str) -> Result<(), PositionedError> {
             ))
         }
     }
+}
+
+/// Replaces `tokens` with those up to the next newline outside brackets. Returns whether there were any.
+fn read_statement(lexer: &mut Lexer<'_>, tokens: &mut Vec<Token>) -> bool {
+    tokens.clear();
+    let mut depth = 0_usize;
+    for token in lexer {
+        tokens.push(token);
+        match token.kind() {
+            TokenKind::LeftSquareBracket | TokenKind::LeftCurlyBracket => depth += 1,
+            TokenKind::RightSquareBracket | TokenKind::RightCurlyBracket => depth = depth.saturating_sub(1),
+            TokenKind::Newline if depth == 0 => break,
+            _ => {}
+        }
+    }
+    !tokens.is_empty()
 }
 
 fn error_reason(error: &ParseError) -> String {
