@@ -1,6 +1,6 @@
 //! Logins with LDAP accounts, alongside local accounts.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use proto::nacos::config::ConfigQueryRequest;
 use support::accounts::{
@@ -142,7 +142,7 @@ async fn ldap_groups_map_to_roles_with_local_permissions() {
     );
     assert_eq!(
         (&ann["roles"], &ann["mappedRoles"]),
-        (&serde_json::json!([]), &serde_json::json!([]))
+        (&json!([]), &serde_json::json!([]))
     );
     assert!(
         ann["lastLoginMs"].as_i64().is_some_and(|at_ms| at_ms > 0),
@@ -313,5 +313,43 @@ async fn first_administrator_must_be_local() {
     assert_eq!(directory.request_counts(), (0, 0));
     let users = server.get(&format!("{USERS_PATH}?pageNo=1&pageSize=9")).await;
     assert_eq!(users.status, 403);
+    server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn outdated_password_does_not_block_its_address() {
+    let directory = MockLdapServer::start_with_entries(&[ldap_account("ann", "new", "shop")]).await;
+    let server = server_with_settings(&directory, &[("RNACOS_LOGIN_FAILURES_PER_MINUTE", "2")]).await;
+    for _ in 0..50 {
+        assert_ne!(log_in(&server, "ann", "old").await.status, 200);
+    }
+    assert_eq!(log_in(&server, "ann", "old").await.status, 429);
+    login_token(&server, "ann", "new").await;
+    server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn import_grants_permissions_to_mapped_roles_and_leaves_external_accounts_alone() {
+    let directory = MockLdapServer::start_with_entries(&[ldap_account("ann", "one", "shop")]).await;
+    let server = start_ldap_auth_server(&directory).await;
+    let admin = access_token_for(&server, "nacos").await;
+    let ann = login_token(&server, "ann", "one").await;
+    let items = json!([
+        {"item": "user", "user": "ann", "password": "$2a$04$EuWPZHzz32dJN7jexM34MOeYirDdFAZm2kuWj7VEOJhhZkDrxfvUu"},
+        {"item": "role", "user": "ann", "role": "ROLE_ADMIN"},
+        {"item": "permission", "role": "shop", "resource": "public:*:*", "action": "r"},
+    ]);
+    let import = server.request("POST", "/nacos/v3/console/rnacos/import?policy=OVERWRITE");
+    let report = import.bearer(&admin).json(&items).await;
+    assert_eq!(
+        report
+            .body
+            .matches("an LDAP or SSO account has this name")
+            .count(),
+        2,
+        "{report:?}"
+    );
+    assert_eq!(get_with_token(&server, CONFIG_PATH, &ann).await.status, 404);
+    assert_eq!(get_with_token(&server, USERS_PATH, &ann).await.status, 403);
     server.close().await;
 }

@@ -5,12 +5,13 @@ use std::collections::HashMap;
 use serde_json::{Value, json};
 
 use proto::nacos::config::ConfigQueryRequest;
+use proto::nacos::naming::SubscribeServiceRequest;
 use support::accounts::{
     PASSWORD, access_token_for, admin_token, create_user, get_with_token, login_form, post_with_token,
     put_with_token,
 };
 use support::http::HttpResponse;
-use support::mock_oidc::{CALLBACK_URL, CLIENT_ID, CLIENT_SECRET, MockOidcProvider};
+use support::mock_oidc::{CALLBACK_URL, CLIENT_ID, CLIENT_SECRET, MockOidcProvider, unix_time_secs};
 use support::test_server::TestServer;
 
 const CONFIG_PATH: &str = "/nacos/v1/cs/configs?dataId=a&group=g";
@@ -450,4 +451,38 @@ async fn sso_only_mode_limits_passwords_to_applications() {
     ann.log_in(&test_server, &provider).await;
     assert_eq!(ann.session(&test_server).await["user"], "ann");
     test_server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn subscriber_with_lapsed_token_is_asked_to_reconnect() {
+    let provider = MockOidcProvider::start().await;
+    let server = start_oidc_auth_server(&provider, &[]).await;
+    let admin = access_token_for(&server, "nacos").await;
+    let grant = async |form| {
+        post_with_token(&server, "/nacos/v1/auth/permissions", form, &admin)
+            .await
+            .assert_ok()
+    };
+    grant("role=shop&resource=public:*:*&action=r").await;
+    // Requests still accept this token, within the tolerated clock skew. Tests have no grace period.
+    let claims = json!({"aud": "api", "client_id": "shop-ci", "exp": unix_time_secs()});
+    let token = provider.issue_access_token(claims);
+    let subscription = SubscribeServiceRequest {
+        group_name: "g".into(),
+        service_name: "s".into(),
+        subscribe: true,
+        ..SubscribeServiceRequest::default()
+    };
+    let mut client = server.client().await;
+    let subscribed = client
+        .send_request_with_headers(&subscription, &[("accessToken", &token)])
+        .await;
+    assert_eq!(subscribed.body["resultCode"], 200, "{subscribed:?}");
+    grant("role=shop&resource=dev:*:*&action=r").await;
+    let mut push = client.expect_push().await;
+    while push.type_name() == "NotifySubscriberRequest" {
+        push = client.expect_push().await;
+    }
+    assert_eq!(push.type_name(), "ConnectResetRequest");
+    server.close().await;
 }

@@ -107,20 +107,29 @@ pub(super) async fn monitor_permissions(gateway: Arc<Gateway>) {
             _ => gateway.connections.clients(),
         };
         looks = usize::saturating_sub(looks, 1);
+        let mut lapsed = Vec::new();
         for client in clients {
-            recheck_client_permissions(&gateway, &client);
+            let was_suspended = recheck_client_permissions(&gateway, &client);
+            if was_suspended && access.has_lapsed_provider_token(&client.credentials) {
+                lapsed.push(client);
+            }
             tokio::task::consume_budget().await;
+        }
+        if !lapsed.is_empty() {
+            // A subscriber sends its current token only when it subscribes again.
+            gateway.connections.redirect_in_background(lapsed, None);
         }
     }
 }
 
-fn recheck_client_permissions(gateway: &Gateway, client: &Arc<Client>) {
+/// Returns whether this check has suspended any subscriptions.
+fn recheck_client_permissions(gateway: &Gateway, client: &Arc<Client>) -> bool {
     let permissions = ClientPermissions::for_client(gateway.access_control(), client);
     // IMPORTANT: clear `has_withheld_pushes` before the permission check, not after it, because a concurrent request
     // that withholds a push sets it again.
     let lacked = client.has_withheld_pushes.swap(false, Ordering::AcqRel);
     if permissions.access.is_none() && !lacked {
-        return;
+        return false;
     }
     let PermissionRecheckCounts {
         suspended: ended,
@@ -141,6 +150,7 @@ fn recheck_client_permissions(gateway: &Gateway, client: &Arc<Client>) {
             "client permissions changed; updated its config listeners and service subscriptions"
         );
     }
+    ended > 0
 }
 
 /// Records the clients whose subscriptions or registrations would be denied if authentication were required.

@@ -121,12 +121,17 @@ impl ClientConnections for Connections {
         clients.sort_by_key(|client| client.registered_ms);
         let leaving = clients.split_off(keep.min(clients.len()));
         let count = leaving.len();
-        let metrics = Arc::clone(self.metrics());
-        let to = to.cloned();
-        self.shutdown_signal().spawn_until_shutdown(async move {
-            redirect_in_batches(&leaving, to.as_ref(), &metrics, || true).await
-        });
+        self.redirect_in_background(leaving, to.cloned());
         count
+    }
+}
+
+impl Connections {
+    pub(super) fn redirect_in_background(&self, clients: Vec<Arc<Client>>, to: Option<RedirectTarget>) {
+        let metrics = Arc::clone(self.metrics());
+        self.shutdown_signal().spawn_until_shutdown(async move {
+            redirect_in_batches(&clients, to.as_ref(), &metrics, || true).await
+        });
     }
 }
 

@@ -154,6 +154,14 @@ impl LdapAuthenticator {
         password.is_empty() || !is_valid_user_name(user) || self.cached_outcome(user, password).is_some()
     }
 
+    /// True if the LDAP server has recently accepted these credentials.
+    pub fn is_cached_as_valid(&self, user: &str, password: &str) -> bool {
+        matches!(
+            self.cached_outcome(user, password),
+            Some(LdapOutcome::Authenticated(_))
+        )
+    }
+
     /// Evicts credentials from the cache. Used when this server no longer has their account.
     pub fn evict_credentials(&self, user: &str, password: &str) {
         self.cache.lock().evict_credentials(user, password);

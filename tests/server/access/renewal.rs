@@ -131,7 +131,7 @@ async fn console_password_change_requires_old_password() {
 
 /// Behind a load balancer, a browser can reach any node.
 #[tokio::test(flavor = "multi_thread")]
-async fn ended_session_is_not_renewed_by_any_node() {
+async fn ended_session_is_rejected_by_every_node() {
     let settings = [
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
         ("RNACOS_TOKEN_SECRET_KEY", TOKEN_SIGNING_SECRET),
@@ -143,8 +143,9 @@ async fn ended_session_is_not_renewed_by_any_node() {
     let used = format!("GET {SESSION_PATH}?active=true");
     let is_renewed = async |server: &TestServer, session: &str| {
         let response = send_console_request(server, &used, session, "").await;
-        assert!(response.body.contains(r#""user":"nacos""#), "{response:?}");
-        response_cookie(&response).is_some()
+        let is_accepted = response.body.contains(r#""user":"nacos""#);
+        assert_eq!(response_cookie(&response).is_some(), is_accepted, "{response:?}");
+        is_accepted
     };
     admin_token(&first).await;
     admin_token(&second).await;

@@ -178,6 +178,13 @@ impl Accounts {
         self.apply_edit(edit, caller).await
     }
 
+    /// Whether a role can have permissions without having users.
+    pub(crate) fn is_role_mapped_or_in_token(&self, role: &str) -> bool {
+        let directory = self.state.access_directory();
+        self.external_auth.has_group_mapping_for_role(role)
+            || directory.tokens().any(|(_, token)| *token.role == *role)
+    }
+
     /// Deletes a user. It is not an error if the user does not exist, as in Nacos.
     ///
     /// # Errors
@@ -280,7 +287,7 @@ impl Accounts {
                 .role_bindings()
                 .any(|(one, _)| one == role);
         if is_mapped {
-            if !self.external_auth.has_group_mapping_for_role(role) {
+            if !self.is_role_mapped_or_in_token(role) {
                 return Err(Error::Invalid(format!("role {role} not found!")));
             }
             self.require_external_accounts_feature()?;

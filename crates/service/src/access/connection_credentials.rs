@@ -69,6 +69,7 @@ impl PresentedCredential {
         match (&self.principal, &self.identity) {
             (VerifiedPrincipal::User(then), Identity::User(name)) => directory
                 .user(name)
+                .filter(|now| now.is_active())
                 .is_some_and(|now| (now.created, now.tokens_since) == (then.created, then.tokens_since)),
             (VerifiedPrincipal::User(_), _) => false,
             (VerifiedPrincipal::ApiToken(hash), _) => directory.token_by_hash(hash).is_some(),
@@ -78,7 +79,8 @@ impl PresentedCredential {
                 false
             }
             (VerifiedPrincipal::OidcClient(ends_s), _) => {
-                tokens::now_s() < ends_s.saturating_add(PROVIDER_TOKEN_GRACE_S)
+                tokens::now_s()
+                    < ends_s.saturating_add(domain::test_timers::select(PROVIDER_TOKEN_GRACE_S, 0))
             }
             (VerifiedPrincipal::LocalCli, _) => true,
         }
@@ -212,6 +214,16 @@ impl Access {
         let shown = shown.lock();
         let valid = shown.iter().rev().filter(|login| login.is_valid(&directory));
         valid.map(|login| login.identity.clone()).collect()
+    }
+
+    /// Whether the newest credentials are a provider token whose grace period has ended. The client probably has a new
+    /// token, but has had no reason to send it.
+    pub fn has_lapsed_provider_token(&self, shown: &ConnectionCredentials) -> bool {
+        let directory = self.user_directory();
+        shown.lock().last().is_some_and(|login| match &login.identity {
+            Identity::OidcClient(program) => !program.is_locked(&directory) && !login.is_valid(&directory),
+            _ => false,
+        })
     }
 
     /// Checks that at least one of these identities has the permission.

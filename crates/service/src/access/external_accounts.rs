@@ -134,11 +134,11 @@ impl Access {
             return None;
         }
         let mark = self.passwords.fingerprint(None, password);
+        if !ldap.is_cached_as_valid(user, password) && self.failures.is_blocked(from, user, &mark) {
+            self.logins.record(LoginResult::LockedOut, user, from);
+            return Some(Err(AccessDenied::TooManyFailures));
+        }
         if !ldap.is_cached(user, password) {
-            if self.failures.is_blocked(from, user, &mark) {
-                self.logins.record(LoginResult::LockedOut, user, from);
-                return Some(Err(AccessDenied::TooManyFailures));
-            }
             // Catch up first: a local password may have just been set for the user through another node.
             self.catch_up().await;
             if is_local() {

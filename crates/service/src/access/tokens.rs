@@ -76,6 +76,7 @@ struct VerifiedToken {
     expires_s: u64,
     created: u64,
     issued: u64,
+    console: Option<ConsoleSessionClaims>,
 }
 
 impl Access {
@@ -104,6 +105,12 @@ impl Access {
         self.check_not_expired(i64::try_from(checked.expires_s.saturating_mul(1_000)).unwrap_or(i64::MAX))?;
         let user = directory.user(&checked.user).ok_or(AccessDenied::NoUser)?;
         if user.created != checked.created || user.tokens_since > checked.issued || user.locked {
+            return Err(TokenError::Expired.into());
+        }
+        if checked
+            .console
+            .is_some_and(|login| self.tokens.revoked_sessions.lock().is_revoked(login))
+        {
             return Err(TokenError::Expired.into());
         }
         Ok(checked.user)
@@ -136,6 +143,7 @@ impl Access {
             expires_s: claims.expires_s,
             created: claims.created,
             issued: claims.issued.min(latest),
+            console: claims.console,
         };
         let mut kept = self.tokens.cached_keys.write();
         if let Some(kept) = kept.as_mut().filter(|kept| Arc::ptr_eq(&kept.keys, &keys)) {
@@ -189,12 +197,6 @@ impl Access {
         let keys = self.current_token_keys()?;
         let now_s = self.now_s();
         let claims = keys.verify_token(token, now_s).ok()?;
-        if claims
-            .console
-            .is_some_and(|login| self.tokens.revoked_sessions.lock().is_revoked(login))
-        {
-            return None;
-        }
         let directory = self.user_directory();
         let lifetime_s = self.settings.console_ttl_s;
         let renewed = claims.renewed_claims(directory.user(&claims.user)?, now_s, lifetime_s.into())?;
@@ -212,7 +214,7 @@ impl Access {
         Some((claims.console?.id, until_s))
     }
 
-    /// Records console logouts: this node no longer renews the tokens of those sessions.
+    /// Records console logouts: this node no longer accepts the tokens of those sessions.
     pub(crate) fn record_logouts(&self, logins: &[(u64, u64)]) {
         let mut ended = self.tokens.revoked_sessions.lock();
         let now_s = self.now_s();

@@ -37,6 +37,7 @@ impl Access {
             .map_err(|error| Error::Invalid(error.to_string()))?;
         let directory = self.user_directory();
         let here = directory.user(&it.user);
+        self.check_not_external(&it.user)?;
         let is_other = here.is_some_and(|here| here.password != password);
         if is_other && it.user == options.caller.user() {
             // Keep the password of the user who runs the import, who could otherwise no longer log in.
@@ -95,6 +96,21 @@ impl Access {
         Ok(done)
     }
 
+    /// Anybody in the directory can get an external account, so its name does not prove that it is the imported user.
+    fn check_not_external(&self, name: &str) -> Result<()> {
+        if self
+            .user_directory()
+            .user(name)
+            .is_some_and(|user| user.external.is_some())
+        {
+            return Err(Error::Invalid(
+                "an LDAP or SSO account has this name: assign its roles yourself if it is the same person"
+                    .to_owned(),
+            ));
+        }
+        Ok(())
+    }
+
     /// Imports a role binding.
     pub(super) async fn import_role(&self, it: &Role, options: &ImportOptions) -> Result<ItemImportResult> {
         check_name("role", &it.role)?;
@@ -102,6 +118,7 @@ impl Access {
         if directory.has_binding(&it.user, &it.role) {
             return Ok(Outcome::Equal.into());
         }
+        self.check_not_external(&it.user)?;
         if directory.user(&it.user).is_none() && !options.dry_run_accounts.users.lock().contains(&it.user) {
             return Err(Error::Invalid(DirectoryError::NoUser.to_string()));
         }
@@ -137,14 +154,15 @@ impl Access {
             return Ok(Outcome::Equal.into());
         }
         let has_users = self.user_directory().users_with_role(&it.role).next().is_some();
-        if !has_users && !options.dry_run_accounts.roles.lock().contains(&it.role) {
+        let is_mapped = !has_users && self.accounts.is_role_mapped_or_in_token(&it.role);
+        if !has_users && !is_mapped && !options.dry_run_accounts.roles.lock().contains(&it.role) {
             return Err(Error::Invalid(DirectoryError::NoRole.to_string()));
         }
         let edit = DirectoryEdit::Grant {
             role: it.role.as_str().into(),
             resource: resource.into(),
             actions,
-            is_mapped: false,
+            is_mapped,
         };
         let write = self.accounts.apply_edit(edit, &options.caller);
         options.write_unless_dry_run(Outcome::Created, write).await
