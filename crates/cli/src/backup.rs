@@ -19,6 +19,9 @@ use engine::terminal::print_error;
 /// Path at which administrators can download a backup.
 const BACKUP_API_PATH: &str = "/v3/console/rnacos/backup";
 
+const STALE_BACKUP_WARNING: &str =
+    "The node had no quorum when the backup was created; other nodes may have had newer data.";
+
 /// Warnings about the secrets that a backup contains.
 const ALL_SECRETS_WARNING: &str = "The backup contains password hashes and the token signing key; store it securely. It also contains any webhooks \
      and the password of the remote registry used for sync.";
@@ -183,9 +186,8 @@ fn backup_summary(json: bool, manifest: &Manifest, counts: &BackupItemCounts) ->
     text.push_str(&config_secrets_hint(&counts.config_secrets));
     text.push('\n');
     if !manifest.is_current {
-        text.push_str(
-            "The node had no quorum when the backup was created; other nodes may have had newer data.\n",
-        );
+        text.push_str(STALE_BACKUP_WARNING);
+        text.push('\n');
     }
     Output::text(text)
 }
@@ -233,6 +235,9 @@ fn list(file: &Path, json: bool) -> CommandResult {
 
 pub(super) async fn restore(command: &RestoreCommand, settings: &Settings) -> CommandResult {
     let backup = Backup::open(&command.file)?;
+    if !backup.manifest.is_current {
+        print_error(STALE_BACKUP_WARNING);
+    }
     if let Some(namespace) = &command.configs_of {
         return restore_configs(command, &backup, namespace, settings).await;
     }
@@ -267,10 +272,14 @@ pub(super) async fn restore(command: &RestoreCommand, settings: &Settings) -> Co
     Ok(Output::success(command.server.json, report))
 }
 
-/// Returns a hint about what users and applications must do after a backup without secrets is restored.
+/// Returns a hint about what users and applications must do after a restore.
 fn credentials_hint(with_secrets: Option<bool>, has_own_secret: bool) -> &'static str {
     match (with_secrets, has_own_secret) {
-        (Some(true), _) | (None, true) => "",
+        (Some(true) | None, true) => "",
+        (Some(true), false) => {
+            ".\nIf the cluster has been restored or recovered since this backup, applications have tokens that it \
+             cannot verify, and must be restarted. To avoid that next time, create a new backup after the start"
+        }
         (None, false) => {
             ".\nThe backup does not contain the token signing key. Restart running applications that use \
              authentication so that they log in again. This is not necessary if the original cluster had \

@@ -175,6 +175,10 @@ impl MemberWatch {
             )),
             (None, None) => self.join_address_warning(own),
         };
+        let warning = match precedence::mistaken_restore_warning(&claims, members.len()) {
+            Some(caution) => warning.map(|advice| format!("{caution}: {advice}")),
+            None => warning,
+        };
         let awaits_members = claims.len() < members.len() && self.started.elapsed() < SILENCE_WAIT;
         let awaits_other_cluster = self
             .split_since

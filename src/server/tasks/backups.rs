@@ -63,6 +63,9 @@ pub(crate) async fn run_backup_schedule(backups: Arc<Backups>, plan: Plan, wall_
             Ok((_, bytes)) => {
                 last = started;
                 tracing::info!(dir = %plan.dir.display(), bytes, "created backup");
+                if !is_current {
+                    tracing::warn!("this node has no quorum, so its backup may lack recent changes");
+                }
             }
             Err(error) => {
                 tracing::error!(dir = %plan.dir.display(), "failed to create backup, will retry: {error}");

@@ -174,7 +174,7 @@ impl Status {
         }
         if self.is_restored {
             let reason = "the remote cluster has a new cluster ID, probably because it was restored from a backup. This \
-                cluster may have the only copy of newer data; save it with `rnacos export` before `rnacos follow resume` \
+                cluster may have the only copy of newer data; save it with `rnacos backup` before `rnacos follow resume` \
                 overwrites it with the remote data";
             lines.add("paused because", reason);
         }

@@ -39,18 +39,42 @@ pub(super) fn winner(claims: &[Claim], member_count: usize) -> Option<&Claim> {
     })
 }
 
+/// Warns if a restored cluster wins against the running majority that it was restored from.
+pub(super) fn mistaken_restore_warning(claims: &[Claim], member_count: usize) -> Option<String> {
+    let restored = winner(claims, member_count)?;
+    let former_members = claims
+        .iter()
+        .filter(|claim| Some(claim.cluster) == restored.former_cluster);
+    (former_members.count() > member_count / 2).then(|| format!(
+            "{} was restored or recovered, but most members still run the former cluster, and may have newer data. \
+             To keep their data, stop that node, move its data directory aside, and let it join again. Only if its \
+             data is to replace theirs, continue as follows", restored.address))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     /// Each member is its cluster, its former cluster or 0, and whether it is ready.
-    fn winning_cluster(members: [(u128, u128, bool); 3]) -> u128 {
-        let claims = members.map(|(cluster, former, is_ready)| Claim {
+    fn claims(members: [(u128, u128, bool); 3]) -> [Claim; 3] {
+        members.map(|(cluster, former, is_ready)| Claim {
             address: String::new(),
             cluster: ClusterId(cluster),
             former_cluster: Some(ClusterId(former)),
             is_ready,
-        });
+        })
+    }
+
+    #[test]
+    fn restore_beside_a_running_majority_is_questioned() {
+        let mistaken = claims([(2, 1, true), (1, 0, true), (1, 0, true)]);
+        assert!(mistaken_restore_warning(&mistaken, 3).is_some());
+        let intended = claims([(2, 1, true), (2, 0, true), (1, 0, true)]);
+        assert_eq!(mistaken_restore_warning(&intended, 3), None);
+    }
+
+    fn winning_cluster(members: [(u128, u128, bool); 3]) -> u128 {
+        let claims = claims(members);
         winner(&claims, 3).unwrap().cluster.0
     }
 
