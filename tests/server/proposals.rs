@@ -237,3 +237,38 @@ async fn approval_is_invalidated_only_if_account_is_deleted() {
     }
     server.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn later_schedule_cannot_publish_the_unapproved_one_before_it() {
+    let directory = MockLdapServer::start_with_entries(&[]).await;
+    let server = server_with_settings(&directory, &[]).await;
+    let admin = admin_client(&server).await;
+    let writer = Client(
+        &server,
+        create_user(&server, &admin.1, "will", "public:*:*", "rw").await,
+    );
+    let rule = format!("{APPROVAL_RULES_PATH}?namespaceId=public&{ONE_APPROVAL_RULE_PARAMS}");
+    admin.send_ok("PUT", &rule).await;
+    let first = writer.propose("a: 1", Some(3_600_000)).await.expect("a proposal");
+    let second = writer
+        .propose("a: 1\nb: 2", Some(7_200_000))
+        .await
+        .expect("a proposal");
+    admin
+        .apply_proposal_action("approve", &second["id"])
+        .await
+        .expect("an approval");
+    assert_rejection_contains(
+        writer.apply_proposal_action("publish", &second["id"]).await,
+        "which is not approved yet",
+    );
+    admin
+        .apply_proposal_action("approve", &first["id"])
+        .await
+        .expect("an approval");
+    writer
+        .apply_proposal_action("publish", &second["id"])
+        .await
+        .expect("both are approved");
+    server.close().await;
+}

@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
-import { type Proposal, type ProposedText, namesOf, successorOf, waitingFor, waitsFor } from './proposals';
+import { type Proposal, type Proposed, type ProposedText, namesOf, successorOf, waitingFor, waitsFor } from './proposals';
 import { stepOf } from './release';
-import { changesOf, rebasedContent } from './renewed';
+import { changesOf, isRevisable, rebasedContent } from './renewed';
 
 vi.hoisted(() => Object.assign(globalThis, { location: new URL('http://localhost/nacos/') }));
 
@@ -58,4 +58,12 @@ test('equal names in two groups are two configs, and the configs of an agent are
   const config = (groupName: string, subject?: string) => ({ namespaceId: 'prod', groupName, dataId: 'a.yaml', subject });
   const configs = [config('one'), config('two'), config('agent', 'helper'), config('agent-version', 'helper')];
   expect(namesOf({ configs } as Proposal)).toEqual(['a.yaml', 'a.yaml', 'helper']);
+});
+
+test('a gray step is not proposed again from its stored content', () => {
+  const configs = [{ grayName: '' }, { grayName: 'canary' }] as Proposed[];
+  expect(isRevisable({ configs, phase: 'open', isOutdated: false })).toBe(true);
+  expect(isRevisable({ configs, phase: 'open', isOutdated: true })).toBe(false);
+  expect(isRevisable({ configs, phase: 'withdrawn', isOutdated: false })).toBe(false);
+  expect(isRevisable({ configs: configs.slice(0, 1), phase: 'withdrawn', isOutdated: false })).toBe(true);
 });

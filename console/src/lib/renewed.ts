@@ -2,8 +2,14 @@
 
 import { normalizeLineEndings, restoreLineEndings } from './ends';
 import { merge } from './merge';
-import type { Proposed, ProposedText } from './proposals';
+import type { Proposal, Proposed, ProposedText } from './proposals';
 import type { Change } from './release';
+
+/** A gray step depends on both the stable and the gray version, so merging its changes one by one would revert one of them. */
+export function isRevisable({ phase, isOutdated, configs }: Pick<Proposal, 'phase' | 'isOutdated' | 'configs'>): boolean {
+  const isCurrent = phase === 'open' && !isOutdated;
+  return isCurrent || configs.every(one => !one.grayName);
+}
 
 /** The content of the next revision: the proposal merged with changes published since. */
 export function rebasedContent({ content, base, live, isOutdated }: ProposedText, names: { mine: string; theirs: string }): string {

@@ -30,6 +30,7 @@ use crate::typo_hints::missing_config_message;
 use crate::watch;
 use crate::{CommandResult, Context, Failure, Output};
 use client::{Config, ReleaseOptions};
+use domain::follow::{MAPPING_GROUP, is_application_list, merge_application_lists};
 use domain::model::format_date_time;
 use engine::settings::Settings;
 use engine::terminal::print_error;
@@ -204,6 +205,27 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
     }
 }
 
+/// Adds the applications of the target's Dubbo mapping to a promoted one. They register there only when they start.
+async fn keep_dubbo_providers(
+    context: &mut Context,
+    target: client::ResourceKey<'_>,
+    content: String,
+) -> Result<String, Failure> {
+    let (_, group, interface) = target;
+    let is_interface = interface
+        .rsplit_once('.')
+        .is_some_and(|(_, name)| name.starts_with(char::is_uppercase));
+    if group != MAPPING_GROUP || !is_interface || !is_application_list(&content) {
+        return Ok(content);
+    }
+    Ok(match context.client.get_config(target).await? {
+        Some(existing) if existing.content != content && is_application_list(&existing.content) => {
+            merge_application_lists(&content, &existing.content)
+        }
+        _ => content,
+    })
+}
+
 async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResult {
     let from = &command.from;
     let pattern = &command.pattern;
@@ -233,6 +255,7 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
                 source.data_id.as_str(),
             );
             let content = adapt_content_to_target(&mut context, from, target_key, config.content).await?;
+            let content = keep_dubbo_providers(&mut context, target_key, content).await?;
             desired_configs.push(DesiredConfig {
                 group: source.group.to_string(),
                 data_id: source.data_id.into(),

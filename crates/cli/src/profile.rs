@@ -24,10 +24,9 @@ fn profile_dir() -> Option<PathBuf> {
 pub(crate) fn editor() -> String {
     let chosen = ["VISUAL", "EDITOR"]
         .iter()
-        .find_map(|name| std::env::var(name).ok());
-    chosen
-        .filter(|editor| !editor.trim().is_empty())
-        .unwrap_or_else(|| platform::DEFAULT_EDITOR.to_owned())
+        .filter_map(|name| std::env::var(name).ok())
+        .find(|editor| !editor.trim().is_empty());
+    chosen.unwrap_or_else(|| platform::DEFAULT_EDITOR.to_owned())
 }
 
 /// The value of `RNACOS_URL` in the environment.

@@ -161,7 +161,10 @@ impl Proposals {
             Edit::Schedule { time: Some(time), .. } => {
                 self.prepare_schedule(caller, time, existing.id, existing.configs).await
             }
-            Edit::Publish { only_removes, .. } => {
+            Edit::Publish { only_removes, is_due, .. } => {
+if !*is_due {
+self.check_predecessors_approved(existing.clone()).await?;
+}
                 *only_removes = self.check_publish(caller, &existing).await?;
                 Ok(())
             }
@@ -329,6 +332,17 @@ impl Proposals {
                 "multiple scheduled changes to one config",
             ),
             None => Ok(()),
+        }
+    }
+
+    /// Reviewers see only what a scheduled proposal adds to the one before it, so their approvals do not cover that one.
+    async fn check_predecessors_approved(&self, proposal: Proposal) -> Result<()> {
+        let find = move |state: &Reader| state.unapproved_predecessor(&proposal, clock::wall_ms());
+        match self.read_storage(find).await? {
+            None => Ok(()),
+            Some(id) => Err(Error::Conflict(format!(
+                "this proposal builds on proposal {id}, which is not approved yet"
+            ))),
         }
     }
 

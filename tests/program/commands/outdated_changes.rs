@@ -31,3 +31,58 @@ fn rollback_skips_a_repeated_publish() {
         .run("config put a other --if-md5=")
         .assert_exit(1, "MD5 mismatch");
 }
+
+#[test]
+fn scheduled_promotion_can_return_to_the_published_content() {
+    let server = TestServer::start();
+    server.write("usual", "usual");
+    server.write("sale", "sale");
+    server.run_ok("config put a usual");
+    server.run_ok("config promote public prod -y");
+    server.run_ok("config put a sale -n prod --at 2099-01-01T00:00:00Z");
+    server
+        .run("config rollback a -n prod --at 2099-01-02T00:00:00Z")
+        .assert_exit(1, "specify a version");
+    let end = server.run_json("config promote public prod -y --at 2099-01-02T00:00:00Z");
+    let shown = server.run_json(&format!("config proposals {}", end["proposal"]));
+    assert_eq!(shown["texts"][0]["content"], "usual");
+}
+
+#[test]
+fn postponed_release_outdates_the_one_that_builds_on_it() {
+    let server = TestServer::start();
+    for content in ["old", "first", "second"] {
+        server.write(content, content);
+    }
+    server.run_ok("config put a old");
+    let first = server.run_json("config put a first --at 2099-01-01T00:00:00Z");
+    let second = server.run_json("config put a second --at 2099-01-03T00:00:00Z");
+    let show = |put: &serde_json::Value| {
+        server.run_json(&format!("config proposals {}", put["proposal"]))["proposal"].take()
+    };
+    for (put, days, is_outdated) in [(&first, 1, false), (&first, 2, true), (&second, 3, false)] {
+        let proposal = show(put);
+        let at_ms = proposal["schedule"]["atMs"].as_i64().expect("a time") + days * 86_400_000;
+        let query = format!(
+            "id={}&revision={}&action=schedule&atMs={at_ms}",
+            proposal["id"], proposal["revision"]
+        );
+        server.send_admin_request("PUT", &format!("/v3/console/rnacos/proposals?{query}"));
+        assert_eq!(show(&second)["isOutdated"], is_outdated, "{days}");
+    }
+}
+
+#[test]
+fn promotion_keeps_the_dubbo_providers_of_the_target() {
+    let server = TestServer::start();
+    server.write("one", "pay");
+    server.write("both", "pay,shop");
+    server.run_ok("config put com.example.Api one -g mapping");
+    server.run_ok("config promote public prod -y");
+    server.run_ok("config put com.example.Api both -g mapping -n prod");
+    server.run_ok("config promote public prod -y");
+    assert_eq!(
+        server.run_ok("config get com.example.Api -g mapping -n prod"),
+        "pay,shop"
+    );
+}

@@ -243,4 +243,5 @@ export const changes: Record<string, string> = {
   'The gray and stable versions are identical.': '灰度版本与正式版本相同。',
   'Propose a change to {{name}} in {{place}}': '申请变更 {{place}} 中的 {{name}}',
   'Can approve: {{names}}': '可审批的用户：{{names}}',
+  'This also publishes the changes of the earlier scheduled proposal that it builds on.': '这会同时发布它所基于的、定时更早的变更申请中的修改。',
 };

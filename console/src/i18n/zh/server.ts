@@ -456,4 +456,6 @@ export const server: Record<string, string> = {
   'the database of the earlier tables is unknown; begin the file with a USE statement': '无法确定之前的表属于哪个数据库，请在文件开头添加 USE 语句',
   'the list of clients that would be rejected is incomplete, because node {} did not respond; try again, or set force=true': '节点 {1} 没有响应，将被拒绝的客户端列表不完整；请重试，或设置 force=true',
   'the list of clients that would be rejected is incomplete: it has only the latest {} entries; update these clients, or set force=true': '将被拒绝的客户端列表不完整：只包含最近的 {1} 条；请更新这些客户端，或设置 force=true',
+  'an LDAP or SSO account has this name: assign its roles yourself if it is the same person': '已有同名的 LDAP 或 SSO 账号：如果是同一个人，请手动分配角色',
+  'this proposal builds on proposal {}, which is not approved yet': '该申请基于变更申请 {1}，而后者尚未通过审批',
 };

@@ -8,6 +8,7 @@ import { get } from '../../api';
 import { aiPath } from '../../lib/ai';
 import { configPath } from '../../lib/paths';
 import { PROPOSALS, type Proposal, type Proposed, type ProposedText, isEmergencyPublished, successorOf } from '../../lib/proposals';
+import { isRevisable } from '../../lib/renewed';
 import { markRead, useProposals } from '../../lib/waiting';
 import { useRefresh, useSession } from '../../session';
 import { Empty, Loaded } from '../../ui/loaded';
@@ -84,7 +85,7 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
   const namespaceName = useNamespaceName();
   const isReplaceable = !isPublished && !successor && !all.isLoading && !proposal.rotation;
   // An AI entry is changed on its own page.
-  const canRevise = isReplaceable && texts?.length === configs.length && !isOfAi;
+  const canRevise = isReplaceable && texts?.length === configs.length && !isOfAi && isRevisable(proposal);
   return (
     <>
       <Head
@@ -142,7 +143,7 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
             </Loaded>
           )}
         </div>
-        <Side proposal={proposal} seen={seen} isShown={!isChanged && (rules !== null || texts !== undefined)} hasSyntaxError={texts?.some(one => one.syntaxError) ?? false} onReadAgain={onReadAgain} />
+        <Side proposal={proposal} seen={seen} isShown={!isChanged && (rules !== null || texts !== undefined)} buildsOnEarlier={texts?.some(one => one.earlier) ?? false} hasSyntaxError={texts?.some(one => one.syntaxError) ?? false} onReadAgain={onReadAgain} />
       </div>
       {revised && <Revise {...revised} onRevised={onReadAgain} onClose={() => setRevised(null)} />}
     </>

@@ -25,6 +25,8 @@ interface Reading {
   seen: number;
   /** Whether content has a syntax error. */
   hasSyntaxError: boolean;
+  /** Whether a diff is against an earlier scheduled proposal. */
+  buildsOnEarlier: boolean;
   /** Opens the newest revision. */
   onReadAgain: () => Promise<void>;
 }
@@ -77,7 +79,7 @@ export function Side({ isShown, ...reading }: Reading & { isShown: boolean }) {
   );
 }
 
-function Ask({ proposal, seen, hasSyntaxError, onReadAgain, action, title, onClose }: Reading & { action: Action; title: string; onClose: () => void }) {
+function Ask({ proposal, seen, hasSyntaxError, buildsOnEarlier, onReadAgain, action, title, onClose }: Reading & { action: Action; title: string; onClose: () => void }) {
   const { t, i18n } = useTranslation();
   const { user } = useSession();
   const refresh = useRefresh();
@@ -110,6 +112,7 @@ function Ask({ proposal, seen, hasSyntaxError, onReadAgain, action, title, onClo
   return (
     <FormDialog title={title} action={publishes ? t('Approve and publish') : title} danger={action === 'reject' || (hasSyntaxError && action !== 'withdraw')} onClose={onClose} onDo={decide}>
       {(action === 'publish' || action === 'approve') && <Concerned proposal={proposal} />}
+      {buildsOnEarlier && action === 'publish' && <p className="bad">{t('This also publishes the changes of the earlier scheduled proposal that it builds on.')}</p>}
       {hasSyntaxError && action !== 'reject' && action !== 'withdraw' && (
         <p className="bad">
           {t('The content has a syntax error.')} {t('Applications may fail to parse it.')}

@@ -104,6 +104,16 @@ async fn publish(
             });
         }
         context.confirm_write(&format!("{}\n{}", full_name(name), unified_diff(base, text)))?;
+        if let Some(at_ms) = options.release_options.at_ms
+            && scheduled_content.is_some()
+        {
+            let earlier = super::proposals::scheduled_content(context, name, at_ms).await?;
+            if earlier.is_none_or(|(_, content)| content != base) {
+                return Err(Failure::Failed(
+                    "the earlier scheduled proposal has changed during the edit".to_owned(),
+                ));
+            }
+        }
         let rejection = match publish_if_unchanged(context, name, options, base_config.as_ref(), text).await {
             Ok(result) => {
                 let mut message = options.outcome_message(name, ConfigOperation::Publish, &result);

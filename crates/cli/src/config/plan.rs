@@ -4,7 +4,7 @@
 
 mod release;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use crate::arguments::config::ExcludePatterns;
 use crate::config::tree::is_valid_file_name;
@@ -17,7 +17,7 @@ use client::{
 };
 use domain::ai::mcp;
 use domain::archive::infer_config_type_name;
-use domain::model::{Md5, Md5Hex, NamespaceId, validate};
+use domain::model::{ConfigKey, Md5, Md5Hex, NamespaceId, validate};
 
 /// The desired state of a config.
 #[derive(Debug, Default)]
@@ -106,7 +106,12 @@ impl PublishPlan {
         namespace: &str,
         desired_configs: Vec<DesiredConfig>,
         prune: Option<&ExcludePatterns>,
+        at_ms: Option<i64>,
     ) -> Result<PublishPlan, Failure> {
+        let scheduled = match at_ms {
+            Some(at_ms) => super::proposals::scheduled_changes(context, at_ms).await?,
+            None => HashMap::new(),
+        };
         let server_configs = context.client.configs_with_attributes(namespace).await?;
         let server_configs = server_configs
             .into_iter()
@@ -150,7 +155,9 @@ impl PublishPlan {
             match listed {
                 None => plan.new.push(desired),
                 Some(listed) => {
-                    plan.plan_existing_config(context, namespace, desired, listed)
+                    let key = ConfigKey::new(&target_namespace, &desired.group, &desired.data_id);
+                    let earlier_proposal = scheduled.get(&key).map(|(id, _)| *id);
+                    plan.plan_existing_config(context, namespace, desired, listed, earlier_proposal)
                         .await?
                 }
             }
@@ -166,13 +173,15 @@ impl PublishPlan {
         Ok(plan)
     }
 
-    /// Adds a config to the plan according to how it differs from the server's version.
+    /// Adds a config to the plan according to how it differs from the server's version. `earlier_proposal` is scheduled to
+    /// change that version first.
     async fn plan_existing_config(
         &mut self,
         context: &mut Context,
         namespace: &str,
         desired: DesiredConfig,
         mut current: ListedConfig,
+        earlier_proposal: Option<u64>,
     ) -> Result<(), Failure> {
         let has_attributes = desired.attributes != Attributes::default();
         // Fetch the config if its MD5 or attributes are missing, as in the list responses of Nacos.
@@ -196,7 +205,7 @@ impl PublishPlan {
                 .differing_attribute_names(stored),
             _ => Vec::new(),
         };
-        if has_same_content && changed_attributes.is_empty() {
+        if has_same_content && changed_attributes.is_empty() && earlier_proposal.is_none() {
             self.unchanged_count += 1;
             return Ok(());
         }
@@ -205,7 +214,9 @@ impl PublishPlan {
             .attributes
             .as_ref()
             .is_some_and(|stored| stored.is_encrypted());
-        let note = if has_same_content {
+        let note = if let Some(id) = earlier_proposal.filter(|_| has_same_content) {
+            format!("reverts proposal {id}")
+        } else if has_same_content {
             changed_attributes.join(", ")
         } else if is_encrypted && !has_new_data_key {
             "the config is encrypted; clients will decrypt the new content with the old key".to_owned()
@@ -372,7 +383,14 @@ pub(crate) async fn publish_with_notes(
     options: PlanOptions<'_>,
     notes: &str,
 ) -> CommandResult {
-    let plan = PublishPlan::build(&mut context, namespace, desired_configs, options.prune).await?;
+    let plan = PublishPlan::build(
+        &mut context,
+        namespace,
+        desired_configs,
+        options.prune,
+        options.release_options.at_ms,
+    )
+    .await?;
     execute_plan(context, namespace, plan, options, notes).await
 }
 
@@ -394,7 +412,7 @@ pub(crate) async fn revert_release(
     revert_plan: RevertPlan,
     options: PlanOptions<'_>,
 ) -> CommandResult {
-    let mut plan = PublishPlan::build(&mut context, namespace, revert_plan.to_restore, None).await?;
+    let mut plan = PublishPlan::build(&mut context, namespace, revert_plan.to_restore, None, None).await?;
     plan.deleted = revert_plan.to_delete;
     plan.skipped.extend(revert_plan.skipped);
     if plan.write_count() == 0 && plan.skipped.is_empty() {

@@ -3,12 +3,13 @@
 mod responses;
 mod review;
 
+use std::collections::HashMap;
 use std::io::{self, IsTerminal as _};
 
 use http::Method;
 use serde_json::{Value, json};
 
-use self::responses::{ChangedConfig, Proposal};
+use self::responses::Proposal;
 use self::review::Review;
 pub(super) use self::review::escape_lines;
 use crate::arguments::config::ConfigName;
@@ -48,6 +49,34 @@ async fn fetch_review_json(context: &mut Context, id: u64) -> Result<Value, Fail
     Ok(json!({"proposal": proposal_json, "texts": contents}))
 }
 
+/// For each config whose stable version is scheduled to change at or before `at_ms`, returns the ID of the last such
+/// proposal, and the position of the config in it.
+pub(super) async fn scheduled_changes(
+    context: &mut Context,
+    at_ms: i64,
+) -> Result<HashMap<ConfigKey, (u64, usize)>, Failure> {
+    let response = context
+        .client
+        .request_extension(Method::GET, PROPOSALS_API_PATH, &[])
+        .await?;
+    let mut proposals: Vec<Proposal> = parse_response(&response)?;
+    let due_ms = |proposal: &Proposal| Some(proposal.schedule.as_ref()?.at_ms);
+    proposals.retain(|proposal| proposal.is_open() && !proposal.is_outdated && proposal.rotation.is_none());
+    proposals.retain(|proposal| due_ms(proposal).is_some_and(|due_ms| due_ms <= at_ms));
+    proposals.sort_by_key(|proposal| (due_ms(proposal), proposal.id));
+    let mut changes = HashMap::new();
+    for proposal in &proposals {
+        for (position, config) in proposal.configs.iter().enumerate() {
+            if config.gray_name.is_empty() {
+                let namespace = NamespaceId::new(&config.namespace_id);
+                let key = ConfigKey::new(&namespace, &config.group_name, &config.data_id);
+                changes.insert(key, (proposal.id, position));
+            }
+        }
+    }
+    Ok(changes)
+}
+
 /// Finds the last proposal that is scheduled to change the stable version at or before `at_ms`. Returns its ID and its
 /// content.
 pub(super) async fn scheduled_content(
@@ -60,28 +89,7 @@ pub(super) async fn scheduled_content(
         &name.place.group,
         &name.data_id,
     );
-    let is_target = |config: &ChangedConfig| {
-        config.gray_name.is_empty()
-            && ConfigKey::new(
-                &NamespaceId::new(&config.namespace_id),
-                &config.group_name,
-                &config.data_id,
-            ) == key
-    };
-    let proposals = context
-        .client
-        .request_extension(Method::GET, PROPOSALS_API_PATH, &[])
-        .await?;
-    let proposals: Vec<Proposal> = parse_response(&proposals)?;
-    let pending = proposals
-        .iter()
-        .filter(|proposal| proposal.is_open() && !proposal.is_outdated && proposal.rotation.is_none());
-    let earlier_scheduled_changes = pending.filter_map(|proposal| {
-        let due_ms = proposal.schedule.as_ref()?.at_ms;
-        let position = proposal.configs.iter().position(is_target)?;
-        (due_ms <= at_ms).then_some((due_ms, proposal.id, position))
-    });
-    let Some((_, id, position)) = earlier_scheduled_changes.max() else {
+    let Some((id, position)) = scheduled_changes(context, at_ms).await?.remove(&key) else {
         return Ok(None);
     };
     let review = fetch_review(context, id).await?;

@@ -190,6 +190,14 @@ pub(super) async fn rollback(
     version: Option<u64>,
     options: ChangeOptions<'_>,
 ) -> CommandResult {
+    if version.is_none()
+        && let Some(at_ms) = options.release_options.at_ms
+        && let Some((id, _)) = super::proposals::scheduled_content(&mut context, name, at_ms).await?
+    {
+        return Err(Failure::Failed(format!(
+            "proposal {id} changes this config first, so the previous version is ambiguous: specify a version"
+        )));
+    }
     let (content, attributes) = match version {
         Some(version) => {
             context

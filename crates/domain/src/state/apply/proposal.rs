@@ -284,9 +284,11 @@ impl State {
             pending.write(rows::PROPOSAL_CONTENTS, rows::key(id), Some(contents))?;
         }
         self.store_proposal(pending, &mut proposal, was_open)?;
-        if let Some(due_ms) = due_ms.filter(|_| {
-            Feature::ProposalChecks.is_enabled_at_level(self.level) && proposal.schedule.is_none()
-        }) {
+        let rebases_later = match proposal.schedule {
+            None => Feature::ProposalChecks.is_enabled_at_level(self.level),
+            Some(_) => Feature::GrayBases.is_enabled_at_level(self.level),
+        };
+        if let Some(due_ms) = due_ms.filter(|_| rebases_later) {
             proposal.configs = scheduled_changes;
             self.rebase_later_proposals(pending, &proposal, due_ms)?;
         }
@@ -352,9 +354,9 @@ impl State {
         self.write_proposal(pending, &proposal)
     }
 
-    /// Called when the proposal `earlier` is no longer scheduled. Rebases later scheduled proposals for the same
-    /// configs onto its contents: they can be published if `earlier` was published, and are outdated otherwise. If
-    /// `earlier` was not published, proposals last revised before it was opened are left unchanged.
+    /// Called when the proposal `earlier` may have lost or postponed its schedule. Rebases the proposals for the same
+    /// configs that it no longer precedes onto its contents: they can be published if `earlier` was published, and are
+    /// outdated otherwise. If it was not published, proposals last revised before it was opened are left unchanged.
     fn rebase_later_proposals(
         &mut self,
         pending: &mut PendingChanges,
@@ -362,7 +364,11 @@ impl State {
         due_ms: i64,
     ) -> Result<(), ApplyError> {
         let scheduled = self.proposals.scheduled_proposals().into_iter();
-        for (_, id) in scheduled.filter(|later| *later > (due_ms, earlier.id)) {
+        let new_position = earlier.scheduled_time_ms().map(|new_ms| (new_ms, earlier.id));
+        let is_overtaking = |later: &(i64, u64)| {
+            (due_ms, earlier.id) < *later && new_position.is_none_or(|position| *later < position)
+        };
+        for (_, id) in scheduled.filter(is_overtaking) {
             let Some(mut later) = read_proposal(pending, id)? else {
                 continue;
             };

@@ -285,6 +285,29 @@ impl Reader {
         })
     }
 
+    /// Returns a scheduled proposal that lacks approvals, and whose stable content this one builds on.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub fn unapproved_predecessor(&self, proposal: &Proposal, now_ms: i64) -> Result<Option<u64>, ReadError> {
+        let directory = self.access_directory();
+        let context = self.approval_context(&directory, now_ms);
+        let mut unapproved = self.scheduled_proposals()?;
+        unapproved.retain(|other| {
+            let approvals = other.current_approvals(&self.approval_rules(), context);
+            other.id < proposal.revision && !approvals.meets_required_count()
+        });
+        let mut changes = proposal
+            .configs
+            .iter()
+            .filter(|change| change.gray_name.is_empty());
+        let found = changes.find_map(|change| {
+            self.earlier_scheduled_changes(proposal, change, &unapproved)
+                .next()
+        });
+        Ok(found.map(|(id, _)| id))
+    }
+
     fn current_resource(&self, key: &Key) -> Result<Option<Resource>, ReadError> {
         let row = self.tables.get(resource::AI_RESOURCES, &resource::key(key))?;
         self.check_not_reloading(row.map(resource::read_resource).transpose()?)
