@@ -41,6 +41,12 @@ pub(super) async fn run(command: &MachineCommand, settings: &Settings) -> Comman
                 let shown = format!("{}take {address} offline", alone.concat());
                 context.confirm_changes(&shown, *yes)?;
             }
+            for instance in found.iter().filter(|it| it.is_taken_out && time.is_some()) {
+                crate::output::warn(format!(
+                    "instance {} of {} was already offline, and will come online too when the time is up",
+                    instance.address, instance.service
+                ));
+            }
             set_instances_enabled(context, address, found, false, *time).await
         }
         MachineCommand::Online { address, server } => {

@@ -38,6 +38,17 @@ impl Record {
     }
 }
 
+/// Whether removing a tombstone would bring an instance back. The records of a failed node, or of this node's previous
+/// run, can outlive the usual lifetime of a tombstone.
+fn hides_foreign_record(now_ms: u64, entry: &InstanceEntry, tombstone: &Record) -> bool {
+    let is_hidden =
+        |other: &Record| other.is_live() && other.origin != tombstone.origin && other.stamp < tombstone.stamp;
+    !tombstone.is_live()
+        && entry.records.iter().any(is_hidden)
+        && now_ms < tombstone.last_activity_ms + TOMBSTONE_LIFETIME_MAX_MS
+        && !is_bug_enabled(Bug::TombstoneForgotten)
+}
+
 /// What happens to an instance record whose timer has fired.
 enum ExpiryAction {
     Reschedule(u64),
@@ -155,6 +166,9 @@ impl Registry {
             ExpiryAction::Postpone => {
                 self.isolated_timeouts.insert(id);
                 now_ms + ISOLATION_RECHECK_MS
+            }
+            ExpiryAction::Remove if hides_foreign_record(now_ms, entry, record) => {
+                now_ms + TOMBSTONE_RECHECK_MS
             }
             ExpiryAction::Remove => {
                 return self.remove_local_record(now_ms, &service, &endpoint, &Owner::Heartbeats);

@@ -179,6 +179,13 @@ impl DiscoveryState {
                 .is_some_and(outdated)
     }
 
+    fn has_own_newest_record(&self, operation: &InstanceOperation) -> bool {
+        let newest = self
+            .registry
+            .newest_record_origin(&operation.service, &operation.endpoint);
+        newest == Some(self.registry.local_origin())
+    }
+
     /// The member that handles the HTTP writes of a service.
     fn responsible_node(&self, service: &ServiceKey) -> u64 {
         let on_duty = self
@@ -354,6 +361,10 @@ impl Discovery {
                 shared
                     .registry
                     .heartbeat_target(now_ms, &operation.service, &operation.endpoint);
+            // Another node may have the registration. A heartbeat lacks some of its values, and must not replace it.
+            if shared.distro.is_loading() && !shared.has_own_newest_record(&operation) {
+                return OperationResult::NotExecuted;
+            }
         }
         if matches!(operation.kind, OperationKind::Beat { full: None })
             && shared.record_may_be_outdated(now_ms, &operation)
@@ -362,12 +373,7 @@ impl Discovery {
         }
         let done = execute_on_registry(&mut shared.registry, now_ms, operation, above);
         self.publish_events(shared);
-        match done {
-            // The registry is still loading, so another node may know the instance. Reporting it as not registered
-            // would make the client register again unnecessarily.
-            OperationResult::UnknownBeat if shared.distro.is_loading() => OperationResult::NotExecuted,
-            done => done,
-        }
+        done
     }
 
     /// Like [`Discovery::execute`], for an operation forwarded by another node. `None` if this process was suspended

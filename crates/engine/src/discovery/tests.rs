@@ -880,6 +880,18 @@ async fn changes_applied_during_read_take_precedence() {
     );
 }
 
+#[tokio::test(start_paused = true)]
+async fn loading_node_leaves_heartbeats_to_its_peers() {
+    let dir = tempfile::tempdir().unwrap();
+    register_instances_and_kill_node(dir.path()).await;
+    let node = open_discovery(dir.path());
+    node.set_members([1, 2, 3].into());
+    for full in [None, Some(Arc::default())] {
+        let heartbeat = instance_operation(OperationKind::Beat { full });
+        assert_eq!(node.execute(heartbeat), OperationResult::NotExecuted);
+    }
+}
+
 fn persistent_instance(port: u16) -> ReplicatedNamingValue {
     ReplicatedNamingValue::Instance {
         service: service_key(),

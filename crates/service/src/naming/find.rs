@@ -161,7 +161,7 @@ impl ServiceRegistry {
             if !registry.instances(service).any(|(_, view)| is_meant(&view)) {
                 return;
             }
-            let takes_traffic = |view: &InstanceView| view.healthy && view.instance.enabled;
+            let takes_traffic = |view: &InstanceView| view.healthy && !view.instance.is_offline();
             let available_elsewhere = registry
                 .instances(service)
                 .filter(|(endpoint, view)| takes_traffic(view) && !(is_meant(view) && matches(endpoint)))

@@ -1,4 +1,4 @@
-//! The instances that an isolated node keeps for a client that it has asked to move.
+//! The instances that a node keeps for a client that moves or reconnects.
 
 use super::*;
 
@@ -41,5 +41,20 @@ fn partition_does_not_extend_the_retention() {
         node.on_peer_connected(36_000, had_majority);
         node.tick(46_000);
         assert_eq!(visible_instances(&node, "s").is_empty(), had_majority);
+    }
+}
+
+#[test]
+fn deregistration_outlasts_the_record_of_a_lost_node() {
+    let mut previous_run = registry(PEER_ORIGIN);
+    register(&mut previous_run, 0, &connection("old"), "s", 1);
+    let mut node = registry(LOCAL_ORIGIN);
+    node.set_single_node(true);
+    replicate_changes(0, &previous_run, &mut node);
+    node.deregister_via_grpc(0, &"new".into(), &service("s"), &endpoint_with_port(1));
+    node.confirmed_by_all = node.newest_revision();
+    for now_ms in (0..=200_000).step_by(100) {
+        node.tick(now_ms);
+        assert_eq!(visible_instances(&node, "s"), []);
     }
 }
