@@ -32,6 +32,7 @@ mod sdk_reads;
 mod secrets;
 mod service_settings;
 mod services;
+mod single_instances;
 mod transport;
 mod watch_connection;
 

@@ -81,7 +81,7 @@ impl FullInstance {
     }
 
     /// Returns the service name with its group: `group@@service`.
-    fn grouped_service_name(&self) -> String {
+    pub(super) fn grouped_service_name(&self) -> String {
         format!("{}@@{}", self.group, self.service)
     }
 
@@ -156,7 +156,7 @@ fn is_sync_client_version(version: &str) -> bool {
 }
 
 impl Client {
-    /// All services and instances of a namespace, including disabled instances and duplicates.
+    /// All services and instances of a namespace, including duplicates. Only r-nacos omits disabled instances.
     ///
     /// # Errors
     /// The server rejects a request or does not respond. Partial results are never returned.
@@ -164,7 +164,7 @@ impl Client {
         self.services_matching_regex((namespace, "", ""), product).await
     }
 
-    /// All instances of one service, including disabled instances and duplicates.
+    /// All instances of one service, including duplicates. Only r-nacos omits disabled instances.
     ///
     /// # Errors
     /// The server rejects the request or does not respond.

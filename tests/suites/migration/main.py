@@ -66,6 +66,7 @@ def main() -> None:
                 check(options.r_nacos or name in ("mariadb", "mysql"), "this part needs --r-nacos")
                 if name == "r-nacos":
                     case.note(peer.round_trip(options.server, options.r_nacos.resolve(), case.folder))
+                    peer.offline_during_sync(options.server, options.r_nacos.resolve(), case.folder / "sync")
                 elif name == "manual":
                     check(os.geteuid() == 0, "this part needs root")
                     case.note(manual(options.server, options.r_nacos.resolve()))

@@ -114,3 +114,27 @@ def round_trip(binary: Path, peer_binary: Path, folder: Path) -> str:
         return (
             f"{len(wanted)} configs with {changes} earlier changes, users and instances came back without a difference"
         )
+
+
+def offline_during_sync(binary: Path, peer_binary: Path, folder: Path) -> None:
+    """The lists of r-nacos omit a disabled instance, which must not count as its deletion."""
+    instance: dict[str, Any] = {"serviceName": "database", "ip": testkit.HOST, "ephemeral": "false"}
+    with testkit.Server(binary, folder / "here", login=False) as here, started(peer_binary, folder) as peer:
+        here.wait_ready()
+        instance["port"] = here.port
+        peer.request("POST", "/v1/ns/instance", **instance)
+        here.run_locally("follow", "nacos", peer.url)
+
+        def wait_for_count(count: int) -> None:
+            def counts() -> list[int]:
+                return [len(side.json("GET", "/v1/ns/instance/list", **instance)["hosts"]) for side in (here, peer)]
+
+            testkit.wait(f"both sides serve {count}", lambda: counts() == [count, count])
+
+        wait_for_count(1)
+        here.request("PUT", "/v1/ns/instance", enabled="false", **instance)
+        wait_for_count(0)
+        # Longer than the sync waits before it copies a deletion.
+        time.sleep(40)
+        here.request("PUT", "/v1/ns/instance", enabled="true", **instance)
+        wait_for_count(1)

@@ -2,6 +2,7 @@
 //! registry would see these items again.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, IsTerminal as _};
 
 use client::{Client, ClientError, Product, ServerInfo, Version};
 use domain::follow::{ItemWrite, SyncKey};
@@ -19,8 +20,10 @@ use super::accounts::normalize_default_namespace;
 use super::synced::{Clients, SyncedExport};
 use super::target::add_result;
 use crate::Failure;
+use crate::confirm::{ConfirmationSource, confirm};
 
 const ONLY_IN_TARGET: &str = "exists only in the target";
+const RUNNING_IN_TARGET: &str = "deleted in the source, but healthy in the target; use --prune only if its application has not moved there";
 
 /// The configs, instances and other items that were read from the exporting cluster.
 #[derive(Default)]
@@ -171,6 +174,21 @@ impl RemoteOnlyScan<'_> {
         Ok(())
     }
 
+    /// A provider that has moved back looks like one that was deleted, so a user at a terminal decides.
+    fn may_delete_running_instance(&self, key: &SyncKey) -> bool {
+        if !self.prunes {
+            return false;
+        }
+        let warning = format!(
+            "{key} is healthy in the target, and --prune deletes it even if its application has moved there"
+        );
+        if self.pass.dry_run || !io::stdin().is_terminal() {
+            crate::output::warn(warning);
+            return true;
+        }
+        confirm(&warning, ConfirmationSource::Terminal).is_ok()
+    }
+
     /// Checks an item that the source did not list. With `prunes`, deletes it from the target if it was deleted in the
     /// source, is still missing there, and is unchanged in the target.
     async fn prune(&mut self, key: &SyncKey) -> client::Result<PruneOutcome> {
@@ -194,6 +212,15 @@ impl RemoteOnlyScan<'_> {
             return Ok(PruneOutcome::NothingToReport);
         }
         let needs_remote_deletion = comparison.decision.writes.remote == Some(ItemWrite::Delete);
+        let is_running = comparison
+            .items
+            .remote
+            .as_ref()
+            .is_some_and(|remote| matches!(&remote.item, Item::Instance(instance) if instance.healthy));
+        if needs_remote_deletion && is_running && !self.may_delete_running_instance(key) {
+            pass.record_comparison(&comparison);
+            return Ok(PruneOutcome::Kept(RUNNING_IN_TARGET));
+        }
         if comparison.decision.hold.is_some() || (needs_remote_deletion && self.prunes) {
             return pass
                 .apply(&mut self.clients, &comparison, DELETED_REASON, false)

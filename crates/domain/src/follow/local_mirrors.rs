@@ -152,8 +152,20 @@ fn propagate_operator_overrides(
         .is_some()
         || has_override_expired
     {
+        // Metadata in an override would hide that of the application's next version.
+        let keeps_metadata = snapshot.rules.keeps_edits
+            && wanted.instance.metadata == remote.metadata
+            && snapshot
+                .local
+                .overrides
+                .get(endpoint)
+                .is_none_or(|edit| edit.metadata.is_empty());
         plan.add_remote_write(
-            WriteOperation::Edit,
+            if keeps_metadata {
+                WriteOperation::EditTraffic
+            } else {
+                WriteOperation::Edit
+            },
             WriteTarget::ApplicationInstance,
             endpoint,
             &wanted,

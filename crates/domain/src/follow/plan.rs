@@ -91,6 +91,8 @@ pub enum WriteOperation {
     Register,
     /// Edits the instance, as an operator does. Replaces the previous edit.
     Edit,
+    /// Like [`WriteOperation::Edit`], but changes only the weight and `enabled`.
+    EditTraffic,
     /// Removes the sync marker and the heartbeat settings from the metadata of the remote operator override, and keeps
     /// its other values.
     Unmark,

@@ -176,3 +176,21 @@ fn remote_health_change_of_persistent_instance_is_copied() {
     assert_eq!(stored(false, false), None);
     assert_eq!(stored(false, true), None, "an operator has set it here");
 }
+
+#[test]
+fn taking_a_remote_instance_offline_does_not_override_its_metadata() {
+    let registered = registered_instance(true, &[("version", "1")]);
+    let there = remote_service(InstanceOrigin::ByApplication, registered.clone());
+    let offline = crate::naming::InstanceOverride {
+        enabled: Some(false),
+        ..Default::default()
+    };
+    let here = LocalInstances {
+        copies: [(endpoint(), registered)].into(),
+        overrides: [(endpoint(), offline)].into(),
+        ..LocalInstances::default()
+    };
+    let plan = compute_plan(&mut ServiceSyncState::default(), &there, &here);
+    let operations = Vec::from_iter(plan.writes.iter().map(|write| write.operation));
+    assert_eq!(operations, [WriteOperation::EditTraffic]);
+}

@@ -60,6 +60,22 @@ impl InstanceLists {
     }
 }
 
+/// Reads a persistent instance that the lists of r-nacos omit because it is disabled.
+pub(super) async fn read_disabled(
+    client: &mut Client,
+    name: ItemName,
+    service: &ServiceKey,
+    endpoint: &Endpoint,
+) -> Result<Option<Snapshot>> {
+    let read_at = Instant::now();
+    let found = client.disabled_instance(service, endpoint).await?;
+    let Some(instance) = found.filter(|instance| instance.ephemeral == Some(false)) else {
+        return Ok(None);
+    };
+    let (found_at, snapshot) = to_snapshot(instance, name, read_at);
+    Ok((found_at == *endpoint).then_some(snapshot))
+}
+
 fn to_snapshot(listed: FullInstance, name: ItemName, read_at: Instant) -> (Endpoint, Snapshot) {
     let endpoint = Endpoint::new(&listed.ip, listed.port, &listed.cluster);
     let instance = Instance {

@@ -8,7 +8,7 @@ use domain::follow::{Field, SyncKey};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use tokio::time::Instant;
 
-use super::instance_lists::InstanceLists;
+use super::instance_lists::{InstanceLists, read_disabled};
 use super::snapshot::{ReadResult, Snapshot, item_name};
 use crate::item::{Config, GrayVersionItem, Item, ItemName, Namespace, ReportedAttributes, Service};
 
@@ -81,12 +81,15 @@ impl RemoteRegistry {
                     ..Item::Variant(Box::new(item)).into()
                 }))
             }
-            SyncKey::Persistent(service, endpoint) | SyncKey::Copy(service, endpoint) => Ok(self
-                .lists
-                .get(client, self.product, service, since)
-                .await?
-                .get(endpoint)
-                .cloned()),
+            SyncKey::Persistent(service, endpoint) | SyncKey::Copy(service, endpoint) => {
+                let list = self.lists.get(client, self.product, service, since).await?;
+                match list.get(endpoint) {
+                    None if self.product == Product::RNacos => {
+                        read_disabled(client, name, service, endpoint).await
+                    }
+                    listed => Ok(listed.cloned()),
+                }
+            }
             SyncKey::Service(_) => {
                 // A service that exists only through its instances has no settings that could be overwritten.
                 let settings = client

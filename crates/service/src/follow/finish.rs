@@ -8,6 +8,7 @@ use futures_util::future::try_join_all;
 use serde::Serialize;
 use tokio::time::sleep;
 
+use super::MarkerOwner;
 use super::RegistryAddress;
 use super::error::Result;
 use super::keys::service_path;
@@ -354,6 +355,11 @@ impl SyncWorker {
     async fn remove_remote_mirrors(&self) -> Result<()> {
         let mut pool = RemoteClientPool::default();
         pool.connect(&self.task).await?;
+        let owner = MarkerOwner::read(pool.primary_client()?, &self.dependencies.follow.node).await?;
+        if matches!(owner, MarkerOwner::FormerCluster | MarkerOwner::OtherCluster(_)) {
+            // The copies may be those of a cluster that is still running. Otherwise they expire.
+            return Ok(());
+        }
         let services: BTreeSet<ServiceKey> = self
             .lock_sync_state()
             .remote_mirrors()

@@ -191,7 +191,12 @@ impl SyncWorker {
         }
         match write.operation {
             WriteOperation::Register => client.register_instance(namespace, &instance).await?,
-            WriteOperation::Edit => client.update_registered_instance(namespace, &instance).await?,
+            WriteOperation::EditTraffic if product == Product::Nacos => {
+                client.update_instance_traffic(namespace, &instance).await?
+            }
+            WriteOperation::Edit | WriteOperation::EditTraffic => {
+                client.update_registered_instance(namespace, &instance).await?
+            }
             // Do not remove the sync marker on a remote rnacos, where removing the overrides would also hide the same
             // metadata keys that the application has registered.
             WriteOperation::Unmark if product == Product::Own => {}

@@ -1,6 +1,6 @@
 //! Reads the services of both registries.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use super::error::Result;
@@ -34,7 +34,9 @@ impl SyncWorker {
             instances.entry(service).or_default().push(instance);
         }
         let mut services = BTreeMap::new();
-        for (service, listed) in instances {
+        for (service, mut listed) in instances {
+            self.add_disabled_instances(client, product, &service, &mut listed)
+                .await?;
             let remote = self.partition_by_kind(client, &service, listed).await?;
             services.insert(service, remote);
         }
@@ -59,10 +61,43 @@ impl SyncWorker {
                         .set_service_failure(service, Some(reason.into()));
                     None
                 }
-                listed => Some(self.partition_by_kind(client, service, listed?).await?),
+                listed => {
+                    let mut listed = listed?;
+                    self.add_disabled_instances(client, product, service, &mut listed)
+                        .await?;
+                    Some(self.partition_by_kind(client, service, listed).await?)
+                }
             });
         }
         Ok(remote_services)
+    }
+
+    /// Completes a list of r-nacos with the disabled instances that this cluster knows. They would look deleted.
+    async fn add_disabled_instances(
+        &self,
+        client: &mut Client,
+        product: Product,
+        service: &ServiceKey,
+        listed: &mut Vec<FullInstance>,
+    ) -> Result<()> {
+        if product != Product::RNacos {
+            return Ok(());
+        }
+        let discovery = &self.dependencies.registry.discovery;
+        let local = discovery.with_registry(|registry, _| registry.local_instances(service));
+        // r-nacos identifies an instance by its address, without the cluster.
+        let mut seen = HashSet::<(String, u16)>::from_iter(listed.iter().map(|it| (it.ip.clone(), it.port)));
+        for endpoint in local
+            .clients
+            .keys()
+            .chain(local.copies.keys())
+            .chain(local.persistent.keys())
+        {
+            if seen.insert((endpoint.ip.to_string(), endpoint.port)) {
+                listed.extend(client.disabled_instance(service, endpoint).await?);
+            }
+        }
+        Ok(())
     }
 
     /// Partitions the instances of a service into ephemeral and persistent ones.

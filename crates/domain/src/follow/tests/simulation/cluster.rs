@@ -143,6 +143,7 @@ fn send_remote_write(nacos: &mut Nacos, write: &RemoteWrite) {
             nacos.edit_instance(endpoint, with_sync_marker(&write.registered))
         }
         (WriteOperation::Edit, _) => nacos.edit_instance(endpoint, plain),
+        (WriteOperation::EditTraffic, _) => nacos.edit_traffic(endpoint, &plain),
         (WriteOperation::Unmark, _) => nacos.remove_sync_marker(endpoint),
         (WriteOperation::Deregister, _) => {
             let record = nacos.deregister(endpoint, Client::Http);

@@ -116,6 +116,13 @@ impl Nacos {
         self.schedule_list_refresh();
     }
 
+    pub(super) fn edit_traffic(&mut self, endpoint: &Endpoint, instance: &Instance) {
+        let (edit, _) = self.edits.entry(endpoint.clone()).or_default();
+        edit.weight = Some(instance.weight);
+        edit.enabled = Some(instance.enabled);
+        self.schedule_list_refresh();
+    }
+
     pub(super) fn remove_sync_marker(&mut self, endpoint: &Endpoint) {
         let (edit, _) = self
             .edits
