@@ -238,6 +238,7 @@ fn give_way_message(problem: &str, address: &str, other: ClusterId) -> String {
     format!(
         "{problem}: {address} belongs to cluster {other}, but this data directory belongs to a different cluster. To \
          join that cluster, stop this node, move its data directory aside, and start it again. First copy any configs \
-         that exist only in this data directory (rnacos config pull)"
+         that exist only in this data directory (rnacos config pull). Applications that reach this node get its data \
+         until you stop it"
     )
 }

@@ -132,7 +132,29 @@ async fn view_with_lag_warnings(
             view.attention.push(sentence);
         }
     }
+    if view.leader.is_some() && base.status.last > base.status.committed {
+        view.attention
+            .extend(stalled_commit_warning(operator, base).await);
+    }
     view
+}
+
+/// Returns a warning if the leader commits none of its pending entries. Heartbeats can pass where entries do not.
+async fn stalled_commit_warning(operator: &ClusterAdminClient, leader: &StatusReport) -> Option<String> {
+    let deadline = clock::now() + CATCH_UP_TIMEOUT;
+    while clock::now() < deadline {
+        sleep(RETRY_DELAY).await;
+        let target = member_rpc_target(leader, leader.identity.node_id);
+        let report = operator.status(&leader.identity.address, target).await.ok()?;
+        if report.status.committed > leader.status.committed {
+            return None;
+        }
+    }
+    Some(format!(
+        "writes are stalled: the leader has committed none of its pending entries for {} s. Check the disks of the \
+         followers, and that large packets reach them (MTU)",
+        CATCH_UP_TIMEOUT.as_secs()
+    ))
 }
 
 /// Returns a warning if a member does not catch up. Brief lag is normal, so the warning requires two conditions: within
