@@ -4,7 +4,7 @@
 //! connection, so [`MoveRequests`] backs off for each application.
 //!
 //! An isolated node cannot tell a partition from a lost quorum, where a move only does harm. It waits, and then asks
-//! every connection that is [old enough](isolation_connection_age), for as long as the isolation lasts.
+//! every connection that is old enough (`isolation_connection_age`), for as long as the isolation lasts.
 
 use std::collections::{BTreeSet, HashMap};
 use std::hash::{BuildHasher as _, Hash};
