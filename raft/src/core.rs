@@ -185,8 +185,19 @@ impl Core {
     /// data loss) may be missing entries that it helped to commit; a node that is installing a snapshot has no state to
     /// serve; and a node without disk space could not even append its no-op.
     pub(crate) fn may_campaign(&self) -> bool {
-        (self.is_voter() || self.is_removal_uncommitted())
-            && self.suspicion.is_none()
+        (self.is_voter() || self.is_removal_uncommitted()) && self.is_fit_to_lead()
+    }
+
+    /// Returns whether this node is a learner that denies a candidate the vote that it may need. The candidate then has a
+    /// promotion that a later leader has overwritten, and only this node may have the entries to tell it so.
+    pub(crate) fn blocks_election_as_learner(&self, candidate_last: EntryId) -> bool {
+        self.configuration().is_learner(self.id())
+            && !candidate_last.is_up_to_date_with(self.log.last())
+            && self.is_fit_to_lead()
+    }
+
+    fn is_fit_to_lead(&self) -> bool {
+        self.suspicion.is_none()
             && !self.is_installing_snapshot()
             // A sole voter must lead even without disk space, because reads need a leader.
             && (self.space != DiskSpaceLevel::Critical || self.configuration().has_quorum(|id| id == self.id()))

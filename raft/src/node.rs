@@ -458,6 +458,11 @@ impl Raft {
             Body::PreVote(request) => {
                 let has_live_leader = self.has_live_leader();
                 self.core.on_pre_vote(from, request, has_live_leader);
+                let is_idle = matches!(self.role, Role::Follower(_)) && !has_live_leader;
+                if is_idle && self.core.blocks_election_as_learner(request.last) {
+                    // Like a removed voter, it does not count its own vote, and steps down after its first commit.
+                    self.role = Role::Candidate(Candidate::start_pre_vote(&mut self.core));
+                }
             }
             Body::Vote(request) => {
                 let leader = self.leader();

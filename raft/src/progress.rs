@@ -165,6 +165,8 @@ impl Progress {
             self.boot = sender.boot;
             if is_restart {
                 self.invalidate_match_index(belief.in_restarts);
+                // A peer that is still suspect may have lost more, so its repair starts again.
+                self.suspect = None;
             }
         }
         let known = self.suspect.map(|suspect| suspect.since);

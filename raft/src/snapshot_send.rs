@@ -289,6 +289,10 @@ impl Leader {
         }
         let is_first = !sending.has_replied;
         let is_lost = sending.reply_shows_lost_chunk(&reply);
+        if is_first {
+            // The peer ignores queries while it installs another snapshot, so the earlier ones may never get a reply.
+            sending.unanswered.clear();
+        }
         // After `sent` was rewound, an earlier copy of the next chunk can still arrive. The peer is then ahead of
         // `sent`.
         let is_ahead = reply.next_offset > sending.sent;

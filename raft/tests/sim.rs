@@ -68,7 +68,13 @@ fn invariants_hold_for_random_seeds() {
 
 #[test]
 fn invariants_hold_for_seeds_that_found_rare_bugs() {
-    for seed in [1_798_819_756_685_305_912, 1_798_820_151_533_767_311] {
+    for seed in [
+        1_798_819_756_685_305_912,
+        1_798_820_151_533_767_311,
+        1_798_820_420_526_673_110,
+        1_798_820_420_526_699_814,
+        1_798_820_420_526_732_744,
+    ] {
         let outcome = batch::run_seed(seed, STEPS_PER_SEED, SimOptions::default());
         assert_eq!(
             outcome.result.err().map(|violation| violation.text),
