@@ -51,7 +51,7 @@ export function Import() {
   const refresh = useRefresh();
   const query = useJob();
   const isFromFile = useLocation().state === FROM_FILE;
-  const [choices, setChoices] = useState<Choices>({ ...NOTHING, from: isFromFile ? 'dump' : 'nacos', namespaces: filterNow('namespaceId') });
+  const [choices, setChoices] = useState<Choices>({ ...NOTHING, from: isFromFile ? 'dump' : 'nacos' });
   /** A zip file has no namespaces or users, so a dialog asks for its target. */
   const [zip, setZip] = useState<File | null>(null);
   const [busy, setBusy] = useState(false);
@@ -141,7 +141,7 @@ export function Import() {
       <div>
         <Loaded query={query}>{now => now && (now.state === 'running' ? <Progress job={now} /> : said && isMine ? null : <Report job={now} />)}</Loaded>
       </div>
-      {zip && <ZipImport zip={zip} preset={{ namespaceId: choices.namespaces.trim(), policy: choices.policy }} onClose={() => setZip(null)} />}
+      {zip && <ZipImport zip={zip} preset={{ namespaceId: choices.namespaces.trim() || filterNow('namespaceId'), policy: choices.policy }} onClose={() => setZip(null)} />}
     </div>
   );
 }

@@ -16,9 +16,11 @@ interface Props {
   onDo: (some: MachineInstance[], seconds: number) => Promise<unknown>;
 }
 
+export const isLastInstance = (one: MachineInstance): boolean => one.healthy && one.others === 0;
+
 export function TakeOffline({ working, seconds, onClose, onDo }: Props) {
   const { t } = useTranslation();
-  const last = working.filter(one => one.healthy && one.others === 0);
+  const last = working.filter(isLastInstance);
   return (
     <FormDialog
       title={t('Take {{count}} instances offline?', { count: working.length })}

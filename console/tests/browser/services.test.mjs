@@ -177,3 +177,15 @@ test('a large service is paged, and the filter searches all pages', async () => 
   await page.getByRole('cell', { name: '7', exact: true }).waitFor();
   assert.deepEqual(wrong, []);
 });
+
+test('a machine stays online if its service has lost the other instance since the page was loaded', async () => {
+  for (const ip of ['10.7.0.1', '10.7.0.2']) await at.server.register('drained', ip);
+  const { page, wrong } = await visit(at, 'machines?address=10.7.0.1');
+  await page.getByRole('button', { name: 'Take 1 offline…' }).click();
+  await page.getByText('Every service has other instances').waitFor();
+  await at.server.register('drained', '10.7.0.2', { weight: 0 });
+  await page.getByRole('button', { name: 'Take offline', exact: true }).click();
+  await page.getByText('A service has lost its other instances in the meantime.').waitFor();
+  await page.getByText('These services would have no instances left:').waitFor();
+  assert.deepEqual(wrong, []);
+});

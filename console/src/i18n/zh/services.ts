@@ -176,4 +176,5 @@ export const services: Record<string, string> = {
   'These instances currently receive no traffic.': '所选实例当前不承接流量。',
   'The instance is no longer registered.': '该实例已不再注册。',
   'not registered; stays offline when it returns': '未注册，重新注册后仍保持下线',
+  'A service has lost its other instances in the meantime. Check the list again.': '某个服务的其他实例刚刚变为不可用，请重新检查列表。',
 };
