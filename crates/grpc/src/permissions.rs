@@ -110,7 +110,11 @@ pub(super) async fn monitor_permissions(gateway: Arc<Gateway>) {
         let mut lapsed = Vec::new();
         for client in clients {
             let was_suspended = recheck_client_permissions(&gateway, &client);
-            if was_suspended && access.has_lapsed_provider_token(&client.credentials) {
+            if was_suspended
+                && client
+                    .credentials
+                    .has_lapsed_provider_token(&access.user_directory())
+            {
                 lapsed.push(client);
             }
             tokio::task::consume_budget().await;

@@ -119,6 +119,15 @@ impl ConnectionCredentials {
         true
     }
 
+    /// Whether the newest credentials are a provider token whose grace period has ended. The client probably has a new
+    /// token, but has had no reason to send it.
+    pub fn has_lapsed_provider_token(&self, directory: &Directory) -> bool {
+        self.lock().last().is_some_and(|login| match &login.identity {
+            Identity::OidcClient(program) => !program.is_locked(directory) && !login.is_valid(directory),
+            _ => false,
+        })
+    }
+
     /// Removes all credentials.
     pub(crate) fn clear(&self) {
         self.lock().clear();
@@ -214,16 +223,6 @@ impl Access {
         let shown = shown.lock();
         let valid = shown.iter().rev().filter(|login| login.is_valid(&directory));
         valid.map(|login| login.identity.clone()).collect()
-    }
-
-    /// Whether the newest credentials are a provider token whose grace period has ended. The client probably has a new
-    /// token, but has had no reason to send it.
-    pub fn has_lapsed_provider_token(&self, shown: &ConnectionCredentials) -> bool {
-        let directory = self.user_directory();
-        shown.lock().last().is_some_and(|login| match &login.identity {
-            Identity::OidcClient(program) => !program.is_locked(&directory) && !login.is_valid(&directory),
-            _ => false,
-        })
     }
 
     /// Checks that at least one of these identities has the permission.
