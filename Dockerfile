@@ -50,7 +50,7 @@ ENTRYPOINT ["/usr/bin/rnacos"]
 FROM scratch AS rnacos
 COPY --from=build /source/target/packaging/rootfs/ /
 USER 65532:65532
-ENV PATH=/usr/bin RNACOS_DATA_DIR=/data
+ENV PATH=/usr/bin RNACOS_DATA_DIR=/data TMPDIR=/data
 VOLUME /data
 EXPOSE 8848 9848 10848
 HEALTHCHECK --interval=10s --start-period=60s CMD ["/usr/bin/rnacos", "health"]
