@@ -248,7 +248,9 @@ impl Webhooks {
             // ID first, the stored position skips no change that its webhook must receive.
             let end = self.next_audit_row_id().await?;
             let (number, position, free) = self.find_free_webhook_id()?;
-            let start = DeliveryCursor::restart_from_row(end, &position);
+            let mut start = DeliveryCursor::restart_from_row(end, &position);
+            // Any alerts are those of a deleted webhook with this ID.
+            start.troubles.clear();
             if self.documents.replace(caller, &position, Some(&start)).await?
                 && self.documents.replace(caller, &free, Some(&hook)).await?
             {

@@ -310,3 +310,27 @@ fn copied_mcp_server_refers_to_services_of_target_namespace() {
     }
     node.stop();
 }
+
+#[test]
+fn repeated_build_keeps_withdrawn_content_offline_and_drafts_intact() {
+    let (dir, node) = start_node_in_temp_dir();
+    let dir = dir.path();
+    let promote = ["config", "promote", "public", "prod", "--yes"];
+    put_prompt(dir, "bad", &[]);
+    run(dir, &promote);
+    send_request(
+        &node,
+        "POST",
+        "/prompt/offline?namespaceId=prod&promptKey=greeting&version=0.0.1",
+    );
+    put_prompt(dir, "hotfix", &["-n", "prod"]);
+    assert!(run(dir, &promote).contains("is offline in namespace prod"));
+    assert!(put_prompt(dir, "bad", &["-n", "prod"]).contains("remains offline"));
+    assert_eq!(run(dir, &["prompt", "get", "greeting", "-n", "prod"]), "hotfix");
+
+    push_skill(dir, "one", &[]);
+    send_request(&node, "POST", "/skills/draft?skillName=tidy&basedOnVersion=0.0.1");
+    fs::write(dir.join("tidy/notes.md"), "two").expect("a file");
+    assert!(run_expecting_failure(dir, &["skill", "push", "tidy"]).contains("draft"));
+    node.stop();
+}

@@ -107,6 +107,23 @@ impl Promotion {
         };
         copy.content = client.resource_content(&copy).await?;
         let there = client.resource_versions(kind, &self.to, name).await?;
+        let is_higher = there
+            .iter()
+            .all(|there| version::compare(&copy.version, &there.version).is_gt());
+        for offline in there
+            .iter()
+            .filter(|there| there.state == State::Offline && !is_higher)
+        {
+            if has_same_version_content(&copy, &client.resource_content(offline).await?) {
+                let reason = format!(
+                    "its content is offline in namespace {}, as version {}",
+                    self.to, offline.version
+                );
+                self.skipped.push(format!("{} {name}: {reason}", kind.as_str()));
+                self.unchanged_count += 1;
+                return Ok(());
+            }
+        }
         let newest = there.iter().rfind(|there| there.state != State::Draft);
         if let Some(newest) = newest
             && has_same_version_content(&copy, &client.resource_content(newest).await?)

@@ -69,7 +69,7 @@ async fn push_skill(
     if !names.insert(found.name.clone()) {
         return Err(refused(InvalidSkill::DuplicateName(found.name)));
     }
-    let mut params = vec![("overwrite", "true")];
+    let mut params = Vec::new();
     params.extend(pushed.public.then_some(("scope", "PUBLIC")));
     let named = match (&pushed.release, &found.version) {
         (Some(version), _) => {

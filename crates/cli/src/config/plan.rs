@@ -47,6 +47,17 @@ impl DesiredConfig {
         )
     }
 
+    /// The name of the MCP server or agent, if this config is one of its versions.
+    fn ai_entry_of_version(&self) -> Option<&str> {
+        let groups = [
+            mcp::MCP_SERVER_GROUP,
+            mcp::MCP_TOOLS_GROUP,
+            domain::ai::agent::AGENT_CARD_GROUP,
+        ];
+        Some(self.attributes.app.as_str())
+            .filter(|name| !name.is_empty() && groups.contains(&self.group.as_str()))
+    }
+
     /// Whether the listed config has the same content.
     fn has_same_content(&self, listed: &ListedConfig) -> bool {
         let md5s = [Some(Md5::of(self.content.as_bytes())), self.file_md5];
@@ -218,6 +229,8 @@ impl PublishPlan {
             format!("reverts proposal {id}")
         } else if has_same_content {
             changed_attributes.join(", ")
+        } else if let Some(name) = desired.ai_entry_of_version() {
+            format!("replaces an existing version of {name}")
         } else if is_encrypted && !has_new_data_key {
             "the config is encrypted; clients will decrypt the new content with the old key".to_owned()
         } else {

@@ -7,10 +7,10 @@ use serde_json::Value;
 
 use super::resource::State;
 use super::summary::{self, VERSION_DETAILS_FIELD};
-use super::{JsonObject, agent, array_field, mcp};
+use super::{JsonObject, agent, array_field, mcp, version};
 
 /// Fields that belong to an environment.
-const TARGET_FIELDS: [&str; 2] = ["scope", "labels"];
+const TARGET_FIELDS: [&str; 3] = ["scope", "labels", mcp::ENABLED_FIELD];
 
 /// Whether the configs of this group are summaries.
 pub fn is_summary_group(group: &str) -> bool {
@@ -39,14 +39,9 @@ pub fn merge_summaries(group: &str, source: &str, target: &str) -> Option<String
     for field in TARGET_FIELDS {
         match target.get(field) {
             Some(value) => merged.insert(field.to_owned(), value.clone()),
+            None if field == mcp::ENABLED_FIELD && summary::latest_version(&target).is_none() => None,
             None => merged.remove(field),
         };
-    }
-    if [&source, &target]
-        .iter()
-        .any(|side| side.get(mcp::ENABLED_FIELD) == Some(&Value::Bool(false)))
-    {
-        merged.insert(mcp::ENABLED_FIELD.to_owned(), false.into());
     }
     if merged == source {
         return None;
@@ -60,47 +55,44 @@ pub fn merge_summaries(group: &str, source: &str, target: &str) -> Option<String
     Some(Value::Object(merged).to_string())
 }
 
-/// How far a version has come. A promotion never sets it back.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+/// How far a version has come.
+#[derive(Clone, Copy, PartialEq, Eq)]
 enum Stage {
     Unknown,
     Draft,
-    Online,
-    Offline,
+    /// Online or offline. Each environment decides that itself.
+    Released,
 }
 
 fn stage(summary: &JsonObject, version: &str) -> Stage {
     if summary::versions(summary).any(|published| published == version) {
-        return Stage::Online;
+        return Stage::Released;
     }
     let mut hidden = array_field(summary, mcp::HIDDEN_VERSIONS_FIELD).iter();
     match hidden.find(|entry| entry["version"] == version) {
         None => Stage::Unknown,
         Some(entry) if entry["status"] == State::Draft.as_str() => Stage::Draft,
-        Some(_) => Stage::Offline,
+        Some(_) => Stage::Released,
     }
 }
 
-/// Whether the target has taken the source's latest version offline, or has replaced it with one of its own.
+/// Only a new and higher version replaces the target's latest one, which may be a hotfix or a rollback.
 fn keeps_latest_version(source: &JsonObject, target: &JsonObject) -> bool {
-    let is_own = |version: &str| stage(source, version) < Stage::Online;
-    match summary::latest_version(source).map(|latest| stage(target, latest)) {
-        Some(Stage::Unknown | Stage::Draft) => false,
-        Some(Stage::Offline) => true,
-        Some(Stage::Online) | None => summary::latest_version(target).is_some_and(is_own),
+    match (summary::latest_version(source), summary::latest_version(target)) {
+        (None, current) => current.is_some(),
+        (Some(latest), current) if stage(target, latest) == Stage::Released => current != Some(latest),
+        (Some(latest), current) => current.is_some_and(|current| version::compare(current, latest).is_gt()),
     }
 }
 
 fn merge_versions(field: &str, source: &JsonObject, target: &JsonObject) -> Vec<Value> {
-    let is_target_ahead = |entry: &&Value| {
+    let is_kept = |entry: &&Value| {
         let version = entry["version"].as_str().unwrap_or_default();
-        stage(target, version) > stage(source, version)
+        stage(target, version) == Stage::Released || stage(source, version) == Stage::Unknown
     };
-    let promoted = array_field(source, field)
-        .iter()
-        .filter(|entry| !is_target_ahead(entry));
-    let kept = array_field(target, field).iter().filter(is_target_ahead);
-    promoted.chain(kept).cloned().collect()
+    let promoted = array_field(source, field).iter().filter(|entry| !is_kept(entry));
+    let kept = array_field(target, field).iter().filter(is_kept);
+    kept.chain(promoted).cloned().collect()
 }
 
 #[cfg(test)]
@@ -135,7 +127,8 @@ mod tests {
         let hotfixed = server(&["1.0.0", "1.1.0", "1.1.1"]);
         let mut withdrawn = server(&["1.0.0", "1.1.0"]);
         withdrawn.hide_version("1.1.0", State::Offline, 0);
-        for mut target in [hotfixed, withdrawn] {
+        let rolled_back = server(&["1.0.0", "1.1.0", "1.0.0"]);
+        for mut target in [hotfixed, withdrawn, rolled_back] {
             target.0.insert("labels".into(), json!({"stable": "1.0.0"}));
             target.0.insert("enabled".into(), false.into());
             let mut source = server(&["1.0.0", "1.1.0"]);
@@ -156,17 +149,19 @@ mod tests {
     }
 
     #[test]
-    fn unchanged_target_follows_the_source() {
+    fn target_gets_releases_but_no_outages() {
         let mut drafted = server(&["1.0.0"]);
         drafted.hide_version("1.1.0", State::Draft, 0);
         let published = server(&["1.0.0", "1.1.0"]);
         let mut withdrawn = published.clone();
         withdrawn.hide_version("1.1.0", State::Offline, 0);
         let mut target = server(&["1.0.0"]);
-        for source in [drafted, published, withdrawn] {
+        for source in [drafted, published] {
             target = promote(&source, &target);
             assert_eq!(target.0, source.0);
         }
+        withdrawn.0.insert("enabled".into(), false.into());
+        assert_eq!(promote(&withdrawn, &target).0, target.0);
     }
 
     #[test]

@@ -293,6 +293,13 @@ impl McpServers {
                         .add_removal_step(&mut release, key, BatchStepPrecondition::Any, caller);
                 }
             }
+            let new_latest = summary
+                .latest_version()
+                .filter(|latest| Some(*latest) != known.summary.latest_version());
+            if let Some(latest) = new_latest {
+                let specification = self.stored_specification(namespace, name, known.id(), latest)?;
+                summary.copy_shared_fields(&specification);
+            }
             let key = known.entry.key.clone();
             let expected = known.write_precondition();
             if summary.version_states().next().is_none() {

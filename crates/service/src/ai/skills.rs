@@ -13,7 +13,8 @@ use crate::release::ReleaseResult;
 use domain::ai::copy::ExportedAiVersion;
 use domain::ai::prompt::Prompt;
 use domain::ai::resource::{
-    AiResourceError, Content, Key, Kind, NAME_BYTES_MAX, Resource, StoredVersion, VersionContentChanges,
+    AiResourceError, Content, Key, Kind, NAME_BYTES_MAX, Resource, State, StoredVersion,
+    VersionContentChanges,
 };
 use domain::ai::skill::{self, InvalidSkill, Skill};
 use domain::ai::version::{VERSION_LENGTH_MAX, Version};
@@ -136,6 +137,29 @@ fn specified_version(skill: &Skill, requested: Option<&str>) -> Result<Option<Ve
 }
 
 impl AiResources {
+    /// Finds the content in the highest version, or in an offline one: withdrawn content must not return under a new number.
+    async fn find_duplicate<'r>(
+        &self,
+        key: &Key,
+        resource: &'r Resource,
+        md5: Md5,
+        body: &VersionContent,
+    ) -> Result<Option<&'r StoredVersion>> {
+        let mut candidates = Vec::from_iter(resource.highest_published_version());
+        candidates.extend(
+            resource
+                .versions
+                .iter()
+                .filter(|stored| stored.state == State::Offline),
+        );
+        for stored in candidates {
+            if md5 == stored.md5 || self.has_same_files(key, &stored.version, body).await? {
+                return Ok(Some(stored));
+            }
+        }
+        Ok(None)
+    }
+
     /// Adds a version to a prompt or skill, which may be new. Returns the version, and whether it was added.
     ///
     /// # Errors
@@ -164,18 +188,15 @@ impl AiResources {
                 }
             };
             let content = body.to_stored_content(&new.message, caller).await?;
-            // Skip duplicate content even if the newest version is offline: withdrawn content must not
-            // reappear under another version number.
-            if let Some(newest) = before
-                .highest_published_version()
-                .filter(|_| new.publishes && !has_number)
-                && (content.md5 == newest.md5 || self.has_same_files(key, &newest.version, body).await?)
+            if new.publishes
+                && !has_number
+                && let Some(existing) = self.find_duplicate(key, &before, content.md5, body).await?
             {
-                body.update_description(&mut after, &newest.version);
+                body.update_description(&mut after, &existing.version);
                 let released = self
                     .release_if_unchanged(key, &before, Some(after), VersionContentChanges::new(), caller)
                     .await?;
-                return Ok(((newest.clone(), false), released));
+                return Ok(((existing.clone(), false), released));
             }
             let (version, contents) = after
                 .create_draft(version.as_deref(), new.overwrites, content)
