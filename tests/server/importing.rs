@@ -254,3 +254,45 @@ async fn cluster_settings_are_imported_into_service_with_local_instances() {
     let again = import(&server, &from).await;
     assert_eq!(again["report"]["counts"]["equal"], 3, "{again:#}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn repeated_import_does_not_restore_revoked_access() {
+    let server =
+        TestServer::start_ready(&[("RNACOS_INIT_ADMIN_PASSWORD", support::accounts::PASSWORD)]).await;
+    let admin = support::accounts::admin_token(&server).await;
+    let hash = "$2a$04$EuWPZHzz32dJN7jexM34MOeYirDdFAZm2kuWj7VEOJhhZkDrxfvUu";
+    let items = serde_json::json!([
+        {"item": "user", "user": "leaver", "password": hash},
+        {"item": "user", "user": "app", "password": hash},
+        {"item": "role", "user": "leaver", "role": "shop"},
+        {"item": "role", "user": "app", "role": "shop"},
+        {"item": "permission", "role": "shop", "resource": ":*:*", "action": "r"},
+    ]);
+    let count_revoked = async |more: &str| {
+        let request = server.request(
+            "POST",
+            &format!("/nacos/v3/console/rnacos/import?policy=OVERWRITE{more}"),
+        );
+        let report = request.bearer(&admin).json(&items).await.assert_ok();
+        report.body.matches("access was changed in this cluster").count()
+    };
+    assert_eq!(count_revoked("").await, 0);
+    for (method, target) in [
+        ("DELETE", "permissions?role=shop&resource=:*:*&action=r"),
+        ("DELETE", "roles?role=shop&username=app"),
+        ("DELETE", "users?username=leaver"),
+        (
+            "PUT",
+            "users?username=app&newPassword=correct-horse-9&keepTokens=true",
+        ),
+    ] {
+        server
+            .request(method, &format!("/nacos/v1/auth/{target}"))
+            .bearer(&admin)
+            .await
+            .assert_ok();
+    }
+    assert_eq!(count_revoked("").await, 5);
+    assert_eq!(count_revoked("&ignoreBase=true").await, 0);
+    server.close().await;
+}

@@ -351,5 +351,8 @@ async fn import_grants_permissions_to_mapped_roles_and_leaves_external_accounts_
     );
     assert_eq!(get_with_token(&server, CONFIG_PATH, &ann).await.status, 404);
     assert_eq!(get_with_token(&server, USERS_PATH, &ann).await.status, 403);
+    let reset = "username=ann&newPassword=correct-horse-9&keepTokens=true";
+    let rejected = put_with_token(&server, "/nacos/v1/auth/users", reset, &admin).await;
+    assert!(rejected.body.contains("unlinks"), "{rejected:?}");
     server.close().await;
 }

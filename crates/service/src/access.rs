@@ -64,7 +64,7 @@ pub struct Access {
     /// Manages users, roles, permissions and API tokens.
     pub accounts: Accounts,
     log: ReplicatedLog,
-    state: Arc<Reader>,
+    pub(crate) state: Arc<Reader>,
     /// Batches the ReadIndex requests with which this node catches up before it denies a request.
     read_index: ReadIndexBatcher,
     /// The access settings of this node.

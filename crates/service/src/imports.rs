@@ -6,6 +6,7 @@ mod configs;
 mod initial;
 mod job;
 mod resources;
+mod revocations;
 mod services;
 mod source;
 mod tracked;
@@ -18,7 +19,7 @@ use migration::notice::Topic;
 pub use migration::report::{ItemImportResult, Outcome};
 use migration::sync::CHANGED_CONCURRENTLY;
 
-pub use self::accounts::DryRunAccounts;
+pub use self::accounts::AccountImportState;
 pub use self::job::{ImportJobs, JobStatus};
 pub use self::source::ImportSource;
 use self::tracked::Tracking;
@@ -51,8 +52,8 @@ pub struct ImportOptions {
     pub ignores_base: bool,
     /// The user who runs the import, and the request options, such as dry run.
     pub caller: Caller,
-    /// The users and roles that a dry run would have created so far.
-    pub dry_run_accounts: Arc<DryRunAccounts>,
+    /// What this import has learned about users and roles so far.
+    pub accounts: Arc<AccountImportState>,
 }
 
 /// The action for an item, after comparing it with the local state.

@@ -108,7 +108,7 @@ fn parse_import_options(call: &Call<'_>, message: &str, source: Option<&str>) ->
         since: None,
         ignores_base: call.params.flag("ignoreBase")?.unwrap_or(false),
         caller,
-        dry_run_accounts: Arc::default(),
+        accounts: Arc::default(),
     })
 }
 

@@ -379,6 +379,21 @@ impl Accounts {
     }
 
     pub(crate) async fn apply_edit(&self, edit: DirectoryEdit, caller: &Caller) -> Result<()> {
+        if let DirectoryEdit::SetPassword {
+            user,
+            keep_tokens: true,
+            ..
+        } = &edit
+            && self
+                .state
+                .access_directory()
+                .user(user)
+                .is_some_and(|user| user.external.is_some())
+        {
+            return Err(Error::Invalid(
+                "a local password unlinks the SSO or LDAP account, so its logins cannot be kept".to_owned(),
+            ));
+        }
         match self.propose_edit(edit, caller).await? {
             Outcome::AccessDone => Ok(()),
             Outcome::AccessRefused(DirectoryError::AlreadyInitialized) => {

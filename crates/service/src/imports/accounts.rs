@@ -1,15 +1,20 @@
 //! Imports users, roles and permissions.
 
 use std::collections::HashSet;
+use std::sync::Arc;
 
 use migration::item::{Permission, Role, User};
 use migration::report::PUBLIC_PASSWORD_REASON;
 use parking_lot::Mutex;
+use tokio::sync::OnceCell;
 
+use super::revocations::Revocations;
 use super::{ImportOptions, ImportStep, ItemImportResult, Outcome};
 use crate::access::Access;
 use crate::access::accounts::check_name;
+use crate::base::error_mapping::table_read_error;
 use domain::access::{Actions, DirectoryEdit, DirectoryError, PasswordHash};
+use domain::kinds::Action as AuditAction;
 use engine::error::{Error, Result};
 
 /// Prefix of the names of users that Nacos creates for LDAP logins.
@@ -18,11 +23,15 @@ const LDAP_PREFIX: &str = "LDAP_";
 /// Passwords of the accounts in public SQL files. Older versions of Nacos and r-nacos also use the username.
 const PUBLIC_PASSWORDS: [&str; 2] = ["nacos", "123456"];
 
-/// Users and roles that a dry run would have created.
+const REVOKED_REASON: &str =
+    "not imported because access was changed in this cluster; --ignore-base imports it";
+
+/// The users and roles that a dry run would have created, and the access that was revoked before the import.
 #[derive(Debug, Default)]
-pub struct DryRunAccounts {
+pub struct AccountImportState {
     users: Mutex<HashSet<String>>,
     roles: Mutex<HashSet<String>>,
+    revocations: OnceCell<Revocations>,
 }
 
 impl Access {
@@ -72,6 +81,13 @@ impl Access {
                 )
             }
         };
+        let revocations = [
+            (AuditAction::UserDelete, &*it.user),
+            (AuditAction::UserPassword, &it.user),
+        ];
+        if self.was_revoked(&revocations, options).await? {
+            return Ok(ItemImportResult::new(Outcome::Equal, REVOKED_REASON));
+        }
         let name = it.user.clone();
         let checking = tokio::task::spawn_blocking(move || {
             hash.verify(&name) || PUBLIC_PASSWORDS.iter().any(|password| hash.verify(password))
@@ -88,12 +104,29 @@ impl Access {
         let write = self.accounts.apply_edit(edit, &options.caller);
         let mut done = options.write_unless_dry_run(outcome, write).await?;
         if options.caller.release_options.is_dry_run {
-            options.dry_run_accounts.users.lock().insert(it.user.clone());
+            options.accounts.users.lock().insert(it.user.clone());
         }
         if is_public {
             PUBLIC_PASSWORD_REASON.clone_into(&mut done.why);
         }
         Ok(done)
+    }
+
+    /// Whether the audit log has any of these actions and targets.
+    async fn was_revoked(&self, entries: &[(AuditAction, &str)], options: &ImportOptions) -> Result<bool> {
+        if options.ignores_base {
+            return Ok(false);
+        }
+        let state = Arc::clone(&self.state);
+        let read = || async move {
+            let scan = tokio::task::spawn_blocking(move || Revocations::read(&state)).await;
+            scan.map_err(|error| Error::Internal(error.to_string()))?
+                .map_err(table_read_error)
+        };
+        let revocations = options.accounts.revocations.get_or_try_init(read).await?;
+        Ok(entries
+            .iter()
+            .any(|(action, target)| revocations.contains(*action, target)))
     }
 
     /// Anybody in the directory can get an external account, so its name does not prove that it is the imported user.
@@ -119,11 +152,20 @@ impl Access {
             return Ok(Outcome::Equal.into());
         }
         self.check_not_external(&it.user)?;
-        if directory.user(&it.user).is_none() && !options.dry_run_accounts.users.lock().contains(&it.user) {
+        let binding = format!("{} {}", it.role, it.user);
+        let revocations = [
+            (AuditAction::UserDelete, &*it.user),
+            (AuditAction::RoleDelete, &it.role),
+            (AuditAction::RoleUnbind, &binding),
+        ];
+        if self.was_revoked(&revocations, options).await? {
+            return Ok(ItemImportResult::new(Outcome::Equal, REVOKED_REASON));
+        }
+        if directory.user(&it.user).is_none() && !options.accounts.users.lock().contains(&it.user) {
             return Err(Error::Invalid(DirectoryError::NoUser.to_string()));
         }
         if options.caller.release_options.is_dry_run {
-            options.dry_run_accounts.roles.lock().insert(it.role.clone());
+            options.accounts.roles.lock().insert(it.role.clone());
         }
         let edit = DirectoryEdit::Bind {
             role: it.role.as_str().into(),
@@ -153,9 +195,17 @@ impl Access {
         {
             return Ok(Outcome::Equal.into());
         }
+        let permission = format!("{} {resource} {}", it.role, actions.as_str());
+        let revocations = [
+            (AuditAction::RoleDelete, &*it.role),
+            (AuditAction::PermissionRevoke, &permission),
+        ];
+        if self.was_revoked(&revocations, options).await? {
+            return Ok(ItemImportResult::new(Outcome::Equal, REVOKED_REASON));
+        }
         let has_users = self.user_directory().users_with_role(&it.role).next().is_some();
         let is_mapped = !has_users && self.accounts.is_role_mapped_or_in_token(&it.role);
-        if !has_users && !is_mapped && !options.dry_run_accounts.roles.lock().contains(&it.role) {
+        if !has_users && !is_mapped && !options.accounts.roles.lock().contains(&it.role) {
             return Err(Error::Invalid(DirectoryError::NoRole.to_string()));
         }
         let edit = DirectoryEdit::Grant {

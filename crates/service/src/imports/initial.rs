@@ -39,7 +39,7 @@ impl ImportJobs {
                     since: None,
                     ignores_base: false,
                     caller: caller.clone(),
-                    dry_run_accounts: Arc::default(),
+                    accounts: Arc::default(),
                 };
                 let report = self.run_to_completion(source, options).await?;
                 check_report(&report).map_err(|reason| Error::Invalid(format!("{name}: {reason}")))?;
