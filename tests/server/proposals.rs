@@ -272,3 +272,27 @@ async fn later_schedule_cannot_publish_the_unapproved_one_before_it() {
         .expect("both are approved");
     server.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn corrected_schedule_outdates_the_one_that_contains_it() {
+    let directory = MockLdapServer::start_with_entries(&[]).await;
+    let server = server_with_settings(&directory, &[]).await;
+    let admin = admin_client(&server).await;
+    let first = admin.propose("a: 90", Some(3_600_000)).await.expect("a proposal");
+    let second = admin
+        .propose("a: 90\nb: 2", Some(7_200_000))
+        .await
+        .expect("a proposal");
+    let change = json!({"groupName": "g", "dataId": "a.yaml", "content": "a: 9"});
+    let at_ms = clock::wall_ms() + 3_600_000;
+    let revision = json!({"id": first["id"], "revision": first["id"], "changes": [change], "atMs": at_ms});
+    admin
+        .send_request("POST", PROPOSALS_PATH, &revision.to_string())
+        .await
+        .expect("a revision");
+    let shown = admin
+        .send_ok("GET", &format!("{PROPOSALS_PATH}?id={}", second["id"]))
+        .await;
+    assert_eq!(shown[0]["isOutdated"], true, "{shown}");
+    server.close().await;
+}

@@ -196,7 +196,7 @@ test('a role is created by its first permission, for a user', async () => {
   const dialog = page.getByRole('dialog');
   await page.getByRole('button', { name: 'Add a permission', exact: true }).click();
   await dialog.getByLabel(/^Role/).fill('painters');
-  await dialog.getByLabel(/^First member of this role/).and(page.locator(':required')).fill('dora');
+  await dialog.getByLabel(/^First member of this role/).fill('dora');
   await dialog.getByLabel('Namespace').selectOption('*');
   await dialog.getByLabel('Group').fill('no group of AI');
   await dialog.getByLabel('Resource type').selectOption('ai');

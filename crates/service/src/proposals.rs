@@ -302,6 +302,14 @@ self.check_predecessors_approved(existing.clone()).await?;
         }
         let has_account = matches!(caller.identity, Identity::User(_) | Identity::Token(_));
         time.is_guarded = has_account && self.access.requires_auth(ApiArea::Access);
+        let changes = proposed_changes.clone();
+        let at_ms = time.at_ms;
+        let find_outdated = move |state: &Reader| state.outdated_predecessor(id, &changes, at_ms);
+        if let Some(outdated) = self.read_storage(find_outdated).await? {
+            return Err(Error::Invalid(format!(
+                "proposal {outdated} is outdated, and this release would fail with it: withdraw it first"
+            )));
+        }
         let scheduled = self.read_storage(Reader::scheduled_proposals).await?;
         match scheduled
             .iter()
@@ -335,7 +343,7 @@ self.check_predecessors_approved(existing.clone()).await?;
         }
     }
 
-    /// Reviewers see only what a scheduled proposal adds to the one before it, so their approvals do not cover that one.
+    /// A scheduled proposal is approved as the successor of the one before it, so its approvals do not cover that one.
     async fn check_predecessors_approved(&self, proposal: Proposal) -> Result<()> {
         let find = move |state: &Reader| state.unapproved_predecessor(&proposal, clock::wall_ms());
         match self.read_storage(find).await? {

@@ -86,3 +86,20 @@ fn promotion_keeps_the_dubbo_providers_of_the_target() {
         "pay,shop"
     );
 }
+
+#[test]
+fn replacement_of_an_outdated_schedule_requires_its_withdrawal() {
+    let server = TestServer::start();
+    server.write("old", "old");
+    for name in ["a", "b"] {
+        server.run_ok(&format!("config put {name} old"));
+        server.write(&format!("tree/DEFAULT_GROUP/{name}"), "new");
+    }
+    let push = "config push tree -y --at 2099-01-01T00:00:00Z";
+    let first = server.run_json(push);
+    server.write("hotfix", "hotfix");
+    server.run_ok("config put a hotfix");
+    server.run(push).assert_exit(1, "withdraw it first");
+    server.run_ok(&format!("config withdraw {}", first["proposal"]));
+    server.run_ok(push);
+}

@@ -13,7 +13,7 @@ export const access: Record<string, string> = {
   Assign: '分配',
   'Assign a role': '分配角色',
   'First member of this role': '此角色的第一个用户',
-  'This role does not exist yet. It is created when you assign it to a user.': '尚无用户拥有此角色。分配给用户后，角色即被创建。',
+  'Leave empty if the role comes from SSO or LDAP groups, or belongs to an API token. Otherwise it is created when you assign it to a user.': '如果角色来自 SSO 或 LDAP 用户组，或属于 API 令牌，请留空。否则，分配给用户后角色即被创建。',
   'Assign a role to the user, and add permissions to the role.': '给用户分配角色，再给角色添加权限。',
   assigned: '已分配',
   'At least 8 characters.': '至少 8 个字符。',
@@ -201,4 +201,5 @@ export const access: Record<string, string> = {
   'Granted {{user}} read and write access to {{place}}.': '已授予 {{user}} 对 {{place}} 的读写权限。',
   'Added the permission to role {{role}}.': '已为角色 {{role}} 添加权限。',
   'Enable it although a node did not report its clients': '即使有节点未上报客户端，也要开启',
+  'A local password unlinks this SSO or LDAP account, and removes the roles from its groups.': '设置本地密码会解除与该 SSO 或 LDAP 账号的关联，并移除来自其用户组的角色。',
 };

@@ -458,4 +458,7 @@ export const server: Record<string, string> = {
   'the list of clients that would be rejected is incomplete: it has only the latest {} entries; update these clients, or set force=true': '将被拒绝的客户端列表不完整：只包含最近的 {1} 条；请更新这些客户端，或设置 force=true',
   'an LDAP or SSO account has this name: assign its roles yourself if it is the same person': '已有同名的 LDAP 或 SSO 账号：如果是同一个人，请手动分配角色',
   'this proposal builds on proposal {}, which is not approved yet': '该申请基于变更申请 {1}，而后者尚未通过审批',
+  'proposal {} is outdated, and this release would fail with it: withdraw it first': '变更申请 {1} 已失效，本次发布会随之失败：请先撤回它',
+  'not imported because access was changed in this cluster; --ignore-base imports it': '本集群已修改过该访问权限，因此未导入；使用 --ignore-base 可强制导入',
+  'a local password unlinks the SSO or LDAP account, so its logins cannot be kept': '设置本地密码会解除与 SSO 或 LDAP 账号的关联，因此无法保留其登录状态',
 };

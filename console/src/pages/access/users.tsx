@@ -94,6 +94,7 @@ export function Users() {
             await refresh();
           }}
         >
+          {query.data?.pageItems.some(one => one.username === asked.user && one.source) && <p className="bad">{t('A local password unlinks this SSO or LDAP account, and removes the roles from its groups.')}</p>}
           <PasswordFields isOwn={asked.user === session.user} />
         </FormDialog>
       )}

@@ -132,6 +132,7 @@ export function Change({ proposal, name, text, isShown }: { proposal: Proposal; 
       {shows && !resource && before !== undefined && !general.isLoading && (before || content) && (
         <Suspense fallback={<div className="editor" />}>
           <Diff before={readable(before ?? '')} after={readable(content ?? '')} type={type ?? 'text'} labels={[isOpen && !isOutdated && !earlier ? t('Published') : t('Base version'), t('Proposed')]} />
+          {isOpen && earlier && !isOutdated && <Diff before={readable(text.live ?? '')} after={readable(content ?? '')} type={type ?? 'text'} labels={[t('Published'), t('Proposed')]} />}
         </Suspense>
       )}
     </section>

@@ -290,6 +290,10 @@ impl State {
         };
         if let Some(due_ms) = due_ms.filter(|_| rebases_later) {
             proposal.configs = scheduled_changes;
+            if has_contents {
+                // Later proposals contain the replaced revision, which will never be published.
+                proposal.schedule = None;
+            }
             self.rebase_later_proposals(pending, &proposal, due_ms)?;
         }
         Ok(Outcome::ProposalDone(id))

@@ -308,6 +308,37 @@ impl Reader {
         Ok(found.map(|(id, _)| id))
     }
 
+    /// Returns an outdated proposal whose failure would make these changes fail at `at_ms`. `own_id` is their proposal.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub fn outdated_predecessor(
+        &self,
+        own_id: u64,
+        changes: &[ProposedChange],
+        at_ms: i64,
+    ) -> Result<Option<u64>, ReadError> {
+        let scheduled = self.scheduled_proposals()?;
+        let is_needed = |earlier: &ProposedChange| {
+            earlier.gray_name.is_empty()
+                && changes
+                    .iter()
+                    .any(|change| change.depends_on_change(earlier) && change.old_md5 != earlier.new_md5)
+        };
+        for other in &scheduled {
+            let is_earlier = other.id != own_id && other.scheduled_time_ms() <= Some(at_ms);
+            if !is_earlier || !other.scheduled_contents().iter().any(is_needed) {
+                continue;
+            }
+            for change in &other.configs {
+                if self.is_change_outdated(other, change, &scheduled)? {
+                    return Ok(Some(other.id));
+                }
+            }
+        }
+        Ok(None)
+    }
+
     fn current_resource(&self, key: &Key) -> Result<Option<Resource>, ReadError> {
         let row = self.tables.get(resource::AI_RESOURCES, &resource::key(key))?;
         self.check_not_reloading(row.map(resource::read_resource).transpose()?)
