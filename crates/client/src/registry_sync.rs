@@ -403,8 +403,29 @@ impl Client {
         one: &FullInstance,
         names: &[&str],
     ) -> Result<()> {
+        let metadata = json!(names.iter().map(|name| (*name, "")).collect::<BTreeMap<_, _>>());
+        self.send_metadata_request(Method::DELETE, namespace, one, &metadata)
+            .await
+    }
+
+    /// Adds the metadata of an ephemeral instance to its operator overrides in Nacos 2 or later.
+    ///
+    /// # Errors
+    /// The server rejects the request or does not respond.
+    pub async fn add_metadata_overrides(&mut self, namespace: &str, one: &FullInstance) -> Result<()> {
+        self.send_metadata_request(Method::PUT, namespace, one, &json!(one.metadata))
+            .await
+    }
+
+    async fn send_metadata_request(
+        &mut self,
+        verb: Method,
+        namespace: &str,
+        one: &FullInstance,
+        metadata: &Value,
+    ) -> Result<()> {
         let chosen = json!([{"ip": one.ip, "port": one.port, "clusterName": one.cluster}]).to_string();
-        let metadata = json!(names.iter().map(|name| (*name, "")).collect::<BTreeMap<_, _>>()).to_string();
+        let metadata = metadata.to_string();
         let mut params = vec![
             ("namespaceId", namespace),
             ("consistencyType", "ephemeral"),
@@ -417,10 +438,10 @@ impl Client {
         ]
         .concat();
         let path = "/v3/admin/ns/instance/metadata/batch";
-        if self.request_v3(Method::DELETE, path, &apart).await?.is_none() {
+        if self.request_v3(verb.clone(), path, &apart).await?.is_none() {
             let grouped = one.grouped_service_name();
             params.push(("serviceName", &grouped));
-            self.request_v1(Method::DELETE, "/v1/ns/instance/metadata/batch", &params)
+            self.request_v1(verb, "/v1/ns/instance/metadata/batch", &params)
                 .await?;
         }
         Ok(())

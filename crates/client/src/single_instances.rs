@@ -2,7 +2,7 @@
 
 use http::Method;
 
-use super::{Client, ClientError, FullInstance, Result};
+use super::{Client, ClientError, FullInstance, Product, Result};
 use domain::model::{Endpoint, ServiceKey};
 
 impl Client {
@@ -33,6 +33,24 @@ impl Client {
         };
         let instance = FullInstance::from_api_row(service.group(), service.name(), "", &row);
         Ok((!instance.enabled).then_some(instance))
+    }
+
+    /// Registers the copy of an ephemeral instance.
+    ///
+    /// # Errors
+    /// The server rejects a request or does not respond.
+    pub async fn register_copy(
+        &mut self,
+        namespace: &str,
+        copy: &FullInstance,
+        product: Product,
+    ) -> Result<()> {
+        self.register_instance(namespace, copy).await?;
+        if product == Product::RNacos {
+            // A new instance gets the metadata that its address had before. Only a second registration replaces it.
+            self.register_instance(namespace, copy).await?;
+        }
+        Ok(())
     }
 
     /// Overrides only the weight and `enabled` in Nacos 2 or later. A complete update would also override the metadata of

@@ -91,7 +91,8 @@ def round_trip(binary: Path, peer_binary: Path, folder: Path) -> str:
         testkit.equal(first.request("POST", "/v1/cs/configs", {"betaIps": "10.0.0.1"}, **BETA), "true", "the beta")
         file = folder / "all.data"
         there = run(first, "export", "r-nacos", str(file)).report
-        left = [row["what"] for row in there["leftOut"]]
+        # Every export also lists the settings that it never copies.
+        left = [row["what"] for row in there["leftOut"] if "are not copied" not in row["why"]]
         check(left == ["variant beta of public/DEFAULT_GROUP/gateway-routes.json"], f"left out: {there['leftOut']}")
         peer.take(file)
 
@@ -138,3 +139,14 @@ def offline_during_sync(binary: Path, peer_binary: Path, folder: Path) -> None:
         time.sleep(40)
         here.request("PUT", "/v1/ns/instance", enabled="true", **instance)
         wait_for_count(1)
+
+        # r-nacos gives a new instance the earlier metadata of its address, which would replace the marker of the copy.
+        instance |= {"serviceName": "provider", "ephemeral": "true"}
+        for version in ("1", "2"):
+            here.request("POST", "/v1/ns/instance", metadata=f'{{"version": "{version}"}}', **instance)
+            wait_for_count(1)
+            time.sleep(2)
+            metadata = peer.json("GET", "/v1/ns/instance/list", **instance)["hosts"][0]["metadata"]
+            check(metadata["version"] == version and metadata["rnacos.follow"], f"the copy has {metadata}")
+            here.request("DELETE", "/v1/ns/instance", **instance)
+            wait_for_count(0)

@@ -11,6 +11,7 @@ use super::plan::{ServiceSyncSnapshot, SyncPlan, WriteOperation, WriteTarget};
 use super::remote_mirrors::{Address, InstancesByRegistrant, RemoteInstanceMirrors, address};
 use super::{Registered, RemovalEffect};
 use crate::model::Endpoint;
+use crate::naming::{Instance, Metadata};
 
 /// How long Nacos keeps an instance disabled after it disappears, in milliseconds.
 const DISABLED_STATE_RETENTION_MS: u64 = 60_000;
@@ -152,23 +153,32 @@ fn propagate_operator_overrides(
         .is_some()
         || has_override_expired
     {
-        // Metadata in an override would hide that of the application's next version.
-        let keeps_metadata = snapshot.rules.keeps_edits
-            && wanted.instance.metadata == remote.metadata
-            && snapshot
-                .local
-                .overrides
-                .get(endpoint)
-                .is_none_or(|edit| edit.metadata.is_empty());
-        plan.add_remote_write(
-            if keeps_metadata {
-                WriteOperation::EditTraffic
-            } else {
-                WriteOperation::Edit
-            },
-            WriteTarget::ApplicationInstance,
-            endpoint,
-            &wanted,
-        );
+        plan_remote_edit(snapshot, endpoint, remote, wanted, plan);
+    }
+}
+
+/// Overrides only the edited metadata keys if possible. Others would hide those of the application's next version.
+fn plan_remote_edit(
+    snapshot: ServiceSyncSnapshot<'_>,
+    endpoint: &Endpoint,
+    remote: &Instance,
+    mut wanted: Registered,
+    plan: &mut SyncPlan,
+) {
+    let target = WriteTarget::ApplicationInstance;
+    let metadata = &wanted.instance.metadata;
+    let removes_keys = remote.metadata.iter().any(|(key, _)| metadata.get(key).is_none());
+    if removes_keys || !snapshot.rules.keeps_edits {
+        return plan.add_remote_write(WriteOperation::Edit, target, endpoint, &wanted);
+    }
+    plan.add_remote_write(WriteOperation::EditTraffic, target, endpoint, &wanted);
+    let edit = snapshot.local.overrides.get(endpoint);
+    let is_edited = |(key, value): &(&str, &str)| {
+        remote.metadata.get(key) != Some(value) || edit.is_some_and(|edit| edit.metadata.get(key).is_some())
+    };
+    let labels: Metadata = metadata.iter().filter(is_edited).collect();
+    if !labels.is_empty() {
+        Arc::make_mut(&mut wanted.instance).metadata = labels;
+        plan.add_remote_write(WriteOperation::Label, target, endpoint, &wanted);
     }
 }

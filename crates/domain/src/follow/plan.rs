@@ -93,6 +93,8 @@ pub enum WriteOperation {
     Edit,
     /// Like [`WriteOperation::Edit`], but changes only the weight and `enabled`.
     EditTraffic,
+    /// Adds metadata to the edit that [`WriteOperation::EditTraffic`] has just made.
+    Label,
     /// Removes the sync marker and the heartbeat settings from the metadata of the remote operator override, and keeps
     /// its other values.
     Unmark,

@@ -178,11 +178,12 @@ fn remote_health_change_of_persistent_instance_is_copied() {
 }
 
 #[test]
-fn taking_a_remote_instance_offline_does_not_override_its_metadata() {
+fn edit_of_a_remote_instance_does_not_override_its_other_metadata() {
     let registered = registered_instance(true, &[("version", "1")]);
     let there = remote_service(InstanceOrigin::ByApplication, registered.clone());
     let offline = crate::naming::InstanceOverride {
         enabled: Some(false),
+        metadata: [("label", "x")].into_iter().collect(),
         ..Default::default()
     };
     let here = LocalInstances {
@@ -192,5 +193,9 @@ fn taking_a_remote_instance_offline_does_not_override_its_metadata() {
     };
     let plan = compute_plan(&mut ServiceSyncState::default(), &there, &here);
     let operations = Vec::from_iter(plan.writes.iter().map(|write| write.operation));
-    assert_eq!(operations, [WriteOperation::EditTraffic]);
+    assert_eq!(operations, [WriteOperation::EditTraffic, WriteOperation::Label]);
+    assert_eq!(
+        plan.writes[1].registered,
+        registered_instance(true, &[("label", "x")])
+    );
 }

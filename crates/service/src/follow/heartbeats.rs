@@ -123,7 +123,7 @@ impl SyncWorker {
                 .send_heartbeat(id.as_public_str(), &mirror, product)
                 .await?)
         {
-            client.register_instance(id.as_public_str(), &mirror).await?;
+            client.register_copy(id.as_public_str(), &mirror, product).await?;
         }
         Ok(())
     }

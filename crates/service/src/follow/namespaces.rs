@@ -170,7 +170,12 @@ impl SyncWorker {
             return Ok(());
         }
         let explicit_namespaces = client.namespaces().await?;
-        let implicit = client.find_implicit_namespaces(&explicit_namespaces).await?;
+        let mut implicit = client.find_implicit_namespaces(&explicit_namespaces).await?;
+        // r-nacos does not support the search, but lists every namespace that is in use.
+        if implicit.incomplete_reason.is_some() && client.detect_product().await?.0 == client::Product::RNacos
+        {
+            implicit.incomplete_reason = None;
+        }
         let mut sync_state = self.lock_sync_state();
         sync_state
             .namespaces

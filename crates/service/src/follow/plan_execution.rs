@@ -17,7 +17,7 @@ use client::{Client, Product};
 use domain::follow::{
     HEARTBEAT_METADATA_KEYS, Registered, RemoteWrite, SyncPlan, WriteOperation, WriteTarget,
 };
-use domain::model::{Endpoint, ServiceKey};
+use domain::model::{Endpoint, Reason, ServiceKey};
 use domain::naming::LocalInstances;
 use domain::state::NAMING_BATCH_MAX;
 
@@ -190,13 +190,19 @@ impl SyncWorker {
             self.add_sync_marker(&mut instance);
         }
         match write.operation {
-            WriteOperation::Register => client.register_instance(namespace, &instance).await?,
+            WriteOperation::Register => client.register_copy(namespace, &instance, product).await?,
             WriteOperation::EditTraffic if product == Product::Nacos => {
                 client.update_instance_traffic(namespace, &instance).await?
             }
             WriteOperation::Edit | WriteOperation::EditTraffic => {
                 client.update_registered_instance(namespace, &instance).await?
             }
+            // Where a partial update is not possible, the complete one before it has set the labels.
+            WriteOperation::Label if product != Product::Nacos => {}
+            WriteOperation::Label => match client.add_metadata_overrides(namespace, &instance).await {
+                Err(error) if error.reason() == Some(Reason::Unsupported) => {}
+                result => result?,
+            },
             // Do not remove the sync marker on a remote rnacos, where removing the overrides would also hide the same
             // metadata keys that the application has registered.
             WriteOperation::Unmark if product == Product::Own => {}

@@ -144,6 +144,7 @@ fn send_remote_write(nacos: &mut Nacos, write: &RemoteWrite) {
         }
         (WriteOperation::Edit, _) => nacos.edit_instance(endpoint, plain),
         (WriteOperation::EditTraffic, _) => nacos.edit_traffic(endpoint, &plain),
+        (WriteOperation::Label, _) => nacos.add_labels(endpoint, &plain),
         (WriteOperation::Unmark, _) => nacos.remove_sync_marker(endpoint),
         (WriteOperation::Deregister, _) => {
             let record = nacos.deregister(endpoint, Client::Http);

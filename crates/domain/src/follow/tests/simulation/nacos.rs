@@ -123,6 +123,16 @@ impl Nacos {
         self.schedule_list_refresh();
     }
 
+    pub(super) fn add_labels(&mut self, endpoint: &Endpoint, instance: &Instance) {
+        let (edit, _) = self
+            .edits
+            .get_mut(endpoint)
+            .expect("Nacos would make an edit with default values");
+        let merged = BTreeMap::from_iter(edit.metadata.iter().chain(instance.metadata.iter()));
+        edit.metadata = merged.into_iter().collect();
+        self.schedule_list_refresh();
+    }
+
     pub(super) fn remove_sync_marker(&mut self, endpoint: &Endpoint) {
         let (edit, _) = self
             .edits
