@@ -113,7 +113,12 @@ fn check_gray_rule(kind: &str, expression: &str, client: &str) {
     }
     match rule.kind {
         RuleKind::Beta => {
-            assert_eq!(by_ip, expression.split(',').any(|ip| ip.trim() == client));
+            let listed = || expression.split(',').map(str::trim);
+            assert!(by_ip || listed().all(|ip| ip != client));
+            assert_eq!(
+                by_ip,
+                listed().any(|ip| domain::model::address::same_host(ip, client))
+            );
         }
         RuleKind::Tag => {
             assert!(!by_ip, "a client without a tag sees a tag variant");
