@@ -1,6 +1,6 @@
 # A cluster of three nodes. docs/operations/kubernetes.md, "Without Helm", tells how to use this file.
 # It is made from the chart in packaging/helm: REWRITE=1 cargo test --workspace --test project chart
-# Checksum of the chart and of the text below: 60054d78
+# Checksum of the chart and of the text below: f7981624
 ---
 # Source: rnacos/templates/disruption-budget.yaml
 # When machines are drained, one node stops at a time.
@@ -136,6 +136,8 @@ spec:
             failureThreshold: 900
           readinessProbe:
             httpGet: { path: /nacos/v2/console/health/readiness, port: http }
+            # A pod that is restarted in order to be removed must not return to the Service first.
+            initialDelaySeconds: 5
             periodSeconds: 5
           livenessProbe:
             httpGet: { path: /nacos/v2/console/health/liveness, port: http }

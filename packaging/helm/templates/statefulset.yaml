@@ -129,6 +129,8 @@ spec:
             periodSeconds: 2
             failureThreshold: 900
           readinessProbe: {{- $readiness | nindent 12 }}
+            # A pod that is restarted in order to be removed must not return to the Service first.
+            initialDelaySeconds: 5
             periodSeconds: 5
           livenessProbe: {{- $liveness | nindent 12 }}
             periodSeconds: 10
