@@ -4,6 +4,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use crate::arguments::backup::{BackupCommand, BackupFileCommand, RestoreCommand};
+use crate::config::keep_dubbo_providers;
 use crate::config::plan::{DesiredConfig, PlanOptions, publish};
 use crate::output::format_count;
 use crate::progress::{Progress, Unit};
@@ -248,6 +249,9 @@ pub(super) async fn restore(command: &RestoreCommand, settings: &Settings) -> Co
     }
     let dir = &settings.storage.dir;
     let counts = read_with_progress(&backup, Backup::verify)?;
+    if counts.configs == 0 {
+        print_error("warning: this backup has no configs; check that it is from before the data was lost");
+    }
     if command.dry_run {
         backup.check_restore_directory(dir)?;
         return Ok(backup_summary(command.server.json, &backup.manifest, &counts));
@@ -333,10 +337,17 @@ async fn restore_configs(
         ));
     }
     let target = command.into.as_deref().unwrap_or(namespace);
-    let context = Context::open(&command.server, settings)?
+    let mut context = Context::open(&command.server, settings)?
         .check_namespaces(&[target])
         .await?;
-    print_error("gray versions, prompts and skills are not restored; only a full restore includes them");
+    // A restore of one named config is exact.
+    for config in wanted.iter_mut().filter(|_| command.data_id.is_none()) {
+        let key = (target, config.group.as_str(), config.data_id.as_str());
+        config.content = keep_dubbo_providers(&mut context, key, std::mem::take(&mut config.content)).await?;
+    }
+    print_error(
+        "gray versions, secrets, prompts and skills are not restored; only a full restore includes them",
+    );
     let message = format!(
         "from the backup of {} UTC",
         format_date_time(backup.manifest.made_ms)

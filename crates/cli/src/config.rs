@@ -205,8 +205,8 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
     }
 }
 
-/// Adds the applications of the target's Dubbo mapping to a promoted one. They register there only when they start.
-async fn keep_dubbo_providers(
+/// Adds the applications of the target's Dubbo mapping to a copied one. They register there only when they start.
+pub(crate) async fn keep_dubbo_providers(
     context: &mut Context,
     target: client::ResourceKey<'_>,
     content: String,

@@ -59,6 +59,7 @@ pub(crate) fn run(command: RecoverCommand, dir: &Path, json: bool) -> CommandRes
             "no data is missing, so accept-loss is not needed; start the node normally",
         ));
     }
+    let founds_new_cluster = matches!(command, RecoverCommand::ForceSingle { .. });
     show("\n")?;
     if yes {
         print_error(loss);
@@ -73,7 +74,14 @@ pub(crate) fn run(command: RecoverCommand, dir: &Path, json: bool) -> CommandRes
         Ok(Index(0)) => Err(Failure::Failed(format!(
             "no data could be recovered: {EMPTY_NODE_WARNING}"
         ))),
-        Ok(_) => Ok(Output::success(json, "recovery complete; restart the node")),
+        Ok(_) => {
+            if founds_new_cluster {
+                print_error(
+                    "a live migration or a replica of this cluster pauses: check `rnacos follow status` after the start",
+                );
+            }
+            Ok(Output::success(json, "recovery complete; restart the node"))
+        }
         Err(error) => Err(Failure::Failed(format!(
             "the changes above were applied, but the node still cannot start ({error}); run `rnacos recover \
              inspect`, then `rnacos recover accept-loss`, or restore a backup"
