@@ -703,10 +703,13 @@ impl Distro {
             (Some(origin), Some(to)) => registry.contiguous_revision(origin) >= to && peer.pulls.is_empty(),
             _ => false,
         };
+        let heard_out = |peer: &Peer| peer.incomplete.is_some() || has_sent_all(peer);
         let Some(since) = self.loading_since else {
             if !self.loaded_from_peer && now_ms < self.client_wait_deadline_ms {
                 let knows = |peer: &&Peer| peer.incomplete.is_none() && peer.load_to.is_some();
-                self.loaded_from_peer = self.peers.values().filter(knows).any(has_sent_all);
+                // The records of a connected peer come only from that peer, so one complete peer is not enough.
+                self.loaded_from_peer =
+                    self.peers.values().any(|peer| knows(&peer)) && self.peers.values().all(heard_out);
                 // A peer that has started sending its instance records is allowed to finish.
                 if self.peers.values().any(|peer| knows(&peer)) {
                     self.client_wait_deadline_ms = self
@@ -719,7 +722,6 @@ impl Distro {
         if is_bug_enabled(Bug::NoLoad) {
             self.loading_since = None;
         }
-        let heard_out = |peer: &Peer| peer.incomplete.is_some() || has_sent_all(peer);
         let all = self.members_known && self.peers.len() + 1 == self.members.len();
         let late = self.members_known && now_ms >= since + LOAD_TIMEOUT_MS;
         if (all || late) && self.peers.values().all(heard_out) {
