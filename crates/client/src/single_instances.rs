@@ -29,6 +29,7 @@ impl Client {
         {
             // The response for a missing instance has status 500.
             Err(ClientError::Refused(reason)) if &*reason == "error" => return Ok(None),
+            Err(ClientError::NotFound(_)) => return Ok(None),
             row => row?,
         };
         let instance = FullInstance::from_api_row(service.group(), service.name(), "", &row);
