@@ -254,6 +254,10 @@ export async function visit({ browser, server }, path, { user = 'nacos', ...opti
   const key = `${user} ${server.folder}`;
   if (!sessions.has(key)) sessions.set(key, session(browser, server, user));
   const opened = await openPage(browser, address, { storageState: await sessions.get(key), ...options });
+  opened.context.on('request', request => {
+    const isLogout = request.method() === 'DELETE' && request.url().includes('/rnacos/session');
+    if (isLogout) sessions.delete(key);
+  });
   await opened.page.goto(`${address}/nacos/#/${path}`);
   await opened.page.getByRole('heading', { level: 1 }).waitFor();
   return opened;

@@ -13,7 +13,7 @@ export const access: Record<string, string> = {
   Assign: '分配',
   'Assign a role': '分配角色',
   'First member of this role': '此角色的第一个用户',
-  'Leave empty if the role comes from SSO or LDAP groups, or belongs to an API token. Otherwise it is created when you assign it to a user.': '如果角色来自 SSO 或 LDAP 用户组，或属于 API 令牌，请留空。否则，分配给用户后角色即被创建。',
+  'Leave empty if the role comes from SSO or LDAP, or belongs to an API token. Otherwise it is created when you assign it to a user.': '如果角色来自 SSO 或 LDAP 用户组，或属于 API 令牌，请留空。否则，分配给用户后角色即被创建。',
   'Assign a role to the user, and add permissions to the role.': '给用户分配角色，再给角色添加权限。',
   assigned: '已分配',
   'At least 8 characters.': '至少 8 个字符。',

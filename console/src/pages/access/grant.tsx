@@ -131,7 +131,7 @@ function RoleWithUser({ known = '' }: { known?: string }) {
     <>
       <RoleField role={known} autoFocus onType={setRole} />
       {role !== '' && query.data?.totalCount === 0 && (
-        <Field name={t('First member of this role')} help={t('Leave empty if the role comes from SSO or LDAP groups, or belongs to an API token. Otherwise it is created when you assign it to a user.')}>
+        <Field name={t('First member of this role')} help={t('Leave empty if the role comes from SSO or LDAP, or belongs to an API token. Otherwise it is created when you assign it to a user.')}>
           <input name="user" list="known-users" autoComplete="off" />
           <NameSuggestions id="known-users" path="v3/auth/user/list" field="username" />
         </Field>
