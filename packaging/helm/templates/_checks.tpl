@@ -70,7 +70,7 @@ Those with `lookup` ask the Kubernetes cluster. `helm template` has none, so the
       {{- $patch := printf `'{"spec":{"resources":{"requests":{"storage":"%s"}}}}'` $.Values.storage.size }}
       {{- $text := printf "An upgrade cannot change `storage.size`, which is %s. To enlarge the volumes while the pods run, first do this:" $size }}
       {{- range until (int .spec.replicas) }}
-        {{- $text = printf "%s%s patch pvc data-%s-%d -p %s" $text $kubectl $name . $patch }}
+        {{- $text = printf "%s%s patch pvc data-%s-%d -p %s &&" $text $kubectl $name . $patch }}
       {{- end }}
       {{- fail (printf "%s%s delete statefulset %s --cascade=orphan" $text $kubectl $name) }}
     {{- end }}
@@ -98,14 +98,18 @@ its old data. Volumes also outlast `kubectl scale` and `helm uninstall`.
         {{- $count = max $count (add1 $ordinal) }}
         {{- $own := "" }}
         {{- /* A pod that stops gets no more requests, so none fails at its removal. One of two is needed for the majority. */}}
-        {{- if and $isReady (gt $ordinal 1) }}{{ $own = printf "%s delete pod %s" $kubectl $podName }}{{ end }}
-        {{- $own = printf "%s%s exec %s-0 -- rnacos cluster remove %d" $own $kubectl $name (add1 $ordinal) }}
-        {{- if $isReady }}{{ $own = printf "%s%s wait pod/%s --for=condition=Ready=false" $own $kubectl $podName }}{{ end }}
-        {{- $steps = printf "%s%s delete pvc data-%s --wait=false%s" $own $kubectl $podName $steps }}
+        {{- if and $isReady (gt $ordinal 1) }}{{ $own = printf "%s delete pod %s &&" $kubectl $podName }}{{ end }}
+        {{- $own = printf "%s%s exec %s-0 -- rnacos cluster remove %d &&" $own $kubectl $name (add1 $ordinal) }}
+        {{- if $isReady }}{{ $own = printf "%s%s wait pod/%s --for=condition=Ready=false &&" $own $kubectl $podName }}{{ end }}
+        {{- $steps = printf "%s%s delete pvc data-%s --wait=false &&%s" $own $kubectl $podName $steps }}
       {{- end }}
     {{- end }}
   {{- end }}
   {{- if $steps }}
+    {{- /* Nothing may be stopped or deleted unless the remaining members run. */}}
+    {{- $guard := printf "%s wait --for=condition=Ready" $kubectl }}
+    {{- range until (int .Values.replicas) }}{{ $guard = printf "%s pod/%s-%d" $guard $name . }}{{ end }}
+    {{- $steps = printf "%s &&%s" $guard $steps | trimSuffix " &&" }}
     {{- fail (printf "`replicas` is %d, but the cluster has %d members, judging by its pods and volumes. Set it to %d, or first remove the others and their data:%s"
       (int .Values.replicas) $count $count $steps) }}
   {{- end }}
