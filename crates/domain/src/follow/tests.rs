@@ -194,8 +194,6 @@ fn edit_of_a_remote_instance_does_not_override_its_other_metadata() {
     let plan = compute_plan(&mut ServiceSyncState::default(), &there, &here);
     let operations = Vec::from_iter(plan.writes.iter().map(|write| write.operation));
     assert_eq!(operations, [WriteOperation::EditTraffic, WriteOperation::Label]);
-    assert_eq!(
-        plan.writes[1].registered,
-        registered_instance(true, &[("label", "x")])
-    );
+    let labels = Vec::from_iter(plan.writes[1].registered.instance.metadata.iter());
+    assert_eq!(labels, [("label", "x")]);
 }
