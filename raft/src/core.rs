@@ -181,9 +181,7 @@ impl Core {
         self.is_voter() && self.configuration().has_quorum(|id| id == me)
     }
 
-    /// Returns whether this node may become a candidate. It may not in three cases: a suspect node (one with possible
-    /// data loss) may be missing entries that it helped to commit; a node that is installing a snapshot has no state to
-    /// serve; and a node without disk space could not even append its no-op.
+    /// Returns whether this node may become a candidate.
     pub(crate) fn may_campaign(&self) -> bool {
         (self.is_voter() || self.is_removal_uncommitted()) && self.is_fit_to_lead()
     }
@@ -196,6 +194,9 @@ impl Core {
             && self.is_fit_to_lead()
     }
 
+    /// Returns whether this node could act as leader. It could not in three cases: a suspect node (one with possible
+    /// data loss) may be missing entries that it helped to commit; a node that is installing a snapshot has no state to
+    /// serve; and a node without disk space could not even append its no-op.
     fn is_fit_to_lead(&self) -> bool {
         self.suspicion.is_none()
             && !self.is_installing_snapshot()

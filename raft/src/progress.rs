@@ -73,7 +73,7 @@ pub(crate) struct PeerDataLoss {
     /// the time when the leader committed its no-op or learned of the peer's possible data loss, whichever was later.
     /// `None` before that commit.
     pub(crate) target: Option<Index>,
-    /// The last heartbeat round before the leader learned of the possible data loss.
+    /// The last heartbeat round before the leader detected the possible data loss.
     pub(crate) noticed_in_round: u64,
 }
 

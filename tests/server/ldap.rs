@@ -140,10 +140,7 @@ async fn ldap_groups_map_to_roles_with_local_permissions() {
         (&ann["source"], &ann["companyName"]),
         (&"ldap".into(), &"Somebody".into())
     );
-    assert_eq!(
-        (&ann["roles"], &ann["mappedRoles"]),
-        (&json!([]), &serde_json::json!([]))
-    );
+    assert_eq!((&ann["roles"], &ann["mappedRoles"]), (&json!([]), &json!([])));
     assert!(
         ann["lastLoginMs"].as_i64().is_some_and(|at_ms| at_ms > 0),
         "{ann}"
@@ -209,7 +206,7 @@ async fn local_user_is_authenticated_only_locally() {
     assert_eq!(log_in(&test_server, "Ann", "correct%20horse").await.status, 403);
     assert_eq!(
         get_data(&test_server, &format!("{USERS_PATH}/strangers"), &admin).await,
-        serde_json::json!([])
+        json!([])
     );
     let last = put_with_token(
         &test_server,

@@ -19,8 +19,6 @@ import { useNotify } from '../ui/notice';
 import { servicePath } from './services';
 import { ListenedConfigs } from './machines/listened';
 
-const isSameService = (one: MachineInstance, other: MachineInstance): boolean => one.namespaceId === other.namespaceId && one.groupName === other.groupName && one.serviceName === other.serviceName;
-
 const isOf = (one: MachineInstance, other: MachineInstance): boolean =>
   one.serviceName === other.serviceName && one.groupName === other.groupName && one.namespaceId === other.namespaceId;
 
@@ -49,7 +47,7 @@ export function Machines() {
   const out = all.filter(one => !one.enabled);
   const takeOffline = async (some: MachineInstance[], seconds: number): Promise<void> => {
     const { data: current = [] } = await query.refetch({ throwOnError: true });
-    const isNowLast = (shown: MachineInstance): boolean => shown.others > 0 && current.some(one => isSameService(one, shown) && isLastInstance(one));
+    const isNowLast = (shown: MachineInstance): boolean => shown.others > 0 && current.some(one => isOf(one, shown) && isLastInstance(one));
     if (some.some(isNowLast)) throw new Error(t('A service has lost its other instances in the meantime. Check the list again.'));
     try {
       await enable(some, false, seconds);

@@ -341,9 +341,12 @@ async fn restore_configs(
         .check_namespaces(&[target])
         .await?;
     // A restore of one named config is exact.
-    for config in wanted.iter_mut().filter(|_| command.data_id.is_none()) {
-        let key = (target, config.group.as_str(), config.data_id.as_str());
-        config.content = keep_dubbo_providers(&mut context, key, std::mem::take(&mut config.content)).await?;
+    if command.data_id.is_none() {
+        for config in &mut wanted {
+            let key = (target, config.group.as_str(), config.data_id.as_str());
+            config.content =
+                keep_dubbo_providers(&mut context, key, std::mem::take(&mut config.content)).await?;
+        }
     }
     print_error(
         "gray versions, secrets, prompts and skills are not restored; only a full restore includes them",

@@ -41,11 +41,8 @@ pub(super) async fn run(command: &MachineCommand, settings: &Settings) -> Comman
                 let shown = format!("{}take {address} offline", alone.concat());
                 context.confirm_changes(&shown, *yes)?;
             }
-            for instance in found.iter().filter(|it| it.is_taken_out && time.is_some()) {
-                crate::output::warn(format!(
-                    "instance {} of {} was already offline, and will come online too when the time is up",
-                    instance.address, instance.service
-                ));
+            if time.is_some() {
+                warn_about_offline_instances(&found);
             }
             set_instances_enabled(context, address, found, false, *time).await
         }
@@ -55,6 +52,15 @@ pub(super) async fn run(command: &MachineCommand, settings: &Settings) -> Comman
             let found = context.client.instances_at_address(address).await?;
             set_instances_enabled(context, address, found, true, None).await
         }
+    }
+}
+
+fn warn_about_offline_instances(found: &[ServiceInstance]) {
+    for instance in found.iter().filter(|instance| instance.is_taken_out) {
+        crate::output::warn(format!(
+            "instance {} of {} was already offline, and will come online too when the time is up",
+            instance.address, instance.service
+        ));
     }
 }
 

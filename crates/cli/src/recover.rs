@@ -59,7 +59,7 @@ pub(crate) fn run(command: RecoverCommand, dir: &Path, json: bool) -> CommandRes
             "no data is missing, so accept-loss is not needed; start the node normally",
         ));
     }
-    let founds_new_cluster = matches!(command, RecoverCommand::ForceSingle { .. });
+    let creates_cluster = matches!(command, RecoverCommand::ForceSingle { .. });
     show("\n")?;
     if yes {
         print_error(loss);
@@ -75,7 +75,7 @@ pub(crate) fn run(command: RecoverCommand, dir: &Path, json: bool) -> CommandRes
             "no data could be recovered: {EMPTY_NODE_WARNING}"
         ))),
         Ok(_) => {
-            if founds_new_cluster {
+            if creates_cluster {
                 print_error(
                     "a live migration or a replica of this cluster pauses: check `rnacos follow status` after the start",
                 );

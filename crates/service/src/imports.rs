@@ -52,7 +52,7 @@ pub struct ImportOptions {
     pub ignores_base: bool,
     /// The user who runs the import, and the request options, such as dry run.
     pub caller: Caller,
-    /// What this import has learned about users and roles so far.
+    /// State that the user, role and permission items of this import share.
     pub accounts: Arc<AccountImportState>,
 }
 

@@ -64,7 +64,7 @@ pub(crate) async fn run_backup_schedule(backups: Arc<Backups>, plan: Plan, wall_
                 last = started;
                 tracing::info!(dir = %plan.dir.display(), bytes, "created backup");
                 if !is_current {
-                    tracing::warn!("this node has no quorum, so its backup may lack recent changes");
+                    tracing::warn!("this node has no quorum, so its backup may be missing recent changes");
                 }
             }
             Err(error) => {

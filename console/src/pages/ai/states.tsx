@@ -74,6 +74,10 @@ export function DefaultVersionPreview({ entry, latest }: { entry: Entry; latest:
 export function Switch({ name, isOn, onClose }: Props) {
   const { t } = useTranslation();
   const facts = useNamed(name);
+  const effectOfDisabling =
+    name.kind === 'skill'
+      ? t('Clients stop using it, even if a new version is published. Its versions are kept.')
+      : t('MCP Registry clients no longer find it. Nacos SDKs still get its addresses, with enabled=false. To hide it from them, take its versions offline.');
   return (
     <Change
       name={name}
@@ -85,7 +89,7 @@ export function Switch({ name, isOn, onClose }: Props) {
       send={params => (name.kind === 'skill' ? post(routeOf('skill', isOn ? '/online' : '/offline'), { ...params, scope: 'skill' }) : put(routeOf('mcpServer', '/status'), { ...params, enabled: isOn }))}
       onClose={onClose}
     >
-      <p className="second">{isOn ? t('Clients can use it again.') : name.kind === 'skill' ? t('Clients stop using it, even if a new version is published. Its versions are kept.') : t('MCP Registry clients no longer find it. Nacos SDKs still get its addresses, with enabled=false. To hide it from them, take its versions offline.')}</p>
+      <p className="second">{isOn ? t('Clients can use it again.') : effectOfDisabling}</p>
     </Change>
   );
 }

@@ -3,7 +3,7 @@
 
 use super::publishing::{NewVersion, supports_release_modes};
 use crate::{Context, Failure};
-use client::{ClientError, ReleaseOptions};
+use client::{Client, ClientError, ReleaseOptions};
 use domain::ai::copy::ExportedAiVersion;
 use domain::ai::prompt::Prompt;
 use domain::ai::resource::{Kind, State};
@@ -110,19 +110,14 @@ impl Promotion {
         let is_higher = there
             .iter()
             .all(|there| version::compare(&copy.version, &there.version).is_gt());
-        for offline in there
-            .iter()
-            .filter(|there| there.state == State::Offline && !is_higher)
-        {
-            if has_same_version_content(&copy, &client.resource_content(offline).await?) {
-                let reason = format!(
-                    "its content is offline in namespace {}, as version {}",
-                    self.to, offline.version
-                );
-                self.skipped.push(format!("{} {name}: {reason}", kind.as_str()));
-                self.unchanged_count += 1;
-                return Ok(());
-            }
+        if !is_higher && let Some(offline) = find_offline_duplicate(client, &copy, &there).await? {
+            let reason = format!(
+                "its content is offline in namespace {}, as version {}",
+                self.to, offline.version
+            );
+            self.skipped.push(format!("{} {name}: {reason}", kind.as_str()));
+            self.unchanged_count += 1;
+            return Ok(());
         }
         let newest = there.iter().rfind(|there| there.state != State::Draft);
         if let Some(newest) = newest
@@ -263,6 +258,21 @@ pub(crate) async fn adapt_content_to_target(
     let source = NamespaceId::new(from);
     let target = NamespaceId::new(namespace);
     Ok(mcp::relocate_config_content(group, &content, Some(&source), &target).unwrap_or(content))
+}
+
+/// Returns the first offline version that has the content of `copy`.
+async fn find_offline_duplicate<'a>(
+    client: &mut Client,
+    copy: &ExportedAiVersion,
+    versions: &'a [ExportedAiVersion],
+) -> Result<Option<&'a ExportedAiVersion>, ClientError> {
+    for offline in versions.iter().filter(|version| version.state == State::Offline) {
+        let content = client.resource_content(offline).await?;
+        if has_same_version_content(copy, &content) {
+            return Ok(Some(offline));
+        }
+    }
+    Ok(None)
 }
 
 /// Whether two versions have the same content, ignoring the version number in the files of a skill.

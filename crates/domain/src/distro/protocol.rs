@@ -706,12 +706,12 @@ impl Distro {
         let heard_out = |peer: &Peer| peer.incomplete.is_some() || has_sent_all(peer);
         let Some(since) = self.loading_since else {
             if !self.loaded_from_peer && now_ms < self.client_wait_deadline_ms {
-                let knows = |peer: &&Peer| peer.incomplete.is_none() && peer.load_to.is_some();
+                let is_complete = |peer: &Peer| peer.incomplete.is_none() && peer.load_to.is_some();
+                let has_complete_peer = self.peers.values().any(is_complete);
                 // The records of a connected peer come only from that peer, so one complete peer is not enough.
-                self.loaded_from_peer =
-                    self.peers.values().any(|peer| knows(&peer)) && self.peers.values().all(heard_out);
+                self.loaded_from_peer = has_complete_peer && self.peers.values().all(heard_out);
                 // A peer that has started sending its instance records is allowed to finish.
-                if self.peers.values().any(|peer| knows(&peer)) {
+                if has_complete_peer {
                     self.client_wait_deadline_ms = self
                         .client_wait_deadline_ms
                         .max(now_ms + LOADING_EXTENSION_STEP_MS);

@@ -11,7 +11,7 @@ use super::service::InstanceEntry;
 pub(super) const TIMER_DELAY_MAX_MS: u64 = 60_000;
 /// How long an implicitly created service may have no instances before it is removed, in milliseconds.
 const EMPTY_SERVICE_TTL_MS: u64 = 60_000;
-/// Interval for rechecking a tombstone that not every member has acknowledged, in milliseconds.
+/// Interval for rechecking a tombstone that is still needed, in milliseconds.
 const TOMBSTONE_RECHECK_MS: u64 = 5_000;
 /// For this many milliseconds after a node has lost its majority, instances do not time out. Their heartbeats may be
 /// going to other nodes, and the consumers on this node need that long to move.
@@ -40,13 +40,10 @@ impl Record {
 
 /// Whether removing a tombstone would bring an instance back. The records of a failed node, or of this node's previous
 /// run, can outlive the usual lifetime of a tombstone.
-fn hides_foreign_record(now_ms: u64, entry: &InstanceEntry, tombstone: &Record) -> bool {
+fn hides_foreign_record(entry: &InstanceEntry, tombstone: &Record) -> bool {
     let is_hidden =
         |other: &Record| other.is_live() && other.origin != tombstone.origin && other.stamp < tombstone.stamp;
-    !tombstone.is_live()
-        && entry.records.iter().any(is_hidden)
-        && now_ms < tombstone.last_activity_ms + TOMBSTONE_LIFETIME_MAX_MS
-        && !is_bug_enabled(Bug::TombstoneForgotten)
+    entry.records.iter().any(is_hidden)
 }
 
 /// What happens to an instance record whose timer has fired.
@@ -161,14 +158,11 @@ impl Registry {
             return;
         }
         let from_ms = self.deadline_start_ms(entry, record);
-        let again_ms = match self.expiry_action(now_ms, from_ms, record) {
+        let again_ms = match self.expiry_action(now_ms, from_ms, entry, record) {
             ExpiryAction::Reschedule(at_ms) => at_ms,
             ExpiryAction::Postpone => {
                 self.isolated_timeouts.insert(id);
                 now_ms + ISOLATION_RECHECK_MS
-            }
-            ExpiryAction::Remove if hides_foreign_record(now_ms, entry, record) => {
-                now_ms + TOMBSTONE_RECHECK_MS
             }
             ExpiryAction::Remove => {
                 return self.remove_local_record(now_ms, &service, &endpoint, &Owner::Heartbeats);
@@ -213,7 +207,13 @@ impl Registry {
     }
 
     /// Returns the expiry action for an instance record whose deadlines start at `from_ms`.
-    fn expiry_action(&self, now_ms: u64, from_ms: u64, record: &Record) -> ExpiryAction {
+    fn expiry_action(
+        &self,
+        now_ms: u64,
+        from_ms: u64,
+        entry: &InstanceEntry,
+        record: &Record,
+    ) -> ExpiryAction {
         let due_ms = from_ms + record.expiry_check_delay_ms();
         if due_ms > now_ms {
             return ExpiryAction::Reschedule(due_ms);
@@ -232,14 +232,16 @@ impl Registry {
                 healthy: true,
             } if now_ms < from_ms + instance.delete_timeout_ms() => ExpiryAction::Unhealthy,
             RecordBody::Live { .. } => ExpiryAction::Remove,
-            RecordBody::Tombstone { .. }
-                if record.revision > self.confirmed_by_all
-                    && now_ms < record.last_activity_ms + TOMBSTONE_LIFETIME_MAX_MS
-                    && !is_bug_enabled(Bug::TombstoneForgotten) =>
-            {
-                ExpiryAction::Reschedule(now_ms + TOMBSTONE_RECHECK_MS)
+            RecordBody::Tombstone { .. } => {
+                let is_unconfirmed = record.revision > self.confirmed_by_all;
+                let is_needed = is_unconfirmed || hides_foreign_record(entry, record);
+                let is_within_lifetime = now_ms < record.last_activity_ms + TOMBSTONE_LIFETIME_MAX_MS;
+                if is_needed && is_within_lifetime && !is_bug_enabled(Bug::TombstoneForgotten) {
+                    ExpiryAction::Reschedule(now_ms + TOMBSTONE_RECHECK_MS)
+                } else {
+                    ExpiryAction::Remove
+                }
             }
-            RecordBody::Tombstone { .. } => ExpiryAction::Remove,
         }
     }
 }

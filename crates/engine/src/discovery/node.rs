@@ -361,7 +361,8 @@ impl Discovery {
                 shared
                     .registry
                     .heartbeat_target(now_ms, &operation.service, &operation.endpoint);
-            // Another node may have the registration. A heartbeat lacks some of its values, and must not replace it.
+            // Another node may have the registration. A heartbeat does not have all of its values, and must not
+            // replace it.
             if shared.distro.is_loading() && !shared.has_own_newest_record(&operation) {
                 return OperationResult::NotExecuted;
             }

@@ -178,6 +178,12 @@ impl Accounts {
         self.apply_edit(edit, caller).await
     }
 
+    /// Whether this user exists and is linked to an LDAP or SSO account.
+    pub(crate) fn is_external_user(&self, name: &str) -> bool {
+        let directory = self.state.access_directory();
+        directory.user(name).is_some_and(|user| user.external.is_some())
+    }
+
     /// Whether a role can have permissions without having users.
     pub(crate) fn is_role_mapped_or_in_token(&self, role: &str) -> bool {
         let directory = self.state.access_directory();
@@ -384,11 +390,7 @@ impl Accounts {
             keep_tokens: true,
             ..
         } = &edit
-            && self
-                .state
-                .access_directory()
-                .user(user)
-                .is_some_and(|user| user.external.is_some())
+            && self.is_external_user(user)
         {
             return Err(Error::Invalid(
                 "a local password unlinks the SSO or LDAP account, so its logins cannot be kept".to_owned(),

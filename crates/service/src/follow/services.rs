@@ -86,14 +86,12 @@ impl SyncWorker {
         let discovery = &self.dependencies.registry.discovery;
         let local = discovery.with_registry(|registry, _| registry.local_instances(service));
         // r-nacos identifies an instance by its address, without the cluster.
-        let mut seen = HashSet::<(String, u16)>::from_iter(listed.iter().map(|it| (it.ip.clone(), it.port)));
-        for endpoint in local
-            .clients
-            .keys()
-            .chain(local.copies.keys())
-            .chain(local.persistent.keys())
-        {
-            if seen.insert((endpoint.ip.to_string(), endpoint.port)) {
+        let addresses = listed.iter().map(|instance| (instance.ip.clone(), instance.port));
+        let mut seen: HashSet<(String, u16)> = addresses.collect();
+        let ephemeral = local.clients.keys().chain(local.copies.keys());
+        for endpoint in ephemeral.chain(local.persistent.keys()) {
+            let is_new_address = seen.insert((endpoint.ip.to_string(), endpoint.port));
+            if is_new_address {
                 listed.extend(client.disabled_instance(service, endpoint).await?);
             }
         }

@@ -131,11 +131,7 @@ impl Access {
 
     /// Anybody in the directory can get an external account, so its name does not prove that it is the imported user.
     fn check_not_external(&self, name: &str) -> Result<()> {
-        if self
-            .user_directory()
-            .user(name)
-            .is_some_and(|user| user.external.is_some())
-        {
+        if self.accounts.is_external_user(name) {
             return Err(Error::Invalid(
                 "an LDAP or SSO account has this name: assign its roles yourself if it is the same person"
                     .to_owned(),

@@ -210,7 +210,7 @@ impl DeliveryCursor {
         DeliveryCursor {
             next,
             resumed: before.resumed + 1,
-            // The receiver must still learn when these alerts end.
+            // The receiver must still be notified when these alerts end.
             troubles: before.troubles,
             ..DeliveryCursor::default()
         }

@@ -285,7 +285,7 @@ impl Reader {
         })
     }
 
-    /// Returns a scheduled proposal that lacks approvals, and whose stable content this one builds on.
+    /// Returns a scheduled proposal that is missing approvals, and whose stable content this one builds on.
     ///
     /// # Errors
     /// See [`ReadError`].
