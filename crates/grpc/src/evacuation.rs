@@ -18,6 +18,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// second reconnect, which it drops if the new connection works. That reconnect could cancel a listen request, after
 /// which the SDK never listens again. It moves no sooner than after 5 s anyway.
 const PYTHON_SETTLE_MS: u64 = 3_000;
+/// An SDK that can reach this node is never silent for longer, in milliseconds.
+const SILENCE_MAX_MS: u64 = 10_000;
 
 /// Never returns.
 pub(super) async fn evacuate_clients(gateway: Arc<Gateway>) {
@@ -25,6 +27,9 @@ pub(super) async fn evacuate_clients(gateway: Arc<Gateway>) {
     let mut before = None;
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
+        if gateway.readiness.possibly_partitioned_for().is_some() {
+            expect_silent_clients_to_move(&gateway);
+        }
         let impairment = gateway.readiness.impairment();
         let resolver = &gateway.services().configs.releases.resolver;
         let without_key = match impairment {
@@ -64,6 +69,16 @@ pub(super) async fn evacuate_clients(gateway: Arc<Gateway>) {
             gateway.readiness.impairment() == impairment
         })
         .await;
+    }
+}
+
+/// A partition can also separate this node from its clients, which then move without being asked. This node sees their
+/// connections close when the partition ends, possibly before they have registered elsewhere.
+fn expect_silent_clients_to_move(gateway: &Gateway) {
+    for client in gateway.connections.clients() {
+        if client.idle_ms() > SILENCE_MAX_MS {
+            super::handlers::expect_move(&client);
+        }
     }
 }
 

@@ -50,6 +50,10 @@ const SWEEP_INTERVAL_MS: u64 = 10_000 / BUCKET_COUNT as u64;
 const SWEEP_BUCKETS_MAX: u64 = 16;
 /// Length of a process pause after which other nodes may have dropped this node's instances, in milliseconds.
 const PROCESS_PAUSE_MAX_MS: u64 = GRACE_PERIOD_MS - 5_000;
+/// Length of a process pause after which SDKs may have given up their connections, in milliseconds.
+const CLIENT_TIMEOUT_MS: u64 = 8_000;
+/// The time that a resumed process needs to notice the connections that were closed meanwhile, in milliseconds.
+const RESUMPTION_MS: u64 = 3_000;
 
 /// Called with the events of each registry change, in order. It is called under the registry lock, so it must not
 /// block.
@@ -111,6 +115,8 @@ pub struct Discovery {
     node: u64,
     /// When timers were last run, in monotonic milliseconds.
     ticked_ms: AtomicU64,
+    /// When the last pause longer than [`CLIENT_TIMEOUT_MS`] ended, in monotonic milliseconds.
+    resumed_ms: AtomicU64,
     /// Streams to peers; set once the cluster is running.
     hub: OnceLock<Links>,
     pub(super) forwards: PendingForwards,
@@ -302,6 +308,7 @@ impl Discovery {
             record_writer: Mutex::new(keeper),
             capacity: parts.capacity,
             node: me.node,
+            resumed_ms: AtomicU64::new(0),
             ticked_ms: AtomicU64::new(CLOCK_START_MS),
             hub: OnceLock::new(),
             forwards: PendingForwards::default(),
@@ -441,6 +448,13 @@ impl Discovery {
     /// Time since the registry's timers last ran, in milliseconds.
     fn since_last_tick_ms(&self, now_ms: u64) -> u64 {
         now_ms.saturating_sub(self.ticked_ms.load(Ordering::Acquire))
+    }
+
+    /// Whether this process has just resumed from a pause that makes clients reconnect.
+    pub fn has_just_resumed(&self) -> bool {
+        let now_ms = self.now_ms();
+        self.since_last_tick_ms(now_ms) > CLIENT_TIMEOUT_MS
+            || now_ms < self.resumed_ms.load(Ordering::Acquire) + RESUMPTION_MS
     }
 
     /// Returns whether this process was suspended for too long for links of this kind. See
@@ -623,6 +637,9 @@ impl Discovery {
         let mut shared = self.lock();
         let now_ms = self.now_ms();
         let late_ms = self.since_last_tick_ms(now_ms);
+        if late_ms > CLIENT_TIMEOUT_MS {
+            self.resumed_ms.store(now_ms, Ordering::Release);
+        }
         let begun_anew =
             late_ms > duration_to_ms(FORWARD_TIMEOUT) && self.handle_suspension(&mut shared, now_ms, late_ms);
         self.ticked_ms.store(now_ms, Ordering::Release);

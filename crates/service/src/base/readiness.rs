@@ -154,7 +154,7 @@ impl Readiness {
     }
 
     /// For how long this node has been isolated while a majority may exist without it.
-    pub(crate) fn possibly_partitioned_for(&self) -> Option<Duration> {
+    pub fn possibly_partitioned_for(&self) -> Option<Duration> {
         self.partitioned_since.lock().map(|since| clock::now() - since)
     }
 

@@ -330,14 +330,14 @@ impl NamingClient {
         }
     }
 
-    /// Records that the client was redirected to another node, so closing its connection does not mean that
+    /// Records that the client has a reason to move to another node, so closing its connection does not mean that
     /// its instances are gone.
     pub fn mark_redirected(&self) {
         self.moving_until_s.store(self.age_s() + MOVE_TIMEOUT_S, Relaxed);
     }
 
     fn is_moving(&self) -> bool {
-        self.age_s() < self.moving_until_s.load(Relaxed)
+        self.age_s() < self.moving_until_s.load(Relaxed) || self.discovery.has_just_resumed()
     }
 
     fn age_s(&self) -> u32 {

@@ -22,12 +22,16 @@ use crate::session::Session;
 pub(super) const OUTAGES: [Range<u64>; 5] = [0..3, 15..22, 35..47, 60..75, 90..115];
 /// The seconds of [`Fault::LaterQuorumLoss`] without a quorum.
 const SECOND_FAULT: Range<u64> = 50..80;
+/// A brief fault ends after the SDKs have left the node, and before the node would ask them to.
+const BRIEF_FAULT_SECONDS: u64 = 16;
 
 /// A fault of the affected node, or the way in which applications connect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(super) enum Fault {
     FollowerStalled,
     LeaderStalled,
+    /// The disks of both followers stall for 8 s, which `cluster status` must report.
+    QuorumStalled,
     /// Every disk stalls for 7 of 8 s, each at a different time.
     SlowDisks,
     /// The node is killed every 10 s.
@@ -50,6 +54,10 @@ pub(super) enum Fault {
     LaterQuorumLoss,
     /// The process stops responding, while its kernel accepts connections.
     Frozen,
+    /// Like `Frozen`, for 16 s.
+    BrieflyFrozen,
+    /// Neither peers nor clients reach the node for 16 s.
+    BrieflyUnplugged,
     /// Providers start during the fault.
     LateStart,
     /// Applications are suspended for half of the time.
@@ -187,9 +195,14 @@ impl Environment {
         let layout = Layout {
             node_count: 3,
             affects_leader: (scenario.0 != [Fault::CutOff]).then_some(scenario.has(Fault::LeaderStalled)),
-            has_freezable_disks: [Fault::FollowerStalled, Fault::LeaderStalled, Fault::SlowDisks]
-                .iter()
-                .any(|it| scenario.has(*it)),
+            has_freezable_disks: [
+                Fault::FollowerStalled,
+                Fault::LeaderStalled,
+                Fault::QuorumStalled,
+                Fault::SlowDisks,
+            ]
+            .iter()
+            .any(|it| scenario.has(*it)),
             has_fake_clock: scenario.has(Fault::WrongClock),
             has_host_names: scenario.has(Fault::SlowDns) || scenario.has(Fault::StaleDns),
             settings: if scenario.has_proxy() {
@@ -272,6 +285,18 @@ impl Environment {
         let others = [(affected + 1) % 3, (affected + 2) % 3];
         match (fault, second) {
             (Fault::FollowerStalled | Fault::LeaderStalled, 0) => bed.freeze_disk(affected, true)?,
+            (Fault::QuorumStalled, 0 | 8) => bed
+                .nodes()
+                .filter(|node| *node != leader)
+                .try_for_each(|node| bed.freeze_disk(node, second == 0))?,
+            (Fault::QuorumStalled, 6) => {
+                let status = bed.run_admin_command(leader, &["cluster", "status"]).await?;
+                anyhow::ensure!(
+                    status.text.contains("writes are stalled"),
+                    "the stall is not reported: {}",
+                    status.text
+                );
+            }
             (Fault::SlowDisks, _) => bed
                 .nodes()
                 .try_for_each(|node| bed.freeze_disk(node, second % 8 != node as u64))?,
@@ -291,6 +316,10 @@ impl Environment {
                 bed.nodes().try_for_each(|node| bed.isolate(node))?
             }
             (Fault::ShortOutages, _) if OUTAGES.iter().any(|it| it.end == second) => bed.heal()?,
+            (Fault::BrieflyFrozen, 0 | BRIEF_FAULT_SECONDS) => self.set_active(Fault::Frozen, second == 0)?,
+            (Fault::BrieflyUnplugged, 0 | BRIEF_FAULT_SECONDS) => {
+                Network::set_unplugged(affected, second == 0)?
+            }
             (Fault::MachinesOff, 0) => bed.cluster.kill(&others)?,
             (Fault::NoMajority, 0) => {
                 (0..3).try_for_each(|node| bed.set_link_cut(node, (node + 1) % 3, true))?
