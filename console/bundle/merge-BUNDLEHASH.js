@@ -1,4 +1,4 @@
-import{diff3Merge as e,diffIndices as t}from"./release-BUNDLEHASH2.js";function n(t,n,i,a){let o=e=>e.split(`
+import{diff3Merge as e,diffIndices as t}from"./index-BUNDLEHASH.js";function n(t,n,i,a){let o=e=>e.split(`
 `),s=e(o(t),o(n),o(i),{excludeFalseConflicts:!0}),c=0,l=[];for(let{ok:e,conflict:t}of s.flatMap(e=>e.conflict?r(e.conflict):[e]))e&&l.push(...e),t&&(c+=1,l.push(`<<<<<<< ${a.theirs}`,...t.b,`=======`,...t.a,`>>>>>>> ${a.mine}`));return{text:l.join(`
 `),conflicts:c}}function r({a:e,o:t,b:n}){let r=[...i(t,e,!0),...i(t,n,!1)].sort((e,t)=>e.from-t.from);if(r.some(e=>Number.isNaN(e.to)))return[{conflict:{a:e,b:n}}];let a=[],o=0;for(let i=0;i<r.length;){let{from:s}=r[i],{to:c}=r[i],l=i;for(i+=1;i<r.length&&r[i].from<c;i+=1)c=Math.max(c,r[i].to);let u=r.slice(l,i),[d,f]=[e.slice(s,c),n.slice(s,c)],p=u.some(e=>e.isMine)&&u.some(e=>!e.isMine)&&d.join(`
 `)!==f.join(`

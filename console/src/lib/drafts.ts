@@ -8,6 +8,7 @@
 // A draft is written after each change, the published content that it began from only once: large ones take too long.
 
 import type { ConfigName } from '../api';
+import { normalizeLineEndings } from './ends';
 
 /** Only the user who has written a draft sees it. */
 export interface DraftName extends ConfigName {
@@ -162,6 +163,17 @@ const ofUser = (storage: Storage, user: string | null): string[] => Object.keys(
 
 /** The event on which open editors write their drafts without waiting for a pause. */
 export const FLUSH_DRAFTS = 'keepdrafts';
+
+/** The event on which the open editor of a draft returns to the published content. */
+export const discardEventOf = (name: DraftName): string => `discard:${key(name)}`;
+
+/** Discards the content of a draft, whether or not its editor is open. Description, tags and application remain. */
+export function discardDraftContent(name: DraftName): void {
+  const draft = loadDraft(name);
+  const hasFields = draft !== null && [draft.description, draft.tags, draft.application].some(one => one !== undefined);
+  saveDraft(name, hasFields ? { ...draft, text: normalizeLineEndings(draft.base) } : null);
+  dispatchEvent(new Event(discardEventOf(name)));
+}
 
 /** The configs of which this user has a draft in this browser, also one that was begun just now. */
 export function draftsOf(user: string | null): DraftName[] {

@@ -130,6 +130,11 @@ test('a gray release from a draft keeps a concurrent publish', async () => {
     return (await start.count()) === 0;
   });
   await until('gray clients have both changes', async () => (await at.server.read('gray.txt')) === 'new\na\nb\ndraft');
+  // A hotfix must not release the gray change to all clients.
+  await page.getByRole('radio', { name: /^Gray version/, checked: true }).waitFor({ state: 'attached' });
+  await page.getByText(/^Stable version/).first().click();
+  await typeAtEnd(page, 'gray.txt', 'hotfix');
+  assert.doesNotMatch(await page.getByLabel('Content of gray.txt').innerText(), /draft/);
 });
 
 test('the editor shows other publishes after its own', async () => {

@@ -58,6 +58,19 @@ releasing('a config is rolled back from anywhere, and that is undone', async () 
   assert.deepEqual(wrong, []);
 });
 
+test('a rollback during a gray release leads to that release', async () => {
+  for (const content of ['old', 'hotfix']) await at.server.publish('canary.txt', content);
+  await at.server.publish('canary.txt', 'gray', { tag: 'blue' });
+  const { page, wrong } = await visit(at, 'services');
+  await open(page);
+  await page.keyboard.type('roll back canary');
+  await option(page, 'Roll back canary.txt in public').click();
+  await page.getByRole('link', { name: 'View gray release' }).click();
+  await page.getByRole('button', { name: /^Stop/ }).waitFor();
+  assert.equal(await at.server.read('canary.txt'), 'hotfix');
+  assert.deepEqual(wrong, []);
+});
+
 test('a machine is taken offline for 30 minutes and brought online', async () => {
   for (const ip of ['10.20.0.19', '10.20.0.20']) await at.server.register('pay', ip);
   const enabled = async () => {

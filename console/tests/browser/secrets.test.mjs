@@ -334,6 +334,17 @@ test('the list and the conversion fit a desktop and a phone in both languages', 
   }
 });
 
+test('a rotation is rolled back from the Activity page', async () => {
+  await addUsedSecret('mistyped');
+  await setSecret('mistyped', 'hush-new');
+  assert.equal(await resolved('mistyped.yaml'), 'password: hush-new');
+  const { page, wrong } = await visit(at, 'activity');
+  await row(page, 'mistyped.yaml').first().getByRole('button', { name: 'Roll back…' }).click();
+  await confirm(page, /^Undo/);
+  await until('the old value is back', async () => (await resolved('mistyped.yaml')) === 'password: hush-old');
+  assert.deepEqual(wrong, []);
+});
+
 test('a user who may only write a secret finds and undoes its proposed rotation', async () => {
   await addUsedSecret('owned');
   await at.server.addUser('owner', '*:*:secret/owned', 'w');

@@ -140,4 +140,5 @@ export const pages: Record<string, string> = {
   'An approval rule applies, and only a zip file can be proposed. Import a zip file, or relax the rule during the import.': '目标命名空间有审批规则，而只有 zip 文件可以提交变更申请。请导入 zip 文件，或在导入期间放宽规则。',
   'The last scheduled backup failed.': '最近一次定时备份失败。',
   'Open backups': '打开备份',
+  'That change is a gray release. To revert it, stop the gray release': '该变更是灰度发布。如需撤销，请停止灰度发布',
 };

@@ -23,7 +23,7 @@ export const secrets: Record<string, string> = {
   'Letters, digits and . _ - without spaces': '字母、数字和 . _ -，不含空格',
   'Secret {{name}} already exists. Choose another name.': '密钥 {{name}} 已存在，请使用其他名称。',
   Value: '值',
-  'It is never shown again. It is inserted into configs unchanged, so include any escapes that their format needs.': '保存后不再显示。该值会原样插入配置，因此需包含配置格式所要求的转义。',
+  'It is never shown again. Enter it without escapes: a reference with |json, |properties or |xml adds them.': '保存后不再显示。请输入未转义的值：带 |json、|properties 或 |xml 的引用会自动转义。',
   'The pasted value has several lines. Set it with the command “rnacos secret set”.': '粘贴的值有多行，请使用命令“rnacos secret set”设置。',
   'Save secret': '保存密钥',
   'Saved secret {{name}}.': '已保存密钥 {{name}}。',

@@ -7,7 +7,7 @@ import { Link, useLocation, useSearchParams } from 'react-router';
 import type { ConfigName, GrayVersion } from '../../api';
 import { AI_GROUPS } from '../../lib/ai';
 import { Superseded, TYPES, canCheck, canFormat, format } from '../../lib/checker';
-import { type DraftName, FLUSH_DRAFTS, loadDraft } from '../../lib/drafts';
+import { type DraftName, FLUSH_DRAFTS, discardDraftContent, loadDraft } from '../../lib/drafts';
 import { normalizeLineEndings } from '../../lib/ends';
 import { resolveConflicts, hasConflictMarkers } from '../../lib/merge';
 import { useIsRefused } from '../../lib/namespaces';
@@ -75,7 +75,7 @@ export function Content({ name, published }: { name: ConfigName; published: Publ
       ) : (
         <ReadOnly name={name} version={shown ?? config} onPropose={() => setProposes(true)} />
       )}
-      {adding && <NewGrayRelease name={name} published={published} onClose={() => setAdding(false)} onDone={setGray} />}
+      {adding && <NewGrayRelease name={name} published={published} onClose={() => setAdding(false)} onDone={setGray} onDraftUsed={() => discardDraftContent({ ...name, user, gray: STABLE })} />}
     </>
   );
 }

@@ -1,7 +1,7 @@
 // The state of the editor and the fields beside it. All of it is kept as a draft.
 
 import { useEffect, useEffectEvent, useMemo, useRef, useState } from 'react';
-import { type Draft, type DraftName, type Fields, FLUSH_DRAFTS, saveDraft, loadDraft } from '../../lib/drafts';
+import { type Draft, type DraftName, type Fields, FLUSH_DRAFTS, discardEventOf, saveDraft, loadDraft } from '../../lib/drafts';
 import { normalizeLineEndings } from '../../lib/ends';
 import type { Read } from '../../ui/editor';
 
@@ -145,6 +145,13 @@ export function useDraftState(name: DraftName, source: Base, published: Fields):
     setText(text);
     setEdition(before => before + 1);
   };
+  const discardContent = useEffectEvent(() => write(original));
+  const discardEvent = discardEventOf(name);
+  useEffect(() => {
+    const listener = (): void => discardContent();
+    addEventListener(discardEvent, listener);
+    return () => removeEventListener(discardEvent, listener);
+  }, [discardEvent]);
   return {
     base,
     original,

@@ -76,7 +76,16 @@ function Reach({ name, kind, expression }: { name: ConfigName; kind: string; exp
   );
 }
 
-export function NewGrayRelease({ name, published, onClose, onDone }: { name: ConfigName; published: Published; onClose: () => void; onDone: (gray: string) => void }) {
+interface NewProps {
+  name: ConfigName;
+  published: Published;
+  onClose: () => void;
+  onDone: (gray: string) => void;
+  /** The content of the stable draft has become the gray version, or a proposal for it. */
+  onDraftUsed: () => void;
+}
+
+export function NewGrayRelease({ name, published, onClose, onDone, onDraftUsed }: NewProps) {
   const { t } = useTranslation();
   const { config, grayVersions, rights } = published;
   const [kind, setKind] = useState('beta');
@@ -120,7 +129,10 @@ export function NewGrayRelease({ name, published, onClose, onDone }: { name: Con
       allowed={rights}
       isReady={changes.length > 0}
       isValid={async () => (await rule.isFine()) && (ofAddresses !== undefined || isCurrent())}
-      onDone={({ isProposed }) => !isProposed && onDone(wanted.grayName)}
+      onDone={({ isProposed }) => {
+        if (!ofAddresses && content !== undefined) onDraftUsed();
+        if (!isProposed) onDone(wanted.grayName);
+      }}
       onClose={onClose}
     >
       <Field name={t('Select clients by')}>

@@ -78,7 +78,7 @@ export function SetValue({ namespaceId, secret, children, onClose }: Omit<Props,
     <FormDialog title={title} action={needsRelease ? t('Continue') : t('Save secret')} onClose={onClose} onDo={submit}>
       {children}
       {!secret && <NameField />}
-      <Field name={t('Value')} error={error} help={t('It is never shown again. It is inserted into configs unchanged, so include any escapes that their format needs.')}>
+      <Field name={t('Value')} error={error} help={t('It is never shown again. Enter it without escapes: a reference with |json, |properties or |xml adds them.')}>
         <input name="value" type="password" required autoFocus={Boolean(secret)} autoComplete="new-password" onPaste={rejectLineBreaks} onInput={() => setError('')} />
       </Field>
     </FormDialog>

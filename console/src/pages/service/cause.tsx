@@ -76,7 +76,7 @@ export function Cause({ service, sinceMs, read: remembered, linksChanges }: Fail
     );
   }
   if (!row || !config) return null;
-  const isRolledBack = !!way.data && way.data.later > 0 && matchesRollback(way.data);
+  const isRolledBack = way.data?.kind === 'content' && way.data.later > 0 && matchesRollback(way.data);
   const user = row.user || row.address;
   const minutes = Math.max(0, Math.round((sinceMs - row.atMs) / MINUTE_MS));
   const isGuess = suspect?.evidence === 'name';
