@@ -85,7 +85,7 @@ impl Client {
                 .map(drop)
         };
         match result {
-            Ok(()) => Ok(()),
+            Ok(()) | Err(ClientError::Unreachable(_)) => result,
             Err(_) => self.update_registered_instance(namespace, instance).await,
         }
     }
