@@ -132,6 +132,20 @@ fn sync_reports_its_writes_and_keeps_local_and_remote_changes() {
 }
 
 #[test]
+fn export_warns_before_it_prunes_a_healthy_instance() {
+    let sides = ImportedCluster::start();
+    sides.target.run_ok("service deregister db 10.0.0.1:80");
+    let export = format!("export nacos {} --policy overwrite --without-users", sides.remote);
+    for flags in ["", " --prune --dry-run", " --prune"] {
+        assert!(registry_state(&sides.source).ends_with("[1, 1]"));
+        let output = sides.target.run(&format!("{export}{flags}"));
+        let text = output.stdout + &output.stderr;
+        assert!(text.contains("healthy in the target"), "{flags}: {text}");
+    }
+    assert!(registry_state(&sides.source).ends_with("[0, 1]"));
+}
+
+#[test]
 fn export_and_import_keep_target_only_changes() {
     let sides = ImportedCluster::start();
     let ImportedCluster {

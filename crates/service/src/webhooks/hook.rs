@@ -207,11 +207,15 @@ impl DeliveryCursor {
     pub(super) fn restart_from_row(next: u64, seen: &DocumentSnapshot) -> DeliveryCursor {
         // If the stored position cannot be parsed, no delivery is running, so the previous resume count is irrelevant.
         let before = seen.value::<DeliveryCursor>().ok().flatten().unwrap_or_default();
+        before.resume_at(next)
+    }
+
+    fn resume_at(self, next: u64) -> DeliveryCursor {
         DeliveryCursor {
             next,
-            resumed: before.resumed + 1,
-            // The receiver must still be notified when these alerts end.
-            troubles: before.troubles,
+            resumed: self.resumed + 1,
+            // The receiver must still learn when these alerts end.
+            troubles: self.troubles,
             ..DeliveryCursor::default()
         }
     }
@@ -220,6 +224,23 @@ impl DeliveryCursor {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn resumed_webhook_keeps_its_open_alerts() {
+        let alerts = BTreeSet::from([Alert {
+            kind: WebhookEventKind::Service,
+            target: "public:g:naming/pay".to_owned(),
+            reason: String::new(),
+        }]);
+        let stopped = DeliveryCursor {
+            is_stopped: true,
+            troubles: alerts.clone(),
+            ..DeliveryCursor::default()
+        };
+        let resumed = stopped.resume_at(7);
+        assert!(!resumed.is_stopped);
+        assert_eq!(resumed.troubles, alerts);
+    }
 
     /// Only the validation is tested: the address guard has its own tests, and nothing is contacted here.
     #[test]
