@@ -115,7 +115,8 @@ impl MoveChecks<'_> {
     /// Known client issue: the Python SDK cancels its listener if it leaves a dead machine during a listen request. That
     /// happens without moves too. A listener that stops after the first request to move is still a violation.
     async fn resume_listeners_before_moves(&self, start: Instant) -> anyhow::Result<Option<usize>> {
-        if !self.scenario.has(Fault::MachinesOff) {
+        let unreachable_node = [Fault::MachinesOff, Fault::BrieflyFrozen, Fault::BrieflyUnplugged];
+        if !unreachable_node.into_iter().any(|fault| self.scenario.has(fault)) {
             return Ok(None);
         }
         tokio::time::sleep(BEFORE_FIRST_MOVE.saturating_sub(start.elapsed())).await;
