@@ -31,6 +31,16 @@ use crate::harness::{Verdict, data_directory, run_seeds, settings, start_node};
 const STEPS: usize = 80;
 
 #[test]
+fn item_synced_through_an_alias_stays_undecided() {
+    crate::harness::use_network(network::send);
+    for seed in [1_799_839_303, 1_801_839_817] {
+        let verdict =
+            crate::harness::in_virtual_time(async { LocalSet::new().run_until(simulate(seed)).await });
+        assert_eq!(verdict.violation, None, "seed {seed}");
+    }
+}
+
+#[test]
 fn migration_keeps_what_users_did() {
     crate::harness::use_network(network::send);
     let required = [

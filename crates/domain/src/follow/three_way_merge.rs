@@ -14,6 +14,9 @@ pub const LOCAL_ONLY_REASON: &str = "this config or instance exists only in the 
 /// plus the delay of instance lists.
 pub const IN_FLIGHT_MS: u64 = 12_000;
 
+/// A value of [`ItemBase::synced_at`] that is older than any sync.
+const NEVER_SYNCED: u64 = 1;
+
 /// How an item is merged.
 #[derive(Clone, Copy, Debug)]
 pub struct MergeRules {
@@ -115,6 +118,10 @@ pub fn decide(current: Versions<'_>, bases: &KnownBases, rules: MergeRules) -> D
         .any(|other| explains_remote_change(other, base, current));
     if may_be_synced_already || (base.is_distrusted && !decision.is_in_sync()) {
         decision = decision_on_hold(Hold::Undecided);
+    }
+    if may_be_synced_already {
+        // A first record would get its own log index, and the next comparison would ignore the other base as older.
+        decision.base.synced_at = base.synced_at.max(NEVER_SYNCED);
     }
     let is_undecided = matches!(decision.hold, Some(Hold::Undecided | Hold::UndecidedFields));
     decision.base.undecided = is_undecided.then(|| current.map(|fingerprint| fingerprint.cloned()));

@@ -177,6 +177,28 @@ fn newer_base_of_possible_alias_makes_difference_undecided() {
 }
 
 #[test]
+fn first_record_of_an_undecided_item_is_older_than_the_base_of_an_alias() {
+    let alias = ItemBase {
+        synced_at: 2,
+        ..bases("b").own
+    };
+    let mut known = KnownBases {
+        own: ItemBase::default(),
+        resembling: vec![alias],
+    };
+    let remote = version("b");
+    let current = Sides {
+        local: None,
+        remote: remote.as_ref(),
+    };
+    known.own = ItemBase {
+        revision: 3,
+        ..decide(current, &known, RULES).base
+    };
+    assert_eq!(outcome("", "b", &known, RULES), "Undecided");
+}
+
+#[test]
 fn replica_never_writes_to_remote() {
     let rules = MergeRules {
         mode: MergeMode::Replica,
