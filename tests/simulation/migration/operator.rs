@@ -68,8 +68,9 @@ pub(super) async fn converge(random: &mut StdRng) {
             && let Some(address) = followed()
             && run("follow status").await.1.contains("--take-over")
         {
-            // A takeover creates the namespaces again that the remote registry has lost.
+            // A takeover creates the namespaces again that either side lacks.
             world(|w| w.user_chose(LOCAL, Key::Namespace));
+            world(|w| w.user_chose(REMOTE, Key::Namespace));
             follow(address, "--take-over").await;
         }
         resolve(random).await;
@@ -197,7 +198,12 @@ async fn finish() -> bool {
     };
     check_conflicts_were_reported();
     let is_ending = is_ending();
-    let (succeeded, _) = run("follow finish").await;
+    // An unconfirmed finish can take effect during this one, which then has nothing left to compare.
+    let since = world(|w| w.unconfirmed_finish.take()).unwrap_or(since);
+    let (succeeded, output) = run("follow finish").await;
+    if output.contains("the outcome is unknown") {
+        world(|w| w.unconfirmed_finish = Some(since));
+    }
     if succeeded && !is_ending {
         world(|w| {
             w.verdict.count("finished syncs");

@@ -99,6 +99,8 @@ pub(super) struct World {
     /// Cancels the running import or export.
     pub(super) cancel: Option<AbortHandle>,
     pub(super) has_confirmed_deletions: bool,
+    /// When the last `follow finish` began, if its outcome is unknown.
+    pub(super) unconfirmed_finish: Option<u64>,
     /// Whether a pause or resume has cancelled `follow finish`, which may have removed the marker by then.
     pub(super) has_cancelled_finish: bool,
     pub(super) checkers: [Checker; 2],
@@ -131,6 +133,7 @@ impl World {
             without_export: None,
             cancel: None,
             has_confirmed_deletions: false,
+            unconfirmed_finish: None,
             has_cancelled_finish: false,
             checkers: [Checker::new(), Checker::new()],
             last_written: BTreeMap::new(),
@@ -401,6 +404,9 @@ impl World {
     pub(super) fn check_local_writes(&mut self, address: Address) {
         if std::env::var_os("TRACE_BASES").is_some() {
             self.note_bases();
+            if let Some(task) = self.node.state.sync_task() {
+                self.note(format!("phase: {}", task.phase.as_str()));
+            }
         }
         for key in all_keys() {
             let value = key.read(&self.node);

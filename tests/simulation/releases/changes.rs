@@ -5,7 +5,7 @@ use domain::model::{Md5, PageRequest};
 use rand::RngExt as _;
 use serde_json::{Value, json};
 
-use super::cluster::{key, node};
+use super::cluster::{blocking_proposal, key, node};
 use super::model::{CONFIGS, GRAY, Intent, Model, REFERENCE, SECRET, Slot, User, Version, slots};
 use super::{Checked, Run, check};
 use crate::harness::pick;
@@ -89,6 +89,13 @@ impl Run {
             results[0].is_ok() == results[1].is_ok(),
             &format!("R5: the dry run said {:?}", results[0]),
         )?;
+        if let Err(error) = &results[1]
+            && let Some(id) = blocking_proposal(error)
+        {
+            self.cluster.close_outdated_proposal(id).await;
+            self.open.retain(|it| it.id != id);
+            return Box::pin(self.submit(user, line, body, mode)).await;
+        }
         Ok(results.remove(1).ok())
     }
 

@@ -254,3 +254,9 @@ impl Cluster {
         found
     }
 }
+
+/// The outdated proposal that an error asks the user to withdraw.
+pub(super) fn blocking_proposal(error: &str) -> Option<u64> {
+    let (start, _) = error.split_once(" is outdated, and this release would fail with it")?;
+    start.rsplit(' ').next()?.parse().ok()
+}

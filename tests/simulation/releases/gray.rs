@@ -19,7 +19,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 use tokio::task::LocalSet;
 
-use super::cluster::{self, ADMIN, Cluster, key, node};
+use super::cluster::{self, ADMIN, Cluster, blocking_proposal, key, node};
 use super::fleet::{CONFIG, Fleet, stable_content};
 use super::model::User;
 use super::proposals::run_scheduler;
@@ -245,12 +245,16 @@ impl Run {
                 format!("--at {}+00:00", time.replace(' ', "T"))
             }
         };
-        let line = format!("config {line} -n prod {flag}");
+        let full_line = format!("config {line} -n prod {flag}");
         let (succeeded, output) = tokio::select! {
             biased;
-            result = self.cluster.command(user, &line) => result,
+            result = self.cluster.command(user, &full_line) => result,
             never = self.fleet.keep_refreshing() => never,
         };
+        if let Some(id) = blocking_proposal(&output) {
+            self.cluster.close_outdated_proposal(id).await;
+            return Box::pin(self.command(user, line, timing)).await;
+        }
         let documents: Vec<Value> = serde_json::Deserializer::from_str(&output)
             .into_iter()
             .map_while(Result::ok)

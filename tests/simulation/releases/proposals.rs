@@ -7,7 +7,7 @@ use rand::RngExt as _;
 use serde_json::Value;
 
 use super::changes::Mode;
-use super::cluster::{ADMIN, node};
+use super::cluster::{ADMIN, Cluster, node};
 use super::model::{Intent, USERS, User, Versions, slots};
 use super::{Checked, Run, check};
 use crate::harness::pick;
@@ -15,7 +15,7 @@ use crate::harness::pick;
 const PROPOSALS: &str = "/v3/console/rnacos/proposals";
 
 pub(super) struct Open {
-    id: u64,
+    pub(super) id: u64,
     author: User,
     intent: Intent,
     at_ms: Option<i64>,
@@ -38,6 +38,21 @@ pub(super) async fn run_scheduler() {
         tokio::time::sleep(Duration::from_millis(7)).await;
     }
     publisher.abort();
+}
+
+impl Cluster {
+    /// Follows the advice of a refusal, which must name a proposal that is shown as outdated.
+    pub(super) async fn close_outdated_proposal(&mut self, id: u64) {
+        let list = self.call(ADMIN, &format!("GET {PROPOSALS}?id={id}"), None).await;
+        assert_eq!(
+            list.expect("a list")[0]["isOutdated"],
+            true,
+            "{:#?}",
+            self.verdict.trace
+        );
+        let reject = format!("PUT {PROPOSALS}?id={id}&revision={id}&action=reject");
+        self.call(ADMIN, &reject, None).await.expect("an open proposal");
+    }
 }
 
 impl Run {
