@@ -45,6 +45,14 @@ struct Run {
 }
 
 #[test]
+fn schedule_names_what_it_replaces_behind_an_outdated_one() {
+    use_network(cluster::send);
+    let verdict =
+        crate::harness::in_virtual_time(async { LocalSet::new().run_until(simulate(1_798_841_736)).await });
+    assert_eq!(verdict.violation, None);
+}
+
+#[test]
 fn release_changes_only_what_it_names() {
     use_network(cluster::send);
     let required = [
