@@ -88,7 +88,15 @@ impl Checker {
 
     /// Whether only rnacos has changed the content since a command wrote this one.
     pub(super) fn would_revert_content(&self, key: Key, value: &Value) -> bool {
+        let has_remote_change = self
+            .fields
+            .iter()
+            .any(|((of, _), sides)| *of == key && sides[REMOTE].len() > 1);
         self.fields.get(&(key, "content")).is_some_and(|sides| {
+            // A remote change of any field wins over a local deletion. `command_wrote` checks that conflict.
+            if has_remote_change && sides[LOCAL].last() == Some(&None) {
+                return false;
+            }
             let content = field(value, "content");
             content.is_some() && sides[LOCAL].last() != Some(&content) && sides[REMOTE] == [content]
         })

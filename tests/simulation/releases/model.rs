@@ -120,7 +120,10 @@ impl Model {
                         let gray = (slot.0, GRAY);
                         self.previous.extend(self.versions.remove_entry(&gray));
                     }
-                    self.previous.extend(old.map(|it| (*slot, it)));
+                    // A rollback skips a publish that changed nothing.
+                    if old != *new {
+                        self.previous.extend(old.map(|it| (*slot, it)));
+                    }
                     self.versions.extend(new.clone().map(|it| (*slot, it)));
                 }
             }

@@ -192,7 +192,7 @@ impl Run {
     }
 
     fn published(&mut self, id: u64, user: User) -> Checked {
-        let it = self
+        let mut it = self
             .open
             .extract_if(.., |it| it.id == id)
             .next()
@@ -202,6 +202,16 @@ impl Run {
             model.permits(user, &it.intent) || model.may_write_configs(user, &it.intent),
             "R4: published without permission",
         )?;
+        // A delayed step keeps the clients that an earlier one has added.
+        if let Intent::Write(changes) = &mut it.intent {
+            for (slot, new) in changes {
+                if let (Some(new), Some(running)) = (new, before.get(slot))
+                    && new.percent > 0
+                {
+                    new.percent = new.percent.max(running.percent);
+                }
+            }
+        }
         model.apply(&it.intent, &it.approvers)?;
         for slot in slots().filter(|slot| before.get(slot) != model.versions.get(slot)) {
             let field = |all: &Versions, at: usize| {
