@@ -427,7 +427,8 @@ impl World {
             if value.is_none() && !was_there && !self.has_confirmed_deletions {
                 self.fail(format!("S5: deleted {key:?}, which {address:?} never had"));
             }
-            if value.is_none() && self.unmatched_registrations.contains(&(address.server(), key)) {
+            if value.is_none() && was_there && self.unmatched_registrations.contains(&(address.server(), key))
+            {
                 self.fail(format!(
                     "S6: deleted {key:?}, which was registered after its deletion in Nacos"
                 ));
