@@ -224,6 +224,7 @@ impl DeliveryCursor {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::webhooks::WebhookEventKind;
 
     #[test]
     fn resumed_webhook_keeps_its_open_alerts() {
