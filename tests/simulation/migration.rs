@@ -26,7 +26,7 @@ use tokio::time::sleep;
 
 use self::items::{CHANGING, pick};
 use self::world::{Address, World, world};
-use crate::harness::{Verdict, data_directory, run_seeds, settings, start_node};
+use crate::harness::{Verdict, data_directory, in_virtual_time, run_seeds, settings, start_node};
 
 const STEPS: usize = 80;
 
@@ -34,8 +34,7 @@ const STEPS: usize = 80;
 fn item_synced_through_an_alias_stays_undecided() {
     crate::harness::use_network(network::send);
     for seed in [1_799_839_303, 1_801_839_817] {
-        let verdict =
-            crate::harness::in_virtual_time(async { LocalSet::new().run_until(simulate(seed)).await });
+        let verdict = in_virtual_time(LocalSet::new().run_until(simulate(seed)));
         assert_eq!(verdict.violation, None, "seed {seed}");
     }
 }

@@ -25,7 +25,7 @@ use tokio::task::LocalSet;
 
 use self::cluster::{ADMIN, Cluster};
 use self::model::{CONFIGS, Model, NAMESPACES, SECRET, USERS, User};
-use crate::harness::{Verdict, pick, run_seeds, use_network};
+use crate::harness::{Verdict, in_virtual_time, pick, run_seeds, use_network};
 
 const OPERATIONS: usize = 100;
 
@@ -47,8 +47,7 @@ struct Run {
 #[test]
 fn schedule_names_what_it_replaces_behind_an_outdated_one() {
     use_network(cluster::send);
-    let verdict =
-        crate::harness::in_virtual_time(async { LocalSet::new().run_until(simulate(1_798_841_736)).await });
+    let verdict = in_virtual_time(LocalSet::new().run_until(simulate(1_798_841_736)));
     assert_eq!(verdict.violation, None);
 }
 

@@ -68,7 +68,7 @@ pub(super) async fn converge(random: &mut StdRng) {
             && let Some(address) = followed()
             && run("follow status").await.1.contains("--take-over")
         {
-            // A takeover creates the namespaces again that either side lacks.
+            // A takeover recreates the namespaces that are missing on either side.
             world(|w| w.user_chose(LOCAL, Key::Namespace));
             world(|w| w.user_chose(REMOTE, Key::Namespace));
             follow(address, "--take-over").await;

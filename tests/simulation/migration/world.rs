@@ -404,9 +404,6 @@ impl World {
     pub(super) fn check_local_writes(&mut self, address: Address) {
         if std::env::var_os("TRACE_BASES").is_some() {
             self.note_bases();
-            if let Some(task) = self.node.state.sync_task() {
-                self.note(format!("phase: {}", task.phase.as_str()));
-            }
         }
         for key in all_keys() {
             let value = key.read(&self.node);

@@ -93,7 +93,7 @@ impl Run {
             && let Some(id) = blocking_proposal(error)
         {
             self.cluster.close_outdated_proposal(id).await;
-            self.open.retain(|it| it.id != id);
+            self.open.retain(|proposal| proposal.id != id);
             return Box::pin(self.submit(user, line, body, mode)).await;
         }
         Ok(results.remove(1).ok())

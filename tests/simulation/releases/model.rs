@@ -121,8 +121,9 @@ impl Model {
                         self.previous.extend(self.versions.remove_entry(&gray));
                     }
                     // A rollback skips a publish that changed nothing.
-                    if old != *new {
-                        self.previous.extend(old.map(|it| (*slot, it)));
+                    let is_changed = old != *new;
+                    if is_changed && let Some(replaced) = old {
+                        self.previous.insert(*slot, replaced);
                     }
                     self.versions.extend(new.clone().map(|it| (*slot, it)));
                 }

@@ -24,6 +24,13 @@ pub(super) const OUTAGES: [Range<u64>; 5] = [0..3, 15..22, 35..47, 60..75, 90..1
 const SECOND_FAULT: Range<u64> = 50..80;
 /// A brief fault ends after the SDKs have left the node, and before the node would ask them to.
 const BRIEF_FAULT_SECONDS: u64 = 16;
+/// The faults that freeze a file system.
+const DISK_FAULTS: [Fault; 4] = [
+    Fault::FollowerStalled,
+    Fault::LeaderStalled,
+    Fault::QuorumStalled,
+    Fault::SlowDisks,
+];
 
 /// A fault of the affected node, or the way in which applications connect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -141,6 +148,10 @@ impl Scenario {
         self.0.contains(&fault)
     }
 
+    pub(super) fn has_any(&self, faults: &[Fault]) -> bool {
+        faults.iter().any(|fault| self.has(*fault))
+    }
+
     pub(super) fn has_proxy(&self) -> bool {
         self.has(Fault::Nginx) || self.has(Fault::Haproxy) || self.has(Fault::ProxyRestart)
     }
@@ -195,14 +206,7 @@ impl Environment {
         let layout = Layout {
             node_count: 3,
             affects_leader: (scenario.0 != [Fault::CutOff]).then_some(scenario.has(Fault::LeaderStalled)),
-            has_freezable_disks: [
-                Fault::FollowerStalled,
-                Fault::LeaderStalled,
-                Fault::QuorumStalled,
-                Fault::SlowDisks,
-            ]
-            .iter()
-            .any(|it| scenario.has(*it)),
+            has_freezable_disks: scenario.has_any(&DISK_FAULTS),
             has_fake_clock: scenario.has(Fault::WrongClock),
             has_host_names: scenario.has(Fault::SlowDns) || scenario.has(Fault::StaleDns),
             settings: if scenario.has_proxy() {

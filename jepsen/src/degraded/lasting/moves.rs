@@ -116,7 +116,7 @@ impl MoveChecks<'_> {
     /// happens without moves too. A listener that stops after the first request to move is still a violation.
     async fn resume_listeners_before_moves(&self, start: Instant) -> anyhow::Result<Option<usize>> {
         let unreachable_node = [Fault::MachinesOff, Fault::BrieflyFrozen, Fault::BrieflyUnplugged];
-        if !unreachable_node.into_iter().any(|fault| self.scenario.has(fault)) {
+        if !self.scenario.has_any(&unreachable_node) {
             return Ok(None);
         }
         tokio::time::sleep(BEFORE_FIRST_MOVE.saturating_sub(start.elapsed())).await;
