@@ -101,10 +101,13 @@ impl Disk {
 
     /// Deletes the filler file. Succeeds if the disk was not filled.
     pub fn remove_filler(&self) -> io::Result<()> {
-        match std::fs::remove_file(self.mount_point.join(FILLER_FILE)) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-            _ => Ok(()),
+        let path = self.mount_point.join(FILLER_FILE);
+        if !path.try_exists()? {
+            return Ok(());
         }
+        // A process that another thread is starting can still have the file open, so deleting it alone frees nothing yet.
+        File::options().write(true).open(&path)?.set_len(0)?;
+        std::fs::remove_file(path)
     }
 
     fn mount(&mut self) -> anyhow::Result<()> {
@@ -239,6 +242,7 @@ mod tests {
         disk.remove_filler().expect("nothing to remove");
         disk.fill(20 << 20).expect("fill");
         assert!(free_mib() <= 20, "{} MiB are free", free_mib());
+        let _inherited = File::open(disk.path().join(FILLER_FILE)).expect("open");
         disk.remove_filler().expect("remove");
         assert!(free_mib() + 1 >= before);
     }
