@@ -18,6 +18,7 @@ pub(super) struct Open {
     pub(super) id: u64,
     author: User,
     intent: Intent,
+    is_undo: bool,
     at_ms: Option<i64>,
     /// The versions that it may replace: those that its author saw, or was warned about.
     seen: Vec<Versions>,
@@ -77,9 +78,9 @@ impl Run {
             id: response["proposal"].as_u64().expect("an ID"),
             author,
             intent,
+            is_undo: response["undoes"].is_array(),
             at_ms: if let Mode::At(at) = mode { Some(at) } else { None },
             seen: vec![self.model.versions.clone()],
-
             approvers: Vec::new(),
         };
         for other in &mut self.open {
@@ -202,8 +203,10 @@ impl Run {
             model.permits(user, &it.intent) || model.may_write_configs(user, &it.intent),
             "R4: published without permission",
         )?;
-        // A delayed step keeps the clients that an earlier one has added.
-        if let Intent::Write(changes) = &mut it.intent {
+        // A delayed step keeps the clients that an earlier one has added. Only an undo removes clients.
+        if let Intent::Write(changes) = &mut it.intent
+            && !it.is_undo
+        {
             for (slot, new) in changes {
                 if let (Some(new), Some(running)) = (new, before.get(slot))
                     && new.percent > 0
