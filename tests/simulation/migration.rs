@@ -54,6 +54,19 @@ fn migration_keeps_what_users_did() {
     });
 }
 
+/// With this seed, an instance moves to rnacos after an import has read it from Nacos, and before the import writes it.
+#[test]
+fn instance_that_moves_during_an_import_is_kept() {
+    crate::harness::use_network(network::send);
+    let verdict = in_virtual_time(async { LocalSet::new().run_until(simulate(1_802_847_987)).await });
+    let trace = verdict.trace.join("\n");
+    assert!(
+        trace.contains("writes to rnacos: Instance(2) = Some"),
+        "the workload has changed:\n{trace}"
+    );
+    assert_eq!(verdict.violation, None, "{trace}");
+}
+
 async fn simulate(seed: u64) -> Verdict {
     let (directory, mut random) = (data_directory(), StdRng::seed_from_u64(seed));
     let open = [

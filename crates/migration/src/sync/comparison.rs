@@ -74,6 +74,14 @@ impl Comparison {
         }
     }
 
+    /// Whether both sides have the item, but it has never been synced.
+    pub fn is_new_on_both_sides(&self) -> bool {
+        let is_on_both_sides = self.items.local.is_some() && self.items.remote.is_some();
+        let base = &self.stored;
+        let synced = base.pending.as_ref().map_or(&base.synced, |write| &write.after);
+        is_on_both_sides && synced.is_none() && base.undecided.is_none()
+    }
+
     /// The base to store if no side is written; `None` if the stored one is up to date.
     pub fn changed_base(&self) -> Option<ItemBase> {
         (self.decision.base != self.stored).then(|| self.decision.base.clone())

@@ -13,6 +13,7 @@ use domain::follow::ANY_REVISION;
 use domain::follow::{ItemBase, ItemBases, KnownBases, KnownRegistry, RegistryId, SyncGuard, SyncKeyRange};
 use domain::state::{Command, Feature, NAMING_BATCH_MAX, Outcome, ReadError, Reader};
 use engine::error::{Error, Result};
+use migration::sync::Comparison;
 
 pub(crate) type BasesByItem = BTreeMap<SyncKey, KnownBases>;
 
@@ -228,6 +229,28 @@ impl RegistryBaseStore {
         } else {
             (caller.clone(), Some((guard.key, guard.base)))
         }
+    }
+
+    /// Sets `is_registered` in the first base of an instance. Its client may have registered it since the remote
+    /// version was listed, when there was no base to record that in.
+    pub(crate) async fn record_early_registration(&self, comparison: &mut Comparison) -> Result<()> {
+        let is_instance = matches!(comparison.key, SyncKey::Persistent(..));
+        if !is_instance || !comparison.is_new_on_both_sides() || !self.follow.has_safeguards() {
+            return Ok(());
+        }
+        let range = [SyncKeyRange::One(comparison.key.clone())];
+        let bases = self.follow.read_tables(move |state| {
+            let mut all = Vec::new();
+            state.for_each_sync_base(&range, |_, bases| all.extend(bases))?;
+            Ok(all)
+        });
+        // An instance that was imported from another registry has a base for that one.
+        let is_from_client = bases
+            .await?
+            .iter()
+            .all(|(_, base)| base.is_tombstone() || base.is_registered);
+        comparison.decision.base.is_registered |= is_from_client;
+        Ok(())
     }
 }
 

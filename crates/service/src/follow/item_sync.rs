@@ -221,7 +221,9 @@ impl SyncWorker {
             attempt.difference = attempt.difference.or(Some("just registered on both sides"));
             return Ok(attempt);
         }
-        self.record_early_registration(&mut comparison, registry).await?;
+        if !registry.list_delay(key).is_zero() {
+            self.bases.record_early_registration(&mut comparison).await?;
+        }
         // Check the marker before a local write, because the remote registry may just have been restored from a backup.
         let takes_remote_version =
             allowed_writes.allows(&comparison, SyncSide::Local) && !self.task.is_read_only;

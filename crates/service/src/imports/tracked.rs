@@ -166,7 +166,8 @@ impl Importer {
             bases = bases.assuming_target_unchanged(local.as_ref().map(|snapshot| &snapshot.fingerprint));
         }
         let remote = Some(item.into());
-        let item = Comparison::new(key, Sides { local, remote }, &bases, self.merge_rules());
+        let mut item = Comparison::new(key, Sides { local, remote }, &bases, self.merge_rules());
+        tracking.bases.record_early_registration(&mut item).await?;
         let service = revision.map(|row| row.map(|(_, changed)| Fingerprint::of_revision(changed.0)));
         let mut done = self.apply_comparison(&item, service, tracking, options).await?;
         // The response to an earlier attempt was lost.
