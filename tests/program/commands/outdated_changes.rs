@@ -88,6 +88,18 @@ fn promotion_keeps_the_dubbo_providers_of_the_target() {
 }
 
 #[test]
+fn push_warns_before_it_removes_a_dubbo_provider() {
+    let server = TestServer::start();
+    server.write("both", "pay,shop");
+    server.run_ok("config put com.example.Api both -g mapping");
+    for (applications, removes_one) in [("pay", true), ("pay,cart", true), ("shop,pay,cart", false)] {
+        server.write("tree/mapping/com.example.Api", applications);
+        let plan = server.run_ok("config push tree --dry-run");
+        assert_eq!(plan.contains("hides a Dubbo provider"), removes_one, "{plan}");
+    }
+}
+
+#[test]
 fn replacement_of_an_outdated_schedule_requires_its_withdrawal() {
     let server = TestServer::start();
     server.write("old", "old");
