@@ -603,13 +603,7 @@ async fn users_are_managed_by_local_commands() {
     let dir = Arc::new(tempfile::tempdir().expect("a directory"));
     let server = server_with_auth_in_dir(Arc::clone(&dir)).await;
     let before = access_token_for(&server, "nacos").await;
-    let ask = async |errand: LocalCommand| {
-        errand.submit(dir.path()).expect("the errand is written");
-        wait_until("an answer", async || {
-            Came::read_and_remove(dir.path()).expect("the answer is read")
-        })
-        .await
-    };
+    let ask = async |command| server.run_local_command(command).await;
     let hash = || {
         let hash = PasswordHash::from_password("battery staple").expect("a hash");
         hash.expose().to_owned()

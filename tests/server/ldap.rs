@@ -2,6 +2,8 @@
 
 use serde_json::{Value, json};
 
+use domain::access::PasswordHash;
+use engine::local_command::LocalCommand;
 use proto::nacos::config::ConfigQueryRequest;
 use support::accounts::{
     PASSWORD, access_token_for, admin_token, get_with_token, login_form, post_with_token, put_with_token,
@@ -269,6 +271,23 @@ async fn unknown_and_locked_users_are_rejected() {
     );
     assert_eq!(get_with_token(&test_server, CONFIG_PATH, &ann).await.status, 403);
     login_token(&test_server, "ann", "one").await;
+    test_server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn password_reset_warns_when_it_unlinks_an_account() {
+    let directory = MockLdapServer::start_with_entries(&[ldap_account("ann", "one", "ops")]).await;
+    let test_server = start_ldap_auth_server(&directory).await;
+    login_token(&test_server, "ann", "one").await;
+    let hash = PasswordHash::from_password(PASSWORD).expect("a hash");
+    for is_linked in [true, false] {
+        let reset = LocalCommand::ResetPassword {
+            user: "ann".to_owned(),
+            hash: hash.expose().to_owned(),
+        };
+        let output = format!("{:?}", test_server.run_local_command(reset).await);
+        assert_eq!(output.contains("ann is now a local user"), is_linked, "{output}");
+    }
     test_server.close().await;
 }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use crate::http::{HttpResponse, Request, exchange, request};
 use crate::wait::{wait_until, with_timeout};
 use domain::state::FEATURE_LEVEL_MAX;
+use engine::local_command::{LocalCommand, LocalResponse};
 use engine::settings::Settings;
 use rnacos::server::{Server, Tuning};
 use tempfile::TempDir;
@@ -17,7 +18,7 @@ pub const CONSOLE_AUTH_DISABLED: (&str, &str) = ("RNACOS_ENABLE_CONSOLE_AUTH", "
 /// A server with its own data directory, and functions to send requests to it.
 pub struct TestServer {
     server: Server,
-    _dir: Arc<TempDir>,
+    dir: Arc<TempDir>,
 }
 
 impl TestServer {
@@ -87,12 +88,21 @@ impl TestServer {
         let server = with_timeout("the server starts", Server::start_tuned(settings, tuning)).await?;
         Ok(TestServer {
             server,
-            _dir: directory,
+            dir: directory,
         })
     }
 
     pub fn server(&self) -> &Server {
         &self.server
+    }
+
+    /// Runs a command through the data directory, as the command line does on a node.
+    pub async fn run_local_command(&self, command: LocalCommand) -> LocalResponse {
+        command.submit(self.dir.path()).expect("the command is written");
+        wait_until("a response", async || {
+            LocalResponse::read_and_remove(self.dir.path()).expect("the response is read")
+        })
+        .await
     }
 
     pub fn address(&self) -> SocketAddr {

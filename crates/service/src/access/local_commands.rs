@@ -101,6 +101,11 @@ impl Access {
                 let all: Vec<_> = all.iter().map(|it| (it.id.as_public_str(), &*it.name)).collect();
                 resource_warning(resource, &all)
             }
+            LocalCommand::ResetPassword { user, .. } | LocalCommand::ChangePassword { user, .. } => {
+                let is_external = self.state.access_directory().user(user)?.external.is_some();
+                is_external.then(|| format!(
+"{WARNING_PREFIX}{user} is now a local user; to restore its LDAP or SSO login, link it again"))
+            }
             LocalCommand::Bind { role, .. }
                 if role == ADMINISTRATOR_ROLE && self.state.approval_rules().any_requires_approval() =>
             {
