@@ -282,6 +282,29 @@ async fn password_change_revokes_older_sessions_by_default() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn unlock_resumes_pushes_but_not_the_old_token() {
+    let server = server_with_auth().await;
+    let admin = access_token_for(&server, "nacos").await;
+    let reader = create_user(&server, &admin, "reader", "dev:*:*", "r").await;
+    let mut app = SdkClient::new(&server, &reader).await;
+    assert_eq!(app.listen(&["a"]).await, Ok(Vec::new()));
+    assert_eq!(app.subscribe().await.body["resultCode"], 200);
+    let lock = format!("/nacos/v3/console/rnacos/access/users/lock?username=reader&accessToken={admin}");
+
+    server.put(&format!("{lock}&locked=true")).await.assert_ok();
+    wait_for_permission_check(&server, &admin).await;
+    let _provider = register(&server, &admin).await;
+    publish(&server, &admin, "a", "1").await;
+    let waited = tokio::time::timeout(Duration::from_millis(500), app.client.expect_push()).await;
+    assert!(waited.is_err(), "a locked user is told of changes");
+
+    server.put(&format!("{lock}&locked=false")).await.assert_ok();
+    expect_config_and_service_pushes(&mut app).await;
+    assert_eq!(app.read("a").await.body["errorCode"], 403);
+    server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn forbidden_config_does_not_block_others_and_is_pushed_once_allowed() {
     let server = server_with_auth().await;
     let admin = access_token_for(&server, "nacos").await;

@@ -70,7 +70,7 @@ impl PresentedCredential {
             (VerifiedPrincipal::User(then), Identity::User(name)) => directory
                 .user(name)
                 .filter(|now| now.is_active())
-                .is_some_and(|now| (now.created, now.tokens_since) == (then.created, then.tokens_since)),
+                .is_some_and(|now| is_login_kept(then, now)),
             (VerifiedPrincipal::User(_), _) => false,
             (VerifiedPrincipal::ApiToken(hash), _) => directory.token_by_hash(hash).is_some(),
             (VerifiedPrincipal::OidcClient(_), Identity::OidcClient(program))
@@ -96,6 +96,16 @@ impl PresentedCredential {
             _ => false,
         }
     }
+}
+
+/// Whether a login of the user as it was `then` still authorizes pushes.
+///
+/// Locking a user also revokes its tokens, but a subscriber has no reason to send a new one after the unlock. So its
+/// pushes resume if the password is the same. That is unknown for an external account.
+fn is_login_kept(then: &User, now: &User) -> bool {
+    let is_local = then.external.is_none() && now.external.is_none();
+    let has_same_password = is_local && then.password == now.password;
+    then.created == now.created && (then.tokens_since == now.tokens_since || has_same_password)
 }
 
 impl ConnectionCredentials {
