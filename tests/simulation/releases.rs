@@ -47,8 +47,10 @@ struct Run {
 #[test]
 fn schedule_names_what_it_replaces_behind_an_outdated_one() {
     use_network(cluster::send);
-    let verdict = in_virtual_time(LocalSet::new().run_until(simulate(1_798_841_736)));
-    assert_eq!(verdict.violation, None);
+    for seed in [1_798_841_736, 1_798_857_910] {
+        let verdict = in_virtual_time(async { LocalSet::new().run_until(simulate(seed)).await });
+        assert_eq!(verdict.violation, None, "seed {seed}");
+    }
 }
 
 #[test]

@@ -515,17 +515,11 @@ impl Reader {
                     .filter(is_replaced_by)
                     .map(|later| Warning::ReplacedBy(later.id)),
             );
-            let mut ids = BTreeSet::new();
-            for change in own_changes {
-                let live = self.current_version(change);
-                let earlier = Vec::from_iter(self.earlier_scheduled_changes(proposal, change, &scheduled));
-                ids.extend(earlier.last().map(|(id, _)| *id));
-                // If the last one is outdated, this change replaces one before it.
-                let last_current = earlier
-                    .iter()
-                    .rfind(|(_, other)| other.base_version_matches(live.as_ref()));
-                ids.extend(last_current.map(|(id, _)| *id));
-            }
+            // Any of the earlier changes can fail, so each one may be the one that is replaced.
+            let earlier = own_changes
+                .iter()
+                .flat_map(|change| self.earlier_scheduled_changes(proposal, change, &scheduled));
+            let ids: BTreeSet<_> = earlier.map(|(id, _)| id).collect();
             warnings.extend(ids.into_iter().map(Warning::DependsOn));
         }
         let mut warnings: Vec<String> = warnings.iter().map(Warning::to_string).collect();

@@ -276,11 +276,10 @@ fn scheduled_changes_chain_regardless_of_creation_order() {
     let last = cluster.approved_proposal("ann", publish("at 30"), Some(30));
     let first = cluster.approved_proposal("ann", publish("at 10"), Some(10));
     let second = cluster.approved_proposal("cat", described, Some(20));
-    assert!(
-        cluster
-            .warnings(last)
-            .starts_with(&format!("proposal {second} is scheduled to change"))
-    );
+    for earlier in [first, second] {
+        let expected = format!("proposal {earlier} is scheduled to change");
+        assert!(cluster.warnings(last).contains(&expected));
+    }
     for (id, at_ms) in [(first, 10), (second, 20), (last, 30)] {
         assert!(!cluster.proposal_view(last).is_outdated);
         assert_eq!(cluster.publish_at_time(id, at_ms), Outcome::ProposalDone(id));
