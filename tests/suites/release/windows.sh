@@ -42,7 +42,8 @@ windows() {
   refuses 'single node' ./rnacos --http-port 8858 --data-dir linux --raft-node-id 2 --raft-join-addr 127.0.0.1:9848
   echo 'ok  Windows: one server for a folder and a port, and no cluster'
 
-  for name in a:b CON nul.txt App.yaml; do publish shop "$name" other; done
+  # The README has published app.yaml in this group.
+  for name in a:b CON nul.txt App.yaml; do publish DEFAULT_GROUP "$name" other; done
   refuses 'its file name collides with' "${rnacos[@]}" config pull configs
   [ "$(find configs -type f -not -name '.*' | wc -l)" = 1 ]
   "${rnacos[@]}" config push configs --dry-run | grep -q ' 0 new, 0 changed, 0 deleted, 1 unchanged'
