@@ -4,14 +4,13 @@ mod initial_setup;
 mod renewal;
 
 use std::fmt::Write as _;
-use std::sync::Arc;
 
 use rnacos::http::table::ROUTES;
 use serde_json::Value;
 
 use support::accounts::{
     PASSWORD, access_token_for, admin_token, assert_matches_fixture, create_user, login_form,
-    post_with_token, server_with_auth, server_with_auth_in_dir,
+    post_with_token, server_with_auth,
 };
 use support::cluster::Node;
 use support::test_server::TestServer;
@@ -600,8 +599,7 @@ async fn audit_log_records_who_changed_what() {
 async fn users_are_managed_by_local_commands() {
     use domain::access::PasswordHash;
     use engine::local_command::{LocalCommand, LocalResponse as Came};
-    let dir = Arc::new(tempfile::tempdir().expect("a directory"));
-    let server = server_with_auth_in_dir(Arc::clone(&dir)).await;
+    let server = server_with_auth().await;
     let before = access_token_for(&server, "nacos").await;
     let ask = async |command| server.run_local_command(command).await;
     let hash = || {

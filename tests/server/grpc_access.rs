@@ -211,7 +211,11 @@ async fn revoking_permission_ends_only_affected_watches() {
     reported.sort_unstable();
     assert_eq!(reported, ["ConfigChangeNotifyRequest", "NotifySubscriberRequest"]);
     let waited = tokio::time::timeout(std::time::Duration::from_millis(500), loses.expect_push()).await;
-    assert!(waited.is_err(), "told of {}", waited.expect("a push").type_name());
+    assert!(
+        waited.is_err(),
+        "notified of {}",
+        waited.expect("a push").type_name()
+    );
 
     // The gauge also counts gRPC listeners.
     drop((keeps, loses));

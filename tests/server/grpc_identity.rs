@@ -241,7 +241,7 @@ async fn enabling_auth_ends_only_anonymous_watches() {
     publish(&server, &admin, "a", "1").await;
     expect_config_and_service_pushes(&mut app).await;
     let waited = tokio::time::timeout(Duration::from_millis(500), anonymous.client.expect_push()).await;
-    assert!(waited.is_err(), "a client without a login is told of changes");
+    assert!(waited.is_err(), "a client without a login is notified of changes");
     // As soon as the client authenticates, it is notified of the changes that it missed.
     anonymous.token = reader;
     anonymous.read("other").await;
@@ -273,7 +273,7 @@ async fn password_change_revokes_older_sessions_by_default() {
     let waited = tokio::time::timeout(Duration::from_millis(500), app.client.expect_push()).await;
     assert!(
         waited.is_err(),
-        "a login with the old password is told of changes"
+        "a login with the old password is notified of changes"
     );
     app.token = access_token_for(&server, "reader").await;
     app.read("other").await;
@@ -296,7 +296,7 @@ async fn unlock_resumes_pushes_but_not_the_old_token() {
     let _provider = register(&server, &admin).await;
     publish(&server, &admin, "a", "1").await;
     let waited = tokio::time::timeout(Duration::from_millis(500), app.client.expect_push()).await;
-    assert!(waited.is_err(), "a locked user is told of changes");
+    assert!(waited.is_err(), "a locked user is notified of changes");
 
     server.put(&format!("{lock}&locked=false")).await.assert_ok();
     expect_config_and_service_pushes(&mut app).await;

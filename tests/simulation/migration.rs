@@ -58,7 +58,7 @@ fn migration_keeps_what_users_did() {
 #[test]
 fn instance_that_moves_during_an_import_is_kept() {
     crate::harness::use_network(network::send);
-    let verdict = in_virtual_time(async { LocalSet::new().run_until(simulate(1_802_847_987)).await });
+    let verdict = in_virtual_time(LocalSet::new().run_until(simulate(1_802_847_987)));
     let trace = verdict.trace.join("\n");
     assert!(
         trace.contains("writes to rnacos: Instance(2) = Some"),

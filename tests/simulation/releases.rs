@@ -48,7 +48,7 @@ struct Run {
 fn schedule_names_what_it_replaces_behind_an_outdated_one() {
     use_network(cluster::send);
     for seed in [1_798_841_736, 1_798_857_910] {
-        let verdict = in_virtual_time(async { LocalSet::new().run_until(simulate(seed)).await });
+        let verdict = in_virtual_time(LocalSet::new().run_until(simulate(seed)));
         assert_eq!(verdict.violation, None, "seed {seed}");
     }
 }

@@ -103,8 +103,8 @@ impl Access {
             }
             LocalCommand::ResetPassword { user, .. } | LocalCommand::ChangePassword { user, .. } => {
                 let is_external = self.state.access_directory().user(user)?.external.is_some();
-                is_external.then(|| format!(
-"{WARNING_PREFIX}{user} is now a local user; to restore its LDAP or SSO login, link it again"))
+                let advice = "to restore its LDAP or SSO login, link it again";
+                is_external.then(|| format!("{WARNING_PREFIX}{user} is now a local user; {advice}"))
             }
             LocalCommand::Bind { role, .. }
                 if role == ADMINISTRATOR_ROLE && self.state.approval_rules().any_requires_approval() =>
