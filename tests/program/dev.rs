@@ -94,6 +94,23 @@ fn socket_local_addresses(server: &Child) -> Vec<String> {
 }
 
 #[test]
+fn loads_a_dump_from_a_pipe() {
+    let project = ProjectDir::new();
+    let pipe = project.0.path().join("dump");
+    run_successfully(Command::new("mkfifo").arg(&pipe));
+    let dump = "INSERT INTO config_info (data_id, group_id, content) VALUES ('a', 'g', 'piped');\n";
+    let writer = std::thread::spawn(move || fs::write(pipe, dump));
+    let mut server = spawn_dev_server(&mut project.rnacos_command("dev --load dump --free-ports --json"));
+    let address = read_server_address(&mut server);
+    writer.join().expect("no panic").expect("the dump is written");
+
+    let content = project.run_ok(&format!("config get a -g g --url http://{address}"));
+    assert_eq!(content, "piped");
+    drop(server.stdin.take());
+    assert!(project.wait_for_exit(server).status.success());
+}
+
+#[test]
 fn serves_directories_on_loopback_until_stdin_closes() {
     let project = ProjectDir::new();
     project.write("a=b/shop/db.properties", "user=shop");

@@ -69,13 +69,17 @@ impl PathKind {
     /// # Errors
     /// The path cannot be read, or is a dump although a namespace was selected.
     pub fn detect(path: &Path, namespace: &str) -> Result<PathKind> {
-        if path.is_dir() {
+        let metadata = path.metadata().map_err(SourceError::io_error_mapper(path))?;
+        if metadata.is_dir() {
             return Ok(PathKind::Directory);
         }
         let mut head = Vec::new();
-        File::open(path)
-            .and_then(|file| file.take(2).read_to_end(&mut head))
-            .map_err(SourceError::io_error_mapper(path))?;
+        // Reading a pipe would consume its first bytes. It must be a dump, because a zip file requires seeking.
+        if metadata.is_file() {
+            File::open(path)
+                .and_then(|file| file.take(2).read_to_end(&mut head))
+                .map_err(SourceError::io_error_mapper(path))?;
+        }
         match (&head[..], crate::item::namespace_or_empty(namespace).is_empty()) {
             (b"PK", _) => Ok(PathKind::Zip),
             (_, true) => Ok(PathKind::Dump),

@@ -134,7 +134,7 @@ def slow_import(options: argparse.Namespace, folder: Path) -> None:
     first.join(first)
     second.join(first)
     with (folder / "dump").open("r+b", buffering=0) as dump, first.start(), second.start():
-        dump.write(b"\n\nINSERT INTO config_info (data_id, group_id, content) VALUES ('c4999', 'g', 'v');\n")
+        dump.write(b"INSERT INTO config_info (data_id, group_id, content) VALUES ('c4999', 'g', 'v');\n")
         assert not read_until(second, time.monotonic() + 75)
         dump.close()
         second.wait_ready()
