@@ -3,6 +3,7 @@
 mod compare;
 mod delivery;
 mod directory;
+mod dubbo;
 mod edit;
 mod gray;
 pub(crate) mod plan;
@@ -17,6 +18,7 @@ use std::path::Path;
 use serde::Deserialize;
 
 pub(crate) use self::directory::load;
+pub(crate) use self::dubbo::keep_dubbo_providers;
 use self::edit::edit;
 use self::plan::{DesiredConfig, PlanOptions, namespace_exists, publish_with_notes};
 use self::text_file::read_text;
@@ -30,7 +32,6 @@ use crate::typo_hints::missing_config_message;
 use crate::watch;
 use crate::{CommandResult, Context, Failure, Output};
 use client::{Config, ReleaseOptions};
-use domain::follow::{MAPPING_GROUP, is_application_list, merge_application_lists};
 use domain::model::format_date_time;
 use engine::settings::Settings;
 use engine::terminal::print_error;
@@ -203,27 +204,6 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             .await
         }
     }
-}
-
-/// Adds the applications of the target's Dubbo mapping to a copied one. They register there only when they start.
-pub(crate) async fn keep_dubbo_providers(
-    context: &mut Context,
-    target: client::ResourceKey<'_>,
-    content: String,
-) -> Result<String, Failure> {
-    let (_, group, interface) = target;
-    let is_interface = interface
-        .rsplit_once('.')
-        .is_some_and(|(_, name)| name.starts_with(char::is_uppercase));
-    if group != MAPPING_GROUP || !is_interface || !is_application_list(&content) {
-        return Ok(content);
-    }
-    Ok(match context.client.get_config(target).await? {
-        Some(existing) if existing.content != content && is_application_list(&existing.content) => {
-            merge_application_lists(&content, &existing.content)
-        }
-        _ => content,
-    })
 }
 
 async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResult {

@@ -97,6 +97,11 @@ fn push_warns_before_it_removes_a_dubbo_provider() {
         let plan = server.run_ok("config push tree --dry-run");
         assert_eq!(plan.contains("hides a Dubbo provider"), removes_one, "{plan}");
     }
+    server.write("other/DEFAULT_GROUP/app", "text");
+    for (flags, removes_one) in [("--prune", true), ("--prune --exclude mapping/*", false)] {
+        let plan = server.run_ok(&format!("config push other --dry-run {flags}"));
+        assert_eq!(plan.contains("hides a Dubbo provider"), removes_one, "{plan}");
+    }
 }
 
 #[test]

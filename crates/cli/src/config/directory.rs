@@ -10,7 +10,6 @@ use std::path::{Path, PathBuf};
 use self::metadata::MetadataFile;
 use crate::arguments::config::{DirectoryOptions, ExcludePatterns};
 use crate::arguments::server::ConnectionArgs;
-use crate::config::keep_dubbo_providers;
 use crate::config::plan::{DesiredConfig, PlanOptions, namespace_exists, publish_with_notes};
 use crate::config::text_file::read_config;
 use crate::config::tree::{
@@ -25,7 +24,7 @@ use engine::terminal::print_error;
 use migration::directory::decode;
 
 pub(super) async fn push(
-    mut context: Context,
+    context: Context,
     dir: &Path,
     group: Option<&str>,
     message: &str,
@@ -89,7 +88,6 @@ pub(super) async fn push(
             read_errors.join("\n")
         )));
     }
-    notes.extend(dubbo_warnings(&mut context, &options.namespace, &desired_configs).await?);
     let plan_options = PlanOptions {
         message,
         prune: options.prune.then_some(&options.excluded),
@@ -104,30 +102,6 @@ pub(super) async fn push(
         &notes.concat(),
     )
     .await
-}
-
-/// Names the Dubbo mappings from which the push removes an application.
-async fn dubbo_warnings(
-    context: &mut Context,
-    namespace: &str,
-    configs: &[DesiredConfig],
-) -> Result<Vec<String>, Failure> {
-    let mut warnings = Vec::new();
-    for DesiredConfig {
-        group,
-        data_id,
-        content,
-        ..
-    } in configs
-    {
-        let merged = keep_dubbo_providers(context, (namespace, group, data_id), content.clone()).await?;
-        if merged.split(',').count() > content.split(',').count() {
-            warnings.push(format!(
-                "! {group}/{data_id}: this hides a Dubbo provider from consumers; use --exclude '{group}/*' to keep it\n"
-            ));
-        }
-    }
-    Ok(warnings)
 }
 
 fn check_layout(dir: &Path, listing: &ConfigDirListing) -> Result<(), Failure> {

@@ -7,6 +7,7 @@ mod release;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use crate::arguments::config::ExcludePatterns;
+use crate::config::dubbo;
 use crate::config::tree::is_valid_file_name;
 use crate::progress::{Progress, Unit};
 use crate::release::{local_dry_run_result, release_summary, unsupported_release_mode_error};
@@ -267,6 +268,26 @@ impl PublishPlan {
         new.chain(changed).chain(deleted).chain(skipped).collect()
     }
 
+    /// Returns one line of text for each Dubbo mapping that loses an application.
+    async fn dubbo_warnings(&self, context: &mut Context, namespace: &str) -> Result<String, Failure> {
+        let changed = self
+            .changed
+            .iter()
+            .map(|change| (&change.current, change.desired.content.as_str()));
+        let deleted = self.deleted.iter().map(|config| (config, ""));
+        let writes: Vec<_> = changed.chain(deleted).collect();
+        let mut warnings = String::new();
+        for (ListedConfig { group, data_id, .. }, content) in writes {
+            if dubbo::hides_provider(context, (namespace, group, data_id), content).await? {
+                warnings.push_str(&format!(
+                    "! {group}/{data_id}: this hides a Dubbo provider from consumers until it restarts; `config push` \
+                     keeps it with --exclude '{group}/*'\n"
+                ));
+            }
+        }
+        Ok(warnings)
+    }
+
     fn format_counts(&self, namespace: &str) -> String {
         let mut counts = format!(
             "{namespace}: {} new, {} changed, {} deleted, {} unchanged",
@@ -444,7 +465,8 @@ async fn execute_plan(
 ) -> CommandResult {
     let write_count = plan.write_count();
     let mut counts = plan.format_counts(namespace);
-    let description = format!("{notes}{}", plan.describe());
+    let warnings = plan.dubbo_warnings(&mut context, namespace).await?;
+    let description = format!("{notes}{warnings}{}", plan.describe());
     // Servers accept configs in a nonexistent namespace, but do not show that namespace in the namespace list.
     let is_new_namespace = write_count > 0 && !namespace_exists(&mut context, namespace).await?;
     if is_new_namespace {
