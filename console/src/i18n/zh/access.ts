@@ -202,5 +202,5 @@ export const access: Record<string, string> = {
   'Added the permission to role {{role}}.': '已为角色 {{role}} 添加权限。',
   'Enable it although a node did not report its clients': '即使有节点未上报客户端，也要开启',
   'A local password unlinks this SSO or LDAP account, and removes the roles from its groups.': '设置本地密码会解除与该 SSO 或 LDAP 账号的关联，并移除来自其用户组的角色。',
-  'After you unlock the user, restart its applications: until then, their subscriptions get no updates.': '解锁该用户后，请重启其应用：重启之前，这些应用的订阅不会收到更新。',
+  'After you unlock the user, restart its applications: until then, they can miss updates.': '解锁该用户后，请重启其应用：重启之前，这些应用可能收不到更新。',
 };

@@ -106,7 +106,7 @@ export function LockButton({ person }: { person: Person }) {
       {asks && (
         <FormDialog title={t('Lock {{name}}?', { name: person.username })} action={t('Lock')} danger onClose={() => setAsks(false)} onDo={() => set(true)}>
           <p className="second">{loss(t('All sessions of this user end immediately, including those of running applications.'))} {t('Roles and permissions are kept.')}</p>
-          {person.source && <p className="second">{t('After you unlock the user, restart its applications: until then, their subscriptions get no updates.')}</p>}
+          <p className="second">{t('After you unlock the user, restart its applications: until then, they can miss updates.')}</p>
         </FormDialog>
       )}
     </>
