@@ -52,7 +52,9 @@ pub use base::{
     Sides, SyncGuard, SyncSide, Synced,
 };
 pub use consistency::{DifferenceTracker, describe_difference};
-pub use dubbo_mapping::{DUBBO_MAPPING_GROUP as MAPPING_GROUP, is_application_list, merge_application_lists};
+pub use dubbo_mapping::{
+    DUBBO_MAPPING_GROUP as MAPPING_GROUP, application_names, is_application_list, merge_application_lists,
+};
 pub use fingerprint::{Field, Fingerprint};
 pub use instance_merge::diff_as_patches;
 pub use last_synced::{LastSyncedEntry, LastSyncedMd5Pair, RegistryId, resembling_registries};

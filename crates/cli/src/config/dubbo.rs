@@ -2,11 +2,9 @@
 //!
 //! An application adds itself only when it starts, so one that is removed stays hidden from consumers until then.
 
-use std::collections::BTreeSet;
-
 use crate::{Context, Failure};
 use client::ResourceKey;
-use domain::follow::{MAPPING_GROUP, is_application_list, merge_application_lists};
+use domain::follow::{MAPPING_GROUP, application_names, is_application_list, merge_application_lists};
 
 /// Adds the applications of the target's mapping to a copied one.
 pub(crate) async fn keep_dubbo_providers(
@@ -30,12 +28,7 @@ pub(super) async fn hides_provider(
     content: &str,
 ) -> Result<bool, Failure> {
     let existing = read_mapping(context, target).await?;
-    Ok(existing.is_some_and(|existing| !applications(&existing).is_subset(&applications(content))))
-}
-
-fn applications(list: &str) -> BTreeSet<&str> {
-    let names = list.split(',').map(str::trim);
-    names.filter(|name| !name.is_empty()).collect()
+    Ok(existing.is_some_and(|existing| !application_names(&existing).is_subset(&application_names(content))))
 }
 
 /// Returns the content of a config if it is a mapping.

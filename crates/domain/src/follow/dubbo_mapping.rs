@@ -17,10 +17,16 @@ pub fn is_application_list(content: &str) -> bool {
         .all(|name| name.trim().chars().all(is_name_character))
 }
 
+/// Returns the distinct names in a list of applications.
+pub fn application_names(list: &str) -> BTreeSet<&str> {
+    let names = list.split(',').map(str::trim);
+    names.filter(|name| !name.is_empty()).collect()
+}
+
 /// Returns the union of both lists, sorted so that the result is the same in both registries.
 pub fn merge_application_lists(remote_list: &str, local_list: &str) -> String {
-    let names = remote_list.split(',').chain(local_list.split(','));
-    let names: BTreeSet<&str> = names.map(str::trim).filter(|name| !name.is_empty()).collect();
+    let mut names = application_names(remote_list);
+    names.extend(application_names(local_list));
     names.into_iter().collect::<Vec<_>>().join(",")
 }
 
