@@ -125,6 +125,7 @@ fn sample_deltas() -> Vec<RecordDelta> {
     let live = RecordBody::Live {
         instance: sample_instance(),
         healthy: true,
+        settings_age_ms: 0,
     };
     let bodies = [
         (Owner::Heartbeats, Some(live.clone())),

@@ -55,6 +55,9 @@ pub struct Delta {
     /// Logical timestamp of the change. If `written` is absent, the record was removed.
     #[prost(uint64, tag = "8")]
     pub stamp: u64,
+    /// How long before `stamp` the client registered the settings in `live`. 0.6 does not send it.
+    #[prost(uint32, tag = "9")]
+    pub settings_age_ms: u32,
     #[prost(oneof = "delta::Written", tags = "6, 7")]
     pub written: ::core::option::Option<delta::Written>,
 }

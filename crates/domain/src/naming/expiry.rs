@@ -31,6 +31,7 @@ impl Record {
             RecordBody::Live {
                 instance,
                 healthy: true,
+                ..
             } => instance.heartbeat_timeout_ms().min(instance.delete_timeout_ms()),
             RecordBody::Live { instance, .. } => instance.delete_timeout_ms(),
             RecordBody::Tombstone { keep_ms } => *keep_ms,
@@ -177,13 +178,19 @@ impl Registry {
                 if is_bug_enabled(Bug::TimerDrawsStamp) {
                     stamp = self.clocks.records.now(now_ms);
                 }
-                let RecordBody::Live { instance, .. } = body else {
+                let RecordBody::Live {
+                    instance,
+                    settings_age_ms,
+                    ..
+                } = body
+                else {
                     return;
                 };
                 let at_ms = from_ms + instance.delete_timeout_ms();
                 let body = RecordBody::Live {
                     instance,
                     healthy: false,
+                    settings_age_ms,
                 };
                 self.write_local_record(now_ms, &service, &endpoint, &Owner::Heartbeats, stamp, body);
                 self.isolated_timeouts.extend(self.is_isolated.then_some(id));
@@ -230,6 +237,7 @@ impl Registry {
             RecordBody::Live {
                 instance,
                 healthy: true,
+                ..
             } if now_ms < from_ms + instance.delete_timeout_ms() => ExpiryAction::Unhealthy,
             RecordBody::Live { .. } => ExpiryAction::Remove,
             RecordBody::Tombstone { .. } => {

@@ -8,7 +8,6 @@ use crate::model::{Endpoint, ServiceKey};
 
 use super::instance::Instance;
 use super::operator_settings::InstanceOverride;
-use super::record::RecordBody;
 use super::registry::Registry;
 use super::service::StoredInstance;
 use super::timestamp::Timestamp;
@@ -80,11 +79,8 @@ impl Registry {
             if let Some(copy) = &entry.copy {
                 sides.copies.insert(endpoint.clone(), (**copy).clone());
             }
-            if let Some(RecordBody::Live { instance, healthy }) =
-                entry.winning_record().map(|record| &record.body)
-            {
+            if let Some((instance, healthy)) = entry.registered_state() {
                 let instance = Arc::clone(instance);
-                let healthy = *healthy;
                 sides
                     .clients
                     .insert(endpoint.clone(), StoredInstance { instance, healthy });

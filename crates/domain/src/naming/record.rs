@@ -56,6 +56,9 @@ pub enum RecordBody {
         instance: Arc<Instance>,
         /// True while heartbeats arrive on time, or the value that the client set.
         healthy: bool,
+        /// How long before the record's timestamp the client registered `instance`, in milliseconds. It is 0 unless
+        /// a heartbeat wrote the record. Unlike a second timestamp, it does not make the record larger.
+        settings_age_ms: u32,
     },
     /// The instance was deregistered. Hides all of its records that have a lower timestamp.
     Tombstone {
@@ -100,7 +103,33 @@ impl Record {
         (self.stamp, self.origin, &self.owner)
     }
 
-    /// Hashes all replicated fields of the instance record.
+    /// The settings of a live record, and when the client registered them.
+    pub(super) fn settings(&self) -> Option<(&Arc<Instance>, Timestamp)> {
+        let RecordBody::Live {
+            instance,
+            settings_age_ms,
+            ..
+        } = &self.body
+        else {
+            return None;
+        };
+        let registered = self.stamp.0.saturating_sub(u64::from(*settings_age_ms));
+        Some((instance, Timestamp(registered)))
+    }
+
+    /// Stores the weight and metadata of two records once if they are identical, as is usual within a service.
+    pub(super) fn share_settings_with(&mut self, other: &Record) {
+        if let RecordBody::Live { instance: own, .. } = &mut self.body
+            && let RecordBody::Live { instance: other, .. } = &other.body
+            // 0 and -0 are equal, but have different digests.
+            && own.weight.to_bits() == other.weight.to_bits()
+            && own == other
+        {
+            *own = Arc::clone(other);
+        }
+    }
+
+    /// Hashes the replicated fields of the instance record, except the age of its settings, which 0.6 does not know.
     pub fn digest(&self, service: &ServiceKey, endpoint: &Endpoint) -> u64 {
         // Buffer the bytes first, because incremental hashing costs five times as much.
         let mut bytes = Vec::with_capacity(DIGEST_BUFFER_BYTES);
@@ -124,7 +153,9 @@ impl Record {
             }
         }
         let (flags, number) = match &self.body {
-            RecordBody::Live { instance, healthy } => (
+            RecordBody::Live {
+                instance, healthy, ..
+            } => (
                 1 | u64::from(*healthy) << 1 | u64::from(instance.enabled) << 2,
                 instance.weight.to_bits(),
             ),
@@ -173,6 +204,7 @@ mod tests {
         let live = RecordBody::Live {
             instance,
             healthy: true,
+            settings_age_ms: 8,
         };
         let live = record(Owner::Connection("17_1.2.3.4_5".into()), live);
         let tombstone = record(Owner::Heartbeats, RecordBody::Tombstone { keep_ms: 7 });

@@ -279,12 +279,21 @@ impl Registry {
             highest_known_timestamp,
         }: Registration,
     ) {
-        let body = RecordBody::Live { instance, healthy };
+        let body = RecordBody::Live {
+            instance,
+            healthy,
+            settings_age_ms: 0,
+        };
         let entry = self.instance_entry(service, endpoint);
         let highest = entry.map(InstanceEntry::highest_timestamp).unwrap_or_default();
         let wins = |record: &&Record| record.origin == self.local_origin && record.owner == *owner;
         let winner = entry.and_then(InstanceEntry::winning_record).filter(wins);
-        if winner.is_some_and(|record| record.body == body && record.stamp >= highest_known_timestamp) {
+        let mut stamp_min = highest_known_timestamp;
+        if *owner == Owner::Heartbeats && !self.is_single_node {
+            // The client may have registered other settings meanwhile, on a node that this one cannot reach.
+            stamp_min = stamp_min.max(self.clocks.records.now(now_ms));
+        }
+        if winner.is_some_and(|record| record.body == body && record.stamp >= stamp_min) {
             // The registration is unchanged, so only update the time of the last activity.
             return self.record_client_activity(now_ms, service, endpoint, owner);
         }
@@ -388,47 +397,40 @@ impl Registry {
         endpoint: &Endpoint,
         full: Option<Instance>,
     ) -> HeartbeatResult {
-        let winner = self
-            .instance_entry(service, endpoint)
-            .and_then(InstanceEntry::heartbeat_record);
-        let (instance, fresh) = match winner {
-            Some(Record {
-                origin,
-                body: RecordBody::Live { instance, healthy },
-                ..
-            }) => {
-                let own = *origin == self.local_origin;
-                let below = is_bug_enabled(Bug::BeatStaysBelow)
-                    && self.local_record(service, endpoint, &Owner::Heartbeats).is_some();
-                let fresh = (own || below) && (*healthy || is_bug_enabled(Bug::NoRevival));
-                (Arc::clone(instance), fresh)
-            }
-            Some(Record {
-                body: RecordBody::Tombstone { .. },
-                last_activity_ms,
-                ..
-            }) => match full {
-                None => return HeartbeatResult::Unknown,
-                Some(instance) if now_ms < last_activity_ms + HEARTBEAT_HOLDOFF_MS => {
-                    return accepted_heartbeat_result(&instance);
-                }
-                Some(instance) => (Arc::new(instance), false),
-            },
-            None => match full {
-                None => return HeartbeatResult::Unknown,
-                Some(instance) => (Arc::new(instance), false),
-            },
-        };
-        let response = accepted_heartbeat_result(&instance);
-        if fresh {
-            self.record_client_activity(now_ms, service, endpoint, &Owner::Heartbeats);
-        } else {
-            let body = RecordBody::Live {
-                instance,
-                healthy: true,
+        let entry = self.instance_entry(service, endpoint);
+        let newest = entry.and_then(InstanceEntry::heartbeat_record);
+        let live = newest.filter(|record| record.is_live());
+        let settings = entry.and_then(InstanceEntry::latest_http_settings);
+        let Some((record, (instance, registered))) = live.zip(settings) else {
+            let Some(instance) = full else {
+                return HeartbeatResult::Unknown;
             };
-            self.write_superseding_record(now_ms, service, endpoint, &Owner::Heartbeats, body);
+            let response = accepted_heartbeat_result(&instance);
+            if newest.is_none_or(|tombstone| now_ms >= tombstone.last_activity_ms + HEARTBEAT_HOLDOFF_MS) {
+                let registration = Registration::new(instance, true);
+                self.register_unchecked(now_ms, &Owner::Heartbeats, service, endpoint, registration);
+            }
+            return response;
+        };
+        let response = accepted_heartbeat_result(instance);
+        let stays_below = is_bug_enabled(Bug::BeatStaysBelow)
+            && self.local_record(service, endpoint, &Owner::Heartbeats).is_some();
+        let is_own = record.origin == self.local_origin || stays_below;
+        let is_healthy =
+            matches!(record.body, RecordBody::Live { healthy: true, .. }) || is_bug_enabled(Bug::NoRevival);
+        let has_latest_settings = record.settings().is_some_and(|(_, at)| at == registered);
+        if is_own && is_healthy && has_latest_settings {
+            self.record_client_activity(now_ms, service, endpoint, &Owner::Heartbeats);
+            return response;
         }
+        let instance = Arc::clone(instance);
+        let stamp = self.superseding_timestamp(now_ms, service, endpoint);
+        let body = RecordBody::Live {
+            instance,
+            healthy: true,
+            settings_age_ms: u32::try_from(stamp.0.saturating_sub(registered.0)).unwrap_or(u32::MAX),
+        };
+        self.write_local_record(now_ms, service, endpoint, &Owner::Heartbeats, stamp, body);
         response
     }
 

@@ -64,6 +64,35 @@ impl InstanceEntry {
         records.max_by_key(|record| record.precedence_key())
     }
 
+    /// The settings that an HTTP client registered last, and when. The newest record can have earlier ones, if a
+    /// heartbeat wrote it on a node that had missed a registration.
+    pub(super) fn latest_http_settings(&self) -> Option<(&Arc<Instance>, Timestamp)> {
+        let records = self
+            .records
+            .iter()
+            .filter(|record| record.owner == Owner::Heartbeats);
+        let registered = |record: &Record| record.settings().map(|(_, at)| at);
+        records
+            .max_by_key(|record| (registered(record), record.precedence_key()))?
+            .settings()
+    }
+
+    /// The settings and health that clients have registered, unless the instance is deregistered.
+    pub(super) fn registered_state(&self) -> Option<(&Arc<Instance>, bool)> {
+        let winner = self.winning_record()?;
+        let RecordBody::Live {
+            instance, healthy, ..
+        } = &winner.body
+        else {
+            return None;
+        };
+        let instance = match winner.owner {
+            Owner::Heartbeats => self.latest_http_settings()?.0,
+            Owner::Connection(_) => instance,
+        };
+        Some((instance, *healthy))
+    }
+
     /// Whether a connection keeps the instance alive, and no tombstone hides its record.
     pub(super) fn is_connected(&self) -> bool {
         let records = self
@@ -87,9 +116,12 @@ impl InstanceEntry {
     }
 
     /// Adds an instance record, or replaces the one with the same origin and owner.
-    pub(super) fn upsert_record(&mut self, record: Record) {
+    pub(super) fn upsert_record(&mut self, mut record: Record) {
         match self.record_mut(record.origin, &record.owner) {
-            Some(old) => *old = record,
+            Some(old) => {
+                record.share_settings_with(old);
+                *old = record;
+            }
             None => {
                 let mut records = std::mem::take(&mut self.records).into_vec();
                 records.reserve_exact(1);
@@ -103,19 +135,6 @@ impl InstanceEntry {
         let mut records = std::mem::take(&mut self.records).into_vec();
         records.retain(keep);
         self.records = records.into();
-    }
-
-    /// Stores the weight and metadata of two instances once if they are identical, as is usual within a service.
-    fn share_settings_with(&mut self, other: &InstanceEntry) {
-        if let Some((own, other)) = self.records.first_mut().zip(other.records.first())
-            && let RecordBody::Live { instance: own, .. } = &mut own.body
-            && let RecordBody::Live { instance: other, .. } = &other.body
-            // 0 and -0 are equal, but have different digests.
-            && own.weight.to_bits() == other.weight.to_bits()
-            && own == other
-        {
-            *own = Arc::clone(other);
-        }
     }
 
     /// The highest timestamp of all records of the instance.
@@ -216,7 +235,9 @@ impl Service {
                 let mut entry = InstanceEntry::default();
                 edit(&mut entry);
                 if let Some((first, first_entry)) = entries.first_key_value() {
-                    entry.share_settings_with(first_entry);
+                    if let Some((own, other)) = entry.records.first_mut().zip(first_entry.records.first()) {
+                        own.share_settings_with(other);
+                    }
                     self.had_several_clusters |= first.cluster != endpoint.cluster;
                 }
                 stood = false;
@@ -291,14 +312,14 @@ fn build_instance_view(
     endpoint: &Endpoint,
     entry: &InstanceEntry,
 ) -> Option<InstanceView> {
-    let (instance, healthy, ephemeral, is_copy) = match entry.winning_record().map(|record| &record.body) {
-        Some(RecordBody::Live { instance, healthy }) => (
+    let (instance, healthy, ephemeral, is_copy) = match entry.registered_state() {
+        Some((instance, healthy)) => (
             merge_with_mirrored_instance(instance, entry.copy.as_deref()),
-            *healthy,
+            healthy,
             true,
             false,
         ),
-        Some(RecordBody::Tombstone { .. }) | None => match (&entry.persistent, &entry.copy) {
+        None => match (&entry.persistent, &entry.copy) {
             (Some(persistent), _) => (Arc::clone(&persistent.instance), persistent.healthy, false, false),
             (None, Some(copy)) => (Arc::clone(&copy.instance), copy.healthy, true, true),
             (None, None) => return None,

@@ -7,6 +7,7 @@ use crate::model::{Endpoint, NamespaceId, ServiceKey};
 use super::*;
 
 mod bulk;
+mod latest_registration;
 mod moved_clients;
 
 const LOCAL_ORIGIN: Origin = Origin { node: 1, boot: 1 };

@@ -344,10 +344,14 @@ fn delta_to_wire(delta: &RecordDelta) -> pb::Delta {
             .as_ref()
             .map(|(stamp, _)| stamp.0)
             .unwrap_or_default(),
+        settings_age_ms: match delta.written {
+            Some((_, RecordBody::Live { settings_age_ms, .. })) => settings_age_ms,
+            _ => 0,
+        },
         written: delta.written.as_ref().map(|(_, body)| match body {
-            RecordBody::Live { instance, healthy } => {
-                pb::delta::Written::Live(instance_with_health_to_wire(instance, *healthy))
-            }
+            RecordBody::Live {
+                instance, healthy, ..
+            } => pb::delta::Written::Live(instance_with_health_to_wire(instance, *healthy)),
             RecordBody::Tombstone { keep_ms } => {
                 pb::delta::Written::Tombstone(pb::Tombstone { keep_ms: *keep_ms })
             }
@@ -410,7 +414,11 @@ fn delta_from_wire(
         Some(pb::delta::Written::Live(live)) => {
             let (instance, healthy) = instance_with_health_from_wire(live)?;
             let instance = Arc::new(instance);
-            Some(RecordBody::Live { instance, healthy })
+            Some(RecordBody::Live {
+                instance,
+                healthy,
+                settings_age_ms: delta.settings_age_ms,
+            })
         }
         Some(pb::delta::Written::Tombstone(pb::Tombstone { keep_ms })) => {
             if owner != Owner::Heartbeats {

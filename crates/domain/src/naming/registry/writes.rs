@@ -73,12 +73,22 @@ impl Registry {
         owner: &Owner,
         body: RecordBody,
     ) {
+        let stamp = self.superseding_timestamp(now_ms, service, endpoint);
+        self.write_local_record(now_ms, service, endpoint, owner, stamp, body);
+    }
+
+    /// Allocates a timestamp above those of all known records of an instance.
+    pub(super) fn superseding_timestamp(
+        &mut self,
+        now_ms: u64,
+        service: &ServiceKey,
+        endpoint: &Endpoint,
+    ) -> Timestamp {
         let highest = self
             .instance_entry(service, endpoint)
             .map(InstanceEntry::highest_timestamp)
             .unwrap_or_default();
-        let stamp = self.clocks.records.next_timestamp(now_ms, highest);
-        self.write_local_record(now_ms, service, endpoint, owner, stamp, body);
+        self.clocks.records.next_timestamp(now_ms, highest)
     }
 
     /// Modifies the registry entry of an instance and emits events if the change is visible to consumers. The service's

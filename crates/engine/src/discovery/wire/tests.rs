@@ -76,6 +76,7 @@ impl MessageGenerator {
             _ => Some(RecordBody::Live {
                 instance: Arc::new(self.instance()),
                 healthy: self.random_bool(),
+                settings_age_ms: self.0.random(),
             }),
         };
         RecordDelta {
@@ -336,6 +337,7 @@ fn largest_distro_page_fits_frame_and_queue_limits() {
                 RecordBody::Live {
                     instance: Arc::new(instance),
                     healthy: true,
+                    settings_age_ms: u32::MAX,
                 },
             )),
             service_stamp: Timestamp(u64::MAX),
