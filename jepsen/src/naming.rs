@@ -336,6 +336,9 @@ async fn first_mismatch(
     };
     let (model, now) = (expected_instances(world), world.log.now());
     let doubts = world.log.read(|record| record.doubts.clone());
+    let lost = world
+        .log
+        .read(|record| checker::lost_registrations(record, all.len()));
     // A registration with an unknown outcome may have been applied last. In that case either registration may be
     // listed.
     let same = |shown: &[ListedInstance], wanted: &[(u32, u32)]| {
@@ -346,7 +349,8 @@ async fn first_mismatch(
                 .all(|((instance, keeper, healthy), (alive, wanted))| {
                     let since = now.saturating_sub(90 * SECOND);
                     let open = clients::has_indeterminate_request(&doubts, *instance, since);
-                    instance == alive && *healthy && (keeper == wanted || open)
+                    let is_reverted = keeper < wanted && lost.contains(wanted);
+                    instance == alive && *healthy && (keeper == wanted || open || is_reverted)
                 })
     };
     let nothing = Vec::new();
@@ -362,11 +366,11 @@ async fn first_mismatch(
             let reported = reported.lock().unwrap_or_else(PoisonError::into_inner);
             if let Some(reported) = reported
                 .get(&(node, *number))
-                .filter(|reported| !same(reported, wanted))
+                .filter(|reported| *reported != listed)
             {
                 return Some(format!(
                     "the last push to the subscriber on node {} was {reported:?} for service {number}, expected \
-                     {wanted:?}",
+                     {listed:?}",
                     node + 1
                 ));
             }
@@ -451,6 +455,10 @@ fn evaluate_run(
         .iter()
         .filter(|seen| seen.via != ListSource::List)
         .count();
+    report.add_measurement(
+        "registrations lost with their node",
+        checker::lost_registrations(record, plan.nodes).len(),
+    );
     report.add_measurement("HTTP heartbeats", beats);
     report.add_measurement("lists seen", record.seen.len() - pushes);
     report.add_measurement("pushes seen", pushes);

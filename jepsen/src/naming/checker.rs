@@ -118,6 +118,32 @@ pub fn check(record: &RunRecord, nodes: usize) -> Findings {
     findings
 }
 
+/// The IDs of the running HTTP registrations that were lost with their node: it died before it could replicate them,
+/// and no other node has listed them. Their heartbeats keep an earlier registration alive instead.
+#[must_use]
+pub fn lost_registrations(record: &RunRecord, nodes: usize) -> BTreeSet<u32> {
+    let problems = FaultPeriods::new(&record.faults, &record.seen);
+    let is_lost = |life: &&Registration| {
+        let Some(acknowledged) = life.acknowledged else {
+            return false;
+        };
+        let mut crashes = problems.crash_and_restart_times(life.node);
+        let was_unreplicated = |died| {
+            died < acknowledged + REPLICATION_WINDOW
+                || problems.was_isolated(life.node, nodes, acknowledged, died - REPLICATION_WINDOW)
+        };
+        let other_lists = record.seen.iter().filter(|seen| seen.node != life.node);
+        let mut listed_elsewhere = other_lists.flat_map(|seen| &seen.hosts);
+        crashes.any(|(died, _)| died >= acknowledged && was_unreplicated(died))
+            && !listed_elsewhere.any(|(_, keeper, _)| *keeper == life.keeper)
+    };
+    let running = record
+        .lives
+        .values()
+        .filter(|life| life.way == ClientProtocol::Http && life.end.is_none());
+    running.filter(is_lost).map(|life| life.keeper).collect()
+}
+
 fn format_seconds(at: Micros) -> String {
     format!("{:.2} s", at as f64 / SECOND as f64)
 }

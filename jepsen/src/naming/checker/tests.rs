@@ -432,3 +432,20 @@ fn only_unavailable_nodes_may_fail_to_respond() {
         Some(&1)
     );
 }
+
+#[test]
+fn registration_is_lost_only_if_its_node_died_before_replicating_it() {
+    let partitioned = |until| {
+        RunRecordBuilder::new()
+            .with_registration(1, ClientProtocol::Http, 1000)
+            .with_outage(Outage::Cut(0, 1), 500, until)
+            .with_outage(Outage::Cut(1, 0), 500, until)
+    };
+    let killed = |until| partitioned(until).with_outage(Outage::Dead(0), 9000, 10_000);
+    let lost = |history: RunRecordBuilder| lost_registrations(&history.0, 2).len();
+    assert_eq!(lost(killed(9000)), 1);
+    assert_eq!(lost(partitioned(9000)), 0);
+    assert_eq!(lost(killed(2000)), 0);
+    assert_eq!(lost(killed(9000).with_lists(1, Some(1), 2000, 3000)), 0);
+    assert!(lost_registrations(&killed(9000).0, 3).is_empty());
+}
