@@ -37,6 +37,8 @@ use crate::verdict::{Report, log_progress};
 const HEALING: Duration = Duration::from_secs(50);
 /// Time for all clients to leave a partitioned node after the others have regained their quorum.
 const RETURN_TO_MAJORITY: Duration = Duration::from_secs(60);
+/// A client that returns to a partitioned node later than this is not asked to move again within the limit of A3.
+const LATE_RETURN: Duration = Duration::from_secs(35);
 
 pub(super) fn select_scenarios(plan: &DegradedPlan, seed: u64) -> Vec<Scenario> {
     let is_unrestricted = plan.only.is_empty() && plan.lasting.is_empty() && plan.count.is_none();
@@ -129,6 +131,19 @@ pub(super) async fn run(
     // Known client issue: this SDK listens again only five minutes after a reconnect.
     listeners.retain(|name, _| !name.starts_with("go22"));
     findings.check_consumers(&lists, &applications.ports(), &departed?, listed_since);
+    // Known issue: nginx can return a client to the partitioned node several times in a row.
+    if scenario.has(Fault::CutOff) && scenario.has(Fault::Nginx) {
+        let mut returns = proxy::nginx_connections(&environment.bed)?;
+        returns.retain(|it| (start..healed).contains(&it.start));
+        let second = |at: Instant| (at - start).as_secs();
+        let seconds = Vec::from_iter(returns.iter().map(|it| second(it.start)..second(it.end)));
+        findings
+            .figures
+            .push(format!("nginx returned clients for {seconds:?} s"));
+        for connection in returns.iter().filter(|it| it.start >= start + LATE_RETURN) {
+            findings.check_returned_listener(&mut listeners, &published, start, connection);
+        }
+    }
     findings.check_listeners(&listeners, &published, writable_since, invariant);
     for (job, delay) in job_delays {
         findings.record_delay(Invariant::Job, job, delay);

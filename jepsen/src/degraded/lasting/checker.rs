@@ -1,6 +1,7 @@
 //! Checks what applications saw against the invariants.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -10,6 +11,11 @@ use crate::verdict::{Report, log_progress};
 /// The values that each application got, oldest first.
 pub(super) type Timelines<T> = BTreeMap<String, Vec<(Instant, T)>>;
 
+/// How long after the start of a partition a listener can still get a version from before it.
+const IN_FLIGHT: Duration = Duration::from_secs(10);
+/// A client that moves closes its old connection and gets the newest config within this time of each other.
+const MOVE_DURATION: Duration = Duration::from_secs(6);
+
 /// The invariants with a time limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Invariant {
@@ -18,6 +24,7 @@ pub(super) enum Invariant {
     Config,
     Job,
     ConfigAfterQuorum,
+    ConfigAfterReturn,
     LateStart,
     LatePythonStart,
 }
@@ -31,6 +38,8 @@ impl Invariant {
             Invariant::Config => ("A3", 45),
             Invariant::Job => ("A4", 45),
             Invariant::ConfigAfterQuorum => ("A7 config", 60),
+            // The node asks again after 27 s, and the Python SDK needs up to 10 s to move.
+            Invariant::ConfigAfterReturn => ("A3 after a return", 40),
             Invariant::LateStart => ("A7", 45),
             // This SDK needs up to 10 s to move, and then up to 30 s to register again.
             Invariant::LatePythonStart => ("A7 Python", 75),
@@ -141,6 +150,31 @@ impl Findings {
         }
     }
 
+    /// Accounts for one `connection` that a proxy has returned to a node that is partitioned since `start`. Removes one
+    /// listener that waited until it closed, whose time limit applies from the start of the connection.
+    pub(super) fn check_returned_listener(
+        &mut self,
+        listeners: &mut Timelines<u64>,
+        published: &[(Instant, u64)],
+        start: Instant,
+        connection: &Range<Instant>,
+    ) {
+        let resumed = listeners.iter().filter_map(|(name, versions)| {
+            let (at, _) = versions.iter().find(|(at, _)| *at > start + IN_FLIGHT)?;
+            (connection.end - MOVE_DURATION..connection.end + MOVE_DURATION)
+                .contains(at)
+                .then(|| (*at, name.clone()))
+        });
+        if let Some(listener) = resumed.max().and_then(|(_, name)| listeners.remove_entry(&name)) {
+            self.check_listeners(
+                &Timelines::from([listener]),
+                published,
+                connection.start,
+                Invariant::ConfigAfterReturn,
+            );
+        }
+    }
+
     pub(super) fn report(mut self, scenario: &str, report: &mut Report) {
         let mut summary = std::mem::take(&mut self.figures);
         for (invariant, (delay, subject)) in std::mem::take(&mut self.delays) {
@@ -156,5 +190,28 @@ impl Findings {
         self.violations
             .iter()
             .for_each(|it| report.add_violation(format!("{scenario}: {it}")));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn returned_connection_accounts_for_one_waiting_listener() {
+        let start = Instant::now();
+        let at = |second| start + Duration::from_secs(second);
+        let published = [(at(2), 2), (at(60), 3)];
+        let listener = |name: &str, second| (name.to_owned(), vec![(start, 1), (at(second), 3)]);
+        let mut listeners = Timelines::from([
+            listener("moved", 21),
+            listener("returned", 68),
+            listener("slow", 50),
+        ]);
+        let mut findings = Findings::default();
+        findings.check_returned_listener(&mut listeners, &published, start, &(at(41)..at(68)));
+        findings.check_returned_listener(&mut listeners, &published, start, &(at(41)..at(68)));
+        assert_eq!(Vec::from_iter(listeners.keys()), ["moved", "slow"]);
+        assert_eq!(findings.delays[&Invariant::ConfigAfterReturn].0.as_secs(), 27);
     }
 }

@@ -1,9 +1,12 @@
 //! nginx or HAProxy, with the settings that the manual prints.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::ops::Range;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::Context as _;
 use loadtest::process::{Child, Program};
+use tokio::time::Instant;
 
 use crate::degraded::runner::AVAILABILITY_TIMEOUT;
 use crate::degraded::testbed::Testbed;
@@ -13,6 +16,9 @@ pub(super) const ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(
 const GUIDE: &str = "docs/guides/reverse-proxy.md";
 const NGINX_PREAMBLE: &str = "load_module /usr/lib/nginx/modules/ngx_stream_module.so; daemon off; master_process off; \
      pid nginx.pid; error_log stderr; events {}";
+/// Logs each gRPC connection when it closes.
+const NGINX_STREAM_LOG: &str =
+    "log_format times '$upstream_addr $msec $session_time'; access_log grpc.log times;";
 
 #[derive(Debug)]
 pub(super) struct Proxy(Program, Child);
@@ -40,6 +46,7 @@ impl Proxy {
             "nginx" => (NGINX_PREAMBLE, "-e stderr -p . -c proxy.conf"),
             _ => ("global\n    maxconn 1000", "-f proxy.conf"),
         };
+        settings = settings.replacen("\nstream {", &format!("\nstream {{ {NGINX_STREAM_LOG}"), 1);
         std::fs::write(
             bed.directory.join("proxy.conf"),
             preamble.to_owned() + &settings.replacen("\nhttp {", "\nhttp { access_log off;", 1),
@@ -68,4 +75,20 @@ impl Proxy {
         self.1 = self.0.start()?;
         Ok(())
     }
+}
+
+/// The lifetimes of the closed gRPC connections from nginx to the affected node.
+pub(super) fn nginx_connections(bed: &Testbed) -> anyhow::Result<Vec<Range<Instant>>> {
+    let spec = bed.node_spec(bed.affected);
+    let upstream = format!("{}:{} ", spec.host, spec.grpc);
+    let log = std::fs::read_to_string(bed.directory.join("grpc.log")).context("failed to read grpc.log")?;
+    let mut lifetimes = Vec::new();
+    for times in log.lines().filter_map(|line| line.strip_prefix(&upstream)) {
+        let (closed, lasted) = times.split_once(' ').context("incomplete line in grpc.log")?;
+        let closed = UNIX_EPOCH + Duration::try_from_secs_f64(closed.parse()?)?;
+        let closed = Instant::now() - SystemTime::now().duration_since(closed)?;
+        let opened = closed - Duration::try_from_secs_f64(lasted.parse()?)?;
+        lifetimes.push(opened..closed);
+    }
+    Ok(lifetimes)
 }
