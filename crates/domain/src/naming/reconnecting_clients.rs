@@ -313,7 +313,7 @@ impl Registry {
         }
     }
 
-    /// Returns the instance record of a failed node if it is the winning record of this instance and its client is
+    /// Returns the instance record of a failed node if it is the newest record of this instance and its client is
     /// reconnecting.
     fn adoptable_record<'a>(
         &self,
@@ -322,7 +322,11 @@ impl Registry {
         heard_ms: u64,
         entry: &'a InstanceEntry,
     ) -> Option<&'a Record> {
-        let record = entry.winning_record().filter(|record| record.origin == lost)?;
+        // The winner can be a copy that another node has adopted. That node may release it before this one would.
+        let winner = entry.winning_record()?;
+        let record = entry
+            .record(lost, &winner.owner)
+            .filter(|record| record.stamp == winner.stamp)?;
         let (Owner::Connection(id), RecordBody::Live { .. }) = (&record.owner, &record.body) else {
             return None;
         };

@@ -58,3 +58,26 @@ fn deregistration_outlasts_the_record_of_a_lost_node() {
         assert_eq!(visible_instances(&node, "s"), []);
     }
 }
+
+#[test]
+fn instance_stays_while_its_client_reconnects_to_any_node() {
+    for ids in [[1, 2, 3], [1, 3, 2], [2, 1, 3], [2, 3, 1], [3, 1, 2], [3, 2, 1]] {
+        let [mut lost, mut early, mut late] = ids.map(|node| registry(Origin { node, boot: 1 }));
+        register(&mut lost, 0, &connection("0_10.0.9.1_1"), "s", 1);
+        replicate_changes(0, &lost, &mut early);
+        replicate_changes(0, &lost, &mut late);
+        early.on_client_connected(1_000, "1_10.0.9.1_2");
+        late.on_client_connected(25_000, "2_10.0.9.1_3");
+        early.adopt_failed_node_instances(30_000, lost.local_origin(), 0);
+        replicate_changes(30_000, &early, &mut late);
+        late.adopt_failed_node_instances(30_000, lost.local_origin(), 0);
+        late.drop_records_of_origin(45_000, lost.local_origin());
+        for now_ms in (45_000..80_000).step_by(1_000) {
+            early.tick(now_ms);
+            late.tick(now_ms);
+            replicate_changes(now_ms, &early, &mut late);
+            let is_listed = !visible_instances(&late, "s").is_empty();
+            assert_eq!(is_listed, now_ms < 70_000, "nodes {ids:?}, at {now_ms}");
+        }
+    }
+}
