@@ -130,7 +130,7 @@ pub(super) async fn run(
     }
     // Known client issue: this SDK listens again only five minutes after a reconnect.
     listeners.retain(|name, _| !name.starts_with("go22"));
-    findings.check_consumers(&lists, &applications.ports(), &departed?, listed_since);
+    let mut departed = departed?;
     // Known issue: nginx can return a client to the partitioned node several times in a row.
     if scenario.has(Fault::CutOff) && scenario.has(Fault::Nginx) {
         let mut returns = proxy::nginx_connections(&environment.bed)?;
@@ -142,8 +142,13 @@ pub(super) async fn run(
             .push(format!("nginx returned clients for {seconds:?} s"));
         for connection in returns.iter().filter(|it| it.start >= start + LATE_RETURN) {
             findings.check_returned_listener(&mut listeners, &published, start, connection);
+            // The late move prolongs the time for which the instances of the proxy's address are kept.
+            for dead in departed.iter_mut().filter(|it| it.kind == Invariant::Dead) {
+                dead.timed_from = dead.timed_from.max(connection.start);
+            }
         }
     }
+    findings.check_consumers(&lists, &applications.ports(), &departed, listed_since);
     findings.check_listeners(&listeners, &published, writable_since, invariant);
     for (job, delay) in job_delays {
         findings.record_delay(Invariant::Job, job, delay);

@@ -132,7 +132,12 @@ impl Applications {
                     })
                     .await?;
                 }
-                departed.push(Departure { kind, port, at });
+                departed.push(Departure {
+                    kind,
+                    port,
+                    at,
+                    timed_from: at,
+                });
             }
         }
         Ok(departed)

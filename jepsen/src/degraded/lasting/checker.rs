@@ -53,6 +53,8 @@ pub(super) struct Departure {
     pub(super) kind: Invariant,
     pub(super) port: u64,
     pub(super) at: Instant,
+    /// When its time limit starts.
+    pub(super) timed_from: Instant,
 }
 
 #[derive(Debug, Default)]
@@ -99,13 +101,19 @@ impl Findings {
                         .then(|| format!("A1: {name} was missing {missing:?} after {:.1?}", *at - start))
                 });
             self.violations.extend(gap);
-            for Departure { kind, port, at } in departed {
+            for Departure {
+                kind,
+                port,
+                timed_from,
+                ..
+            } in departed
+            {
                 let since_gone = lists
                     .iter()
                     .rev()
                     .take_while(|(_, listed)| !listed.contains(port));
                 let gone = since_gone.last().map_or_else(Instant::now, |(at, _)| *at);
-                self.record_delay(*kind, &format!("{name}, provider {port}"), gone - *at);
+                self.record_delay(*kind, &format!("{name}, provider {port}"), gone - *timed_from);
             }
         }
     }
