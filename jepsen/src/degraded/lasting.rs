@@ -37,8 +37,8 @@ use crate::verdict::{Report, log_progress};
 const HEALING: Duration = Duration::from_secs(50);
 /// Time for all clients to leave a partitioned node after the others have regained their quorum.
 const RETURN_TO_MAJORITY: Duration = Duration::from_secs(60);
-/// A client that returns to a partitioned node later than this is not asked to move again within the limit of A3.
-const LATE_RETURN: Duration = Duration::from_secs(35);
+/// The time limits assume that clients have left a partitioned node by then.
+const MOVE_DEADLINE: Duration = Duration::from_secs(45);
 
 pub(super) fn select_scenarios(plan: &DegradedPlan, seed: u64) -> Vec<Scenario> {
     let is_unrestricted = plan.only.is_empty() && plan.lasting.is_empty() && plan.count.is_none();
@@ -140,11 +140,11 @@ pub(super) async fn run(
         findings
             .figures
             .push(format!("nginx returned clients for {seconds:?} s"));
-        for connection in returns.iter().filter(|it| it.start >= start + LATE_RETURN) {
+        for connection in returns.iter().filter(|it| it.end > start + MOVE_DEADLINE) {
             findings.check_returned_listener(&mut listeners, &published, start, connection);
-            // The late move prolongs the time for which the instances of the proxy's address are kept.
-            for dead in departed.iter_mut().filter(|it| it.kind == Invariant::Dead) {
-                dead.timed_from = dead.timed_from.max(connection.start);
+            // The client may be a consumer. Its late move also keeps the instances of the proxy's address listed.
+            for departure in &mut departed {
+                departure.timed_from = departure.timed_from.max(connection.start);
             }
         }
     }
