@@ -35,23 +35,19 @@ fn main() -> ExitCode {
     match cli::start() {
         StartupAction::Server(loaded) => serve(*loaded, run),
         StartupAction::Dev(loaded, dev) => {
-            let code = serve(*loaded, async |_| {
-                run_dev(&dev)
-                    .await
-                    .map_or_else(report_failure, |()| ExitCode::SUCCESS)
-            });
+            let code = serve(*loaded, async |_| run_dev(&dev).await.map(|()| ExitCode::SUCCESS));
             dev.delete_data_dir().map_or_else(report_failure, |()| code)
         }
         StartupAction::Exit(code) => code,
     }
 }
 
-fn serve(loaded: LoadedSettings, run: impl AsyncFnOnce(Settings) -> ExitCode) -> ExitCode {
+fn serve(loaded: LoadedSettings, run: impl AsyncFnOnce(Settings) -> Result<ExitCode, String>) -> ExitCode {
     let LoadedSettings {
         settings, warnings, ..
     } = loaded;
-    // Dropping this guard at the end of `main` flushes the queued log lines.
-    let _logs = match telemetry::start(&settings.operation.log_filter, settings.operation.log_format) {
+    // Dropping this guard flushes the queued log lines.
+    let logs = match telemetry::start(&settings.operation.log_filter, settings.operation.log_format) {
         Ok(guard) => guard,
         Err(error) => return report_failure(error),
     };
@@ -63,25 +59,30 @@ fn serve(loaded: LoadedSettings, run: impl AsyncFnOnce(Settings) -> ExitCode) ->
         .thread_name("worker")
         .enable_all()
         .build();
-    match runtime {
+    let outcome = match &runtime {
         Ok(runtime) => runtime.block_on(run(settings)),
-        Err(error) => report_failure(error),
+        Err(error) => Err(error.to_string()),
+    };
+    match outcome {
+        Ok(code) => code,
+        Err(reason) => {
+            // The error must come last, because it can refer to the log lines above it.
+            drop(logs);
+            report_failure(reason)
+        }
     }
 }
 
-async fn run(settings: Settings) -> ExitCode {
+async fn run(settings: Settings) -> Result<ExitCode, String> {
     let Ok(mut signals) = StopSignals::listen() else {
-        return report_failure("failed to install signal handlers");
+        return Err("failed to install signal handlers".to_owned());
     };
     loop {
         let started = tokio::select! {
             started = Server::start(settings.clone()) => started,
-            () = signals.next() => return ExitCode::SUCCESS,
+            () = signals.next() => return Ok(ExitCode::SUCCESS),
         };
-        let server = match started {
-            Ok(server) => server,
-            Err(error) => return report_failure(with_causes(error.as_ref())),
-        };
+        let server = started.map_err(|error| with_causes(error.as_ref()))?;
         let mut failure = None;
         let mut old_copy = None;
         let must_repair = tokio::select! {
@@ -103,15 +104,15 @@ async fn run(settings: Settings) -> ExitCode {
             };
             match repaired {
                 Ok(()) => continue,
-                Err(error) => return report_failure(with_causes(error.as_ref())),
+                Err(error) => return Err(with_causes(error.as_ref())),
             }
         }
         tracing::info!("stopping");
         let in_order = server.stop().await;
         return match failure {
-            Some(reason) => report_failure(reason),
-            None if in_order => ExitCode::SUCCESS,
-            None => ExitCode::FAILURE,
+            Some(reason) => Err(reason),
+            None if in_order => Ok(ExitCode::SUCCESS),
+            None => Ok(ExitCode::FAILURE),
         };
     }
 }
