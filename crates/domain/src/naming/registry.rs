@@ -425,10 +425,11 @@ impl Registry {
         }
         let instance = Arc::clone(instance);
         let stamp = self.superseding_timestamp(now_ms, service, endpoint);
+        let age_ms = stamp.0.saturating_sub(registered.0);
         let body = RecordBody::Live {
             instance,
             healthy: true,
-            settings_age_ms: u32::try_from(stamp.0.saturating_sub(registered.0)).unwrap_or(u32::MAX),
+            settings_age_ms: u32::try_from(age_ms).unwrap_or(u32::MAX),
         };
         self.write_local_record(now_ms, service, endpoint, &Owner::Heartbeats, stamp, body);
         response

@@ -55,24 +55,22 @@ impl InstanceEntry {
         self.records.iter().max_by_key(|record| record.precedence_key())
     }
 
+    fn http_records(&self) -> impl Iterator<Item = &Record> {
+        self.records
+            .iter()
+            .filter(|record| record.owner == Owner::Heartbeats)
+    }
+
     /// The newest record of an HTTP client, or a newer tombstone. Records of connections belong to other clients.
     pub(super) fn heartbeat_record(&self) -> Option<&Record> {
-        let records = self
-            .records
-            .iter()
-            .filter(|record| record.owner == Owner::Heartbeats);
-        records.max_by_key(|record| record.precedence_key())
+        self.http_records().max_by_key(|record| record.precedence_key())
     }
 
     /// The settings that an HTTP client registered last, and when. The newest record can have earlier ones, if a
     /// heartbeat wrote it on a node that had missed a registration.
     pub(super) fn latest_http_settings(&self) -> Option<(&Arc<Instance>, Timestamp)> {
-        let records = self
-            .records
-            .iter()
-            .filter(|record| record.owner == Owner::Heartbeats);
         let registered = |record: &Record| record.settings().map(|(_, at)| at);
-        records
+        self.http_records()
             .max_by_key(|record| (registered(record), record.precedence_key()))?
             .settings()
     }
