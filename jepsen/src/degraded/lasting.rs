@@ -37,8 +37,6 @@ use crate::verdict::{Report, log_progress};
 const HEALING: Duration = Duration::from_secs(50);
 /// Time for all clients to leave a partitioned node after the others have regained their quorum.
 const RETURN_TO_MAJORITY: Duration = Duration::from_secs(60);
-/// The time limits assume that clients have left a partitioned node by then.
-const MOVE_DEADLINE: Duration = Duration::from_secs(45);
 
 pub(super) fn select_scenarios(plan: &DegradedPlan, seed: u64) -> Vec<Scenario> {
     let is_unrestricted = plan.only.is_empty() && plan.lasting.is_empty() && plan.count.is_none();
@@ -130,25 +128,21 @@ pub(super) async fn run(
     }
     // Known client issue: this SDK listens again only five minutes after a reconnect.
     listeners.retain(|name, _| !name.starts_with("go22"));
-    let mut departed = departed?;
+    let mut departures_since = start;
     // Known issue: nginx can return a client to the partitioned node several times in a row.
     if scenario.has(Fault::CutOff) && scenario.has(Fault::Nginx) {
-        let mut returns = proxy::nginx_connections(&environment.bed)?;
-        returns.retain(|it| (start..healed).contains(&it.start));
-        let second = |at: Instant| (at - start).as_secs();
-        let seconds = Vec::from_iter(returns.iter().map(|it| second(it.start)..second(it.end)));
-        findings
-            .figures
-            .push(format!("nginx returned clients for {seconds:?} s"));
-        for connection in returns.iter().filter(|it| it.end > start + MOVE_DEADLINE) {
-            findings.check_returned_listener(&mut listeners, &published, start, connection);
-            // The client may be a consumer. Its late move also keeps the instances of the proxy's address listed.
-            for departure in &mut departed {
-                departure.timed_from = departure.timed_from.max(connection.start);
-            }
-        }
+        let connections = proxy::nginx_connections(&environment.bed)?;
+        let partition = start..healed;
+        departures_since =
+            findings.check_returned_clients(&mut listeners, &published, &partition, &connections);
     }
-    findings.check_consumers(&lists, &applications.ports(), &departed, listed_since);
+    findings.check_consumers(
+        &lists,
+        &applications.ports(),
+        &departed?,
+        listed_since,
+        departures_since,
+    );
     findings.check_listeners(&listeners, &published, writable_since, invariant);
     for (job, delay) in job_delays {
         findings.record_delay(Invariant::Job, job, delay);

@@ -132,12 +132,7 @@ impl Applications {
                     })
                     .await?;
                 }
-                departed.push(Departure {
-                    kind,
-                    port,
-                    at,
-                    timed_from: at,
-                });
+                departed.push(Departure { kind, port, at });
             }
         }
         Ok(departed)

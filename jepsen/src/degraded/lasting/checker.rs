@@ -15,6 +15,8 @@ pub(super) type Timelines<T> = BTreeMap<String, Vec<(Instant, T)>>;
 const IN_FLIGHT: Duration = Duration::from_secs(10);
 /// A client that moves closes its old connection and gets the newest config within this time of each other.
 const MOVE_DURATION: Duration = Duration::from_secs(6);
+/// The time limits assume that clients have left a partitioned node by then.
+const MOVE_DEADLINE: Duration = Duration::from_secs(45);
 
 /// The invariants with a time limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -30,7 +32,7 @@ pub(super) enum Invariant {
 }
 
 impl Invariant {
-    /// The name, and the limit in seconds that docs/operations/degraded-cluster.md states.
+    /// The name, and the limit in seconds. docs/operations/degraded-cluster.md states all but `ConfigAfterReturn`.
     fn describe(self) -> (&'static str, u64) {
         match self {
             Invariant::Dead => ("A2 dead", 90),
@@ -53,8 +55,6 @@ pub(super) struct Departure {
     pub(super) kind: Invariant,
     pub(super) port: u64,
     pub(super) at: Instant,
-    /// When its time limit starts.
-    pub(super) timed_from: Instant,
 }
 
 #[derive(Debug, Default)]
@@ -78,12 +78,14 @@ impl Findings {
         }
     }
 
+    /// Running providers must be listed from `start`. Time limits apply from `since`.
     pub(super) fn check_consumers(
         &mut self,
         consumers: &Timelines<Vec<u64>>,
         ports: &[u64],
         departed: &[Departure],
         start: Instant,
+        since: Instant,
     ) {
         for (name, lists) in consumers {
             self.require(!lists.is_empty(), || format!("{name} has no list"));
@@ -101,19 +103,13 @@ impl Findings {
                         .then(|| format!("A1: {name} was missing {missing:?} after {:.1?}", *at - start))
                 });
             self.violations.extend(gap);
-            for Departure {
-                kind,
-                port,
-                timed_from,
-                ..
-            } in departed
-            {
+            for Departure { kind, port, at } in departed {
                 let since_gone = lists
                     .iter()
                     .rev()
                     .take_while(|(_, listed)| !listed.contains(port));
                 let gone = since_gone.last().map_or_else(Instant::now, |(at, _)| *at);
-                self.record_delay(*kind, &format!("{name}, provider {port}"), gone - *timed_from);
+                self.record_delay(*kind, &format!("{name}, provider {port}"), gone - since.max(*at));
             }
         }
     }
@@ -158,22 +154,57 @@ impl Findings {
         }
     }
 
+    /// Accounts for the `connections` that nginx has opened to a node during its `partition`. Returns the time from
+    /// which the limits for departed providers apply.
+    pub(super) fn check_returned_clients(
+        &mut self,
+        listeners: &mut Timelines<u64>,
+        published: &[(Instant, u64)],
+        partition: &Range<Instant>,
+        connections: &[Range<Instant>],
+    ) -> Instant {
+        let second = |at: Instant| (at - partition.start).as_secs();
+        let deadline = partition.start + MOVE_DEADLINE;
+        let mut last_late_return = partition.start;
+        let mut periods = Vec::new();
+        for connection in connections {
+            if !partition.contains(&connection.start) {
+                continue;
+            }
+            periods.push(second(connection.start)..second(connection.end));
+            if connection.end > deadline {
+                self.check_returned_listener(listeners, published, partition.start, connection);
+                // The client may be a consumer. Its late move also keeps the instances of the proxy's address listed.
+                last_late_return = last_late_return.max(connection.start);
+            }
+        }
+        self.figures
+            .push(format!("nginx returned clients for {periods:?} s"));
+        self.figures.push(format!(
+            "A2 counts from second {} at the earliest",
+            second(last_late_return)
+        ));
+        last_late_return
+    }
+
     /// Accounts for one `connection` that a proxy has returned to a node that is partitioned since `start`. Removes one
     /// listener that waited until it closed, whose time limit applies from the start of the connection.
-    pub(super) fn check_returned_listener(
+    fn check_returned_listener(
         &mut self,
         listeners: &mut Timelines<u64>,
         published: &[(Instant, u64)],
         start: Instant,
         connection: &Range<Instant>,
     ) {
+        let move_period = connection.end - MOVE_DURATION..connection.end + MOVE_DURATION;
         let resumed = listeners.iter().filter_map(|(name, versions)| {
             let (at, _) = versions.iter().find(|(at, _)| *at > start + IN_FLIGHT)?;
-            (connection.end - MOVE_DURATION..connection.end + MOVE_DURATION)
-                .contains(at)
-                .then(|| (*at, name.clone()))
+            move_period.contains(at).then(|| (*at, name.clone()))
         });
-        if let Some(listener) = resumed.max().and_then(|(_, name)| listeners.remove_entry(&name)) {
+        let Some((_, last_resumed)) = resumed.max() else {
+            return;
+        };
+        if let Some(listener) = listeners.remove_entry(&last_resumed) {
             self.check_listeners(
                 &Timelines::from([listener]),
                 published,
