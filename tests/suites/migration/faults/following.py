@@ -35,7 +35,7 @@ def never_stands_still(scenario: Scenario) -> Case:
     """Changes arrive in time until after the first token has expired, and Nacos sends notifications."""
     GrpcApp(scenario.there, "steady", 1)
     yield
-    # All scenarios start together, which can exceed the timeout for a change on a slow machine.
+    # All cases start together, which can exceed the timeout for a change on a slow machine.
     following_instances.first_comparison(scenario, "start")
     ttl_s = scenario.there.token_ttl_s
     end = time.monotonic() + (ttl_s if ttl_s <= TOKEN_TTL_MAX_S else 30) + 2

@@ -70,10 +70,15 @@ def run(suite: Suite, options: argparse.Namespace) -> None:
             play(suite, options.server, nacos, f"mock {version}", script, names)
 
     if options.mock:
-        # The scenarios and the round trip mostly wait, so all parts run at the same time.
+        # The scenarios and the round trip mostly wait, so they run at the same time.
         parts = [partial(round_trip_with_mock, suite, options.server, options.workload_seed)] if is_all else []
         if not options.round_trip:
-            parts += [partial(with_mock, version, script) for script in scripts for version in (NACOS_2_5, NACOS_3_0)]
+            versions = [NACOS_2_5, NACOS_3_0]
+            # All mocks and cases share one interpreter lock, and this scenario times the responses of its mocks.
+            if following in scripts:
+                scripts.remove(following)
+                parallel(partial(with_mock, script=following), versions)
+            parts += [partial(with_mock, version, script) for script in scripts for version in versions]
             parts.append(partial(runner.run, suite, options.server, names))
         parallel(lambda part: part(), parts)
     elif options.round_trip:
