@@ -67,6 +67,11 @@ pub(super) async fn run(
             .await?,
         );
     }
+    let mut restarting = None;
+    if scenario.has(Fault::CrashLoop) && !scenario.is_partition() {
+        let login = || Session::login(environment.bed.node_spec(environment.bed.affected), ADMIN);
+        restarting = Some(retry(AVAILABILITY_TIMEOUT, login).await?);
+    }
     let admin = &admins[0];
     let applications = Applications::start(plan, directory, &environment.client_addresses(), admin).await?;
     if scenario.has(Fault::RestoreAfterCrashes) {
@@ -91,9 +96,10 @@ pub(super) async fn run(
     let is_writable = scenario.quorum_returns_after().is_none() && !scenario.has(Fault::SlowDisks);
     // All applications share one address, whose instances are kept while any of its clients is reconnecting.
     let has_departures = is_writable && !scenario.has(Fault::LateStart);
-    let (faulted, polled, published, departed, job_delays, findings) = tokio::join!(
+    let (faulted, polled, restart_lists, published, departed, job_delays, findings) = tokio::join!(
         environment.run_fault(scenario, start),
         applications::poll_nodes(&admins, healed + HEALING),
+        applications::poll_restarting_node(restarting, healed + HEALING),
         applications::publish_versions(admin, healed + HEALING / 5),
         applications.remove_providers(admin, has_departures.then_some(start)),
         jobs.measure_delays(admin, is_writable.then_some(start)),
@@ -102,6 +108,7 @@ pub(super) async fn run(
     faulted?;
     let mut findings = findings?;
     let (mut lists, failed_reads) = polled;
+    lists.extend(restart_lists);
     // Known client issue: this SDK polls a random node, and accepts the list of an isolated one.
     let polls_isolated_node = scenario.is_partition() && !scenario.has_proxy();
     lists.extend(

@@ -50,7 +50,7 @@ fn query_config(call: Call) -> BoxFuture<'static, EncodedResponse> {
         };
         let id = request.request_id.clone();
         let local = read_config(&call, &request).await;
-        if call.gateway.readiness.is_lagging()
+        if call.services().cluster.relays_reads()
             && let Some(relayed) = Box::pin(relay::read_through_peer(&call, &request)).await
         {
             return EncodedResponse::from_result(relayed, id);

@@ -16,7 +16,7 @@ use crate::reply::{self, JSON};
 use crate::routes::{Call, Route, route_table};
 use domain::access::{Action, Resource};
 use domain::model::{Endpoint, ServiceKey};
-use domain::naming::{InstanceKind, InstanceView, MetadataPatch, OverridePatch};
+use domain::naming::{Filter, InstanceKind, InstanceView, MetadataPatch, OverridePatch};
 use engine::error::{Error, Result};
 use rnacos_service::Services;
 use rnacos_service::naming::udp::UdpSubscribeRequest;
@@ -60,19 +60,9 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let healthy_only = flag_with_aliases(params, &["healthyOnly"]).unwrap_or(false);
     let filter = naming::parse_cluster_filter(params.get(clusters).unwrap_or_default(), healthy_only)?;
-    if services.cluster.readiness.is_lagging() {
-        let token = guard::find_token(services, request, params, false);
-        let caller = services.relayed_caller(Some(&call.identity), token, guard::trusted_client_ip(request));
+    if services.cluster.relays_reads() {
         // The client is not subscribed to UDP pushes, which would have the stale state of this node.
-        let services = Arc::clone(services);
-        return Ok(HandlerOutput::deferred(async move {
-            if let Some(list) = services.relay_instance_list(&service, &filter, caller).await {
-                return Ok(dialect.reply_json(list));
-            }
-            let registry = &services.naming.registry;
-            let list = registry.query(&service, &filter, ResponseFormat::Http)?;
-            Ok(dialect.reply_json(services.naming.subscribers.render(list).await.into_bytes()))
-        }));
+        return Ok(list_on_stale_node(&call, service, filter));
     }
     let agent = request.client_version();
     let claimed_ip = params.get("clientIP").unwrap_or_default();
@@ -89,6 +79,9 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
         .naming
         .registry
         .query(&service, &filter, ResponseFormat::Http)?;
+    if services.cluster.readiness.check_state_readable().is_err() {
+        return Ok(list_on_stale_node(&call, service, filter));
+    }
     if let ResponseLookup::Ready(json) = found {
         return Ok(HandlerOutput::Ready(dialect.reply_json(json.into_bytes())));
     }
@@ -97,6 +90,30 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
         let json = services.naming.subscribers.render(found).await;
         Ok(dialect.reply_json(json.into_bytes()))
     }))
+}
+
+/// Lists instances on a node that may not know which of them operators have taken offline. The client keeps the list
+/// until its next poll, so stale local data is the last resort.
+fn list_on_stale_node(call: &Call<'_>, service: ServiceKey, filter: Filter) -> HandlerOutput {
+    let dialect = call.route.dialect;
+    let services = Arc::clone(call.services);
+    let token = guard::find_token(call.services, call.request, &call.params, false);
+    let client_ip = guard::trusted_client_ip(call.request);
+    let caller = services.relayed_caller(Some(&call.identity), token, client_ip);
+    HandlerOutput::deferred(async move {
+        if !services.cluster.relays_reads() {
+            // Ephemeral instances are served even if this node does not catch up in time.
+            let _late = services.cluster.readiness.wait_until_state_readable().await;
+        }
+        if services.cluster.relays_reads()
+            && let Some(list) = services.relay_instance_list(&service, &filter, caller).await
+        {
+            return Ok(dialect.reply_json(list));
+        }
+        let registry = &services.naming.registry;
+        let list = registry.query(&service, &filter, ResponseFormat::Http)?;
+        Ok(dialect.reply_json(services.naming.subscribers.render(list).await.into_bytes()))
+    })
 }
 
 fn udp_port(params: &Params<'_>) -> Result<u16> {

@@ -81,9 +81,8 @@ impl Cluster {
             .store(monitor.observe_disk(&status.raft, now), Relaxed);
         off_duty.extend(self.readiness.impairment().map(|_| self.node.id()));
         self.peers.discovery.set_off_duty_members(off_duty);
-        let sources = peers
-            .iter()
-            .filter(|peer| is_lagging && peer.serves_relayed_reads);
+        let is_behind = is_lagging || !self.readiness.has_caught_up();
+        let sources = peers.iter().filter(|peer| is_behind && peer.serves_relayed_reads);
         self.peers
             .relay
             .set_sources(sources.filter_map(|peer| status.raft.configuration.members.get(&peer.id)));
@@ -113,6 +112,13 @@ impl Cluster {
                 tracing::warn!(to = to.0, "transferred leadership because {reason}");
             }
         }
+    }
+
+    /// True if reads should go through a current peer. A starting node does not wait until its lag is confirmed,
+    /// because its state can be arbitrarily old.
+    pub fn relays_reads(&self) -> bool {
+        let is_starting = !self.readiness.has_caught_up();
+        self.readiness.is_lagging() || (is_starting && self.peers.relay.has_source())
     }
 
     /// Starts or stops the timer after which an isolated node asks its clients to move.

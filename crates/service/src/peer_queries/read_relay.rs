@@ -1,4 +1,4 @@
-//! The connections over which a lagging node sends the reads of its clients to a current peer.
+//! The connections over which a lagging or starting node sends the reads of its clients to a current peer.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(crate) struct ReadRelay {
     credentials: Credentials,
-    /// The peer, and the idle connections to it. `None` unless this node is lagging.
+    /// The peer, and the idle connections to it. `None` unless this node is lagging or starting.
     source: Mutex<Option<(Member, Vec<PeerClient>)>>,
     slots: Semaphore,
 }
@@ -39,6 +39,10 @@ impl ReadRelay {
         if present != member {
             *source = member.map(|member| (member.clone(), Vec::new()));
         }
+    }
+
+    pub(crate) fn has_source(&self) -> bool {
+        self.source.lock().is_some()
     }
 
     /// The response of the peer; `None` if there is none in time.

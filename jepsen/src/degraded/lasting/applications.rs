@@ -226,6 +226,20 @@ pub(super) async fn poll_nodes(nodes: &[Session], end: Instant) -> (Timelines<Ve
     (lists, failures)
 }
 
+/// The lists that a restarting node returns until `end`. It is polled often, because the stages of a start are short.
+pub(super) async fn poll_restarting_node(node: Option<Session>, end: Instant) -> Timelines<Vec<u64>> {
+    let Some(node) = node else { return Timelines::new() };
+    let mut lists = Vec::new();
+    while Instant::now() < end {
+        // Requests fail while the node is down or loading.
+        if let Ok(ports) = list(&node, SERVICE).await {
+            lists.push((Instant::now(), ports));
+        }
+        sleep(Duration::from_millis(100)).await;
+    }
+    Timelines::from([(format!("restarting node {}", node.spec.id), lists)])
+}
+
 /// Publishes increasing versions until `end`. Returns those that were acknowledged.
 pub(super) async fn publish_versions(admin: &Session, end: Instant) -> Vec<(Instant, u64)> {
     let mut published = Vec::new();

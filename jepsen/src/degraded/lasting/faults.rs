@@ -125,6 +125,7 @@ impl Scenario {
                     .into()
             }
             Fault::LateStart => vec![vec![Fault::CutOff, Fault::LateStart]],
+            Fault::CrashLoop => vec![vec![Fault::CrashLoop], vec![Fault::CrashLoop, Fault::BrokenLink]],
             Fault::Frozen => Vec::new(),
             Fault::SlowClients => vec![vec![Fault::ShortOutages, Fault::SlowClients]],
             fault => vec![vec![fault]],
