@@ -11,6 +11,7 @@
 //! far behind), after a clean shutdown (it is at the end of the log), and with a snapshot and a compacted log. They are
 //! created once by the real storage. An input selects files and how to corrupt them.
 
+use std::error::Error;
 use std::fs::{self, File};
 use std::panic;
 use std::path::{Path, PathBuf};
@@ -65,7 +66,7 @@ enum OpenOutcome {
 }
 
 /// A file in a data directory: its name, its bytes without trailing zeros, and its length.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 struct FileImage {
     name: PathBuf,
     bytes: Vec<u8>,
@@ -363,7 +364,7 @@ fn create_image(is_closed: bool, is_cut: bool) -> DataDirImage {
         writer.handle.take().expect("running").close();
     }
     // Files copied at this point look as they would after a crash: they contain all writes, synced or not.
-    let (directories, files) = read_files(dir.path());
+    let (directories, files) = read_files_at_rest(dir.path());
     let mark = readable_checkpoint(&files).expect("a mark");
     if let Some(handle) = writer.handle.take() {
         handle.close();
@@ -425,12 +426,29 @@ fn read_without_trailing_zeros(path: &Path) -> Vec<u8> {
     storage::journal::read_content(path).expect("readable")
 }
 
+/// Reads the files until two copies are equal, because background threads replace and delete files meanwhile.
+fn read_files_at_rest(root: &Path) -> (Vec<PathBuf>, Vec<FileImage>) {
+    const ATTEMPTS_MAX: usize = 100;
+    let mut previous = read_files(root);
+    for _ in 0..ATTEMPTS_MAX {
+        match (previous, read_files(root)) {
+            (Ok(first), Ok(second)) if first == second => return second,
+            (_, latest) => previous = latest,
+        }
+    }
+    panic!(
+        "the data directory keeps changing; last error: {:?}",
+        previous.err()
+    );
+}
+
 /// Lists the directories below `root` and their files, without the lock file.
-fn read_files(root: &Path) -> (Vec<PathBuf>, Vec<FileImage>) {
+fn read_files(root: &Path) -> Result<(Vec<PathBuf>, Vec<FileImage>), Box<dyn Error>> {
     let (mut dirs, mut files) = (Vec::new(), Vec::new());
     let mut unread = vec![root.to_owned()];
     while let Some(dir) = unread.pop() {
-        for entry in fs::read_dir(&dir).expect("readable").flatten() {
+        for entry in fs::read_dir(&dir)? {
+            let entry = entry?;
             let path = entry.path();
             let name = path.strip_prefix(root).expect("below the root").to_owned();
             if path.is_dir() {
@@ -439,14 +457,14 @@ fn read_files(root: &Path) -> (Vec<PathBuf>, Vec<FileImage>) {
             } else if !name.ends_with("LOCK") {
                 files.push(FileImage {
                     name,
-                    length: entry.metadata().expect("a length").len(),
-                    bytes: read_without_trailing_zeros(&path),
+                    length: entry.metadata()?.len(),
+                    bytes: storage::journal::read_content(&path)?,
                 });
             }
         }
     }
     files.sort_by(|a, b| a.name.cmp(&b.name));
-    (dirs, files)
+    Ok((dirs, files))
 }
 
 impl DataDirImage {
