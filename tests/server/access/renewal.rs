@@ -158,10 +158,13 @@ async fn ended_session_is_rejected_by_every_node() {
     second.stop().await;
     let second = joining.try_start_with(&settings).await.expect("it starts");
     admin_token(&second).await;
+    // If the logout arrives during a request, that request is accepted but not renewed.
     wait_until("it learns of the end", async || {
-        !is_renewed(&second, &session).await
+        let response = send_console_request(&second, &used, &session, "").await;
+        response_cookie(&response).is_none()
     })
     .await;
+    assert!(!is_renewed(&second, &session).await);
     second.stop().await;
     first.close().await;
 }
