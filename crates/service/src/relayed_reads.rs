@@ -1,4 +1,4 @@
-//! Reads that a lagging node answers through a current peer. If that fails, the caller serves the local state.
+//! Reads that a lagging or starting node answers through a current peer. If that fails, it serves its local state.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -82,8 +82,39 @@ impl Services {
         Some((user.created, user.password.fingerprint()))
     }
 
+    /// The HTTP instance list on a node that may not know which instances operators have taken offline. The client keeps
+    /// the list until its next poll, so stale local data is the last resort.
+    ///
+    /// # Errors
+    /// No peer has responded, and this node cannot serve the service yet.
+    pub async fn list_on_stale_node(
+        &self,
+        service: &ServiceKey,
+        filter: &Filter,
+        caller: RelayedCaller,
+    ) -> Result<Bytes> {
+        if !self.cluster.relays_reads() {
+            // Ephemeral instances are served even if this node does not catch up in time.
+            let _late = self.cluster.readiness.wait_until_state_readable().await;
+        }
+        if self.cluster.relays_reads()
+            && let Some(list) = self.relay_instance_list(service, filter, caller).await
+        {
+            return Ok(list);
+        }
+        self.local_instance_list(service, filter).await
+    }
+
+    async fn local_instance_list(&self, service: &ServiceKey, filter: &Filter) -> Result<Bytes> {
+        let list = self
+            .naming
+            .registry
+            .query(service, filter, ResponseFormat::Http)?;
+        Ok(self.naming.subscribers.render(list).await.into_bytes())
+    }
+
     /// The HTTP instance list of a current peer, which includes the latest changes by operators.
-    pub async fn relay_instance_list(
+    async fn relay_instance_list(
         &self,
         service: &ServiceKey,
         filter: &Filter,
@@ -123,13 +154,8 @@ impl Services {
             healthy_only,
             ..Filter::default()
         };
-        let list = self
-            .naming
-            .registry
-            .query(&key, &filter, ResponseFormat::Http)
-            .ok()?;
-        let json = self.naming.subscribers.render(list).await;
-        String::from_utf8(json.into_bytes().into()).ok()
+        let list = self.local_instance_list(&key, &filter).await.ok()?;
+        String::from_utf8(list.into()).ok()
     }
 
     pub(crate) async fn serve_relayed_config(&self, read: RelayedConfigRead) -> Option<RelayedConfig> {

@@ -75,13 +75,13 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
         agent: agent.unwrap_or_default(),
         app: params.get("app").unwrap_or_default(),
     });
-    let found = services
-        .naming
-        .registry
-        .query(&service, &filter, ResponseFormat::Http)?;
+    let registry = &services.naming.registry;
     if services.cluster.readiness.check_state_readable().is_err() {
+        // An immediate error lets the client try another node.
+        registry.check_service_readable(&service)?;
         return Ok(list_on_stale_node(&call, service, filter));
     }
+    let found = registry.query(&service, &filter, ResponseFormat::Http)?;
     if let ResponseLookup::Ready(json) = found {
         return Ok(HandlerOutput::Ready(dialect.reply_json(json.into_bytes())));
     }
@@ -92,8 +92,6 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
     }))
 }
 
-/// Lists instances on a node that may not know which of them operators have taken offline. The client keeps the list
-/// until its next poll, so stale local data is the last resort.
 fn list_on_stale_node(call: &Call<'_>, service: ServiceKey, filter: Filter) -> HandlerOutput {
     let dialect = call.route.dialect;
     let services = Arc::clone(call.services);
@@ -101,18 +99,8 @@ fn list_on_stale_node(call: &Call<'_>, service: ServiceKey, filter: Filter) -> H
     let client_ip = guard::trusted_client_ip(call.request);
     let caller = services.relayed_caller(Some(&call.identity), token, client_ip);
     HandlerOutput::deferred(async move {
-        if !services.cluster.relays_reads() {
-            // Ephemeral instances are served even if this node does not catch up in time.
-            let _late = services.cluster.readiness.wait_until_state_readable().await;
-        }
-        if services.cluster.relays_reads()
-            && let Some(list) = services.relay_instance_list(&service, &filter, caller).await
-        {
-            return Ok(dialect.reply_json(list));
-        }
-        let registry = &services.naming.registry;
-        let list = registry.query(&service, &filter, ResponseFormat::Http)?;
-        Ok(dialect.reply_json(services.naming.subscribers.render(list).await.into_bytes()))
+        let list = services.list_on_stale_node(&service, &filter, caller).await?;
+        Ok(dialect.reply_json(list))
     })
 }
 

@@ -1,4 +1,4 @@
-//! Config reads on a lagging node.
+//! Config reads on a lagging or starting node.
 
 use proto::nacos::Response as _;
 use proto::nacos::config::{ConfigQueryRequest, ConfigQueryResponse};
