@@ -9,7 +9,7 @@
 //!                                                └─ changes of health, in batches ─▶ the log
 //! ```
 //!
-//! An instance is checked by the node that is responsible for its service. Any user who may register instances chooses
+//! The nodes that can write to the log divide the services among them. Any user who may register instances chooses
 //! the addresses, and could thereby make this node send requests into the internal network. Checks are therefore
 //! disabled unless an operator enables them. They never contact this machine or link-local addresses
 //! ([`AddressGuard`]), follow no redirects and read only one line of a response. A node runs at most 64 checks

@@ -43,7 +43,7 @@ impl HealthCheckRunner {
                 HealthChecks::All => AllowedChecks::All,
             },
             prober: Arc::new(Prober::new(guard)),
-            is_responsible: Box::new(move |service| discovery.is_responsible(service)),
+            is_responsible: Box::new(move |service| discovery.is_health_checker(service)),
             report: Box::new(move |changes| {
                 let handle = way.get().cloned();
                 Box::pin(async move {

@@ -136,8 +136,10 @@ pub(super) struct DiscoveryState {
     /// Replication streams by node.
     pub(super) links: BTreeMap<u64, Link>,
     members: BTreeSet<u64>,
-    /// The members that have given up their share of heartbeats and health checks.
+    /// The members that have given up their share of heartbeats.
     off_duty: BTreeSet<u64>,
+    /// The members that share the health checks of persistent instances.
+    health_checkers: BTreeSet<u64>,
     pub(super) response_cache: ResponseCache,
     pub(super) row_load_state: NamingLoadState,
     swept_ms: u64,
@@ -290,6 +292,7 @@ impl Discovery {
                 links: BTreeMap::new(),
                 members,
                 off_duty: BTreeSet::new(),
+                health_checkers: BTreeSet::new(),
                 response_cache,
                 row_load_state: NamingLoadState::Loaded,
                 swept_ms: CLOCK_START_MS,
@@ -549,6 +552,16 @@ impl Discovery {
     /// Sets the members that are responsible for no service, unless only such members are connected.
     pub fn set_off_duty_members(&self, members: BTreeSet<u64>) {
         self.lock().off_duty = members;
+    }
+
+    /// Sets the members that share the health checks of persistent instances.
+    pub fn set_health_checkers(&self, members: BTreeSet<u64>) {
+        self.lock().health_checkers = members;
+    }
+
+    /// True if this node checks the persistent instances of a service.
+    pub fn is_health_checker(&self, service: &ServiceKey) -> bool {
+        responsible_member(service, self.lock().health_checkers.iter().copied()) == Some(self.node)
     }
 
     /// True if the instances that register on this node reach a majority of the members.

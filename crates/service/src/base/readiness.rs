@@ -16,6 +16,7 @@
 //! A running node can also become stale, and recover. `staleness` detects both, and `duties` decides what it gives up.
 
 pub mod duties;
+pub(crate) mod health_checkers;
 pub mod move_requests;
 pub mod split;
 pub mod staleness;

@@ -11,6 +11,7 @@ use tokio::time::Instant;
 use super::Cluster;
 use crate::base::failure_log::FailureLog;
 use crate::base::readiness::duties::{CurrentPeer, Impairment, LeaderCondition};
+use crate::base::readiness::health_checkers::HealthCheckers;
 use crate::base::readiness::move_requests::may_have_majority;
 use crate::base::readiness::staleness::{PeerObservation, StalenessDetector};
 use crate::base::wall_clock::ClockStatus;
@@ -28,6 +29,7 @@ const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 #[derive(Debug)]
 pub(super) struct ReplicaMonitor {
     detector: StalenessDetector,
+    health_checkers: HealthCheckers,
     logged: Option<ReplicaState>,
     /// A log entry that was not durable yet, and when it was first seen.
     write: (Index, Instant),
@@ -42,6 +44,7 @@ impl ReplicaMonitor {
     pub(super) fn new(now: Instant) -> ReplicaMonitor {
         ReplicaMonitor {
             detector: StalenessDetector::default(),
+            health_checkers: HealthCheckers::default(),
             logged: None,
             write: (Index(0), now),
             slow_write_at: None,
@@ -81,6 +84,7 @@ impl Cluster {
             .store(monitor.observe_disk(&status.raft, now), Relaxed);
         off_duty.extend(self.readiness.impairment().map(|_| self.node.id()));
         self.peers.discovery.set_off_duty_members(off_duty);
+        self.update_health_checkers(&mut monitor.health_checkers, &peers);
         let is_behind = is_lagging || !self.readiness.has_caught_up();
         let sources = peers.iter().filter(|peer| is_behind && peer.serves_relayed_reads);
         self.peers
@@ -112,6 +116,18 @@ impl Cluster {
                 tracing::warn!(to = to.0, "transferred leadership because {reason}");
             }
         }
+    }
+
+    fn update_health_checkers(&self, checkers: &mut HealthCheckers, peers: &[CurrentPeer]) {
+        let status = self.log.consensus().status();
+        let local = status.identity.id;
+        let mut current: BTreeSet<NodeId> = peers.iter().map(|peer| peer.id).collect();
+        if self.readiness.state() == ReplicaState::Current {
+            current.insert(local);
+        }
+        let members = status.raft.configuration.members.keys().copied();
+        let selected = checkers.select(local, members, &current, clock::now());
+        self.peers.discovery.set_health_checkers(selected);
     }
 
     /// True if reads should go through a current peer. A starting node does not wait until its lag is confirmed,

@@ -16,8 +16,8 @@ use crate::session::{Session, retry};
 
 /// When the jobs become due: before any node can have noticed the fault.
 const DUE_AFTER: Duration = Duration::from_secs(3);
-/// With this many services, every node checks some.
-const CHECKED_SERVICES: usize = 12;
+/// With this many services, every node checks some in each phase of a crash loop.
+const CHECKED_SERVICES: usize = 100;
 /// The second instance keeps each service above its protection threshold.
 const CHECKED_PORTS: [u16; 2] = [3_306, 3_307];
 const NAME: &str = "job";
