@@ -86,6 +86,10 @@ impl ClientSetup {
         self.version.starts_with("Nacos-Java-Client")
     }
 
+    pub(super) fn is_java_config_client(&self) -> bool {
+        self.is_java_sdk() && self.label("module") == Some("config")
+    }
+
     /// Returns whether the client supports this feature.
     pub fn has_ability(&self, ability: &str) -> bool {
         let table = self.abilities.as_ref();

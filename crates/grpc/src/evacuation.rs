@@ -11,7 +11,9 @@ use super::gateway::Gateway;
 use super::redirect::redirect_in_batches;
 use engine::clock;
 use rnacos_service::base::readiness::duties::Impairment;
-use rnacos_service::base::readiness::move_requests::{MoveRequests, URGENT_CONNECTION_AGE};
+use rnacos_service::base::readiness::move_requests::{
+    JAVA_CONFIG_CONNECTION_AGE, MoveRequests, URGENT_CONNECTION_AGE,
+};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The Python SDK is not asked to leave a connection that is younger than this, in milliseconds. It may have queued a
@@ -82,13 +84,12 @@ fn expect_silent_clients_to_move(gateway: &Gateway) {
     }
 }
 
-/// A node that has been isolated since its start lacks the instances of its peers, so its consumers must leave soon.
 fn is_old_enough(gateway: &Gateway, client: &Client, usual_age: Duration) -> bool {
-    let is_urgent = !gateway.readiness.has_caught_up() && client.setup.label("module") == Some("naming");
-    let age_min = if is_urgent {
-        URGENT_CONNECTION_AGE
-    } else {
-        usual_age
+    let age_min = match client.setup.label("module") {
+        // A node that has been isolated since its start lacks the instances of its peers, so consumers must leave soon.
+        Some("naming") if !gateway.readiness.has_caught_up() => URGENT_CONNECTION_AGE,
+        _ if client.setup.is_java_config_client() => usual_age.min(JAVA_CONFIG_CONNECTION_AGE),
+        _ => usual_age,
     };
     Duration::from_millis(client.connection.age_ms()) >= age_min
 }

@@ -26,6 +26,8 @@ const REDIRECT_BATCH_DELAY: Duration = Duration::from_millis(200);
 
 /// How long a request to move stays in effect. SDKs check their connection every 5 to 10 s.
 const MOVE_REQUEST_MS: u64 = 15_000;
+/// Time for a Java client to obey a request to move that it has queued during a health check.
+const QUEUED_MOVE_MS: u64 = 1_000;
 
 impl Client {
     /// Whether a request to move is in effect.
@@ -45,6 +47,18 @@ impl Client {
             return false;
         }
         !(self.setup.is_python_sdk() && self.has_failed_health_check.load(Relaxed))
+    }
+
+    /// Lets a request to move expire early if a health check suggests that the client has ignored it.
+    ///
+    /// The Java SDK ignores the request between a failed call and its next health check, and listen requests keep failing
+    /// on a stale node. It sends no health checks while it reconnects. Other connections are not asked again early,
+    /// because a second reconnect would remove their instances and locks.
+    pub(super) fn expire_ignored_move_request(&self) {
+        if self.setup.is_java_config_client() {
+            let end_ms = self.connection.age_ms() + QUEUED_MOVE_MS;
+            self.move_request_end_ms.fetch_min(end_ms, Relaxed);
+        }
     }
 
     pub(super) fn cancel_move_request(&self) {

@@ -22,5 +22,6 @@ async fn health_check<'a>(
         call.client.has_failed_health_check.store(true, Relaxed);
         return Err(use_another_node_error().into());
     }
+    call.client.expire_ignored_move_request();
     Ok(HealthCheckResponse::ok())
 }

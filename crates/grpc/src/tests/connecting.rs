@@ -265,6 +265,20 @@ async fn clients_are_redirected_in_batches_newest_first() {
     assert!(json(&push).get("serverIp").is_none(), "no recommendation");
 }
 
+#[tokio::test(start_paused = true)]
+async fn ignored_move_request_of_a_java_config_client_expires_early() {
+    let port = TestGrpcServer::start();
+    let (_client, _stream, ours) = port.registered_client().await;
+    ours.expire_ignored_move_request();
+    assert!(!ours.is_asked_to_move());
+    assert!(ours.request_reconnect(None));
+    sleep(Duration::from_secs(3)).await;
+    ours.expire_ignored_move_request();
+    assert!(ours.is_asked_to_move(), "it may have queued the request");
+    sleep(Duration::from_secs(1)).await;
+    assert!(!ours.is_asked_to_move());
+}
+
 /// On shutdown, the stream ends immediately, so that the client switches to another node. Pending requests
 /// still get a response.
 #[tokio::test(start_paused = true)]

@@ -19,8 +19,11 @@ const ISOLATION_DELAY: Duration = Duration::from_secs(14);
 const ISOLATION_URGENT_PERIOD: Duration = Duration::from_secs(40);
 /// SDKs can deadlock or lose their listeners if they move while they restore their state.
 pub const URGENT_CONNECTION_AGE: Duration = Duration::from_secs(10);
-/// Allows two attempts in the minute after a quorum returns, because an SDK can select this node again.
+/// Lets an SDK that tries the nodes in turn reach the majority within 45 s.
 const LATER_CONNECTION_AGE: Duration = Duration::from_secs(27);
+/// The Java config client shuffles its nodes, so it can select this one twice in a row. Both attempts must fit into
+/// the minute after a quorum returns, along with the election and any requests that the client ignores.
+pub const JAVA_CONFIG_CONNECTION_AGE: Duration = Duration::from_secs(22);
 /// The age at which a long poll fails on an isolated node. The shortest polls last 9.5 s.
 pub(super) const POLL_AGE: Duration = Duration::from_secs(9);
 
