@@ -59,6 +59,16 @@ struct ReceivedSdkOutput {
 impl SdkProcess {
     /// Starts the SDK with this name. `built` is the directory of the built SDKs.
     pub fn start(name: &'static str, built: &Path, home: &Path) -> anyhow::Result<SdkProcess> {
+        SdkProcess::start_with_env(name, built, home, &[])
+    }
+
+    /// Like [`SdkProcess::start`], with additional environment variables.
+    pub fn start_with_env(
+        name: &'static str,
+        built: &Path,
+        home: &Path,
+        variables: &[(&str, &str)],
+    ) -> anyhow::Result<SdkProcess> {
         let directory = built
             .join(name)
             .canonicalize()
@@ -67,6 +77,7 @@ impl SdkProcess {
         let mut child = launch_command(name, &directory)?
             .current_dir(home)
             .env("HOME", home)
+            .envs(variables.iter().copied())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(std::fs::File::create(home.join("stderr"))?)

@@ -10,10 +10,12 @@
 mod applications;
 mod checker;
 mod faults;
+mod java_listeners;
 mod jobs;
 mod moves;
 mod name_server;
 mod proxy;
+mod restarting_node;
 
 use std::path::Path;
 use std::time::Duration;
@@ -25,6 +27,7 @@ use self::applications::Applications;
 use self::checker::Invariant;
 pub use self::faults::Scenario;
 use self::faults::{Environment, Fault};
+use self::java_listeners::JavaListeners;
 use self::jobs::Jobs;
 use self::moves::MoveChecks;
 use super::DegradedPlan;
@@ -58,22 +61,20 @@ pub(super) async fn run(
 ) -> anyhow::Result<()> {
     let mut environment =
         Environment::start(template, directory, plan, scenario, &mut SeededRng::new(seed)).await?;
-    let mut admins = Vec::new();
-    for node in environment.healthy_nodes(scenario) {
-        admins.push(
-            retry(AVAILABILITY_TIMEOUT, || {
-                Session::login(environment.bed.node_spec(node), ADMIN)
-            })
-            .await?,
-        );
-    }
+    let admins = login_on_healthy_nodes(&environment, scenario).await?;
+    let admin = &admins[0];
     let mut restarting = None;
     if scenario.has(Fault::CrashLoop) && !scenario.is_partition() {
-        let login = || Session::login(environment.bed.node_spec(environment.bed.affected), ADMIN);
-        restarting = Some(retry(AVAILABILITY_TIMEOUT, login).await?);
+        restarting = Some(restarting_node::login(&environment.bed, admin).await?);
     }
-    let admin = &admins[0];
-    let applications = Applications::start(plan, directory, &environment.client_addresses(), admin).await?;
+    let servers = environment.client_addresses();
+    let applications = Applications::start(plan, directory, &servers, admin).await?;
+    let mut java_listeners = None;
+    let has_java = plan.with.iter().any(|name| name == java_listeners::SDK);
+    if scenario.has(Fault::LaterQuorumLoss) && !scenario.has_proxy() && has_java {
+        let affected = servers[environment.bed.affected];
+        java_listeners = Some(JavaListeners::start(&plan.sdks, directory, &servers, affected).await?);
+    }
     if scenario.has(Fault::RestoreAfterCrashes) {
         environment.crash_and_restore(admin).await?;
     }
@@ -81,7 +82,7 @@ pub(super) async fn run(
     let moves = MoveChecks {
         scenario,
         applications: &applications,
-        servers: environment.client_addresses(),
+        servers,
         admins: &admins,
     };
     let locks = moves.prepare(&plan.sdks, directory).await?;
@@ -96,10 +97,10 @@ pub(super) async fn run(
     let is_writable = scenario.quorum_returns_after().is_none() && !scenario.has(Fault::SlowDisks);
     // All applications share one address, whose instances are kept while any of its clients is reconnecting.
     let has_departures = is_writable && !scenario.has(Fault::LateStart);
-    let (faulted, polled, restart_lists, published, departed, job_delays, findings) = tokio::join!(
+    let (faulted, polled, restarted, published, departed, job_delays, findings) = tokio::join!(
         environment.run_fault(scenario, start),
         applications::poll_nodes(&admins, healed + HEALING),
-        applications::poll_restarting_node(restarting, healed + HEALING),
+        restarting_node::poll(restarting, healed + HEALING),
         applications::publish_versions(admin, healed + HEALING / 5),
         applications.remove_providers(admin, has_departures.then_some(start)),
         jobs.measure_delays(admin, is_writable.then_some(start)),
@@ -108,6 +109,7 @@ pub(super) async fn run(
     faulted?;
     let mut findings = findings?;
     let (mut lists, failed_reads) = polled;
+    let (restart_lists, restart_versions) = restarted;
     lists.extend(restart_lists);
     // Known client issue: this SDK polls a random node, and accepts the list of an isolated one.
     let polls_isolated_node = scenario.is_partition() && !scenario.has_proxy();
@@ -118,6 +120,8 @@ pub(super) async fn run(
             .filter(|(name, _)| !(polls_isolated_node && name.starts_with("java1"))),
     );
     let mut listeners = applications.listeners();
+    listeners.extend(restart_versions);
+    listeners.extend(java_listeners.iter().flat_map(JavaListeners::versions));
     let mut invariant = Invariant::Config;
     let mut listed_since = start;
     let mut writable_since = if is_writable { start } else { healed };
@@ -167,6 +171,18 @@ pub(super) async fn run(
     }
     findings.report(&format!("lasting {scenario}"), report);
     environment.bed.wait_until_healthy().await
+}
+
+async fn login_on_healthy_nodes(
+    environment: &Environment,
+    scenario: &Scenario,
+) -> anyhow::Result<Vec<Session>> {
+    let mut admins = Vec::new();
+    for node in environment.healthy_nodes(scenario) {
+        let login = || Session::login(environment.bed.node_spec(node), ADMIN);
+        admins.push(retry(AVAILABILITY_TIMEOUT, login).await?);
+    }
+    Ok(admins)
 }
 
 async fn raft_term(admin: &Session) -> anyhow::Result<u64> {

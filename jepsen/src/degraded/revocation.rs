@@ -31,6 +31,14 @@ const GRANT_REQUESTS: [(&str, &[(&str, &str)]); 3] = [
 ];
 const API_TOKEN_PARAMS: [(&str, &str); 2] = [("name", "pipeline"), ("role", ROLE)];
 
+/// Creates [`USER`], who has access to the public namespace only.
+pub(super) async fn create_user(admin: &Session) -> anyhow::Result<()> {
+    for (path, parameters) in GRANT_REQUESTS {
+        admin.request_ok("POST", path, parameters).await?;
+    }
+    Ok(())
+}
+
 #[derive(Debug)]
 pub(super) struct RevocationCheck {
     /// Index in [`GRANT_REQUESTS`] of the grant to revoke.
@@ -41,9 +49,7 @@ pub(super) struct RevocationCheck {
 
 impl RevocationCheck {
     pub(super) async fn prepare(admin: &Session, rng: &mut SeededRng) -> anyhow::Result<RevocationCheck> {
-        for (path, parameters) in GRANT_REQUESTS {
-            admin.request_ok("POST", path, parameters).await?;
-        }
+        create_user(admin).await?;
         let created = admin.request_json("POST", TOKENS_PATH, &API_TOKEN_PARAMS).await?;
         let revocation = RevocationCheck {
             grant: rng.next_below(GRANT_REQUESTS.len()),

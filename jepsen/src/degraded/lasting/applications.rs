@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::checker::{Departure, Invariant, Timelines};
@@ -142,15 +142,9 @@ impl Applications {
         self.timelines("naming", |event| event.ports.clone())
     }
 
-    /// The versions that the listeners got. A deletion counts as version 0.
+    /// The versions that the listeners got.
     pub(super) fn listeners(&self) -> Timelines<u64> {
-        self.timelines("config", |event| {
-            event
-                .content
-                .as_deref()
-                .and_then(|it| it.parse().ok())
-                .unwrap_or(0)
-        })
+        self.timelines("config", |event| parse_version(event.content.as_deref()))
     }
 
     fn timelines<T>(&self, domain: &str, value: impl Fn(&SdkNotification) -> T) -> Timelines<T> {
@@ -168,6 +162,15 @@ impl Applications {
     }
 }
 
+/// A deletion counts as version 0.
+pub(super) fn parse_version(content: Option<&str>) -> u64 {
+    content.and_then(|it| it.parse().ok()).unwrap_or(0)
+}
+
+fn login(domain: &str) -> Value {
+    json!({"username": ADMIN, "password": PASSWORD, "domain": domain})
+}
+
 fn address(port: u64) -> String {
     format!("198.51.100.{port}")
 }
@@ -178,8 +181,7 @@ pub(super) async fn start_application(
     port: u64,
     is_consumer: bool,
 ) -> anyhow::Result<()> {
-    let (naming, config) = (format!("naming-{port}"), format!("config-{port}"));
-    let login = |domain| json!({"username": ADMIN, "password": PASSWORD, "domain": domain});
+    let naming = format!("naming-{port}");
     sdk.connect(&naming, servers, login("naming")).await?;
     let instance = json!({
         "ip": address(port), "port": port, "weight": 1.0, "healthy": true, "enabled": true, "ephemeral": true,
@@ -193,11 +195,20 @@ pub(super) async fn start_application(
     retry(START_TIMEOUT, || sdk.call(&naming, command("register"))).await?;
     if is_consumer {
         sdk.call(&naming, command("subscribe")).await?;
-        sdk.connect(&config, servers, login("config")).await?;
-        let command = |op| json!({"op": op, "dataId": CONFIG, "group": GROUP, "listener": config});
-        retry(START_TIMEOUT, || sdk.call(&config, command("get"))).await?;
-        sdk.call(&config, command("listen")).await?;
+        start_listener(sdk, servers, &format!("config-{port}")).await?;
     }
+    Ok(())
+}
+
+pub(super) async fn start_listener(
+    sdk: &SdkProcess,
+    servers: &[SocketAddr],
+    name: &str,
+) -> anyhow::Result<()> {
+    sdk.connect(name, servers, login("config")).await?;
+    let command = |op| json!({"op": op, "dataId": CONFIG, "group": GROUP, "listener": name});
+    retry(START_TIMEOUT, || sdk.call(name, command("get"))).await?;
+    sdk.call(name, command("listen")).await?;
     Ok(())
 }
 
@@ -224,20 +235,6 @@ pub(super) async fn poll_nodes(nodes: &[Session], end: Instant) -> (Timelines<Ve
         sleep(Duration::from_millis(500)).await;
     }
     (lists, failures)
-}
-
-/// The lists that a restarting node returns until `end`. It is polled often, because the stages of a start are short.
-pub(super) async fn poll_restarting_node(node: Option<Session>, end: Instant) -> Timelines<Vec<u64>> {
-    let Some(node) = node else { return Timelines::new() };
-    let mut lists = Vec::new();
-    while Instant::now() < end {
-        // Requests fail while the node is down or loading.
-        if let Ok(ports) = list(&node, SERVICE).await {
-            lists.push((Instant::now(), ports));
-        }
-        sleep(Duration::from_millis(100)).await;
-    }
-    Timelines::from([(format!("restarting node {}", node.spec.id), lists)])
 }
 
 /// Publishes increasing versions until `end`. Returns those that were acknowledged.
