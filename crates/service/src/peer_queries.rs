@@ -30,6 +30,9 @@ use engine::shutdown::Shutdown;
 /// has a shorter timeout (`grpc`).
 const PEER_QUERY_TIMEOUT: Duration = Duration::from_secs(4);
 
+/// How long a broadcast waits for members that are not connected. They are usually down.
+const UNCONNECTED_WAIT: Duration = Duration::from_secs(1);
+
 /// Queries a node for the listeners of a config that do not have permission to read these secrets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct SecretListenerPermissionQuery {
@@ -472,9 +475,14 @@ impl PeerQuerier {
             .collect()
     }
 
-    /// Sends a query to the connected members and ignores their responses.
+    /// Sends a query to every other member and ignores the responses. Members that are not connected are included,
+    /// because a node serves clients before its links are up.
     pub(super) async fn broadcast(&self, question: &PeerQuery) {
-        let _answers: Vec<()> = self.query_connected(question).await;
+        let connected = self.connected_member_ids();
+        let is_connected = |member: &Member| connected.contains(&member.id.0);
+        let to_connected = self.query_selected::<()>(question, is_connected);
+        let to_others = self.query_selected::<()>(question, |member| !is_connected(member));
+        let _responses = tokio::join!(to_connected, tokio::time::timeout(UNCONNECTED_WAIT, to_others));
     }
 }
 
