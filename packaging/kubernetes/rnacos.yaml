@@ -1,6 +1,6 @@
 # A cluster of three nodes. docs/operations/kubernetes.md, "Without Helm", tells how to use this file.
 # It is made from the chart in packaging/helm: REWRITE=1 cargo test --workspace --test project chart
-# Checksum of the chart and of the text below: 8ff531be
+# Checksum of the chart and of the text below: 3d2a488b
 ---
 # Source: rnacos/templates/disruption-budget.yaml
 # When machines are drained, one node stops at a time.
@@ -61,7 +61,7 @@ kind: StatefulSet
 metadata:
   name: rnacos
   labels: { app: rnacos, app.kubernetes.io/name: rnacos }
-  annotations: { checksum/pods: "79721d9b11cf9237" }
+  annotations: { checksum/pods: "d28a168bed0a7e06" }
 spec:
   serviceName: rnacos
   replicas: 3
@@ -104,7 +104,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: rnacos
-          image: "rnacos:0.7.0"
+          image: "rnacos:0.8.0"
           imagePullPolicy: IfNotPresent
           env:
             - name: POD_NAME

@@ -82,6 +82,11 @@ fn backup_of_feature_level_6_restores_intact() {
     assert_backup_restores_intact("0c5b23ee", "level-6.backup");
 }
 
+#[test]
+fn backup_of_feature_level_7_restores_intact() {
+    assert_backup_restores_intact("930e5df9", "level-7.backup");
+}
+
 fn assert_backup_restores_intact(release: &str, backup: &str) {
     let unpacked = unpack_release_fixture(release);
     let dir = unpacked.path().join("one");

@@ -16,8 +16,9 @@ use support::process::{Node, RELEASED_FIXTURES_DIR, run_and_capture_output};
 use support::wait::wait_until_blocking;
 
 /// The released commits, oldest first.
-pub(crate) const RELEASE_COMMITS: [&str; 6] =
-    ["64e7c5f", "3f045f5", "c6013ff", "f9e5643", "1cf278ec", "0c5b23ee"];
+pub(crate) const RELEASE_COMMITS: [&str; 7] = [
+    "64e7c5f", "3f045f5", "c6013ff", "f9e5643", "1cf278ec", "0c5b23ee", "930e5df9",
+];
 
 fn released_api_surfaces() -> impl Iterator<Item = Value> {
     RELEASE_COMMITS.iter().map(|release| {

@@ -32,6 +32,10 @@ pub(crate) fn mismatched_responses(node: &Node, stored: &Map<String, Value>) -> 
     if stored.contains_key("level 6 escape") {
         responses.extend(feature_levels::level_6_responses(node));
     }
+    if stored.contains_key("level 7 online") {
+        let online = feature_levels::online_instances(node, &token);
+        responses.insert("level 7 online".to_owned(), online);
+    }
     for RecordedRequest {
         name,
         target,

@@ -17,6 +17,7 @@
 use domain::model::Md5;
 use serde_json::json;
 use support::process::{Node, client_command, run_with_input, unpack_release_fixture};
+use support::wait::wait_until_blocking;
 use tempfile::TempDir;
 
 use crate::upgrades::start;
@@ -83,7 +84,10 @@ fn gray_releases_of_version_0_6_continue_at_level_6() {
 #[test]
 fn gray_steps_of_version_0_6_revert_no_hotfix_at_level_7() {
     let upgraded = Upgraded::start("7");
-    upgraded.node.wait_for_feature_level();
+    wait_until_blocking("feature level 7", || {
+        let metrics = upgraded.node.send_request("GET", "/metrics");
+        metrics.metric::<u32>("rnacos_feature_level") == 7
+    });
     upgraded.assert_bases_are_derived();
     upgraded.publish("series-hotfix").expect("a hotfix");
     for proposal in [

@@ -8,13 +8,14 @@ use serde_json::Value;
 use super::pages::{headings, read, text_files};
 
 /// The released versions and their commits, oldest first.
-const RELEASES: [(&str, &str); 6] = [
+const RELEASES: [(&str, &str); 7] = [
     ("0.1", "64e7c5f"),
     ("0.2", "3f045f5"),
     ("0.3", "c6013ff"),
     ("0.4", "f9e5643"),
     ("0.5.0", "1cf278ec"),
     ("0.6.0", "0c5b23ee"),
+    ("0.7.0", "930e5df9"),
 ];
 
 const CURRENT_VERSION: &str = env!("CARGO_PKG_VERSION");

@@ -107,3 +107,14 @@ pub(super) fn level_6_responses(node: &Node) -> Vec<(String, Value)> {
     }
     responses
 }
+
+/// The addresses that consumers get for a service, one of whose machines was taken offline.
+pub(super) fn online_instances(node: &Node, token: &str) -> Value {
+    let target = "/nacos/v1/ns/instance/list?serviceName=maintained";
+    let response = node.send_request_with_token(token, "GET", target);
+    let list = body_as_json(&response.body);
+    let hosts = list["hosts"].as_array().into_iter().flatten();
+    let mut addresses: Vec<_> = hosts.map(|host| host["ip"].as_str()).collect();
+    addresses.sort_unstable();
+    json!([response.status, addresses])
+}
