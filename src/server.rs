@@ -36,7 +36,7 @@ use engine::cluster::{ClusterToken, PeerServer};
 use engine::consensus::{Handle, Node, NodeParams};
 use engine::discovery::Discovery;
 use engine::listener::Listener;
-use engine::settings::Settings;
+use engine::settings::{ClientAuthentication, Settings};
 use engine::shutdown::Shutdown;
 
 /// How long a stopping leader waits for the new leader to be elected after a leadership transfer.
@@ -133,7 +133,13 @@ impl Server {
         let server = connections.connect(&observers.discovery);
 
         let core = build_consensus_dependencies(opened, state, &connections, &observers, &tuning, &node);
-        let (handle, writer) = start_consensus(core, &connections, &reader, &node)?;
+        let (handle, writer) = start_consensus(
+            core,
+            &connections,
+            &reader,
+            &node,
+            settings.access.client_authentication(),
+        )?;
         let removed = tasks::cluster_tasks::start(&settings, &connections, &handle, &reader, &node);
         observers.start(&handle, &reader, &settings.naming, &node);
 
@@ -207,7 +213,7 @@ impl Server {
     pub async fn prepared(&self) -> anyhow::Result<()> {
         let is_prepared = |reader: Arc<Reader>| {
             let directory = reader.access_directory();
-            let has_logins = directory.is_initialized() && directory.generated_signing_secret().is_some();
+            let has_logins = directory.has_administrator() && directory.generated_signing_secret().is_some();
             let needs_logins = self.settings.access.first_administrator.is_some();
             reader.feature_level() >= self.feature_level && (has_logins || !needs_logins)
         };
@@ -367,11 +373,18 @@ fn start_consensus(
     connections: &PeerConnections,
     reader: &Arc<Reader>,
     node: &Shutdown,
+    client_authentication: ClientAuthentication,
 ) -> anyhow::Result<(Handle, Arc<WriterMetrics>)> {
     let (core, handle, inbox) = Node::start(parts)?;
     let writer = core.log_metrics();
     let peers = &connections.peers;
-    peers.attach_raft_node(handle.clone(), inbox, reader.clone(), connections.has_token());
+    peers.attach_raft_node(
+        handle.clone(),
+        inbox,
+        reader.clone(),
+        connections.has_token(),
+        client_authentication,
+    );
     drop(node.spawn(engine::urgent::run_with_priority(Box::pin(core.run()))));
     Ok((handle, writer))
 }

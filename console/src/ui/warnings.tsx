@@ -7,6 +7,9 @@ import { onServerWarning } from '../api';
 import { localizeMessage } from '../i18n/server';
 import { sentence } from '../lib/format';
 
+/** The server sends one warning on each line. */
+const localizeLines = (text: string): string => text.split('\n').map(line => sentence(localizeMessage(line))).join(' ');
+
 export function Warning() {
   const { t } = useTranslation();
   const { pathname } = useLocation();
@@ -18,7 +21,7 @@ export function Warning() {
   return (
     <div className="note warn above" role="status">
       <p>
-        <strong>{t('Completed with a warning.')}</strong> {sentence(localizeMessage(warning.text))}
+        <strong>{t('Completed with a warning.')}</strong> {localizeLines(warning.text)}
       </p>
       <button type="button" className="button plain" onClick={() => setWarning({ text: '', at: '' })}>
         {t('Close')}

@@ -87,7 +87,7 @@ impl Context {
             .with_grpc_port(grpc_port)
             .with_read_consistency(reads);
         Ok(Context {
-            client: Client::new(transport.with_warning_handler(|warning| warn(warning))),
+            client: Client::new(transport.with_warning_handler(|warnings| warnings.lines().for_each(warn))),
             json: server.json,
             offers_undo: true,
             forces_namespace: server.force_namespace,

@@ -27,7 +27,7 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-pub use self::access::{Access, Guarded};
+pub use self::access::{Access, ClientAuthentication, Guarded};
 pub use self::dns::Dns;
 pub use self::env_file::{
     EnvFile, MalformedLine, parse as parse_env_file, strip_quotes, without_foreign_errors,

@@ -22,6 +22,7 @@ use proto::nacos::{Json, Payload};
 use super::dispatch::{Call, Failure};
 use domain::access::{Action, Kind, Resource};
 use domain::model::NamespaceId;
+use engine::settings::Guarded;
 use rnacos_service::access::bugs;
 use rnacos_service::access::unauthorized_requests::UnauthorizedRequest;
 use rnacos_service::access::{Access, AccessDenied, AccessRequirement, ApiArea, Credentials, Identity};
@@ -78,8 +79,11 @@ async fn authenticate_and_authorize<R: RequiresPermissions>(
 ) -> Result<(Identity, bool), Failure> {
     let is_observed = access.is_recording_unauthorized_requests();
     if !is_observed && !access.requires_auth(ApiArea::Applications) {
-        // Authentication is not required, but the values of secrets are served only to authenticated clients.
-        let who = if call.services().configs.releases.resolver.is_enabled() {
+        // The login is not needed now. But a subscriber does not send it again when authentication is enabled, and the
+        // values of secrets are served only to authenticated clients.
+        let may_need_login = access.settings.applications != Some(Guarded::Never)
+            || call.services().configs.releases.resolver.is_enabled();
+        let who = if may_need_login {
             authenticate(call, access, &request_credentials(&call.payload))
                 .await
                 .unwrap_or_default()

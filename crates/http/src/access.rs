@@ -165,7 +165,7 @@ fn create_first_admin(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
     let from = guard::trusted_client_ip(call.request);
     Ok(HandlerOutput::deferred(async move {
-        if services.access.user_directory().is_initialized() {
+        if services.access.user_directory().has_administrator() {
             return Ok(admin_exists_reply(dialect));
         }
         if !services.access.is_setup_code(&code) {

@@ -230,7 +230,7 @@ async fn authenticate_and_authorize(
     // error messages instead.
     let is_early = denied == AccessDenied::NoUser
         && area != ApiArea::Applications
-        && !access.user_directory().is_initialized();
+        && !access.user_directory().has_administrator();
     let denied = if is_early {
         AccessDenied::NoAdministrator
     } else {

@@ -126,6 +126,23 @@ pub(super) fn add_warning_header(headers: &mut HeaderMap, warning: &str) {
     }
 }
 
+/// Adds warnings to the response of a change, one on each line of the header. They are cut off at the size that proxies
+/// accept.
+pub(super) fn with_warnings(mut reply: Reply, warnings: &[String]) -> Reply {
+    /// Percent-encoding can triple this, and nginx accepts 4 KiB of response headers by default.
+    const WARNING_BYTES_MAX: usize = 1_200;
+
+    let mut text = warnings.join("\n");
+    if text.len() > WARNING_BYTES_MAX {
+        text.truncate(text.floor_char_boundary(WARNING_BYTES_MAX));
+        text.push_str("...");
+    }
+    if !text.is_empty() {
+        add_warning_header(reply.headers_mut(), &text);
+    }
+    reply
+}
+
 /// Prevents proxies and clients from caching the response.
 pub(super) fn disable_caching(headers: &mut HeaderMap) {
     headers.insert(PRAGMA, HeaderValue::from_static("no-cache"));

@@ -20,6 +20,7 @@ pub mod logins;
 mod passwords;
 pub mod permission_recheck;
 mod permissions;
+pub mod public_passwords;
 pub mod secrets;
 pub mod sso;
 pub(super) mod tokens;
@@ -45,7 +46,7 @@ use domain::access::{
 };
 use domain::state::{Feature, Reader};
 use engine::clock;
-use engine::settings::{self, Guarded};
+use engine::settings::{self, ClientAuthentication, Guarded};
 use login_limiter::LoginFailureLimiter;
 use logins::LoginHistory;
 use passwords::PasswordVerifier;
@@ -77,6 +78,8 @@ pub struct Access {
     logins: LoginHistory,
     /// Tokens for CLI commands that run on this node's machine.
     local_tokens: local_tokens::LocalTokens,
+    /// Administrators whose password is publicly known.
+    pub public_passwords: public_passwords::PublicPasswords,
     /// Authenticates external accounts.
     external_auth: external_accounts::ExternalAuthenticator,
 }
@@ -126,6 +129,7 @@ impl Access {
             unauthorized_requests: UnauthorizedRequestLog::default(),
             logins: LoginHistory::default(),
             local_tokens: local_tokens::LocalTokens::default(),
+            public_passwords: public_passwords::PublicPasswords::new(Arc::clone(&shared.state)),
             external_auth,
             settings,
         }
@@ -142,21 +146,31 @@ impl Access {
 
     fn login_requirement(&self, area: ApiArea) -> LoginRequirement {
         match area {
-            ApiArea::Applications => match self.settings.applications {
-                Some(Guarded::Always) => LoginRequirement::Always,
-                Some(_) => LoginRequirement::Never,
-                None => LoginRequirement::BySwitch,
+            ApiArea::Applications => match self.settings.client_authentication() {
+                ClientAuthentication::Required => LoginRequirement::Always,
+                ClientAuthentication::Disabled => LoginRequirement::Never,
+                ClientAuthentication::BySwitch => LoginRequirement::BySwitch,
             },
             ApiArea::Administration => match self.settings.administration {
                 Guarded::Never => LoginRequirement::Never,
-                // A password in the settings enables authentication, even before the administrator is created.
-                Guarded::FromFirstAdministrator if self.settings.first_administrator.is_none() => {
-                    LoginRequirement::WithAdministrator
-                }
-                Guarded::Always | Guarded::FromFirstAdministrator => LoginRequirement::Always,
+                Guarded::FromFirstAdministrator => self.automatic_administration_requirement(),
+                Guarded::Always => LoginRequirement::Always,
             },
             ApiArea::Access if self.settings.access => LoginRequirement::Always,
             ApiArea::Access => LoginRequirement::Never,
+        }
+    }
+
+    /// The admin API reaches the same data as the application API, so it is never open while that one is closed.
+    fn automatic_administration_requirement(&self) -> LoginRequirement {
+        // A password in the settings enables authentication, even before the administrator is created.
+        if self.settings.first_administrator.is_some() {
+            return LoginRequirement::Always;
+        }
+        match self.settings.client_authentication() {
+            ClientAuthentication::Required => LoginRequirement::Always,
+            ClientAuthentication::Disabled => LoginRequirement::WithAdministrator,
+            ClientAuthentication::BySwitch => LoginRequirement::WithAdministratorOrSwitch,
         }
     }
 
@@ -207,7 +221,7 @@ impl Access {
 
     /// True while a console must ask the user to create the first administrator.
     pub fn needs_first_administrator(&self) -> bool {
-        self.requires_auth(ApiArea::Access) && !self.state.access_directory().is_initialized()
+        self.requires_auth(ApiArea::Access) && !self.state.access_directory().has_administrator()
     }
 
     /// Authenticates a client. Missing credentials yield [`Identity::Anonymous`]; invalid ones are an error.
@@ -392,7 +406,7 @@ impl Access {
     fn unauthenticated_error(&self) -> AccessDenied {
         let is_awaited =
             self.settings.first_administrator.is_some() || !self.state.has_feature(Feature::AccessControl);
-        if is_awaited && !self.state.borrow_access_directory().is_initialized() {
+        if is_awaited && !self.state.borrow_access_directory().has_administrator() {
             AccessDenied::Starting
         } else {
             AccessDenied::NoUser

@@ -1,5 +1,7 @@
 //! Members of the cluster, their health and their load, as this node sees them.
 
+pub mod access_notices;
+mod authentication_switch;
 pub mod capacity;
 pub(super) mod consistency;
 pub mod health;
@@ -21,6 +23,7 @@ use self::load_history::Trends;
 use self::notices::Notices;
 use self::outages::MemberOutages;
 use self::server_list::ServerList;
+use super::access::Access;
 use super::base::dependencies::SharedDependencies;
 use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;
@@ -39,6 +42,7 @@ pub struct Cluster {
     pub(super) log: ReplicatedLog,
     state: Arc<Reader>,
     node: Arc<ThisNode>,
+    access: Arc<Access>,
     /// Sends queries to the other members.
     pub peers: PeerQuerier,
     clients: Arc<Clients>,
@@ -73,6 +77,7 @@ impl Cluster {
             clients,
             metrics: Arc::clone(&shared.metrics),
             readiness: Arc::clone(&shared.readiness),
+            access: Arc::clone(&notices.access.access),
             notices,
             consistency: ConsistencyCheck::new(Arc::clone(&shared.clock)),
             trends: Trends::default(),

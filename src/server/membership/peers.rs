@@ -27,6 +27,7 @@ use engine::cluster::{
     boot_conflict_warning,
 };
 use engine::consensus::{Handle, Inbox};
+use engine::settings::ClientAuthentication;
 
 /// Maximum number of nodes whose feature level is remembered before they become members. A cluster has at most 64
 /// members.
@@ -76,6 +77,8 @@ struct AttachedRaftCore {
     reader: Arc<Reader>,
     /// Whether peers must authenticate with the cluster token.
     has_token: bool,
+    /// What the settings of this node decide about client authentication.
+    client_authentication: ClientAuthentication,
 }
 
 impl PeerHandler {
@@ -101,12 +104,14 @@ impl PeerHandler {
         inbox: Inbox,
         reader: Arc<Reader>,
         has_token: bool,
+        client_authentication: ClientAuthentication,
     ) {
         let running = AttachedRaftCore {
             handle,
             inbox,
             reader,
             has_token,
+            client_authentication,
         };
         assert!(self.running.set(running).is_ok(), "a node is started only once");
     }

@@ -65,7 +65,7 @@ async fn run_initial_setup(
     let is_first_start = reader.access_directory().generated_signing_secret().is_none();
     loop {
         let directory = reader.access_directory();
-        let has_administrator = directory.is_initialized() || settings.first_administrator.is_none();
+        let has_administrator = directory.has_administrator() || settings.first_administrator.is_none();
         if directory.generated_signing_secret().is_some() && has_administrator {
             break;
         }

@@ -25,6 +25,7 @@ use crate::service::base::readiness::Readiness;
 use crate::service::base::wall_clock::WallClock;
 use crate::service::clients::Clients;
 use crate::service::cluster::Cluster;
+use crate::service::cluster::access_notices::AccessNotices;
 use crate::service::cluster::capacity::CapacityGauges;
 use crate::service::cluster::notices::Notices;
 use crate::service::cluster::server_list::ServerList;
@@ -221,7 +222,7 @@ fn build_operator_notices(
     resolver: &Arc<SecretResolver>,
 ) -> Notices {
     Notices::new(
-        Arc::clone(access),
+        AccessNotices::new(Arc::clone(access), from.settings),
         Arc::clone(resolver),
         from.connections.transport.clone(),
         from.connections.credentials.token.clone(),
@@ -337,6 +338,8 @@ pub(crate) async fn start_service_tasks(
     ));
     let cluster = Arc::clone(&services.cluster);
     stopping.spawn_until_shutdown(async move { cluster.notices.log_periodically().await });
+    let checked = Arc::clone(&services.access);
+    stopping.spawn_until_shutdown(async move { checked.public_passwords.watch().await });
     start_client_tasks(services, stopping);
     stopping.spawn_until_shutdown(Arc::clone(&services.naming.subscribers).serve_udp(udp));
     let subscribers = Arc::clone(&services.naming.subscribers);

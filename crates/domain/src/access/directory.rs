@@ -251,7 +251,11 @@ pub struct Directory {
     roles: NameMap<Arc<BTreeSet<Arc<str>>>>,
     /// Resource patterns and actions by role, omitting roles without permissions.
     permissions: NameMap<Arc<BTreeSet<PermissionRule>>>,
-    initialized: bool,
+    /// The stored record that the cluster has had an administrator. Below feature level 8, a role assignment does not
+    /// set it, so only log entries may depend on it. Everything else uses [`Directory::has_administrator`].
+    pub(super) initialized: bool,
+    /// Number of users that [`ADMINISTRATOR_ROLE`] is bound to.
+    administrator_count: usize,
     secret: Option<Arc<str>>,
     /// The configured and retired token signing secrets.
     secrets: Arc<TokenSecrets>,
@@ -489,9 +493,7 @@ impl Directory {
     pub fn apply_change(&mut self, change: DirectoryChange) {
         match change {
             DirectoryChange::User(name, user) => self.apply_user_change(name, user),
-            DirectoryChange::Binding { role, user, exists } => {
-                update_set_membership(&mut self.roles, user, role, exists)
-            }
+            DirectoryChange::Binding { role, user, exists } => self.apply_binding_change(role, user, exists),
             DirectoryChange::Permission {
                 role,
                 resource,
@@ -515,6 +517,14 @@ impl Directory {
                 }
             }
         }
+    }
+
+    fn apply_binding_change(&mut self, role: Arc<str>, user: Arc<str>, exists: bool) {
+        if &*role == ADMINISTRATOR_ROLE {
+            self.administrator_count -= usize::from(self.has_binding(&user, &role));
+            self.administrator_count += usize::from(exists);
+        }
+        update_set_membership(&mut self.roles, user, role, exists);
     }
 
     fn apply_user_change(&mut self, name: Arc<str>, user: Option<User>) {
@@ -543,9 +553,14 @@ impl Directory {
         self.revision
     }
 
-    /// Returns whether the cluster has ever had an administrator.
-    pub fn is_initialized(&self) -> bool {
-        self.initialized
+    /// Returns whether the cluster has an administrator, however that user was created.
+    pub fn has_administrator(&self) -> bool {
+        self.initialized || self.administrator_count > 0
+    }
+
+    /// The change that records an administrator who got the role by an assignment; `None` if there is nothing to record.
+    pub fn unrecorded_administrator(&self) -> Option<DirectoryChange> {
+        (self.has_administrator() && !self.initialized).then_some(DirectoryChange::Initialized)
     }
 
     /// The generated token signing secret, which is used if no secret is configured.

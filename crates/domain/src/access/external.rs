@@ -86,7 +86,7 @@ impl Directory {
     ) -> Result<Vec<DirectoryChange>, DirectoryError> {
         // The first administrator must have a local password. Otherwise the first external user to log in could become
         // administrator.
-        if !self.is_initialized() {
+        if !self.initialized {
             return Err(DirectoryError::NotInitialized);
         }
         let account = &login.external.account;

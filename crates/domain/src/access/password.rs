@@ -32,6 +32,9 @@ const WELL_KNOWN_PASSWORDS: &[&str] = &[
     "adminadmin",
 ];
 
+/// Passwords of the accounts in public SQL files. Older versions of Nacos and r-nacos also use the username.
+const PUBLIC_PASSWORDS: [&str; 2] = ["nacos", "123456"];
+
 /// A bcrypt hash. It must never be displayed or logged.
 #[derive(Clone, PartialEq, Eq)]
 pub struct PasswordHash(Box<str>);
@@ -122,6 +125,12 @@ impl PasswordHash {
     /// Returns whether this is the hash of `password`. Takes as long as hashing. An invalid hash matches no password.
     pub fn verify(&self, password: &str) -> bool {
         password.len() <= PASSWORD_BYTES_MAX && bcrypt::verify(password, &self.0).unwrap_or(false)
+    }
+
+    /// Returns whether anyone can guess the password of the user with this name, because it is a published default.
+    /// Takes three times as long as hashing.
+    pub fn is_publicly_known(&self, user: &str) -> bool {
+        self.verify(user) || PUBLIC_PASSWORDS.iter().any(|password| self.verify(password))
     }
 
     /// Checks whether a new password is strong enough, before it is hashed.

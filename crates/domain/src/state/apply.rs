@@ -1,5 +1,6 @@
 //! Applies a range of committed log entries.
 
+mod access;
 mod audit_target;
 mod batch;
 mod follow;
@@ -17,7 +18,7 @@ use std::sync::Arc;
 
 use proposal::{
     ApprovalRequirement, NEW_ADMINISTRATOR_REASON, add_proposal_to_audit_row, creates_administrator,
-    emergency_reason, record_credential_change,
+    emergency_reason,
 };
 use raft::{Configuration, ConfigurationError, Entry as LogEntry, EntryKind, Index, LogPosition};
 use storage::{RandomSeedHashBuilder, StorageError, Tables, TablesBatch};
@@ -33,7 +34,7 @@ use super::history_ranges::{self, HistoryRangeChange};
 use super::outcome::{InvalidCommand, Outcome};
 use super::row_codec::{self, HistoryRowRange, RowError};
 use super::{HISTORY_TRIM_PER_PUBLISH_MAX, OpenError, State};
-use crate::access::{Directory, DirectoryChange, DirectoryEdit as AccessEdit};
+use crate::access::Directory;
 use crate::config::batch::StoredConfigVersions;
 use crate::config::change::{self, ConfigAndHistoryIds, VersionsAfterChange, VersionsBeforeChange};
 use crate::config::{
@@ -727,43 +728,6 @@ impl State {
             )?,
         };
         Ok(HistoryRangeChange::new(head, formal.is_some()))
-    }
-
-    fn access_revision(&self, pending: &PendingChanges) -> u64 {
-        pending
-            .access
-            .as_ref()
-            .map_or_else(|| self.reader.access_revision(), Directory::revision)
-    }
-
-    fn apply_access_control_edit(
-        &self,
-        pending: &mut PendingChanges,
-        edit: &AccessEdit,
-        index: Index,
-    ) -> Result<Outcome, ApplyError> {
-        let known = pending.access.take();
-        let mut access = known.unwrap_or_else(|| self.reader.access_directory().as_ref().clone());
-        let outcome = match access.compute_changes(edit, index.0) {
-            Ok(mut changes) => {
-                if Feature::AccessRevisions.is_enabled_at_level(self.level) && !changes.is_empty() {
-                    changes.push(DirectoryChange::Revision(index.0));
-                }
-                for change in changes {
-                    let (table, key, row) = row_codec::access::encode_change(&change);
-                    pending.write(table, key, row)?;
-                    access.apply_change(change);
-                }
-                if Feature::SecretRotation.is_enabled_at_level(self.level) {
-                    record_credential_change(pending, edit, index)?;
-                }
-                pending.done.events.push(Event::AccessChanged { index });
-                Outcome::AccessDone
-            }
-            Err(rejection) => Outcome::AccessRefused(rejection),
-        };
-        pending.access = Some(access);
-        Ok(outcome)
     }
 
     fn raise_feature_level(

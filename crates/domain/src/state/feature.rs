@@ -77,6 +77,7 @@ features! {
     LabelRemoval = 7, "Deleting an instance's label restores the value that its application registered";
     LastingMaintenance = 7, "A machine that was taken offline stays offline after a reboot";
     SyncSafeguards = 7, "A sync base records registrations, held deletions and a restore of the remote registry";
+    AssignedAdministrators = 8, "SSO and LDAP logins work if every administrator was imported or assigned the role";
 }
 
 impl Feature {

@@ -3,6 +3,8 @@
 use std::fmt;
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
+
 use super::external_auth::{self, Company};
 use super::{Secret, Sources, value};
 use domain::access::{PasswordHash, TokenKeys};
@@ -67,6 +69,40 @@ pub enum Guarded {
     FromFirstAdministrator,
     /// A login is always required.
     Always,
+}
+
+/// What the settings of a node decide about client authentication.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum ClientAuthentication {
+    /// Applications must log in, whatever the cluster-wide switch says.
+    Required,
+    /// Applications need no login, whatever the cluster-wide switch says.
+    Disabled,
+    /// The cluster-wide switch decides.
+    BySwitch,
+}
+
+impl ClientAuthentication {
+    /// Whether applications must log in, given the position of the cluster-wide switch.
+    pub fn is_required(self, is_switched_on: bool) -> bool {
+        match self {
+            ClientAuthentication::Required => true,
+            ClientAuthentication::Disabled => false,
+            ClientAuthentication::BySwitch => is_switched_on,
+        }
+    }
+}
+
+impl Access {
+    /// What these settings decide about client authentication.
+    pub fn client_authentication(&self) -> ClientAuthentication {
+        match self.applications {
+            Some(Guarded::Always) => ClientAuthentication::Required,
+            Some(Guarded::Never | Guarded::FromFirstAdministrator) => ClientAuthentication::Disabled,
+            None => ClientAuthentication::BySwitch,
+        }
+    }
 }
 
 impl fmt::Display for Guarded {

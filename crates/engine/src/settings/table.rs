@@ -660,7 +660,8 @@ pub const SETTINGS: &[Setting] = &[
         "auto|BOOL",
         "auto",
         "Require authentication for administration: namespaces, cluster, switches, connections and `/v3/admin/`. \
-         `auto`: once an administrator exists, or from the first request if RNACOS_INIT_ADMIN_PASSWORD is set.",
+         `auto`: while client authentication is required, once an administrator exists, or from the first request if \
+         RNACOS_INIT_ADMIN_PASSWORD is set.",
     ),
     define_setting(
         ACCESS_HELP_GROUP,

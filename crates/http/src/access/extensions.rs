@@ -6,13 +6,12 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use crate::handler_output::HandlerOutput;
+use crate::reply;
 use crate::routes::{Call, Route, route_table};
 use domain::access::{Kind, Resource};
 use domain::model::NamespaceId;
-use engine::clock;
 use engine::error::{Error, Result};
 use rnacos_service::access::ApiArea;
-use rnacos_service::access::unauthorized_requests::LISTED_REQUESTS_MAX;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
@@ -25,10 +24,6 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Delete "/v3/console/rnacos/access/tokens"    Console Users Leader  V3 revoke_token;
     Get    "/v3/console/rnacos/access/effective" Console Users Nothing V3 effective_permissions;
 };
-
-/// Authentication cannot be made mandatory if an unauthenticated application request was seen within this window, in
-/// milliseconds.
-const UNAUTHENTICATED_LOOKBACK_MS: i64 = 6 * 3_600 * 1_000;
 
 /// Default validity of an API token, in days.
 const DEFAULT_TOKEN_VALIDITY_DAYS: u32 = 90;
@@ -82,55 +77,21 @@ fn get_auth_required(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// Sets on all nodes whether applications must authenticate. Without `force=true`, this fails while there are requests
-/// that would be rejected, or their list is incomplete.
+/// that would be rejected, their list is incomplete, or the settings of a node would keep it open.
 fn set_auth_required(call: Call<'_>) -> Result<HandlerOutput> {
     let wanted = call
         .params
         .flag("required")?
         .ok_or(Error::missing_parameter("required"))?;
     let force = call.params.flag("force")?.unwrap_or(false);
-    if call.services.access.is_auth_set_locally() {
-        return Err(Error::Invalid(
-            "RNACOS_ENABLE_OPEN_API_AUTH is set on this node and overrides the cluster-wide authentication setting: \
-             unset the variable first"
-                .to_owned(),
-        ));
-    }
-    let services = Arc::clone(call.services);
+    let cluster = Arc::clone(&call.services.cluster);
     let caller = call.caller();
-    call.reply_async(async move {
-        if wanted && !force {
-            let observed = services
-                .access
-                .cluster_wide(&services.cluster.peers)
-                .cluster_unauthorized_requests()
-                .await;
-            let since = clock::wall_ms() - UNAUTHENTICATED_LOOKBACK_MS;
-            let rejected = observed
-                .requests
-                .iter()
-                .filter(|row| row.last_ms >= since)
-                .count();
-            if let Some(node) = observed.silent.first() {
-                return Err(Error::Invalid(format!(
-                    "the list of clients that would be rejected is incomplete, because node {node} did not respond; try \
-                     again, or set force=true"
-                )));
-            } else if rejected >= LISTED_REQUESTS_MAX {
-                return Err(Error::Invalid(format!(
-                    "the list of clients that would be rejected is incomplete: it has only the latest {rejected} entries; \
-                     update these clients, or set force=true"
-                )));
-            } else if rejected > 0 {
-                return Err(Error::Invalid(format!(
-                    "requests from the last 6 hours would have been rejected (distinct kinds: {rejected}); see \
-                     /v3/console/rnacos/access/observed, or set force=true"
-                )));
-            }
-        }
-        services.access.accounts.set_auth_required(wanted, &caller).await?;
-        Ok(AuthSwitchJson { required: wanted })
-    })
+    let dialect = call.route.dialect;
+    Ok(HandlerOutput::deferred(async move {
+        let warnings = cluster.set_client_authentication(wanted, force, &caller).await?;
+        let reply = dialect.reply(AuthSwitchJson { required: wanted });
+        Ok(reply::with_warnings(reply, &warnings))
+    }))
 }
 
 fn list_tokens(call: Call<'_>) -> Result<HandlerOutput> {

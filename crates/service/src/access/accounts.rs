@@ -406,7 +406,7 @@ impl Accounts {
         }
     }
 
-    pub(super) async fn propose_edit(&self, edit: DirectoryEdit, caller: &Caller) -> Result<Outcome> {
+    pub(crate) async fn propose_edit(&self, edit: DirectoryEdit, caller: &Caller) -> Result<Outcome> {
         self.log.require_feature(Feature::AccessControl, "users")?;
         self.log.propose(caller, Command::Access(Box::new(edit))).await
     }

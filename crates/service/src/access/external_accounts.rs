@@ -21,7 +21,7 @@ use super::users::local_password_hash;
 use super::{Access, AccessDenied, Identity};
 use crate::base::caller::Caller;
 use domain::access::{Account, DirectoryEdit, DirectoryError, ExternalLogin, LDAP_LOGIN_SOURCE};
-use domain::state::Outcome;
+use domain::state::{Feature, Outcome};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::settings;
@@ -128,7 +128,7 @@ impl Access {
         let ldap = self.external_auth.ldap.as_ref()?;
         let is_local = || {
             let directory = self.user_directory();
-            !directory.is_initialized() || local_password_hash(&directory, user).is_some()
+            !directory.has_administrator() || local_password_hash(&directory, user).is_some()
         };
         if is_local() {
             return None;
@@ -229,7 +229,7 @@ impl Access {
                 }
                 return Ok(Arc::clone(name));
             }
-        } else if !directory.is_initialized() {
+        } else if !directory.has_administrator() {
             return Err(AccessDenied::NoAdministrator);
         } else if is_user_name_taken(&login.user, directory.users().map(|(name, _)| name)) {
             return Err(self.reject_name_conflict(&login));
@@ -257,7 +257,15 @@ impl Access {
             }
             Ok(Outcome::AccessRefused(DirectoryError::NameTaken)) => Err(self.reject_name_conflict(&login)),
             Ok(Outcome::AccessRefused(DirectoryError::Locked)) => Err(AccessDenied::Locked),
-            Ok(Outcome::AccessRefused(DirectoryError::NotInitialized)) => Err(AccessDenied::NoAdministrator),
+            Ok(Outcome::AccessRefused(DirectoryError::NotInitialized)) => {
+                tracing::warn!(
+                    user = %login.user,
+                    "the first administrator of this cluster was imported or assigned the role, so SSO and LDAP logins \
+                     need feature level {}: upgrade all nodes, and remove RNACOS_FEATURE_LEVEL_MAX",
+                    Feature::AssignedAdministrators.level()
+                );
+                Err(AccessDenied::NotStored)
+            }
             other => {
                 let reason = other.map_or_else(|error| error.to_string(), |outcome| format!("{outcome:?}"));
                 tracing::warn!(user = %login.user, "failed to store the login of an external account: {reason}");

@@ -83,7 +83,7 @@ impl Access {
     /// The user to whom a token was issued.
     pub(super) fn token_user(&self, token: &str) -> Result<Arc<str>, AccessDenied> {
         if token == PLACEHOLDER_TOKEN {
-            let has_begun = self.user_directory().is_initialized();
+            let has_begun = self.user_directory().has_administrator();
             return Err(if has_begun {
                 AccessDenied::NotLoggedIn
             } else {

@@ -259,7 +259,7 @@ impl Access {
     /// True while applications are served without a login and such requests are recorded.
     pub fn is_recording_unauthorized_requests(&self) -> bool {
         let directory = self.state.borrow_access_directory();
-        directory.is_initialized()
+        directory.has_administrator()
             && self.application_auth_mode(&directory) == Guarded::FromFirstAdministrator
     }
 

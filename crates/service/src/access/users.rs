@@ -51,7 +51,7 @@ impl Access {
         // Wait until the leader has stored the first administrator and the token secret. It does so soon after the
         // first start, and stores a new secret after a restore.
         self.wait_for_bootstrap_condition(|access| {
-            access.settings.first_administrator.is_none() || access.user_directory().is_initialized()
+            access.settings.first_administrator.is_none() || access.user_directory().has_administrator()
         })
         .await;
         let known = match self.check_password(user, password, from).await {
@@ -116,7 +116,7 @@ impl Access {
     ) -> std::result::Result<Arc<str>, AccessDenied> {
         let directory = self.user_directory();
         let hash = local_password_hash(&directory, user);
-        if hash.is_none() && !directory.is_initialized() {
+        if hash.is_none() && !directory.has_administrator() {
             // There is no password to guess yet, so the failure is not counted. Otherwise a script that waits for the
             // first login would be locked out.
             return Err(self.unauthenticated_error());
@@ -175,7 +175,7 @@ impl Access {
         let directory = self.user_directory();
         let secret = directory
             .generated_signing_secret()
-            .filter(|_| !directory.is_initialized())?;
+            .filter(|_| !directory.has_administrator())?;
         let code = domain::model::Md5::of(format!("set-up code of {secret}").as_bytes()).to_string();
         code.get(..12).map(str::to_owned)
     }

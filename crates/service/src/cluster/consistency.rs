@@ -35,6 +35,7 @@ use domain::state::{CHECKPOINT_INTERVAL, DIGEST_DEFINITION, Digest, DigestAtInde
 use engine::clock;
 use engine::cluster::{Call, CallReply, Credentials, Divergence, PeerClient, ReplicaState};
 use engine::metrics::{MetricsWriter, names};
+use engine::settings::ClientAuthentication;
 
 /// Interval between two state comparison rounds.
 const COMPARISON_INTERVAL: Duration = Duration::from_secs(1);
@@ -96,6 +97,9 @@ pub(crate) struct StateDigests {
     is_off_duty: Option<bool>,
     #[serde(default)]
     has_slow_disk: bool,
+    /// What the node's settings decide about client authentication. `None` from versions before 0.8.
+    #[serde(default)]
+    pub(super) client_authentication: Option<ClientAuthentication>,
 }
 
 /// A member's response to a state digest query.
@@ -109,6 +113,7 @@ struct MemberResponse {
     is_off_duty: Option<bool>,
     has_slow_disk: bool,
     state: Option<String>,
+    client_authentication: Option<ClientAuthentication>,
 }
 
 /// Connections to members, reused in each state comparison round.
@@ -134,6 +139,9 @@ impl Cluster {
             let (current, off_duty) = classify_peers(&responses, status.raft.leader);
             self.update_duties(&mut replica, current, off_duty).await;
             self.update_partition_timer(leaderless_peers(&responses));
+            self.notices
+                .access
+                .set_protected_peers(protected_peers(&responses));
             let settings = self.role_mapping_warnings(&responses);
             let digests = responses
                 .into_iter()
@@ -268,6 +276,7 @@ impl Cluster {
             is_off_duty: Some(self.readiness.impairment().is_some()),
             has_slow_disk: self.readiness.has_slow_disk.load(Relaxed),
             state: Some(self.readiness.state().as_str().to_owned()),
+            client_authentication: Some(self.access.settings.client_authentication()),
         }
     }
 
@@ -326,6 +335,14 @@ fn leaderless_peers(responses: &BTreeMap<NodeId, MemberResponse>) -> BTreeSet<No
             && response.state.as_deref() != Some(ReplicaState::Lagging.as_str())
     });
     leaderless.map(|(id, _)| *id).collect()
+}
+
+/// The peers whose settings require client authentication.
+fn protected_peers(responses: &BTreeMap<NodeId, MemberResponse>) -> BTreeSet<u64> {
+    let protected = responses
+        .iter()
+        .filter(|(_, response)| response.client_authentication == Some(ClientAuthentication::Required));
+    protected.map(|(id, _)| id.0).collect()
 }
 
 async fn query_all_members(
@@ -397,6 +414,7 @@ async fn query_member(
             state: response.state,
             is_off_duty: response.is_off_duty,
             has_slow_disk: response.has_slow_disk,
+            client_authentication: response.client_authentication,
         }
     });
     Some((line, response))

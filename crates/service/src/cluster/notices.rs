@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::access_notices::AccessNotices;
 use super::capacity::CapacityGauges;
-use crate::access::Access;
 use crate::access::api_tokens::ListedApiToken;
 use crate::secret_resolver::SecretResolver;
 use domain::model::format_date_time;
@@ -48,7 +48,8 @@ impl Notice {
 /// Collects the notices of this node.
 #[derive(Debug)]
 pub struct Notices {
-    access: Arc<Access>,
+    /// Notices about access control.
+    pub(super) access: AccessNotices,
     resolver: Arc<SecretResolver>,
     /// Connections to other nodes.
     pub(crate) transport: Transport,
@@ -66,7 +67,7 @@ impl Notices {
     /// Creates the notice collector. `tls` lists the ports that have a certificate. `legacy_settings` contains
     /// messages about settings carried over from Nacos or an earlier version.
     pub fn new(
-        access: Arc<Access>,
+        access: AccessNotices,
         resolver: Arc<SecretResolver>,
         transport: Transport,
         token: ClusterToken,
@@ -90,6 +91,7 @@ impl Notices {
         let now_ms = clock::wall_ms();
         let mut notices = self.certificate_notices(now_ms);
         notices.extend(self.api_token_notices(now_ms));
+        notices.extend(self.access.all());
         notices.extend(self.peer_notices());
         notices.extend(self.resolver.problems().into_iter().map(|message| Notice {
             message,
@@ -173,7 +175,7 @@ impl Notices {
     }
 
     fn api_token_notices(&self, now_ms: i64) -> Vec<Notice> {
-        let tokens = self.access.accounts.api_tokens().into_iter();
+        let tokens = self.access.api_tokens().into_iter();
         let notice = |token: ListedApiToken| {
             let (ends, _) = describe_expiry(token.validity_period(), now_ms)?;
             Some(Notice {
@@ -291,7 +293,7 @@ impl Notices {
                 u64::from(unusable),
             );
         }
-        let tokens = self.access.accounts.api_tokens();
+        let tokens = self.access.api_tokens();
         for (family, time) in [
             (&names::API_TOKEN_EXPIRES, times[0].1),
             (&names::API_TOKEN_NOTICE, times[1].1),

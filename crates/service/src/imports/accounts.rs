@@ -20,9 +20,6 @@ use engine::error::{Error, Result};
 /// Prefix of the names of users that Nacos creates for LDAP logins.
 const LDAP_PREFIX: &str = "LDAP_";
 
-/// Passwords of the accounts in public SQL files. Older versions of Nacos and r-nacos also use the username.
-const PUBLIC_PASSWORDS: [&str; 2] = ["nacos", "123456"];
-
 const REVOKED_REASON: &str =
     "not imported because access was changed in this cluster; --ignore-base imports it";
 
@@ -89,9 +86,7 @@ impl Access {
             return Ok(ItemImportResult::new(Outcome::Equal, REVOKED_REASON));
         }
         let name = it.user.clone();
-        let checking = tokio::task::spawn_blocking(move || {
-            hash.verify(&name) || PUBLIC_PASSWORDS.iter().any(|password| hash.verify(password))
-        });
+        let checking = tokio::task::spawn_blocking(move || hash.is_publicly_known(&name));
         let is_public = checking
             .await
             .map_err(|error| Error::Internal(error.to_string()))?;

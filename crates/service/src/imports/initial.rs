@@ -6,6 +6,7 @@ use super::{ImportJobs, ImportOptions, ImportSource, Outcome};
 use crate::base::caller::{Caller, Identity};
 use crate::follow::RegistryAddress;
 use domain::access::{ADMINISTRATOR_ROLE, DirectoryEdit, PasswordHash};
+use domain::state::Outcome as StateOutcome;
 use engine::cluster::BoxFuture;
 use engine::error::{Error, Result};
 use engine::settings::{InitialData, Secret};
@@ -63,7 +64,7 @@ impl ImportJobs {
         let imported = directory
             .users_with_role(ADMINISTRATOR_ROLE)
             .find_map(|name| Some((name, directory.user(name)?)));
-        let (user, password) = match (configured.cloned(), imported) {
+        let (user, password): (Box<str>, _) = match (configured.cloned(), imported) {
             (Some((user, password)), _) => {
                 if directory.user(&user).is_some() {
                     tracing::warn!(
@@ -81,16 +82,35 @@ impl ImportJobs {
             (None, Some((name, user))) => (name.into(), user.password.clone()),
             (None, None) => return Ok(()),
         };
-        let edit = if directory.is_initialized() {
-            DirectoryEdit::SetPassword {
-                user,
+        let first = DirectoryEdit::CreateFirstAdmin {
+            user: user.clone(),
+            password: password.clone(),
+        };
+        if access.accounts.propose_edit(first, caller).await? == StateOutcome::AccessDone {
+            return Ok(());
+        }
+
+        // The import or an interrupted attempt has already created an administrator.
+        let account = match directory.user(&user) {
+            Some(stored) if stored.password == password => None,
+            Some(_) => Some(DirectoryEdit::SetPassword {
+                user: user.clone(),
                 password,
                 keep_tokens: false,
-            }
-        } else {
-            DirectoryEdit::CreateFirstAdmin { user, password }
+            }),
+            None => Some(DirectoryEdit::CreateUser {
+                user: user.clone(),
+                password,
+            }),
         };
-        access.accounts.apply_edit(edit, caller).await
+        let binding = (!directory.has_binding(&user, ADMINISTRATOR_ROLE)).then(|| DirectoryEdit::Bind {
+            role: ADMINISTRATOR_ROLE.into(),
+            user,
+        });
+        for edit in account.into_iter().chain(binding) {
+            access.accounts.apply_edit(edit, caller).await?;
+        }
+        Ok(())
     }
 }
 

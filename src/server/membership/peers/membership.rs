@@ -144,13 +144,17 @@ impl PeerHandler {
 /// Checks that can reject a node's request to join the cluster.
 impl AttachedRaftCore {
     /// A joining node gets all password hashes and the secret that signs tokens. A standalone node that has
-    /// such secrets but no cluster token therefore rejects joins.
+    /// such secrets, or protects its data, but has no cluster token therefore rejects joins.
     pub(super) fn missing_token_rejection(&self, member: &Member) -> Option<String> {
         let status = self.handle.status();
         let members = &status.raft.configuration.members;
         let is_open = self.has_token || members.len() > 1 || members.contains_key(&member.id);
-        (!is_open && self.reader.access_directory().is_initialized()).then(|| {
-            "this node stores user credentials and has no cluster token, so it rejects joining nodes: set the same \
+        let directory = self.reader.access_directory();
+        let requires_logins = self
+            .client_authentication
+            .is_required(directory.requires_authentication());
+        (!is_open && (directory.has_administrator() || requires_logins)).then(|| {
+            "this node stores user credentials or requires logins, and has no cluster token, so it rejects joining nodes: set the same \
              RNACOS_CLUSTER_TOKEN on both nodes, then restart this node first and the joining node second"
                 .to_owned()
         })

@@ -53,7 +53,7 @@ fn grant_permission_edit(role: &str, resource: &str, actions: Actions) -> Direct
 #[test]
 fn first_administrator_is_created_only_once() {
     let mut directory = directory_with_administrator();
-    assert!(directory.is_initialized() && directory.is_administrator("nacos"));
+    assert!(directory.has_administrator() && directory.is_administrator("nacos"));
     let again = DirectoryEdit::CreateFirstAdmin {
         user: "other".into(),
         password: test_password_hash("x"),
@@ -244,7 +244,7 @@ fn replaying_changes_rebuilds_user_directory() {
                 .filter(|(role, _)| *role == ADMINISTRATOR_ROLE)
                 .count();
             assert!(
-                !directory.is_initialized() || administrators > 0,
+                !directory.has_administrator() || administrators > 0,
                 "seed {seed}: nobody is left"
             );
         }

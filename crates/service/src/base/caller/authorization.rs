@@ -22,6 +22,8 @@ pub enum LoginRequirement {
     WithAdministrator,
     /// A login is required while the cluster-wide authentication switch is on.
     BySwitch,
+    /// A login is required once the cluster has an administrator, and also while the switch is on.
+    WithAdministratorOrSwitch,
     /// A login is always required.
     Always,
 }
@@ -31,8 +33,11 @@ impl LoginRequirement {
     pub fn is_required(self, directory: &Directory) -> bool {
         match self {
             LoginRequirement::Never => false,
-            LoginRequirement::WithAdministrator => directory.is_initialized(),
+            LoginRequirement::WithAdministrator => directory.has_administrator(),
             LoginRequirement::BySwitch => directory.requires_authentication(),
+            LoginRequirement::WithAdministratorOrSwitch => {
+                directory.has_administrator() || directory.requires_authentication()
+            }
             LoginRequirement::Always => true,
         }
     }
