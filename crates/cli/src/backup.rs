@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use crate::arguments::backup::{BackupCommand, BackupFileCommand, RestoreCommand};
 use crate::config::keep_dubbo_providers;
 use crate::config::plan::{DesiredConfig, PlanOptions, publish};
-use crate::output::format_count;
+use crate::output::{format_count, warn};
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure, Output};
 use client::{Client, StreamedResponse};
@@ -14,7 +14,7 @@ use domain::model::{ConfigKey, NamespaceId, format_date_time};
 use engine::backup::{
     Backup, BackupError, BackupItemCounts, BackupSecrets, EntryWithAuthor, Manifest, PartialBackup,
 };
-use engine::settings::Settings;
+use engine::settings::{ClientAuthentication, Settings};
 use engine::terminal::print_error;
 
 /// Path at which administrators can download a backup.
@@ -252,6 +252,9 @@ pub(super) async fn restore(command: &RestoreCommand, settings: &Settings) -> Co
     if counts.configs == 0 {
         print_error("warning: this backup has no configs; check that it is from before the data was lost");
     }
+    if let Some(warning) = authentication_warning(settings.access.client_authentication(), &counts) {
+        warn(warning);
+    }
     if command.dry_run {
         backup.check_restore_directory(dir)?;
         return Ok(backup_summary(command.server.json, &backup.manifest, &counts));
@@ -274,6 +277,20 @@ pub(super) async fn restore(command: &RestoreCommand, settings: &Settings) -> Co
     }
     report.push_str(&config_secrets_hint(&counts.config_secrets));
     Ok(Output::success(command.server.json, report))
+}
+
+/// A warning if the restored node will serve applications without a login. The original cluster may have required one:
+/// a backup has no node settings, and it has the cluster-wide switch only if it has users.
+fn authentication_warning(setting: ClientAuthentication, counts: &BackupItemCounts) -> Option<String> {
+    let cause = match setting {
+        _ if setting.is_required(counts.is_authentication_switched_on) => return None,
+        ClientAuthentication::Disabled => "RNACOS_ENABLE_OPEN_API_AUTH disables it",
+        _ => "neither the backup nor the settings enable it",
+    };
+    Some(format!(
+        "client authentication is off after this restore, because {cause}: anyone who can reach the node can read and \
+         change configs. To require a login, start every node with RNACOS_ENABLE_OPEN_API_AUTH=true"
+    ))
 }
 
 /// Returns a hint about what users and applications must do after a restore.

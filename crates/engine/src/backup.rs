@@ -91,6 +91,9 @@ pub struct BackupItemCounts {
     /// The encrypted secrets that configs refer to.
     #[serde(skip)]
     pub config_secrets: BackupSecrets,
+    /// Whether the cluster-wide switch for client authentication is on.
+    #[serde(skip)]
+    pub is_authentication_switched_on: bool,
 }
 
 /// The secrets that the configs in a backup refer to.
@@ -212,6 +215,10 @@ impl Backup {
                 BackupRow::Namespace(..) => &mut counts.namespaces,
                 BackupRow::Instance => &mut counts.instances,
                 BackupRow::Access(DirectoryChange::User(..)) => &mut counts.users,
+                BackupRow::AuthenticationSwitch => {
+                    counts.is_authentication_switched_on = true;
+                    continue;
+                }
                 BackupRow::Access(_) | BackupRow::Other => continue,
             };
             *count += 1;

@@ -402,10 +402,10 @@ pub fn read(
     {
         sources.warn_once(nacos::compat::EMPTY_START_WARNING.to_owned());
     }
-    let mut warnings = sources.warnings();
-    warnings.extend(settings.unauthenticated_access_warning());
+    let warnings = sources.warnings();
     let mut printed = sources.render_effective_settings();
-    for warning in warnings.iter().chain(&settings.carried) {
+    let open_access = settings.open_access_warning_for_print();
+    for warning in warnings.iter().chain(&open_access).chain(&settings.carried) {
         printed.push_str(&format!("# warning: {warning}\n"));
     }
     printed.extend(
@@ -459,16 +459,31 @@ impl Settings {
         sources.finish().map(|()| settings)
     }
 
-    /// Returns a warning if any client that can reach the server has access to its data, and this was not configured
-    /// explicitly.
-    fn unauthenticated_access_warning(&self) -> Option<String> {
+    /// The warning for a node that requires no client authentication. `None` if only chosen addresses can reach it, or
+    /// if a setting has disabled authentication explicitly.
+    pub fn open_access_warning(&self) -> Option<String> {
         let host = self.network.host;
-        (host.is_unspecified() && matches!(self.access.applications, None | Some(Guarded::FromFirstAdministrator))).then(|| {
+        let is_implicit = matches!(
+            self.access.applications,
+            None | Some(Guarded::FromFirstAdministrator)
+        );
+        (host.is_unspecified() && is_implicit).then(|| {
             format!(
                 "anyone who can reach this machine can read and change configs and services: {host} listens on all \
-                 interfaces, and client authentication is disabled. Keep the ports behind a firewall, or set \
-                 RNACOS_SDK_HOST=127.0.0.1 or RNACOS_ENABLE_OPEN_API_AUTH=true"
+                 interfaces, and client authentication is disabled. Keep the ports behind a firewall, set \
+                 RNACOS_SDK_HOST=127.0.0.1, or enable authentication (docs/guides/client-authentication.md)"
             )
+        })
+    }
+
+    /// Like [`Settings::open_access_warning`], for output that cannot know the position of the cluster-wide switch.
+    fn open_access_warning_for_print(&self) -> Option<String> {
+        let warning = self.open_access_warning()?;
+        Some(match self.access.client_authentication() {
+            ClientAuthentication::BySwitch => {
+                format!("unless the cluster-wide switch requires a login, {warning}")
+            }
+            ClientAuthentication::Required | ClientAuthentication::Disabled => warning,
         })
     }
 }

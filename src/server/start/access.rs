@@ -26,13 +26,15 @@ const SECRETS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout for applying an access control change. When it expires, the next check retries.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Prepares access control, and maintains the token secrets until its task is stopped.
+/// Prepares access control, logs its state, and maintains the token secrets until its task is stopped.
+/// `open_access_warning` is logged if applications need no login.
 pub(crate) async fn prepare_access_control(
     handle: Handle,
     reader: Arc<Reader>,
     access: Arc<Access>,
     node: Arc<ThisNode>,
     settings: settings::Access,
+    open_access_warning: Option<String>,
     wall_clock: Arc<WallClock>,
 ) {
     if settings.open_access_refused {
@@ -42,27 +44,31 @@ pub(crate) async fn prepare_access_control(
         );
     }
     let cluster = node.short_cluster_id();
+    let set_up_and_report = async {
+        let is_first_start = reader.access_directory().generated_signing_secret().is_none();
+        run_initial_setup(&handle, &reader, &settings).await;
+        // The entries that this node has not applied yet may create an administrator or enable authentication.
+        wait_until_current(&handle).await;
+        if let Some(warning) = open_access_warning.filter(|_| !access.requires_auth(ApiArea::Applications)) {
+            tracing::warn!("{warning}");
+        }
+        if is_first_start || access.setup_code().is_some() {
+            log_getting_started(&access, &node.url());
+        }
+    };
     tokio::join!(
-        run_initial_setup(&handle, &reader, &access, &node, &settings),
+        set_up_and_report,
         maintain_secrets(&handle, &reader, cluster, &settings, &wall_clock),
     );
 }
 
 /// Makes the leader store a token signing secret and create the first administrator, as soon as the feature level of
-/// the cluster allows it. While there is no administrator, every node logs the set-up code. Returns once both the
-/// secret and the administrator exist.
-async fn run_initial_setup(
-    handle: &Handle,
-    reader: &Reader,
-    access: &Access,
-    node: &ThisNode,
-    settings: &settings::Access,
-) {
+/// the cluster allows it. Returns once the secret exists, and also the administrator if the settings name one.
+async fn run_initial_setup(handle: &Handle, reader: &Reader, settings: &settings::Access) {
     if let Some((user, password)) = &settings.first_administrator {
         warn_if_password_quoted(reader, user, password).await;
     }
     let failures = FailureLog::new("initializing access control");
-    let is_first_start = reader.access_directory().generated_signing_secret().is_none();
     loop {
         let directory = reader.access_directory();
         let has_administrator = directory.has_administrator() || settings.first_administrator.is_none();
@@ -96,8 +102,12 @@ async fn run_initial_setup(
             }
         }
     }
-    if is_first_start || access.setup_code().is_some() {
-        log_getting_started(access, &node.url());
+}
+
+/// Waits until this node has applied every write that was acknowledged before the call.
+async fn wait_until_current(handle: &Handle) {
+    while handle.read_index(clock::now() + APPLY_TIMEOUT).await.is_err() {
+        tokio::time::sleep(SECRETS_CHECK_INTERVAL).await;
     }
 }
 

@@ -44,7 +44,11 @@ pub(super) fn read_backup(backup: &Backup, on_item: ItemCallback<'_>) -> Result<
                 Some(item) => item,
                 None => continue,
             },
-            BackupRow::History { .. } | BackupRow::Instance | BackupRow::Secret(..) | BackupRow::Other => {
+            BackupRow::History { .. }
+            | BackupRow::Instance
+            | BackupRow::Secret(..)
+            | BackupRow::AuthenticationSwitch
+            | BackupRow::Other => {
                 continue;
             }
         };

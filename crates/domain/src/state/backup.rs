@@ -64,6 +64,8 @@ pub enum BackupRow {
     Secret(SecretId, Secret),
     /// A user, a role of a user, or a permission of a role.
     Access(DirectoryChange),
+    /// The cluster-wide switch for client authentication, which has a row only while it is on.
+    AuthenticationSwitch,
     /// A row of any other object kind.
     Other,
 }
@@ -235,6 +237,9 @@ pub fn decode_backup_row((table, key, value): Row) -> Result<BackupRow, RowError
         naming::INSTANCES => BackupRow::Instance,
         access::USERS | access::ROLES | access::PERMISSIONS => {
             BackupRow::Access(access::read(table, &key, value)?)
+        }
+        access::AUTH_SETTINGS if *key == *access::AUTH_REQUIRED_KEY.as_bytes() => {
+            BackupRow::AuthenticationSwitch
         }
         _ => BackupRow::Other,
     })

@@ -317,7 +317,13 @@ fn unsubstituted_variables_are_reported() {
 fn listening_on_all_interfaces_adds_warning_to_printed_settings() {
     let printed = |arguments: &[&str]| load_settings(arguments, &[], "").unwrap().printed;
     let open = printed(&[]);
-    assert!(open.contains("\n# warning: anyone who can reach"), "{open}");
+    let conditional = "\n# warning: unless the cluster-wide switch requires a login, anyone who can reach";
+    assert!(open.contains(conditional), "{open}");
+    let observing = printed(&["--enable-open-api-auth", "observe"]);
+    assert!(
+        observing.contains("\n# warning: anyone who can reach"),
+        "{observing}"
+    );
     assert!(!printed(&["--sdk-host", "10.0.0.1"]).contains("warning"));
     // The output shows the computed defaults, not their descriptions.
     assert!(open.contains("# RNACOS_GRPC_PORT: 9848 (default)\n"), "{open}");

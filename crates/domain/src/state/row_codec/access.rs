@@ -24,7 +24,7 @@ const INITIALIZED_KEY: &str = "begun";
 const CLUSTER_SECRET_KEY: &str = "secret";
 /// Key of the row with the token signing secrets other than the cluster-generated one. Since feature level 3.
 const ADDITIONAL_SECRETS_KEY: &str = "secrets";
-const AUTH_REQUIRED_KEY: &str = "logins";
+pub(in crate::state) const AUTH_REQUIRED_KEY: &str = "logins";
 /// Key of the row with the log index of the last user or permission change. Since feature level 5.
 const ACCESS_REVISION_KEY: &str = "revision";
 
