@@ -48,6 +48,9 @@ pub struct Listener {
     /// Whether the client never gets a gray version.
     #[serde(skip_serializing)]
     pub is_stable_only: bool,
+    /// Whether the client gets no changes, because it may not read the config.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_suspended: bool,
     /// MD5 of the client's version.
     #[serde(skip_serializing)]
     pub md5: String,

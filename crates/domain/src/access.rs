@@ -11,6 +11,7 @@ mod denied;
 mod directory;
 mod external;
 mod jwt;
+mod login;
 mod password;
 mod renewal;
 mod resource;
@@ -27,6 +28,7 @@ pub use directory::{
 };
 pub use external::{Account, ExternalLogin, ExternalUser, LDAP_LOGIN_SOURCE, MAPPED_ROLES_MAX};
 pub use jwt::{Jwt, JwtHeader};
+pub use login::{Login, LoginStatus};
 pub use password::{PasswordError, PasswordHash};
 pub use renewal::{ConsoleSessionClaims, RevokedSessions};
 pub use resource::{Action, Actions, Kind, Resource};

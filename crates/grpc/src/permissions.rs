@@ -4,8 +4,8 @@
 //! dropped because of a missing permission. It is withheld, and resumes as soon as the client has the permission.
 //! Connections and registered instances are not affected.
 //!
-//! While authentication is not required, this module records which clients have subscriptions or instances that would
-//! require it: a client may stay connected for hours without sending a request that could be recorded.
+//! This module also records the clients whose subscriptions are withheld or, while authentication is not required,
+//! would be: a client may stay connected for hours without sending a request that could be recorded.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -25,8 +25,8 @@ use rnacos_service::access::{Access, AccessDenied, AccessRequirement, ApiArea, I
 /// Interval between checks for changed permissions.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Interval at which unauthenticated clients are recorded.
-const UNAUTHENTICATED_RECORD_INTERVAL: Duration = Duration::from_secs(60);
+/// Interval at which clients with forbidden subscriptions are recorded.
+const DENIED_RECORD_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A client's permissions, combined from all credentials that it has presented on its connection.
 pub(super) struct ClientPermissions<'a> {
@@ -80,14 +80,6 @@ pub(super) async fn monitor_permissions(gateway: Arc<Gateway>) {
     let mut noted: Option<Instant> = None;
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
-        if !access.is_recording_unauthorized_requests() {
-            noted = None;
-        } else if noted.is_none_or(|noted| {
-            clock::now().saturating_duration_since(noted) >= UNAUTHENTICATED_RECORD_INTERVAL
-        }) {
-            noted = Some(clock::now());
-            record_unauthenticated_clients(&gateway, access).await;
-        }
         // Authentication can also be disabled while the node runs. Nothing is withheld after that.
         let now = (
             access.user_directory(),
@@ -97,10 +89,16 @@ pub(super) async fn monitor_permissions(gateway: Arc<Gateway>) {
             .as_ref()
             .is_some_and(|known| Arc::ptr_eq(&known.0, &now.0) && known.1 == now.1);
         if !is_known {
+            if known.is_some_and(|(_, was_required)| was_required != now.1) {
+                noted = None;
+            }
             known = Some(now);
             // Recheck twice: the second pass covers requests that were authorized before the permission
             // change but took effect after the first pass.
             looks = 2;
+        }
+        if noted.is_none_or(|noted| clock::now().saturating_duration_since(noted) >= DENIED_RECORD_INTERVAL) {
+            noted = record_denied_clients(&gateway, access).await.then(clock::now);
         }
         let clients = match looks {
             0 => gateway.connections.take_pending_permission_checks(),
@@ -110,6 +108,9 @@ pub(super) async fn monitor_permissions(gateway: Arc<Gateway>) {
         let mut lapsed = Vec::new();
         for client in clients {
             let was_suspended = recheck_client_permissions(&gateway, &client);
+            if was_suspended {
+                record_denied_client(access, &client, true);
+            }
             if was_suspended
                 && client
                     .credentials
@@ -157,27 +158,43 @@ fn recheck_client_permissions(gateway: &Gateway, client: &Arc<Client>) -> bool {
     ended > 0
 }
 
-/// Records the clients whose subscriptions or registrations would be denied if authentication were required.
-async fn record_unauthenticated_clients(gateway: &Gateway, access: &Access) {
+/// Records the clients that are suspended, or would be denied if authentication were required. Returns false if this
+/// node records neither.
+async fn record_denied_clients(gateway: &Gateway, access: &Access) -> bool {
+    let is_enforced = access.requires_auth(ApiArea::Applications);
+    if !is_enforced && !access.is_recording_unauthorized_requests() {
+        return false;
+    }
     for client in gateway.connections.clients() {
-        let identities = access.connection_identities(&client.credentials);
-        let mut last = AccessDenied::NoUser;
-        let mut permits = |needs: AccessRequirement<'_>| {
-            let permitted = access.check_permission_for_any(&identities, &needs);
-            permitted.inspect_err(|denied| last = *denied)
-        };
-        for request in handlers::forbidden_request_types(&client, &mut permits) {
-            let held = UnauthorizedRequest {
-                from: client.remote.ip().to_canonical(),
-                client: &client.setup.version,
-                application: &client.setup.app_name,
-                user: identities.first().map(Identity::name).unwrap_or_default(),
-                operation: ("gRPC", request),
-            };
-            access
-                .unauthorized_requests
-                .record_existing_subscription(&held, last);
+        if !is_enforced || client.has_withheld_pushes.load(Ordering::Acquire) {
+            record_denied_client(access, &client, is_enforced);
         }
         tokio::task::consume_budget().await;
+    }
+    true
+}
+
+/// Records each kind of subscription or registration for which a client has no permission.
+fn record_denied_client(access: &Access, client: &Client, is_enforced: bool) {
+    let identities = access.connection_identities(&client.credentials);
+    let mut last = AccessDenied::NoUser;
+    let mut permits = |needs: AccessRequirement<'_>| {
+        let permitted = access.check_permission_for_any(&identities, &needs);
+        permitted.inspect_err(|denied| last = *denied)
+    };
+    let requests = handlers::forbidden_request_types(client, &mut permits);
+
+    let (user, reason) = access.explain_connection_denial(&client.credentials, last);
+    for request in requests {
+        let held = UnauthorizedRequest {
+            from: client.remote.ip().to_canonical(),
+            client: &client.setup.version,
+            application: &client.setup.app_name,
+            user: &user,
+            operation: ("gRPC", request),
+        };
+        access
+            .unauthorized_requests
+            .record_existing_subscription(&held, reason, is_enforced);
     }
 }

@@ -167,6 +167,11 @@ impl LdapAuthenticator {
         self.cache.lock().evict_credentials(user, password);
     }
 
+    /// Makes the next check of valid credentials query the LDAP server. They remain a fallback for an outage.
+    pub fn expire_credentials(&self, user: &str, password: &str) {
+        self.cache.lock().expire_credentials(user, password);
+    }
+
     /// Why the LDAP server is unresponsive; `None` if it responds, or has not been queried yet.
     pub fn unavailability_reason(&self) -> Option<String> {
         self.last_failure

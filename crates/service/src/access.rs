@@ -242,8 +242,8 @@ impl Access {
             }
             return match TokenHash::from_token(token) {
                 Some(hash) => self.api_token_identity(&hash),
-                None => match self.token_user(token) {
-                    Ok(user) => Ok(Identity::User(user)),
+                None => match self.token_login(token) {
+                    Ok((user, _)) => Ok(Identity::User(user)),
                     Err(denied @ AccessDenied::Token(_)) => Box::pin(self.authenticate_provider_token(token))
                         .await
                         .unwrap_or(Err(denied)),

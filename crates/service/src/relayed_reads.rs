@@ -78,7 +78,7 @@ impl Services {
     /// A value that changes with a user's password. `None` if the user cannot log in.
     fn password_version(&self, user: &str) -> Option<(u64, u64)> {
         let directory = self.access.user_directory();
-        let user = directory.user(user).filter(|user| !user.locked)?;
+        let user = directory.user(user).filter(|user| user.is_active())?;
         Some((user.created, user.password.fingerprint()))
     }
 

@@ -20,6 +20,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Maximum number of gray version listeners that are listed in the output of a stable publish.
 const PRINTED_GRAY_LISTENERS_MAX: usize = 20;
 
+/// Marks a listener that gets no changes.
+const SUSPENDED_NOTE: &str = " (suspended: see `rnacos clients --refused`)";
+
 /// Lists the listeners of a config. Clients can listen to a config that does not exist yet.
 pub(super) async fn list_listeners(mut context: Context, name: &ConfigName) -> CommandResult {
     let listeners = context.client.list_config_listeners(config_key(name)).await?;
@@ -30,6 +33,16 @@ pub(super) async fn list_listeners(mut context: Context, name: &ConfigName) -> C
     for node in &listeners.silent {
         warn(format!(
             "the list is incomplete: node {node} did not report its listeners"
+        ));
+    }
+    let suspended = listeners
+        .clients
+        .iter()
+        .filter(|client| client.is_suspended)
+        .count();
+    if suspended > 0 {
+        warn(format!(
+            "suspended listeners get no changes (count: {suspended}): see `rnacos clients --refused`"
         ));
     }
     let to_row = |client: &Listener| {
@@ -287,10 +300,11 @@ fn disconnected_listeners(listeners_before: &[Listener], listeners: &[&Listener]
 }
 
 fn listener_label(client: &Listener) -> String {
+    let suspension = if client.is_suspended { SUSPENDED_NOTE } else { "" };
     if client.id.is_empty() {
-        client.ip.clone()
+        format!("{}{suspension}", client.ip)
     } else {
-        format!("{} (connection {})", client.ip, client.id)
+        format!("{} (connection {}){suspension}", client.ip, client.id)
     }
 }
 

@@ -442,6 +442,25 @@ impl Directory {
         Ok(vec![DirectoryChange::User(Arc::clone(name), Some(after))])
     }
 
+    /// The name of the user, if an edit sets the local password that this user already has.
+    pub fn repeated_password_user<'e>(&self, edit: &'e DirectoryEdit) -> Option<&'e str> {
+        let DirectoryEdit::SetPassword { user, password, .. } = edit else {
+            return None;
+        };
+        let stored = self.user(user)?;
+        (stored.external.is_none() && stored.password == *password).then_some(user)
+    }
+
+    /// The change that ends a user's logins from before the log index `since`; `None` if they have already ended.
+    pub fn end_logins_before(&self, user: &str, since: u64) -> Option<DirectoryChange> {
+        let (name, before) = self.user_with_name(user)?;
+        let after = User {
+            tokens_since: since,
+            ..User::clone(before)
+        };
+        (since > before.tokens_since).then(|| DirectoryChange::User(Arc::clone(name), Some(after)))
+    }
+
     fn delete_user(&self, user: &str) -> Result<Vec<DirectoryChange>, DirectoryError> {
         let (name, _) = self.user_with_name(user).ok_or(DirectoryError::NoUser)?;
         self.ensure_other_administrator(user)?;

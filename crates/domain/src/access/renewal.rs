@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use serde::{Deserialize, Serialize};
 
 use super::directory::User;
+use super::login::{Login, LoginStatus};
 use super::token::Claims;
 
 /// Maximum number of logged-out sessions to track. Above this limit, the session whose tokens expire first is
@@ -29,6 +30,15 @@ pub struct ConsoleSessionClaims {
 }
 
 impl Claims {
+    /// The login for which the token was issued.
+    pub fn login(&self) -> Login {
+        Login {
+            account: self.created,
+            issued: self.issued,
+            password: self.password,
+        }
+    }
+
     /// Claims of a new token for the same session. `None` if less than half of the token's lifetime has elapsed, if it
     /// is not a console token, or if the session must not be extended.
     ///
@@ -38,8 +48,8 @@ impl Claims {
         let login = self.console?;
         let left_s = self.expires_s.saturating_sub(now_s);
         let is_due = 0 < left_s && left_s <= lifetime_s / 2;
-        let is_same_user = self.created == user.created && self.issued >= user.tokens_since;
-        let may_last = is_same_user && login.password == user.password.fingerprint();
+        let is_valid = user.login_status(self.login()) == LoginStatus::Valid;
+        let may_last = is_valid && login.password == user.password.fingerprint();
         let expires_s = (now_s + lifetime_s).min(login.since_s + SESSION_LIFETIME_S_MAX);
         (is_due && may_last && expires_s > self.expires_s).then(|| Claims {
             expires_s,
@@ -103,6 +113,7 @@ mod tests {
             expires_s: 1_100,
             created: 7,
             issued: 9,
+            password: None,
             cluster: None,
             console: Some(ConsoleSessionClaims {
                 id: 1,

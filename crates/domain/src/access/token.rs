@@ -36,6 +36,9 @@ pub struct Claims {
     /// [`super::User::tokens_since`].
     #[serde(rename = "at")]
     pub issued: u64,
+    /// See [`super::Login::password`]. Versions before 0.8 do not set it.
+    #[serde(rename = "pw", default, skip_serializing_if = "Option::is_none")]
+    pub password: Option<u64>,
     /// Name of the issuing cluster, as in [`super::TokenSecrets`]. `None` if the token has no such claim.
     #[serde(rename = "cl", default, skip_serializing_if = "Option::is_none")]
     pub cluster: Option<Box<str>>,
@@ -237,6 +240,7 @@ mod tests {
             expires_s: 1_000,
             created: 7,
             issued: 9,
+            password: None,
             cluster: None,
             console: None,
         }

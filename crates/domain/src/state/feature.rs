@@ -78,6 +78,7 @@ features! {
     LastingMaintenance = 7, "A machine that was taken offline stays offline after a reboot";
     SyncSafeguards = 7, "A sync base records registrations, held deletions and a restore of the remote registry";
     AssignedAdministrators = 8, "SSO and LDAP logins work if every administrator was imported or assigned the role";
+    RepeatedPasswords = 8, "Setting the current password again ends only the logins of earlier passwords";
 }
 
 impl Feature {

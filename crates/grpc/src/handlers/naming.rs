@@ -72,7 +72,13 @@ fn service_read_permission(service: &ServiceKey) -> AccessRequirement<'_> {
 /// Returns whether the client subscribes to a service that it may not read.
 pub(super) fn has_forbidden_subscription(client: &Client, check: &mut PermissionCheck<'_>) -> bool {
     let connected = client.find_extension::<NamingClientState>();
-    let services = connected.map(|connected| connected.client.subscribed_services());
+    let services = connected.map(|connected| {
+        [
+            connected.client.subscribed_services(),
+            connected.client.denied_services(),
+        ]
+        .concat()
+    });
     services.is_some_and(|services| is_any_service_forbidden(&services, Action::Read, check))
 }
 

@@ -43,6 +43,8 @@ pub(super) struct Cache {
 struct ValidCredentials {
     id: Box<str>,
     at: Instant,
+    /// Whether the credentials count as stale, however recently they were checked.
+    is_expired: bool,
 }
 
 /// The cached result for a name and a password.
@@ -86,7 +88,7 @@ impl Cache {
             return None;
         }
         match now.duration_since(right.at) {
-            age if age < FRESH_TTL => Some(CachedResult::Valid(right.id.clone())),
+            age if age < FRESH_TTL && !right.is_expired => Some(CachedResult::Valid(right.id.clone())),
             age if age < STALE_TTL => Some(CachedResult::Stale(right.id.clone())),
             _ => None,
         }
@@ -107,6 +109,7 @@ impl Cache {
         let right = ValidCredentials {
             id: id.into(),
             at: now,
+            is_expired: false,
         };
         self.valid.insert(key, right);
     }
@@ -119,6 +122,13 @@ impl Cache {
             evict_oldest(&mut self.invalid, |at| *at);
         }
         self.invalid.insert(key, now);
+    }
+
+    pub(super) fn expire_credentials(&mut self, user: &str, password: &str) {
+        let key = self.cache_key(user, password);
+        if let Some(valid) = self.valid.get_mut(&key) {
+            valid.is_expired = true;
+        }
     }
 
     pub(super) fn evict_credentials(&mut self, user: &str, password: &str) {

@@ -2,16 +2,15 @@
 //!
 //! SDKs send credentials only with config, service and lock requests. A client that waits for changes may send nothing
 //! but anonymous health checks for hours, so its latest request does not identify it. Credentials therefore stay valid
-//! until the connection closes, the user or API token is deleted, or a password change revokes the user's logins.
+//! until the connection closes, the API token is revoked, or the login ends ([`User::login_status`]).
 
 use std::fmt;
 use std::net::IpAddr;
-use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
 
 use super::{Access, AccessDenied, AccessRequirement, Credentials, Identity, tokens};
-use domain::access::{Directory, Kind, TokenError, TokenHash, User, VisibilityFilter};
+use domain::access::{Directory, Kind, Login, LoginStatus, TokenError, TokenHash, User, VisibilityFilter};
 
 /// Maximum number of credentials stored per connection; the oldest are evicted. An SDK uses one at a time, and two
 /// while it renews its token.
@@ -40,9 +39,9 @@ struct PresentedCredential {
 }
 
 /// The principal that the credentials identified when they were first presented.
-#[derive(Clone)]
+#[derive(Clone, PartialEq, Eq)]
 enum VerifiedPrincipal {
-    User(Arc<User>),
+    User(Login),
     ApiToken(TokenHash),
     /// A token of the identity provider, with its expiry as Unix time in seconds.
     OidcClient(u64),
@@ -50,28 +49,21 @@ enum VerifiedPrincipal {
     LocalCli,
 }
 
-impl VerifiedPrincipal {
-    fn is_same(&self, other: &VerifiedPrincipal) -> bool {
-        match (self, other) {
-            (VerifiedPrincipal::User(one), VerifiedPrincipal::User(other)) => one == other,
-            (VerifiedPrincipal::ApiToken(one), VerifiedPrincipal::ApiToken(other)) => one == other,
-            (VerifiedPrincipal::OidcClient(one), VerifiedPrincipal::OidcClient(other)) => one == other,
-            (VerifiedPrincipal::LocalCli, VerifiedPrincipal::LocalCli) => true,
-            _ => false,
+impl PresentedCredential {
+    /// The user who presented these credentials, and the login. `None` for other identities and for a deleted user.
+    fn user_and_login<'d>(&self, directory: &'d Directory) -> Option<(&'d User, Login)> {
+        match (&self.principal, &self.identity) {
+            (VerifiedPrincipal::User(login), Identity::User(name)) => Some((directory.user(name)?, *login)),
+            _ => None,
         }
     }
-}
 
-impl PresentedCredential {
-    /// False if the user or API token was deleted, even if it was recreated with the same name, or if a password change
-    /// has revoked the user's logins.
+    /// Whether these credentials still count on their connection.
     fn is_valid(&self, directory: &Directory) -> bool {
         match (&self.principal, &self.identity) {
-            (VerifiedPrincipal::User(then), Identity::User(name)) => directory
-                .user(name)
-                .filter(|now| now.is_active())
-                .is_some_and(|now| is_login_kept(then, now)),
-            (VerifiedPrincipal::User(_), _) => false,
+            (VerifiedPrincipal::User(_), _) => self
+                .user_and_login(directory)
+                .is_some_and(|(user, login)| user.login_status(login) != LoginStatus::Invalid),
             (VerifiedPrincipal::ApiToken(hash), _) => directory.token_by_hash(hash).is_some(),
             (VerifiedPrincipal::OidcClient(_), Identity::OidcClient(program))
                 if program.is_locked(directory) =>
@@ -86,26 +78,11 @@ impl PresentedCredential {
         }
     }
 
-    /// True if the user's password has not changed since these credentials were first presented. This cannot be
-    /// determined for an external account.
-    fn is_password_unchanged(&self, directory: &Directory) -> bool {
-        match (&self.principal, &self.identity) {
-            (VerifiedPrincipal::User(then), Identity::User(name)) => {
-                then.external.is_none() && directory.user(name) == Some(then)
-            }
-            _ => false,
-        }
+    /// Whether the client could log in again now. This is unknown for an external account.
+    fn could_be_renewed(&self, directory: &Directory) -> bool {
+        let user = self.user_and_login(directory);
+        self.is_valid(directory) && user.is_some_and(|(user, login)| user.has_password_of(login))
     }
-}
-
-/// Whether a login of the user as it was `then` still authorizes pushes.
-///
-/// Locking a user also revokes its tokens, but a subscriber has no reason to send a new one after the unlock. So its
-/// pushes resume if the password is the same. That is unknown for an external account.
-fn is_login_kept(then: &User, now: &User) -> bool {
-    let is_local = then.external.is_none() && now.external.is_none();
-    let has_same_password = is_local && then.password == now.password;
-    then.created == now.created && (then.tokens_since == now.tokens_since || has_same_password)
 }
 
 impl ConnectionCredentials {
@@ -116,7 +93,7 @@ impl ConnectionCredentials {
         if let Some(known) = shown.iter_mut().find(|one| is_known(one)) {
             // A stored token stays bound to the password that was current when the token was first presented. A newly
             // verified password is always current, so it replaces the stored credentials.
-            let is_renewed = login.token.is_none() && !known.principal.is_same(&login.principal);
+            let is_renewed = login.token.is_none() && known.principal != login.principal;
             if is_renewed {
                 *known = login;
             }
@@ -163,7 +140,7 @@ impl ConnectionCredentials {
 
 impl Access {
     /// Like [`Access::authenticate`], for a request on a connection with these credentials. A token that was valid when
-    /// this connection first used it is accepted after its expiry, as long as the user and the password are unchanged,
+    /// this connection first used it is accepted after its expiry or an unlock, as long as its password is right,
     /// because some clients never log in again (docs/operations/client-connections.md).
     ///
     /// Also returns whether the credentials are new on this connection.
@@ -181,7 +158,7 @@ impl Access {
             Err(AccessDenied::Token(TokenError::Expired)) => {
                 let login = credentials.token.and_then(|token| shown.find_by_token(token));
                 let directory = self.user_directory();
-                let login = login.filter(|login| login.is_password_unchanged(&directory));
+                let login = login.filter(|login| login.could_be_renewed(&directory));
                 return match login {
                     Some(login) => Ok((login.identity, false)),
                     None => Err(TokenError::Expired.into()),
@@ -213,13 +190,17 @@ impl Access {
         Some(match who {
             Identity::Anonymous | Identity::RegistrySync => return None,
             Identity::User(name) => {
-                let user = Arc::clone(self.user_directory().user(name)?);
-                // IMPORTANT: the token must be checked after the user is read. Otherwise a token that a password change
-                // has revoked could be stored with the new password.
-                if let Some(token) = credentials.token {
-                    self.token_user(token).ok()?;
-                }
-                VerifiedPrincipal::User(user)
+                let current = self.user_directory().user(name)?.current_login();
+                let Some(token) = credentials.token else {
+                    return Some(VerifiedPrincipal::User(current));
+                };
+                // IMPORTANT: the token must be checked after the user is read. A token of an older version does not
+                // name its password, and one that a password change has revoked must not get the new password.
+                let (_, login) = self.token_login(token).ok()?;
+                VerifiedPrincipal::User(Login {
+                    password: login.password.or(current.password),
+                    ..login
+                })
             }
             Identity::Token(_) => VerifiedPrincipal::ApiToken(TokenHash::from_token(credentials.token?)?),
             Identity::OidcClient(program) => VerifiedPrincipal::OidcClient(program.expires_s),
@@ -233,6 +214,27 @@ impl Access {
         let shown = shown.lock();
         let valid = shown.iter().rev().filter(|login| login.is_valid(&directory));
         valid.map(|login| login.identity.clone()).collect()
+    }
+
+    /// The user and the reason to record for a connection that was `denied` something. If its logins have ended, they
+    /// describe the newest one.
+    pub fn explain_connection_denial(
+        &self,
+        shown: &ConnectionCredentials,
+        denied: AccessDenied,
+    ) -> (String, AccessDenied) {
+        if let Some(who) = self.connection_identities(shown).first() {
+            return (who.name().to_owned(), denied);
+        }
+        let Some(newest) = shown.lock().last().cloned() else {
+            return (String::new(), denied);
+        };
+        let reason = match newest.user_and_login(&self.user_directory()) {
+            Some((user, _)) if user.locked => AccessDenied::Locked,
+            Some(_) => TokenError::Expired.into(),
+            None => denied,
+        };
+        (newest.identity.name().to_owned(), reason)
     }
 
     /// Checks that at least one of these identities has the permission.

@@ -117,6 +117,13 @@ impl Access {
         strangers.iter().filter(linked).cloned().collect()
     }
 
+    /// Makes the next check of these credentials ask the LDAP server, which also reports the current groups.
+    pub(super) fn expire_cached_ldap_login(&self, user: &str, password: &str) {
+        if let Some(ldap) = &self.external_auth.ldap {
+            ldap.expire_credentials(user, password);
+        }
+    }
+
     /// Authenticates a user through LDAP. `None` if LDAP must not be queried, because it is not configured or the user
     /// has a local password.
     pub(super) async fn authenticate_with_ldap(
@@ -168,7 +175,7 @@ impl Access {
         let known =
             known.filter(|known| &*known.account.source == LDAP_LOGIN_SOURCE && !known.is_deactivated);
         let id = known.as_ref().map(|known| &*known.account.id);
-        // Try twice: the first attempt may find a cached account whose user was deleted locally.
+        // Try twice: the first attempt may find a cached account that is known to be gone, or whose user was deleted.
         for _ in 0..2 {
             let enter = async |login| self.record_external_login(login, from).await.map(drop);
             match ldap.check_credentials(user, password, id, enter).await {
@@ -187,16 +194,12 @@ impl Access {
                 }
                 Ok(LdapOutcome::Authenticated(id)) => {
                     let directory = self.user_directory();
-                    let Some(name) = directory.user_for_external_account(LDAP_LOGIN_SOURCE, &id) else {
-                        ldap.evict_credentials(user, password);
-                        continue;
-                    };
-                    let is_locked = directory.user(name).is_none_or(|user| user.locked);
-                    return Some(if is_locked {
-                        Err(AccessDenied::Locked)
-                    } else {
-                        Ok(Arc::clone(name))
-                    });
+                    let name = directory.user_for_external_account(LDAP_LOGIN_SOURCE, &id);
+                    match name.and_then(|name| Some((name, directory.user(name)?))) {
+                        Some((_, linked)) if linked.locked => return Some(Err(AccessDenied::Locked)),
+                        Some((name, linked)) if linked.is_active() => return Some(Ok(Arc::clone(name))),
+                        _ => ldap.evict_credentials(user, password),
+                    }
                 }
             }
         }

@@ -9,7 +9,8 @@ use storage::RandomSeedHashBuilder;
 use super::{Access, AccessDenied};
 use crate::base::wall_clock::WallClock;
 use domain::access::{
-    Claims, ConsoleSessionClaims, Directory, RevokedSessions, TokenError, TokenKeys, TokenSecrets,
+    Claims, ConsoleSessionClaims, Directory, Login, LoginStatus, RevokedSessions, TokenError, TokenKeys,
+    TokenSecrets,
 };
 use engine::clock;
 
@@ -74,14 +75,13 @@ impl CachedTokenKeys {
 struct VerifiedToken {
     user: Arc<str>,
     expires_s: u64,
-    created: u64,
-    issued: u64,
+    login: Login,
     console: Option<ConsoleSessionClaims>,
 }
 
 impl Access {
-    /// The user to whom a token was issued.
-    pub(super) fn token_user(&self, token: &str) -> Result<Arc<str>, AccessDenied> {
+    /// The user to whom a valid token was issued, and the login.
+    pub(super) fn token_login(&self, token: &str) -> Result<(Arc<str>, Login), AccessDenied> {
         if token == PLACEHOLDER_TOKEN {
             let has_begun = self.user_directory().has_administrator();
             return Err(if has_begun {
@@ -104,7 +104,7 @@ impl Access {
         };
         self.check_not_expired(i64::try_from(checked.expires_s.saturating_mul(1_000)).unwrap_or(i64::MAX))?;
         let user = directory.user(&checked.user).ok_or(AccessDenied::NoUser)?;
-        if user.created != checked.created || user.tokens_since > checked.issued || user.locked {
+        if user.login_status(checked.login) != LoginStatus::Valid {
             return Err(TokenError::Expired.into());
         }
         if checked
@@ -113,7 +113,7 @@ impl Access {
         {
             return Err(TokenError::Expired.into());
         }
-        Ok(checked.user)
+        Ok((checked.user, checked.login))
     }
 
     /// Fails temporarily if this node cannot tell whether its clock is right.
@@ -139,10 +139,12 @@ impl Access {
         let is_foreign = !secrets.cluster.is_empty() && claims.cluster.as_deref() != Some(&*secrets.cluster);
         let latest = if is_foreign { secrets.since } else { u64::MAX };
         let checked = VerifiedToken {
+            login: Login {
+                issued: claims.issued.min(latest),
+                ..claims.login()
+            },
             user: claims.user.into(),
             expires_s: claims.expires_s,
-            created: claims.created,
-            issued: claims.issued.min(latest),
             console: claims.console,
         };
         let mut kept = self.tokens.cached_keys.write();
@@ -177,6 +179,7 @@ impl Access {
             expires_s: self.now_s() + u64::from(lifetime_s),
             created: known.created,
             issued: self.state.applied_index().0,
+            password: known.current_login().password,
             cluster: Some(&*directory.secrets().cluster)
                 .filter(|name| !name.is_empty())
                 .map(Into::into),
@@ -193,7 +196,7 @@ impl Access {
     /// than half of its lifetime left, or if the session was logged out or revoked.
     pub fn renew_token(&self, token: &str) -> Option<(String, u32)> {
         // Validate the token fully, not just its signature: a restore from backup may have revoked it.
-        self.token_user(token).ok()?;
+        self.token_login(token).ok()?;
         let keys = self.current_token_keys()?;
         let now_s = self.now_s();
         let claims = keys.verify_token(token, now_s).ok()?;

@@ -137,10 +137,20 @@ impl UnauthorizedRequestLog {
         }
     }
 
-    /// Records that a client still has a subscription or similar state that would now be rejected. The request count is
-    /// not incremented, because the original request may be old.
-    pub fn record_existing_subscription(&self, request: &UnauthorizedRequest<'_>, denied: AccessDenied) {
-        self.increment_request_count(request, RequestDisposition::Served, denied, clock::wall_ms(), 0);
+    /// Records that a client still has a subscription or similar state for which it has no permission. It is suspended
+    /// if `is_enforced`. The request count is not incremented, because the original request may be old.
+    pub fn record_existing_subscription(
+        &self,
+        request: &UnauthorizedRequest<'_>,
+        denied: AccessDenied,
+        is_enforced: bool,
+    ) {
+        let disposition = if is_enforced {
+            RequestDisposition::Rejected
+        } else {
+            RequestDisposition::Served
+        };
+        self.increment_request_count(request, disposition, denied, clock::wall_ms(), 0);
     }
 
     /// Total number of served requests that would be rejected if logins were required.

@@ -54,6 +54,10 @@ impl Access {
             access.settings.first_administrator.is_none() || access.user_directory().has_administrator()
         })
         .await;
+        if strict {
+            // A person logs in again to get new roles. The cache is for applications, which log in by the thousand.
+            self.expire_cached_ldap_login(user, password);
+        }
         let known = match self.check_password(user, password, from).await {
             Ok(user) if strict && self.is_console_login_denied(&Identity::User(Arc::clone(&user))) => {
                 return Err(AccessDenied::OnlyForApplications);

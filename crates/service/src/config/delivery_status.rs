@@ -51,6 +51,8 @@ pub struct ListeningClient {
     pub variant: String,
     /// Whether the client never gets a gray version.
     pub is_stable_only: bool,
+    /// Whether the client gets no changes, because its login has ended or may not read the config.
+    pub is_suspended: bool,
     /// Name and version of the SDK; empty for a long poll.
     pub agent: String,
     /// Name of the application; may be empty.
@@ -187,6 +189,7 @@ impl ConfigListenerReports {
                     id: watcher.id().to_owned(),
                     md5: seen.md5_string(),
                     is_stable_only: watcher.with_client_properties(|client| client.reads_only_stable()),
+                    is_suspended: self.resolver.is_suspended(key, &watcher),
                     variant,
                     ..ListeningClient::default()
                 }

@@ -35,7 +35,6 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use self::denied_configs::DeniedConfig;
 use self::rust_sdk::{SpeculativeChanges, UnreportedListens, enqueue_speculative};
 use super::Configs;
 use super::bugs;
@@ -124,9 +123,9 @@ struct ConfigWatchState {
     by_key: BTreeMap<ConfigKey, Slot>,
     /// The watched configs, indexed by watch slot ID.
     watched: Vec<Option<WatchedConfig>>,
-    /// Configs that the client listens to but may not read, each with the client's cached version. The client is not
+    /// The watched configs that the client may not read, each with the client's cached version. The client is not
     /// notified of them until it has permission.
-    withheld: HashMap<ConfigKey, DeniedConfig>,
+    withheld: HashMap<ConfigKey, ClientConfigVersion>,
     /// Notifications and responses must wait for a ReadIndex that began after this read point. `None` while there are
     /// no watches.
     read_point: Option<ReadPoint>,
@@ -310,7 +309,7 @@ impl ConfigWatch {
     fn is_refresh_pending(&self, key: &ConfigKey) -> bool {
         self.inner
             .lock()
-            .watched_mut(key)
+            .active_watch_mut(key)
             .is_some_and(|watched| watched.is_refresh_pending)
     }
 
@@ -339,13 +338,16 @@ impl ConfigWatch {
         }
     }
 
-    /// A notification for a config; `None` if the client no longer listens to it.
+    /// A notification for a config; `None` if the client no longer listens to it, or may not read it.
     fn send_notification<C: ConfigPusher>(
         &self,
         key: &ConfigKey,
         pusher: &C,
     ) -> Option<impl Future<Output = bool> + Send + 'static + use<C>> {
         let mut inner = self.inner.lock();
+        if inner.withheld.contains_key(key) {
+            return None;
+        }
         let namespace = match inner.watched_mut(key) {
             Some(watched) => watched.spelling.as_sent(&watched.key),
             None => self.unreported.as_ref()?.client_namespace_id(key)?,
@@ -382,7 +384,7 @@ impl ConfigWatchState {
                     updated.extend(batch.set_client_version(slot, entry.seen).then(|| entry.clone()));
                     slot
                 }
-                None if self.by_key.len() + self.withheld.len() >= WATCHED_CONFIGS_MAX => {
+                None if self.by_key.len() >= WATCHED_CONFIGS_MAX => {
                     return Err(TooManyWatches);
                 }
                 None => {
@@ -421,16 +423,19 @@ impl ConfigWatchState {
         self.watched.get_mut(slot.0)?.as_mut()
     }
 
+    /// Like [`ConfigWatchState::watched_mut`], but `None` if the client may not read the config.
+    fn active_watch_mut(&mut self, key: &ConfigKey) -> Option<&mut WatchedConfig> {
+        if self.withheld.contains_key(key) {
+            return None;
+        }
+        self.watched_mut(key)
+    }
+
     /// True if the client has the version that it would see on this node, or cannot read that version.
     fn client_is_current(&self, truth: &impl ConfigStateSource, entry: &ListenedConfig) -> bool {
         !truth
             .md5_for_watcher(&entry.key, self.watch.watcher())
             .differs_from(entry.seen)
-    }
-
-    /// Number of configs that the client has asked to listen to.
-    fn len(&self) -> usize {
-        self.by_key.len() + self.withheld.len()
     }
 
     fn remove(&mut self, key: &ConfigKey) {
@@ -592,7 +597,7 @@ async fn deliver_notifications(
                 if taken {
                     outbox.on_ack(&key);
                     reminders.on_ack(&key, clock::now());
-                } else if !watch.inner.lock().by_key.contains_key(&key) {
+                } else if watch.inner.lock().active_watch_mut(&key).is_none() {
                     outbox.cancel_sent_push(&key);
                 } else if outbox.on_failure(&key, clock::now()) == PushFailureAction::GiveUp {
                     pushes.abandoned.fetch_add(1, Relaxed);

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::SecretResolver;
-use crate::access::{AccessDenied, Credentials};
+use crate::access::{AccessDenied, ApiArea, Credentials};
 use crate::peer_queries::{PeerQuery, SecretListenerPermissionQuery};
 use domain::config::Publish;
 use domain::config::{Client, ClientConfigVersion, GrayRule, RuleKind, VersionSelector};
-use domain::model::{ConfigKey, Md5, NamespaceId};
+use domain::model::{ConfigKey, Md5, NamespaceId, SecretPins};
 use domain::secret::SecretReader;
 use engine::error::{Error, Result};
 use engine::push::ConfigWatcher;
@@ -131,8 +131,16 @@ impl SecretResolver {
     /// Notifies the listeners of a config on this node that must read it again. Returns their number.
     pub(crate) fn notify_outdated_listeners(&self, key: &ConfigKey) -> usize {
         self.push.renotify_listeners(key, |watcher, seen| {
-            self.served_md5_for_watcher(key, watcher).differs_from(seen)
+            self.served_md5_for_watcher(key, watcher).differs_from(seen) && !self.is_suspended(key, watcher)
         })
+    }
+
+    /// Whether a listener gets no changes of a config, because its login has ended or may not read the config.
+    pub(crate) fn is_suspended(&self, key: &ConfigKey, watcher: &ConfigWatcher) -> bool {
+        self.access.requires_auth(ApiArea::Applications)
+            && watcher
+                .secret_reader()
+                .is_some_and(|reader| !reader.may_read(key, &SecretPins::default()))
     }
 
     /// Notifies listeners once a new permission, encryption key or secret lets them read a config change that they
@@ -220,6 +228,7 @@ impl SecretResolver {
                 && watcher
                     .secret_reader()
                     .is_some_and(|reader| !reader.may_read(&key, &check.secrets))
+                && !self.is_suspended(&key, watcher)
         });
         let addresses = denied
             .iter()

@@ -610,17 +610,22 @@ impl Reader {
             {
                 continue;
             }
-            let credential_change_index = self
-                .tables
-                .get(rows::CREDENTIAL_CHANGE_INDEXES, name.as_bytes())?
-                .map(rows::read_credential_change_index);
             missing_approvers -= u32::from(
-                credential_change_index
-                    .is_none_or(|credential_change_index| credential_change_index <= proposal.id)
-                    || proposal.approvals.contains(name),
+                self.credential_change_index(name)? <= proposal.id || proposal.approvals.contains(name),
             );
         }
         self.check_not_reloading(missing_approvers > 0)
+    }
+
+    /// The log index at which a user got the current password or external account; 0 if it is still the first one.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub fn credential_change_index(&self, user: &str) -> Result<u64, ReadError> {
+        let row = self
+            .tables
+            .get(rows::CREDENTIAL_CHANGE_INDEXES, user.as_bytes())?;
+        self.check_not_reloading(row.map_or(0, rows::read_credential_change_index))
     }
 
     /// Makes the approval rules and the proposal index visible to readers.

@@ -88,9 +88,9 @@ async fn find_changed_configs(
     let listening = ConfigListenerState::get_or_create(&call.client, &call.gateway, client_tag(call))
         .ok_or(Failure::unregistered())?;
     if !withheld.is_empty() {
-        let watch = &listening.watch;
-        watch
-            .record_denied_configs(withheld)
+        call.services()
+            .configs
+            .record_denied_configs(&listening.watch, withheld)
             .map_err(|full| Error::Overloaded(full.to_string()))?;
         call.connections().record_withheld_pushes(&call.client);
         if admitted.is_ok() {

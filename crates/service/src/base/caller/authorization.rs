@@ -9,7 +9,9 @@
 use std::sync::Arc;
 
 use super::Identity;
-use domain::access::{ADMINISTRATOR_ROLE, AccessDenied, Action, Directory, Kind, Resource, TokenError};
+use domain::access::{
+    ADMINISTRATOR_ROLE, AccessDenied, Action, Directory, Kind, LoginStatus, Resource, TokenError,
+};
 use domain::state::{Command, NamingCommand};
 use engine::error::{Error, Result};
 
@@ -86,25 +88,22 @@ impl Authorization {
             Some(false) if before.permits_command(command) == Some(true) => {
                 Err(AccessDenied::NotAllowed.into())
             }
-            _ => Err(Error::Unavailable(
-                "your permissions changed during the request: the change was not written, try again"
-                    .to_owned(),
-            )),
+            _ => Err(permissions_changed_error()),
         }
     }
 
-    fn recheck_login(&self, who: &Identity, now: &Directory) -> std::result::Result<(), AccessDenied> {
+    fn recheck_login(&self, who: &Identity, now: &Directory) -> Result<()> {
         match who {
             Identity::Server | Identity::LocalCli | Identity::RegistrySync => Ok(()),
-            Identity::Anonymous => Err(AccessDenied::NoUser),
-            Identity::OidcClient(program) if program.is_locked(now) => Err(AccessDenied::Locked),
+            Identity::Anonymous => Err(AccessDenied::NoUser.into()),
+            Identity::OidcClient(program) if program.is_locked(now) => Err(AccessDenied::Locked.into()),
             Identity::OidcClient(_) => Ok(()),
             Identity::Token(name) => match (
                 self.directory.token_by_user_name(name),
                 now.token_by_user_name(name),
             ) {
                 (Some(before), Some(after)) if before == after => Ok(()),
-                _ => Err(TokenError::Expired.into()),
+                _ => Err(AccessDenied::from(TokenError::Expired).into()),
             },
             Identity::User(name) => {
                 let (before, after) = self
@@ -114,15 +113,23 @@ impl Authorization {
                     .ok_or(AccessDenied::NoUser)?;
                 if after.created != before.created || (self.by_password && after.password != before.password)
                 {
-                    return Err(AccessDenied::NoUser);
+                    return Err(AccessDenied::NoUser.into());
                 }
-                if after.locked || after.tokens_since != before.tokens_since {
-                    return Err(TokenError::Expired.into());
+                match after.login_status(before.current_login()) {
+                    LoginStatus::Valid => Ok(()),
+                    // Only a new request can tell whether the caller's own login is among those that have ended.
+                    LoginStatus::ValidWhereUsed => Err(permissions_changed_error()),
+                    LoginStatus::Invalid => Err(AccessDenied::from(TokenError::Expired).into()),
                 }
-                Ok(())
             }
         }
     }
+}
+
+fn permissions_changed_error() -> Error {
+    Error::Unavailable(
+        "your permissions changed during the request: the change was not written, try again".to_owned(),
+    )
 }
 
 /// The permissions of a caller under one revision of the access control data.

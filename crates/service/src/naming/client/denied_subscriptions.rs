@@ -31,6 +31,11 @@ impl NamingClient {
         }
     }
 
+    /// The services that the client has subscribed to but may not read.
+    pub fn denied_services(&self) -> Vec<ServiceKey> {
+        self.lock_denied_subscriptions().keys().cloned().collect()
+    }
+
     /// Checks for each subscription whether the client may read the service.
     pub fn recheck_permissions(
         &self,
@@ -45,7 +50,7 @@ impl NamingClient {
                 reviewed.suspended += 1;
             }
         }
-        let mut gained: Vec<_> = self.lock_denied_subscriptions().keys().cloned().collect();
+        let mut gained = self.denied_services();
         gained.retain(|service| may_read(service));
         for service in gained {
             let Some(filter) = self.lock_denied_subscriptions().remove(&service) else {

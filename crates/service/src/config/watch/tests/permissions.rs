@@ -1,6 +1,6 @@
 //! Clients that listen to configs without the permission to read them.
 
-use super::denied_configs::recheck_permissions;
+use super::denied_configs::{recheck_permissions, record_denied_configs};
 use super::*;
 use crate::access::permission_recheck::PermissionRecheckCounts;
 
@@ -19,7 +19,7 @@ async fn denied_config_notifies_once_permission_is_granted() {
     let client = FakeClient::default();
     run_with_pusher(&node, &watch, &client, async {
         let withheld = vec![listened_config("secret", "0"), listened_config("same", "1")];
-        watch.record_denied_configs(withheld).expect("room");
+        record_denied_configs(&*node, &watch, withheld).expect("room");
         assert_eq!(
             send_listen_request(&node, &watch, &[("a", "1")]).await,
             ok_with_data_ids(&[])
@@ -32,7 +32,7 @@ async fn denied_config_notifies_once_permission_is_granted() {
                 watch.len(),
                 recheck_counts(recheck_permissions(&*node, &watch, &mut |_| true))
             ),
-            (1, (0, 2, 0))
+            (3, (0, 2, 0))
         );
         wait_for_notification_delay().await;
         assert_eq!(
