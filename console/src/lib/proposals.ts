@@ -53,6 +53,8 @@ export interface Proposal {
   revisedMs?: number;
   /** Problems that block publishing. Only in the response for a single proposal. */
   warnings?: string[];
+  /** Why the scheduled publish will fail. */
+  scheduleWarning?: string;
 }
 
 export interface Rule {

@@ -48,6 +48,8 @@ export const rightsTo = (name: ConfigName): Promise<ConfigRights> => get('v3/con
 export interface Listener {
   /** Whether it has the latest content of its version, stable or gray. */
   isCurrent: boolean;
+  /** Whether it gets no changes, because it may not read the config. */
+  isSuspended?: boolean;
   ip: string;
   /** The connection ID; empty for a polling client. */
   id: string;

@@ -2,7 +2,8 @@
 
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { formatSchedule } from '../lib/format';
+import { localizeMessage } from '../i18n/server';
+import { formatSchedule, sentence } from '../lib/format';
 import { type Proposal, namesOf, namespacesOf } from '../lib/proposals';
 import { inList, punct } from '../lib/punctuation';
 import { useProposals, useWaiting } from '../lib/waiting';
@@ -120,6 +121,12 @@ function Row({ one }: { one: Proposal }) {
       <td>
         <ProposalState proposal={one} />
         {one.phase === 'open' && one.schedule && !one.isOutdated && <span className="under">{formatSchedule(one.schedule.atMs, i18n.language)}</span>}
+        {one.scheduleWarning && <span className="under bad">{sentence(localizeMessage(one.scheduleWarning))}</span>}
+        {one.phase === 'open' && one.error && (
+          <span className="under bad">
+            {t('It was not published on schedule:')} {sentence(localizeMessage(one.error))}
+          </span>
+        )}
       </td>
       <td className="no-phone second">
         {one.author || '–'}

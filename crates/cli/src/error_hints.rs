@@ -37,6 +37,8 @@ pub(crate) fn error_with_hint(error: &ClientError) -> String {
             Reason::SecretPermissionDenied
             | Reason::ApprovalRequired
             | Reason::FeatureLevel
+            | Reason::NothingRemoved
+            | Reason::AccessRemains
             | Reason::Unsupported,
         )
         | None => "",

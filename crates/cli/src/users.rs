@@ -16,7 +16,9 @@ use crate::output::{result_json, warn};
 use crate::{CommandResult, Failure, Output};
 use domain::access::PasswordHash;
 use engine::clock;
-use engine::local_command::{self, LocalCommand, LocalResponse, NOT_FOUND_ERROR_PREFIX, WARNING_PREFIX};
+use engine::local_command::{
+    self, LocalCommand, LocalNode, LocalResponse, NOT_FOUND_ERROR_PREFIX, WARNING_PREFIX,
+};
 use engine::settings::Settings;
 
 /// Timeout for the node's response. It allows time for a quorum to commit the change.
@@ -37,7 +39,13 @@ pub(crate) async fn run_user_command(
         }
         UserCommand::Delete { .. } | UserCommand::List => NewPassword::default(),
     };
-    let hash = password.hash.clone();
+    let stored = match &command {
+        UserCommand::ResetPassword { user, .. } if !is_remote(&server) && !password.is_generated => {
+            stored_hash_of(&password.text, user, &settings.storage.dir).map_err(Failure::Failed)?
+        }
+        _ => None,
+    };
+    let hash = stored.unwrap_or_else(|| password.hash.clone());
     let request = match command {
         UserCommand::Add { user, .. } => LocalCommand::AddUser { user, hash },
         UserCommand::ResetPassword {
@@ -50,6 +58,30 @@ pub(crate) async fn run_user_command(
         UserCommand::List => LocalCommand::Users,
     };
     run(&request, password, &server, settings, false).await
+}
+
+/// The stored hash of a user, if it already has this password. A new hash would end the user's logins.
+fn stored_hash_of(password: &str, user: &str, dir: &Path) -> Result<Option<String>, String> {
+    if !matches!(LocalNode::from_data_dir(dir), LocalNode::Running(node) if node.reports_password_hashes) {
+        return Ok(None);
+    }
+    let request = LocalCommand::PasswordHash {
+        user: user.to_owned(),
+    };
+    let hash = match send_local_command(&request, dir)? {
+        Some(LocalResponse::Done(lines)) => lines.into_iter().next(),
+        Some(LocalResponse::Refused(_)) | None => None,
+    };
+    Ok(hash.filter(|hash| PasswordHash::from_stored_hash(hash).verify(password)))
+}
+
+/// Prints the lines of a refusal that are warnings, and returns the others.
+fn print_warnings_of_refusal(refusal: &str) -> String {
+    let mut lines: Vec<&str> = refusal.lines().collect();
+    lines
+        .extract_if(.., |line| line.starts_with(WARNING_PREFIX))
+        .for_each(warn);
+    lines.join("\n")
 }
 
 /// Runs `rnacos role …`.
@@ -162,10 +194,14 @@ async fn run(
             Ok(Output::text(text)
                 .with_stderr_message(lines.is_empty().then(|| "no entries found".to_owned())))
         }
-        Some(LocalResponse::Refused(reason)) if reason.starts_with(NOT_FOUND_ERROR_PREFIX) => {
-            Output::already_removed_result(json, must_exist, reason)
+        Some(LocalResponse::Refused(refusal)) => {
+            let reason = print_warnings_of_refusal(&refusal);
+            if reason.starts_with(NOT_FOUND_ERROR_PREFIX) {
+                Output::already_removed_result(json, must_exist, reason)
+            } else {
+                Err(Failure::Failed(reason))
+            }
         }
-        Some(LocalResponse::Refused(reason)) => Err(Failure::Failed(reason)),
         None => {
             let created = created.map(|password| format!(" The password will be: {password}"));
             Err(Failure::Unknown(format!(

@@ -38,6 +38,7 @@ mod watch_connection;
 
 use ::http::Method;
 use bytes::Bytes;
+use domain::model::REASON_HEADER;
 use serde_json::Value;
 use tokio::time::Instant;
 
@@ -377,6 +378,34 @@ impl Client {
     ) -> Result<Value> {
         let response = self.request_extension_if_supported(verb, path, params).await?;
         response.ok_or_else(unsupported_error)
+    }
+
+    /// Sends a change, and returns the reason that the server gives for a success without an effect.
+    ///
+    /// # Errors
+    /// As [`Client::request_extension`].
+    pub async fn request_change(
+        &mut self,
+        verb: Method,
+        path: &str,
+        params: &[(&str, &str)],
+    ) -> Result<Option<Reason>> {
+        if self.is_v1_only {
+            return Err(unsupported_error());
+        }
+        let request = ApiRequest {
+            method: &verb,
+            path,
+            params,
+            headers: &[],
+        };
+        let response = self.transport.send_api_request(request).await?;
+        self.parse_v3_data(&response)?.ok_or_else(unsupported_error)?;
+        let code = response
+            .headers
+            .get(REASON_HEADER)
+            .and_then(|code| code.to_str().ok());
+        Ok(code.and_then(Reason::from_code))
     }
 
     /// Sends an rnacos-specific request; `None` if the server does not support it. The server may still support the

@@ -31,7 +31,7 @@ pub use jwt::{Jwt, JwtHeader};
 pub use login::{Login, LoginStatus};
 pub use password::{PasswordError, PasswordHash};
 pub use renewal::{ConsoleSessionClaims, RevokedSessions};
-pub use resource::{Action, Actions, Kind, Resource};
+pub use resource::{Action, Actions, Kind, Resource, is_secret_pattern, normalize_pattern, patterns_overlap};
 pub use secrets::{
     CONFIGURED_SIGNING_SECRETS_MAX, RetiredSecret, SECRET_LENGTH_MAX, SigningSecretsChange, TokenSecrets,
 };

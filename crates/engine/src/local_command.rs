@@ -13,7 +13,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 pub use self::address::{LocalNode, NodeAddress};
-pub use self::messages::{new_role_warning, resource_warning};
+pub use self::messages::{ACCESS_REMAINS_MESSAGE, new_role_warning, resource_warning};
 pub use self::watcher::DirectoryWatcher;
 use crate::platform;
 
@@ -45,6 +45,11 @@ pub enum LocalCommand {
         user: String,
         /// Hash of the password.
         hash: String,
+    },
+    /// Return the hash of a user's local password, if it has one. Requires version 0.8.
+    PasswordHash {
+        /// Name of the user.
+        user: String,
     },
     /// Create a user.
     AddUser {
@@ -110,6 +115,7 @@ impl LocalCommand {
         matches!(
             self,
             Self::Ticket
+                | Self::PasswordHash { .. }
                 | Self::Users
                 | Self::Roles
                 | Self::Permissions

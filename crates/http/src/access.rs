@@ -22,8 +22,7 @@ use super::{cookie, guard};
 use domain::model::Reason;
 use domain::model::{Page, PageRequest};
 use engine::error::{Error, Result};
-use rnacos_service::access::accounts::AccessFilter;
-use rnacos_service::access::accounts::RolePermission;
+use rnacos_service::access::accounts::{AccessChange, AccessFilter, ChangeEffect, RolePermission};
 use rnacos_service::access::users::LoginGrant;
 use rnacos_service::access::{Access, AccessDenied, AccessRequirement, ApiArea, Identity};
 use rnacos_service::{Caller, Services};
@@ -269,40 +268,65 @@ fn remove_role(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// POST `/permissions`: grants a permission to a role.
 fn grant_permission(call: Call<'_>) -> Result<HandlerOutput> {
-    set_permission(call, "add permission ok!", true)
-}
-
-/// DELETE `/permissions`: revokes a permission from a role.
-fn revoke_permission(call: Call<'_>) -> Result<HandlerOutput> {
-    set_permission(call, "delete permission ok!", false)
-}
-
-fn set_permission(call: Call<'_>, done: &'static str, there: bool) -> Result<HandlerOutput> {
-    let role = call.params.required("role")?.to_owned();
-    let resource = call.params.required("resource")?.to_owned();
-    let actions = call.params.required("action")?.to_owned();
-    await_change_and_reply(call, done, move |services, caller| async move {
+    let [role, resource, actions] = permission_params(&call)?;
+    await_change_and_reply(call, "add permission ok!", move |services, caller| async move {
         let permission = RolePermission::new(&role, &resource, &actions);
         services
             .access
             .accounts
-            .set_permission(permission, there, &caller)
+            .grant_permission(permission, &caller)
             .await
     })
 }
 
-/// Waits for a user, role or permission change to complete and responds with `done`.
-fn await_change_and_reply<Work>(
+/// DELETE `/permissions`: revokes a permission from a role.
+fn revoke_permission(call: Call<'_>) -> Result<HandlerOutput> {
+    let [role, resource, actions] = permission_params(&call)?;
+    await_change_and_reply(
+        call,
+        "delete permission ok!",
+        move |services, caller| async move {
+            let permission = RolePermission::new(&role, &resource, &actions);
+            services
+                .access
+                .accounts
+                .revoke_permission(permission, &caller)
+                .await
+        },
+    )
+}
+
+fn permission_params(call: &Call<'_>) -> Result<[String; 3]> {
+    let role = call.params.required("role")?;
+    let resource = call.params.required("resource")?;
+    let actions = call.params.required("action")?;
+    Ok([role, resource, actions].map(str::to_owned))
+}
+
+/// Waits for a user, role or permission change to complete and responds with `done`, as Nacos does even if nothing was
+/// removed. Headers report that, and any warnings.
+fn await_change_and_reply<Work, Change>(
     call: Call<'_>,
     done: impl Into<String>,
     work: impl FnOnce(Arc<Services>, Caller) -> Work + Send + 'static,
 ) -> Result<HandlerOutput>
 where
-    Work: Future<Output = Result<()>> + Send + 'static,
+    Work: Future<Output = Result<Change>> + Send + 'static,
+    Change: Into<AccessChange>,
 {
     let done = done.into();
-    let changed = work(Arc::clone(call.services), call.caller());
-    call.await_and_reply_success(changed, done)
+    let dialect = call.route.dialect;
+    let changing = work(Arc::clone(call.services), call.caller());
+    Ok(HandlerOutput::deferred(async move {
+        let change: AccessChange = changing.await?.into();
+        let reason = match change.effect {
+            ChangeEffect::Changed => None,
+            ChangeEffect::NothingRemoved => Some(Reason::NothingRemoved),
+            ChangeEffect::AccessRemains => Some(Reason::AccessRemains),
+        };
+        let reply = reply::with_warnings(dialect.success_reply(done), &change.warnings);
+        Ok(reply::with_reason(reply, reason))
+    }))
 }
 
 fn list_users(call: Call<'_>) -> Result<HandlerOutput> {

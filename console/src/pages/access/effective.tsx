@@ -20,6 +20,7 @@ interface Rule {
 interface Found {
   username: string;
   exists: boolean;
+  isInactive: boolean;
   isAdministrator: boolean;
   roles: string[];
   permissions: Rule[];
@@ -101,7 +102,9 @@ export function Effective() {
                 <h2>{t('Permissions of {{name}}', { name: found.username })}</h2>
                 <p>{inList(found.roles)}</p>
               </div>
-              {found.isAdministrator ? (
+              {found.isInactive ? (
+                <Empty title={t('No access')} about={t('The user is locked, or its LDAP account is deleted or disabled.')} />
+              ) : found.isAdministrator ? (
                 <Empty title={t('Administrator: all permissions')} about={t('Only reading the value of a secret requires an explicit permission.')} />
               ) : found.permissions.length === 0 ? (
                 <Empty title={t('No permissions yet')} about={t('Assign a role to the user, and add permissions to the role.')} />

@@ -106,7 +106,7 @@ export function LockButton({ person }: { person: Person }) {
       {asks && (
         <FormDialog title={t('Lock {{name}}?', { name: person.username })} action={t('Lock')} danger onClose={() => setAsks(false)} onDo={() => set(true)}>
           <p className="second">{loss(t('All sessions of this user end immediately, including those of running applications.'))} {t('Roles and permissions are kept.')}</p>
-          <p className="second">{t('After you unlock the user, restart its applications: until then, they can miss updates.')}</p>
+          <p className="second">{t('After an unlock, the open gRPC connections of a local user resume. Other clients must log in again.')}</p>
         </FormDialog>
       )}
     </>

@@ -35,6 +35,7 @@ export function Users() {
   const params = { search: 'blur', ignoreCase: true, username: part && `*${part}*`, pageNo: filter('page') || 1, pageSize: SIZE };
   const query = useQuery({ queryKey: [PATH, params], queryFn: () => get<Page<Person>>(PATH, params), placeholderData: keepPreviousData });
   const close = (): void => setAsked(null);
+  const isExternal = (user: string): boolean => query.data?.pageItems.some(one => one.username === user && one.source) ?? false;
   const grant = async (user: string, form: FormData): Promise<void> => {
     await grantAccess(user, form).finally(refresh);
     notify({ text: grantMessage(user, form) });
@@ -76,6 +77,7 @@ export function Users() {
           onDo={() => remove('v3/auth/user', { username: asked.user }).then(refresh)}
         >
           <p className="second">{loss(t('Applications that log in as this user will be rejected.'))}</p>
+          {isExternal(asked.user) && <p className="bad">{t('If the SSO or LDAP account logs in again, the user is recreated with the roles of its groups. To block the account, lock the user instead.')}</p>}
         </FormDialog>
       )}
       {asked?.what === 'add' && <NewUser onClose={close} />}
@@ -94,7 +96,7 @@ export function Users() {
             await refresh();
           }}
         >
-          {query.data?.pageItems.some(one => one.username === asked.user && one.source) && <p className="bad">{t('A local password unlinks this SSO or LDAP account, and removes the roles from its groups.')}</p>}
+          {isExternal(asked.user) && <p className="bad">{t('A local password unlinks this SSO or LDAP account, and removes the roles from its groups.')}</p>}
           <PasswordFields isOwn={asked.user === session.user} />
         </FormDialog>
       )}

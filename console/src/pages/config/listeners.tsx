@@ -152,6 +152,7 @@ function Has({ one, published }: { one: Listener; published: Published }) {
   const who = useGrayScope();
   const gray = published.grayVersions.find(each => each.grayName === one.variant);
   const newest = gray ? t('Gray version for {{who}}', { who: who(gray) }) : published.grayVersions.length > 0 ? t('Stable version') : t('Latest');
+  if (one.isSuspended) return <td className="bad">{t('Suspended: no permission')}</td>;
   return <td className={one.isCurrent ? 'second' : 'warn'}>{one.isCurrent ? newest : t('Outdated version')}</td>;
 }
 

@@ -14,7 +14,7 @@ use self::review::Review;
 pub(super) use self::review::escape_lines;
 use crate::arguments::config::ConfigName;
 use crate::confirm::{ConfirmationSource, confirm};
-use crate::output::parse_response;
+use crate::output::{parse_response, warn};
 use crate::{CommandResult, Context, Failure, Output};
 use domain::model::{ConfigKey, NamespaceId, format_date_time};
 
@@ -142,6 +142,17 @@ pub(super) async fn list(mut context: Context) -> CommandResult {
         };
         if let Some(schedule) = proposal.schedule {
             state = format!("{state}, scheduled for {} UTC", format_date_time(schedule.at_ms));
+        }
+        if let Some(reason) = proposal.schedule_warning {
+            state = format!("{state}, will fail");
+            warn(format!("proposal {}: {reason}", proposal.id));
+        }
+        if let Some(reason) = proposal.error.filter(|reason| !reason.is_empty()) {
+            state = format!("{state}, schedule failed");
+            warn(format!(
+                "proposal {} was not published on schedule: {reason}",
+                proposal.id
+            ));
         }
         [
             proposal.id.to_string(),

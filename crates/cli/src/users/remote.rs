@@ -7,8 +7,11 @@ use super::NewPassword;
 use crate::arguments::server::ConnectionArgs;
 use crate::{Context, Failure};
 use client::{Client, ClientError};
-use domain::access::ADMINISTRATOR_ROLE;
-use engine::local_command::{LocalCommand, LocalResponse, new_role_warning, resource_warning};
+use domain::access::{ADMINISTRATOR_ROLE, normalize_pattern};
+use domain::model::Reason;
+use engine::local_command::{
+    ACCESS_REMAINS_MESSAGE, LocalCommand, LocalResponse, new_role_warning, resource_warning,
+};
 use engine::settings::Settings;
 
 const USERS_PATH: &str = "/v3/auth/user";
@@ -31,14 +34,27 @@ pub(super) async fn execute(
         return Ok(LocalResponse::Done(list(command, client, server.json).await?));
     };
     let mut context = Context::open(server, settings)?;
-    if let Some(missing) = check_existence(command, &mut context.client).await? {
-        return Ok(LocalResponse::Refused(missing));
+    let missing = check_existence(command, &mut context.client).await?;
+    if let (LocalCommand::DeleteUser { .. }, Some(missing)) = (command, &missing) {
+        return Ok(LocalResponse::Refused(missing.clone()));
     }
     let done = command.success_message();
     let warning = warning(command, &mut context.client).await?;
-    context.confirm_write(&format!("Result of this command: {done}"))?;
-    match context.client.request_extension(method, path, &params).await {
-        Ok(_) => Ok(LocalResponse::Done([done].into_iter().chain(warning).collect())),
+    if missing.is_none() {
+        context.confirm_write(&format!("Result of this command: {done}"))?;
+    }
+    // A removal is sent even if its object is missing, because only the server knows what else grants the access.
+    match context.client.request_change(method, path, &params).await {
+        Ok(Some(Reason::AccessRemains)) => Ok(LocalResponse::Refused(ACCESS_REMAINS_MESSAGE.to_owned())),
+        Ok(reason) => {
+            let reported = command
+                .not_found_message()
+                .filter(|_| reason == Some(Reason::NothingRemoved));
+            Ok(match reported.or(missing) {
+                Some(missing) => LocalResponse::Refused(missing),
+                None => LocalResponse::Done([done].into_iter().chain(warning).collect()),
+            })
+        }
         Err(ClientError::Unreachable(reason)) if password.is_generated => Err(Failure::Unknown(format!(
             "{reason}. If the server has executed the command, the password is: {}",
             password.text
@@ -103,7 +119,8 @@ fn write_request<'a>(command: &'a LocalCommand, password: &'a str) -> Option<Req
     })
 }
 
-/// Returns an error message if a command removes something that does not exist, which the API reports as a success.
+/// Returns an error message if a command removes something that does not exist, which Nacos and versions before 0.8
+/// report as a plain success.
 async fn check_existence(command: &LocalCommand, client: &mut Client) -> client::Result<Option<String>> {
     let exists = match command {
         LocalCommand::DeleteUser { user } => {
@@ -126,10 +143,13 @@ async fn check_existence(command: &LocalCommand, client: &mut Client) -> client:
             let Some(actions) = domain::access::Actions::parse(actions) else {
                 return Ok(None);
             };
-            permissions(client)
-                .await?
-                .iter()
-                .any(|it| *it == [role, resource, actions.as_str()])
+            let pattern = normalize_pattern(resource);
+            let is_named = |[own_role, own_resource, own_actions]: &[String; 3]| {
+                own_role == role
+                    && normalize_pattern(own_resource) == pattern
+                    && own_actions == actions.as_str()
+            };
+            permissions(client).await?.iter().any(is_named)
         }
         _ => true,
     };

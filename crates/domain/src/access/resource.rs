@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::model::{ConfigKey, NamespaceId, ServiceKey};
+use crate::model::{ConfigKey, NamespaceId, ServiceKey, wildcard};
 
 /// How a request uses a resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -52,6 +52,11 @@ impl Actions {
             Actions::Both => true,
         }
     }
+
+    /// Returns whether both allow at least one common action.
+    pub fn overlaps(self, other: Actions) -> bool {
+        self == other || self == Actions::Both || other == Actions::Both
+    }
 }
 
 /// Kind of a resource.
@@ -89,11 +94,7 @@ impl Kind {
 
     /// Whether a permission pattern applies to this kind of resource at all.
     pub(super) fn accepts_pattern(self, pattern: &str) -> bool {
-        self != Kind::Secret
-            || pattern
-                .splitn(3, ':')
-                .nth(2)
-                .is_some_and(|last| last.starts_with("secret/"))
+        self != Kind::Secret || is_secret_pattern(pattern)
     }
 }
 
@@ -191,11 +192,31 @@ impl fmt::Display for Resource<'_> {
 
 /// Normalises a permission pattern for storage: older Nacos versions write the default namespace as an empty
 /// string.
-pub(super) fn normalize_pattern(pattern: &str) -> String {
+pub fn normalize_pattern(pattern: &str) -> String {
     match pattern.strip_prefix(':') {
         Some(rest) => format!("{}:{rest}", NamespaceId::PUBLIC),
         None => pattern.to_owned(),
     }
+}
+
+/// Whether some resource matches both permission patterns.
+pub fn patterns_overlap(one: &str, other: &str) -> bool {
+    if is_secret_pattern(one) != is_secret_pattern(other) {
+        return false;
+    }
+    let one_parts: Vec<_> = one.splitn(3, ':').collect();
+    let other_parts: Vec<_> = other.splitn(3, ':').collect();
+    if one_parts.len() < 3 || other_parts.len() < 3 {
+        return wildcard::overlaps(one, other);
+    }
+    let mut pairs = one_parts.iter().zip(&other_parts);
+    pairs.all(|(one, other)| wildcard::overlaps(one, other))
+}
+
+/// Whether a permission pattern names secrets. No other pattern matches a secret.
+pub fn is_secret_pattern(pattern: &str) -> bool {
+    let last = pattern.splitn(3, ':').nth(2);
+    last.is_some_and(|last| last.starts_with("secret/"))
 }
 
 #[cfg(test)]
@@ -212,6 +233,24 @@ mod tests {
             name: None,
         };
         assert_eq!(resource.to_string(), "public:g:config/*");
+    }
+
+    #[test]
+    fn patterns_overlap_only_if_a_resource_matches_both() {
+        for (one, other, expected) in [
+            ("dev:*:*", "dev:*:*", true),
+            ("dev:*:*", "dev:g:config/app.yaml", true),
+            ("dev:*:*", "*:g:config/*", true),
+            ("dev:*:*", "*", true),
+            ("dev:*:*", "prod:*:*", false),
+            ("dev:*:config/*", "dev:*:naming/*", false),
+            ("dev:a:*", "*:b:*", false),
+            ("dev:*:*", "dev:*:secret/db", false),
+            ("dev:*:secret/*", "dev:*:secret/db", true),
+        ] {
+            assert_eq!(patterns_overlap(one, other), expected, "{one} {other}");
+            assert_eq!(patterns_overlap(other, one), expected, "{other} {one}");
+        }
     }
 
     #[test]

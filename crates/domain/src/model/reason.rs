@@ -40,6 +40,8 @@ reasons! {
     ApprovalRequired "approval-required" "An approval rule applies to the change.";
     FeatureLevel "feature-level" "The operation requires a higher feature level.";
     VersionExists "version-exists" "This version of an MCP server or an agent already exists.";
+    NothingRemoved "nothing-removed" "A removal has succeeded without a change, because the role assignment or permission does not exist.";
+    AccessRemains "access-remains" "A removal has changed nothing, and another permission or a group still grants the access.";
     Unsupported "unsupported" "The server does not have the route.";
     ConnectionFailed "connection-failed" "No connection was established.";
     CertificateRequired "certificate-required" "The server requires a client certificate.";

@@ -30,6 +30,20 @@ pub fn matches_bytes(pattern: &[u8], text: &[u8]) -> bool {
     rest.ends_with(last)
 }
 
+/// Returns whether some text matches both patterns.
+///
+/// If both have a `*`, a text can contain all their middle pieces, so only their beginnings and ends must agree.
+pub fn overlaps(one: &str, other: &str) -> bool {
+    let (Some((one_start, _)), Some((other_start, _))) = (one.split_once('*'), other.split_once('*')) else {
+        return matches(one, other) || matches(other, one);
+    };
+    let one_end = one.rsplit('*').next().unwrap_or_default();
+    let other_end = other.rsplit('*').next().unwrap_or_default();
+    let starts_agree = one_start.starts_with(other_start) || other_start.starts_with(one_start);
+    let ends_agree = one_end.ends_with(other_end) || other_end.ends_with(one_end);
+    starts_agree && ends_agree
+}
+
 /// Position of the first occurrence of `needle`. The first byte is searched for separately, because the compiler
 /// vectorises that loop; contents can be large.
 fn find_subslice(text: &[u8], needle: &[u8]) -> Option<usize> {
@@ -80,6 +94,33 @@ mod tests {
                     naive_matches(&pattern, &text),
                     "{pattern:?} {text:?}"
                 );
+            }
+        }
+    }
+
+    /// All strings of up to `length` of these characters.
+    fn all_strings(characters: &str, length: usize) -> Vec<String> {
+        let mut all = vec![String::new()];
+        let mut longest = all.clone();
+        for _ in 0..length {
+            let extend =
+                |text: &String| Vec::from_iter(characters.chars().map(|next| format!("{text}{next}")));
+            longest = longest.iter().flat_map(extend).collect();
+            all.extend(longest.iter().cloned());
+        }
+        all
+    }
+
+    #[test]
+    fn patterns_overlap_exactly_if_a_text_matches_both() {
+        let patterns = all_strings("ab*", 3);
+        let texts = all_strings("ab", 6);
+        for one in &patterns {
+            for other in &patterns {
+                let expected = texts
+                    .iter()
+                    .any(|text| matches(one, text) && matches(other, text));
+                assert_eq!(overlaps(one, other), expected, "{one} {other}");
             }
         }
     }

@@ -50,6 +50,16 @@ pub enum Warning {
          SSO and LDAP roles last 30 days after login. Log in again to renew the roles, or schedule an earlier time"
     )]
     PermissionsExpire,
+    /// The user or API token that scheduled the proposal may no longer publish it.
+    #[error(
+        "the user or API token that scheduled the proposal may no longer publish it, so it will fail: schedule it again"
+    )]
+    SchedulerDenied,
+    /// A scheduled proposal needs the approval of a user who may no longer publish it.
+    #[error(
+        "an approver may no longer publish the proposal, so it will fail unless another user approves it"
+    )]
+    ApproverDenied,
     /// The proposal builds on the proposal with this ID.
     #[error(
         "proposal {0} is scheduled to change the same config first: this proposal replaces that content, so include \

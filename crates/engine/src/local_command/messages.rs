@@ -9,7 +9,7 @@ impl LocalCommand {
         match self {
             Self::ResetPassword { user, .. } => format!("reset the password of user {user}"),
             Self::ChangePassword { user, .. } => {
-                format!("changed the password of user {user}; existing sessions stay valid until they expire")
+                format!("changed the password of user {user}; existing logins stay valid until they expire")
             }
             Self::AddUser { user, .. } => format!("created user {user}"),
             Self::DeleteUser { user } => format!("deleted user {user}"),
@@ -53,6 +53,9 @@ impl LocalCommand {
     }
 }
 
+/// The error if a removal has found nothing to remove, although the access exists.
+pub const ACCESS_REMAINS_MESSAGE: &str = "nothing was removed, and the access remains";
+
 /// The warning for the first use of a role, whose name may be a typo.
 pub fn new_role_warning(role: &str) -> String {
     format!("{WARNING_PREFIX}role {role} is new and has no permissions")
@@ -72,6 +75,11 @@ pub fn resource_warning(resource: &str, namespaces: &[(&str, &str)]) -> Option<S
     {
         return Some(format!(
             "{WARNING_PREFIX}unknown resource type {kind}; use config, naming, lock, ai or secret"
+        ));
+    }
+    if !last.is_empty() && !last.contains('/') && !last.contains('*') {
+        return Some(format!(
+            "{WARNING_PREFIX}this permission matches nothing, because it has no type; use NAMESPACE:GROUP:config/{last}"
         ));
     }
     let id = resource.split(':').next().filter(|id| !id.contains('*'))?;

@@ -64,7 +64,11 @@ fn set_user_locked(call: Call<'_>) -> Result<HandlerOutput> {
         "unlock user ok!"
     };
     super::await_change_and_reply(call, done, move |services, caller| async move {
-        services.access.set_user_locked(&user, locked, &caller).await
+        services
+            .access
+            .accounts
+            .set_user_locked(&user, locked, &caller)
+            .await
     })
 }
 

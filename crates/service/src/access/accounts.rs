@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use super::Identity;
+use super::removals::{name_list, role_tokens};
 use crate::base::caller::Caller;
 use crate::base::dependencies::SharedDependencies;
 use crate::base::error_mapping::unexpected_outcome_error;
@@ -28,7 +29,7 @@ pub struct Accounts {
     log: ReplicatedLog,
     pub(super) state: Arc<Reader>,
     /// Whether new passwords must satisfy the password policy.
-    strong_passwords: bool,
+    pub(super) strong_passwords: bool,
     /// Defines the roles that are mapped from SSO and LDAP groups.
     external_auth: Company,
     stopping: Shutdown,
@@ -62,8 +63,8 @@ impl AccessFilter<'_> {
 /// A permission of a role, as specified by a client.
 #[derive(Clone, Copy, Debug)]
 pub struct RolePermission<'a> {
-    role: &'a str,
-    resource: &'a str,
+    pub(super) role: &'a str,
+    pub(super) resource: &'a str,
     actions: &'a str,
 }
 
@@ -76,6 +77,51 @@ impl<'a> RolePermission<'a> {
             resource,
             actions,
         }
+    }
+
+    /// Checks the resource, and parses the actions.
+    pub(super) fn validated_actions(&self) -> Result<Actions> {
+        check_name("resource", self.resource)?;
+        let actions = self.actions;
+        Actions::parse(actions)
+            .ok_or_else(|| Error::Invalid(format!("invalid action '{actions}': expected r, w or rw")))
+    }
+}
+
+/// The result of a request that changes users, roles, permissions or API tokens.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct AccessChange {
+    /// Whether a removal has found its object.
+    pub effect: ChangeEffect,
+    /// Consequences that the operator may not expect, such as access that remains.
+    pub warnings: Vec<String>,
+}
+
+/// Whether a removal has found its object.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ChangeEffect {
+    /// The object was removed, or the request is no removal.
+    #[default]
+    Changed,
+    /// There was nothing to remove, and the access does not exist.
+    NothingRemoved,
+    /// There was nothing to remove, but the access exists. The warnings name its source.
+    AccessRemains,
+}
+
+impl AccessChange {
+    /// A change that was applied.
+    pub fn with_warnings(warnings: Vec<String>) -> AccessChange {
+        AccessChange {
+            effect: ChangeEffect::Changed,
+            warnings,
+        }
+    }
+}
+
+impl From<()> for AccessChange {
+    fn from((): ()) -> AccessChange {
+        AccessChange::default()
     }
 }
 
@@ -105,7 +151,7 @@ impl Accounts {
         };
         let edit = DirectoryEdit::CreateFirstAdmin {
             user: DEFAULT_ADMIN_NAME.into(),
-            password: self.hash_new_password(&password).await?,
+            password: self.hash_password(&password, None).await?,
         };
         self.apply_edit(edit, &Caller::without_permission_check(Identity::Anonymous, from))
             .await?;
@@ -118,7 +164,7 @@ impl Accounts {
     /// The name is taken or invalid, the password is invalid, or the Raft write fails.
     pub async fn create_user(&self, user: &str, password: &str, caller: &Caller) -> Result<()> {
         self.validate_new_user(user)?;
-        let password = self.hash_new_password(password).await?;
+        let password = self.hash_password(password, None).await?;
         self.create_user_with_hash(user, password, caller).await
     }
 
@@ -148,34 +194,11 @@ impl Accounts {
         .await
     }
 
-    /// Sets the password of a user. With `keep_tokens`, existing tokens stay valid until they expire.
-    ///
-    /// # Errors
-    /// The user does not exist, the password is invalid, or the Raft write fails.
-    pub async fn set_password(
-        &self,
-        user: &str,
-        password: &str,
-        keep_tokens: bool,
-        caller: &Caller,
-    ) -> Result<()> {
-        let directory = self.state.access_directory();
-        let known = directory.user(user);
-        let known = known.ok_or_else(|| Error::Invalid(format!("user {user} not exist!")))?;
-        let is_own = matches!(&caller.identity, Identity::User(name) if **name == *user);
-        if is_own && known.external.is_some() {
-            // Users with an external account may not set their own local password, because it would stay valid after
-            // that account is disabled.
-            let reason = "you are logged in with an SSO or LDAP account: change the password at your identity provider";
-            return Err(Error::Invalid(reason.to_owned()));
-        }
-        let password = self.hash_new_password(password).await?;
-        let edit = DirectoryEdit::SetPassword {
-            user: user.into(),
-            password,
-            keep_tokens,
-        };
-        self.apply_edit(edit, caller).await
+    /// The users, roles and permissions after every change that was acknowledged before this call.
+    pub(super) async fn current_directory(&self) -> Result<Arc<Directory>> {
+        self.log.require_feature(Feature::AccessControl, "users")?;
+        self.log.catch_up().await?;
+        Ok(self.state.access_directory())
     }
 
     /// Whether this user exists and is linked to an LDAP or SSO account.
@@ -191,35 +214,28 @@ impl Accounts {
             || directory.tokens().any(|(_, token)| *token.role == *role)
     }
 
-    /// Deletes a user. It is not an error if the user does not exist, as in Nacos.
-    ///
-    /// # Errors
-    /// The user is an administrator, or the Raft write fails.
-    pub async fn delete_user(&self, user: &str, caller: &Caller) -> Result<()> {
-        let directory = self.state.access_directory();
-        if directory.has_binding(user, ADMINISTRATOR_ROLE) {
-            return Err(Error::Invalid(format!("cannot delete admin: {user}")));
-        }
-        if directory.user(user).is_none() {
-            return Ok(());
-        }
-        self.apply_edit(DirectoryEdit::DeleteUser(user.into()), caller)
-            .await
-    }
-
     /// Assigns a role to a user.
     ///
     /// # Errors
     /// The user does not exist or already has the role, the role is the administrator role, or the Raft write
     /// fails.
-    pub async fn bind_role(&self, role: &str, user: &str, caller: &Caller) -> Result<()> {
+    pub async fn bind_role(&self, role: &str, user: &str, caller: &Caller) -> Result<AccessChange> {
         check_name("role", role)?;
         if role == ADMINISTRATOR_ROLE {
             return Err(Error::Invalid(format!(
                 "role '{ADMINISTRATOR_ROLE}' is not permitted to create!"
             )));
         }
-        self.bind_role_unchecked(role, user, caller).await
+        let before = self.state.access_directory();
+        self.bind_role_unchecked(role, user, caller).await?;
+
+        // Versions before 0.8 kept the API tokens of a deleted role.
+        let is_new =
+            before.users_with_role(role).next().is_none() && before.role_permissions(role).next().is_none();
+        let warning = name_list(role_tokens(&before, role).filter(|_| is_new)).map(|names| {
+            format!("these API tokens have role {role}, and get every permission that you grant it: {names}")
+        });
+        Ok(AccessChange::with_warnings(Vec::from_iter(warning)))
     }
 
     /// Grants the administrator role to a user, which the Nacos routes do not allow. While approval rules exist, the
@@ -253,66 +269,30 @@ impl Accounts {
         .await
     }
 
-    /// Removes a role from a user, or deletes the role if no user is given.
-    ///
-    /// # Errors
-    /// The user is the last administrator, or the Raft write fails.
-    pub async fn unbind_role(&self, role: &str, user: Option<&str>, caller: &Caller) -> Result<()> {
-        let edit = match user.filter(|user| !user.is_empty()) {
-            Some(user) => DirectoryEdit::Unbind {
-                role: role.into(),
-                user: user.into(),
-            },
-            None => DirectoryEdit::DeleteRole(role.into()),
-        };
-        self.apply_edit(edit, caller).await
-    }
-
-    /// Adds or removes a permission.
+    /// Grants a permission.
     ///
     /// # Errors
     /// The role does not exist, an argument is invalid, or the Raft write fails.
-    pub async fn set_permission(
-        &self,
-        permission: RolePermission<'_>,
-        there: bool,
-        caller: &Caller,
-    ) -> Result<()> {
-        let RolePermission {
-            role,
-            resource,
-            actions,
-        } = permission;
-        check_name("resource", resource)?;
-        let actions = Actions::parse(actions)
-            .ok_or_else(|| Error::Invalid(format!("invalid action '{actions}': expected r, w or rw")))?;
-        let is_mapped = there
-            && !self
-                .state
-                .access_directory()
-                .role_bindings()
-                .any(|(one, _)| one == role);
+    pub async fn grant_permission(&self, permission: RolePermission<'_>, caller: &Caller) -> Result<()> {
+        let actions = permission.validated_actions()?;
+        let role = permission.role;
+        let is_mapped = self
+            .state
+            .access_directory()
+            .users_with_role(role)
+            .next()
+            .is_none();
         if is_mapped {
             if !self.is_role_mapped_or_in_token(role) {
                 return Err(Error::Invalid(format!("role {role} not found!")));
             }
             self.require_external_accounts_feature()?;
         }
-        let role = role.into();
-        let resource = resource.into();
-        let edit = if there {
-            DirectoryEdit::Grant {
-                role,
-                resource,
-                actions,
-                is_mapped,
-            }
-        } else {
-            DirectoryEdit::Revoke {
-                role,
-                resource,
-                actions,
-            }
+        let edit = DirectoryEdit::Grant {
+            role: role.into(),
+            resource: permission.resource.into(),
+            actions,
+            is_mapped,
         };
         self.apply_edit(edit, caller).await
     }
@@ -371,17 +351,6 @@ impl Accounts {
     pub async fn set_auth_required(&self, required: bool, caller: &Caller) -> Result<()> {
         self.apply_edit(DirectoryEdit::RequireLogins(required), caller)
             .await
-    }
-
-    async fn hash_new_password(&self, password: &str) -> Result<PasswordHash> {
-        if self.strong_passwords {
-            PasswordHash::check_password_strength(password)
-                .map_err(|error| Error::Invalid(error.to_string()))?;
-        }
-        let password = password.to_owned();
-        let hash = tokio::task::spawn_blocking(move || PasswordHash::from_password(&password)).await;
-        let hash = hash.map_err(|error| Error::Internal(error.to_string()))?;
-        hash.map_err(|error| Error::Invalid(error.to_string()))
     }
 
     pub(crate) async fn apply_edit(&self, edit: DirectoryEdit, caller: &Caller) -> Result<()> {

@@ -95,18 +95,6 @@ impl Accounts {
         Ok(text)
     }
 
-    /// Revokes an API token.
-    ///
-    /// # Errors
-    /// There is no token with this name, or the Raft write fails.
-    pub async fn revoke_api_token(&self, name: &str, caller: &Caller) -> Result<()> {
-        if self.state.access_directory().token(name).is_none() {
-            return Err(Error::Invalid(format!("token {name} not found")));
-        }
-        self.apply_edit(DirectoryEdit::RevokeToken(name.into()), caller)
-            .await
-    }
-
     /// All API tokens, sorted by name.
     pub fn api_tokens(&self) -> Vec<ListedApiToken> {
         let directory = self.state.access_directory();

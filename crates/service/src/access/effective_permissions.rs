@@ -13,6 +13,8 @@ pub struct EffectivePermissions {
     pub username: String,
     /// True if the user exists.
     pub exists: bool,
+    /// True if the user is locked, or its LDAP account is known to be deleted or disabled. Its roles then grant nothing.
+    pub is_inactive: bool,
     /// True if the user may do everything.
     pub is_administrator: bool,
     /// Roles of the user.
@@ -64,7 +66,12 @@ impl Access {
     /// Permissions of a user, and whether they allow access to `resource`.
     pub fn effective_permissions(&self, user: &str, resource: Option<&Resource<'_>>) -> EffectivePermissions {
         let directory = self.user_directory();
-        let identity = Identity::User(user.into());
+        let is_inactive = directory.user(user).is_some_and(|user| !user.is_active());
+        let identity = if is_inactive {
+            Identity::Anonymous
+        } else {
+            Identity::User(user.into())
+        };
         let roles: Vec<String> = directory.user_roles(user).map(str::to_owned).collect();
         let by = |resource: &Resource<'_>, action, name: &str| {
             let found = directory.find_permitting_role(identity.roles(&directory), resource, action);
@@ -77,7 +84,8 @@ impl Access {
         EffectivePermissions {
             username: user.to_owned(),
             exists: directory.user(user).is_some(),
-            is_administrator: directory.is_administrator(user),
+            is_inactive,
+            is_administrator: !is_inactive && directory.is_administrator(user),
             permissions: self.permission_rules(&identity),
             decision: resource.map(|resource| AccessDecision {
                 resource: resource.to_string(),

@@ -306,18 +306,6 @@ impl Access {
             .apply_edit(DirectoryEdit::Link { user, account }, caller)
             .await
     }
-
-    /// Locks or unlocks a user. Locking revokes all tokens of the user.
-    ///
-    /// # Errors
-    /// The user does not exist or is the last administrator, or the Raft write fails.
-    pub async fn set_user_locked(&self, user: &str, locked: bool, caller: &Caller) -> Result<()> {
-        self.accounts.require_external_accounts_feature()?;
-        let user = user.into();
-        self.accounts
-            .apply_edit(DirectoryEdit::LockUser { user, locked }, caller)
-            .await
-    }
 }
 
 /// True if the name is unavailable for a new user: another user has it (ignoring case), or it is reserved in the audit

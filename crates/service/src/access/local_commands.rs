@@ -4,13 +4,16 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use serde_json::json;
 
-use super::accounts::{AccessFilter, RolePermission};
+use super::accounts::{AccessChange, AccessFilter, ChangeEffect, RolePermission};
+use super::users::local_password_hash;
 use super::{Access, Identity};
 use crate::base::caller::Caller;
-use domain::access::{ADMINISTRATOR_ROLE, DirectoryEdit, PasswordHash};
+use domain::access::{ADMINISTRATOR_ROLE, PasswordHash};
 use domain::model::PageRequest;
 use engine::error::{Error, Result};
-use engine::local_command::{LocalCommand, WARNING_PREFIX, new_role_warning, resource_warning};
+use engine::local_command::{
+    ACCESS_REMAINS_MESSAGE, LocalCommand, WARNING_PREFIX, new_role_warning, resource_warning,
+};
 
 /// Address shown in the audit log.
 const LOCAL_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
@@ -32,63 +35,66 @@ impl Access {
         }
         let caller = Caller::without_permission_check(Identity::LocalCli, LOCAL_ADDRESS);
         let warning = self.command_warning(&command);
-        let rights = || (self.format_role_bindings(false), self.format_permissions(false));
-        let removal = command.not_found_message().map(|missing| (rights(), missing));
-        match &command {
+        let accounts = &self.accounts;
+        let change = match &command {
             LocalCommand::ResetPassword { user, hash } => {
-                self.replace_password_hash(user, hash, false).await?
+                self.replace_password_hash(user, hash, false, &caller).await?
             }
             LocalCommand::ChangePassword { user, hash } => {
-                self.replace_password_hash(user, hash, true).await?
+                self.replace_password_hash(user, hash, true, &caller).await?
             }
             LocalCommand::AddUser { user, hash } => {
-                self.accounts
-                    .create_user_with_hash(user, PasswordHash::from_stored_hash(hash), &caller)
-                    .await?;
+                let hash = PasswordHash::from_stored_hash(hash);
+                accounts.create_user_with_hash(user, hash, &caller).await?.into()
             }
             LocalCommand::DeleteUser { user } => {
                 self.require_user(user)?;
-                self.accounts.delete_user(user, &caller).await?;
+                accounts.delete_user(user, &caller).await?
             }
             LocalCommand::Bind { role, user } => self.bind_any_role(role, user, &caller).await?,
             LocalCommand::Unbind { role, user } => {
-                self.accounts.unbind_role(role, user.as_deref(), &caller).await?
+                accounts.unbind_role(role, user.as_deref(), &caller).await?
             }
             LocalCommand::Grant {
                 role,
                 resource,
                 actions,
+            } => {
+                let permission = RolePermission::new(role, resource, actions);
+                accounts.grant_permission(permission, &caller).await?.into()
             }
-            | LocalCommand::Revoke {
+            LocalCommand::Revoke {
                 role,
                 resource,
                 actions,
             } => {
                 let permission = RolePermission::new(role, resource, actions);
-                let is_granted = matches!(command, LocalCommand::Grant { .. });
-                self.accounts
-                    .set_permission(permission, is_granted, &caller)
-                    .await?;
+                accounts.revoke_permission(permission, &caller).await?
             }
+            LocalCommand::PasswordHash { user } => return Ok(self.stored_password_hash(user).await),
             LocalCommand::Ticket => return Ok(vec![self.local_tokens.issue()]),
             LocalCommand::Users => return Ok(self.format_user_list()),
             LocalCommand::Roles => return Ok(self.format_role_bindings(false)),
             LocalCommand::RolesAsJson => return Ok(self.format_role_bindings(true)),
             LocalCommand::Permissions => return Ok(self.format_permissions(false)),
             LocalCommand::PermissionsAsJson => return Ok(self.format_permissions(true)),
-        }
-        if let Some((_, missing)) = removal.filter(|(before, _)| *before == rights()) {
-            return Err(Error::Invalid(missing));
-        }
-        let done = command.success_message();
-        tracing::warn!(target: "rnacos::audit", "local command: {done}");
-        Ok([done].into_iter().chain(warning).collect())
+        };
+        let mut lines = describe_change(&command, &change)?;
+        lines.extend(warning);
+        Ok(lines)
+    }
+
+    /// The hash of a user's local password, as the only line. Without a leader, the local state decides.
+    async fn stored_password_hash(&self, user: &str) -> Vec<String> {
+        self.catch_up().await;
+        let hash = local_password_hash(&self.user_directory(), user);
+        Vec::from_iter(hash.map(|hash| hash.expose().to_owned()))
     }
 
     /// Assigns any role, including the administrator role, which the Nacos route rejects.
-    async fn bind_any_role(&self, role: &str, user: &str, caller: &Caller) -> Result<()> {
+    async fn bind_any_role(&self, role: &str, user: &str, caller: &Caller) -> Result<AccessChange> {
         match role {
-            ADMINISTRATOR_ROLE => self.accounts.grant_administrator(user, caller).await,
+            ADMINISTRATOR_ROLE => Ok(self.accounts.grant_administrator(user, caller).await?.into()),
             _ => self.accounts.bind_role(role, user, caller).await,
         }
     }
@@ -100,11 +106,6 @@ impl Access {
                 let all = self.state.namespaces();
                 let all: Vec<_> = all.iter().map(|it| (it.id.as_public_str(), &*it.name)).collect();
                 resource_warning(resource, &all)
-            }
-            LocalCommand::ResetPassword { user, .. } | LocalCommand::ChangePassword { user, .. } => {
-                let is_external = self.state.access_directory().user(user)?.external.is_some();
-                let advice = "to restore its LDAP or SSO login, link it again";
-                is_external.then(|| format!("{WARNING_PREFIX}{user} is now a local user; {advice}"))
             }
             LocalCommand::Bind { role, .. }
                 if role == ADMINISTRATOR_ROLE && self.state.approval_rules().any_requires_approval() =>
@@ -129,18 +130,17 @@ impl Access {
             .items
     }
 
-    async fn replace_password_hash(&self, user: &str, hash: &str, keep_tokens: bool) -> Result<()> {
+    async fn replace_password_hash(
+        &self,
+        user: &str,
+        hash: &str,
+        keep_tokens: bool,
+        caller: &Caller,
+    ) -> Result<AccessChange> {
         self.require_user(user)?;
-        let edit = DirectoryEdit::SetPassword {
-            user: user.into(),
-            password: PasswordHash::from_stored_hash(hash),
-            keep_tokens,
-        };
+        let hash = PasswordHash::from_stored_hash(hash);
         self.accounts
-            .apply_edit(
-                edit,
-                &Caller::without_permission_check(Identity::LocalCli, LOCAL_ADDRESS),
-            )
+            .set_password_hash(user, hash, keep_tokens, caller)
             .await
     }
 
@@ -196,4 +196,26 @@ impl Access {
             )
         }))
     }
+}
+
+/// The output lines of a change, or the error of a removal that has changed nothing.
+fn describe_change(command: &LocalCommand, change: &AccessChange) -> Result<Vec<String>> {
+    let details = change.warnings.iter().map(|warning| format!("; {warning}"));
+    let details: String = details.collect();
+    match (change.effect, command.not_found_message()) {
+        (ChangeEffect::AccessRemains, _) => {
+            return Err(Error::Invalid(format!("{ACCESS_REMAINS_MESSAGE}{details}")));
+        }
+        (ChangeEffect::NothingRemoved, Some(missing)) => {
+            return Err(Error::Invalid(format!("{missing}{details}")));
+        }
+        _ => {}
+    }
+    let done = command.success_message();
+    tracing::warn!(target: "rnacos::audit", "local command: {done}");
+    let warnings = change
+        .warnings
+        .iter()
+        .map(|warning| format!("{WARNING_PREFIX}{warning}"));
+    Ok([done].into_iter().chain(warnings).collect())
 }

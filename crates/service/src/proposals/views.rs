@@ -38,6 +38,9 @@ pub struct ListedProposal {
     /// Problems that would block publishing. Only set when a single proposal is requested.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<String>,
+    /// Why the scheduled publish will fail, if a user or API token has lost a permission or will lose it by then.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    schedule_warning: Option<String>,
 }
 
 /// The approval rules of a namespace. All fields except `rules` are only filled in for administrators.
@@ -66,11 +69,14 @@ impl Proposals {
                 check_proposal_permission(state, &access, &caller, proposal, Action::Read).is_ok()
             });
             let now_ms = clock::wall_ms();
+            let directory = state.access_directory();
             let views = state.proposal_views(proposals, now_ms)?.into_iter().rev();
             let listed = views.map(|view| {
                 let is_changed = id.map(|_| is_changed_by_others(state, &view.proposal, caller.user()));
                 let warnings = id.map(|_| state.proposal_warnings(&view, now_ms));
+                let schedule_warning = state.schedule_permission_warning(&view.proposal, &directory, now_ms);
                 Ok(ListedProposal {
+                    schedule_warning: schedule_warning.map(|warning| warning.to_string()),
                     is_changed_by_others: is_changed.transpose()?,
                     warnings: warnings.transpose()?.unwrap_or_default(),
                     can_publish: check_proposal_permission(

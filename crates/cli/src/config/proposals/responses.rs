@@ -12,6 +12,7 @@ pub(super) struct Proposal {
     pub(super) reason: String,
     pub(super) phase: Option<String>,
     pub(super) warnings: Vec<String>,
+    pub(super) schedule_warning: Option<String>,
     pub(super) error: Option<String>,
     pub(super) is_outdated: bool,
     pub(super) is_approved: bool,

@@ -479,16 +479,8 @@ impl Reader {
                 None => Warning::TooFewApprovers,
             });
         }
-        if let Some(due_ms) = proposal.scheduled_time_ms() {
-            let context_when_due = self.approval_context(&directory, due_ms);
-            let given = proposal
-                .current_approvals(&self.approval_rules(), context_when_due)
-                .given;
-            if !proposal.is_scheduling_user_authorized(context_when_due)
-                || given < view.given.min(view.needed)
-            {
-                warnings.push(Warning::PermissionsExpire);
-            }
+        if proposal.schedule.is_some() {
+            warnings.extend(self.schedule_permission_warning(proposal, &directory, now_ms));
             let scheduled = self.scheduled_proposals()?;
             let own_changes = proposal.scheduled_contents();
             let outdates = |earlier: &Proposal, later: &Proposal| {
@@ -527,6 +519,47 @@ impl Reader {
             warnings.extend(self.gray_override_warnings(&proposal.configs));
         }
         Ok(warnings)
+    }
+
+    /// Why a scheduled proposal will fail with these users and permissions; `None` if they are no obstacle.
+    pub fn schedule_permission_warning(
+        &self,
+        proposal: &Proposal,
+        directory: &Directory,
+        now_ms: i64,
+    ) -> Option<Warning> {
+        let rules = self.approval_rules();
+        let now = self.approval_context(directory, now_ms);
+        let when_due = self.approval_context(directory, proposal.scheduled_time_ms()?);
+        let approvals = proposal.current_approvals(&rules, now);
+        let has_lost_approval = (approvals.given as usize) < proposal.approvals.len();
+        let given_when_due = proposal.current_approvals(&rules, when_due).given;
+
+        if !proposal.is_scheduling_user_authorized(now) {
+            Some(Warning::SchedulerDenied)
+        } else if has_lost_approval && !approvals.meets_required_count() {
+            Some(Warning::ApproverDenied)
+        } else if !proposal.is_scheduling_user_authorized(when_due)
+            || given_when_due < approvals.given.min(approvals.needed)
+        {
+            Some(Warning::PermissionsExpire)
+        } else {
+            None
+        }
+    }
+
+    /// The IDs of the scheduled proposals that will fail because users or permissions have changed since `before`.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub fn schedules_failing_since(&self, before: &Directory, now_ms: i64) -> Result<Vec<u64>, ReadError> {
+        let after = self.access_directory();
+        let mut scheduled = self.scheduled_proposals()?;
+        scheduled.retain(|proposal| {
+            let warning = self.schedule_permission_warning(proposal, &after, now_ms);
+            warning.is_some() && warning != self.schedule_permission_warning(proposal, before, now_ms)
+        });
+        Ok(scheduled.iter().map(|proposal| proposal.id).collect())
     }
 
     /// The warnings that a proposal would have if it were opened or revised now.
