@@ -202,5 +202,7 @@ export const access: Record<string, string> = {
   'Added the permission to role {{role}}.': '已为角色 {{role}} 添加权限。',
   'Enable it although a node did not report its clients': '即使有节点未上报客户端，也要开启',
   'A local password unlinks this SSO or LDAP account, and removes the roles from its groups.': '设置本地密码会解除与该 SSO 或 LDAP 账号的关联，并移除来自其用户组的角色。',
-  'After you unlock the user, restart its applications: until then, they can miss updates.': '解锁该用户后，请重启其应用：重启之前，这些应用可能收不到更新。',
+  'After an unlock, the open gRPC connections of a local user resume. Other clients must log in again.': '解锁后，本地用户仍未断开的 gRPC 连接会恢复。其他客户端必须重新登录。',
+  'The user is locked, or its LDAP account is deleted or disabled.': '该用户已被锁定，或其 LDAP 账号已被删除或禁用。',
+  'If the SSO or LDAP account logs in again, the user is recreated with the roles of its groups. To block the account, lock the user instead.': '如果该 SSO 或 LDAP 账号再次登录，会重新创建用户，并授予其用户组对应的角色。如需阻止该账号登录，请改为锁定用户。',
 };

@@ -89,6 +89,7 @@ export const shared: Record<string, string> = {
   'Unpublished drafts are removed from this browser, so that the next user cannot read them.': '尚未发布的内容会从此浏览器中删除，以免被下一位使用者看到。',
   '{{count}} proposals need your attention.': '有 {{count}} 个变更申请待你处理。',
   'Outdated version': '旧版本',
+  'Suspended: no permission': '已暂停：没有权限',
   Latency: '耗时',
   'Show instances': '查看实例',
   'Show proposals': '查看变更申请',
