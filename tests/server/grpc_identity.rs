@@ -7,7 +7,8 @@ use std::time::Duration;
 use support::grpc_client as client;
 use support::wait::wait_until;
 
-use domain::access::{Claims, TokenKeys};
+use domain::access::{Claims, PasswordHash, TokenKeys};
+use engine::local_command::{LocalCommand, LocalResponse};
 use proto::nacos::Payload;
 use proto::nacos::config::{
     ConfigBatchListenRequest, ConfigFuzzyWatchRequest, ConfigQueryRequest, ListenContext,
@@ -159,15 +160,34 @@ pub(crate) async fn wait_for_permission_check(server: &TestServer, admin: &str) 
         let mut witness =
             SdkClient::new(server, &create_user(server, admin, &name, "dev:*:*", "r").await).await;
         assert_eq!(witness.listen(&[&name]).await, Ok(Vec::new()));
-        let listeners =
-            format!("/nacos/v1/cs/configs/listener?dataId={name}&group=g&tenant=dev&accessToken={admin}");
-        assert!(server.get(&listeners).await.body.contains("10.1.2.3"));
+        assert_eq!(listeners(server, admin, &name).await[0]["isCurrent"], true);
         delete_via_auth_api(server, admin, &format!("users?username={name}")).await;
-        wait_until("the listener is removed", async || {
-            !server.get(&listeners).await.body.contains("10.1.2.3")
+        wait_until("the listener is suspended", async || {
+            listeners(server, admin, &name).await[0]["isCurrent"] == false
         })
         .await;
     }
+}
+
+/// The listeners of a config, as operators see them.
+async fn listeners(server: &TestServer, admin: &str, name: &str) -> Value {
+    let target =
+        format!("/nacos/v3/console/rnacos/configs/listeners?namespaceId=dev&groupName=g&dataId={name}");
+    server.get(&target).token(admin).await.data()["clients"].take()
+}
+
+async fn set_password(server: &TestServer, admin: &str, password: &str, more: &str) {
+    let change = server.put(&format!("/nacos/v1/auth/users?username=reader{more}"));
+    change
+        .query(&[("newPassword", password)])
+        .token(admin)
+        .await
+        .assert_ok();
+}
+
+async fn http_status(server: &TestServer, token: &str) -> u16 {
+    let read = server.get("/nacos/v1/cs/configs?dataId=missing&group=g&tenant=dev");
+    read.token(token).await.status
 }
 
 async fn register(server: &TestServer, admin: &str) -> SdkClient {
@@ -282,7 +302,7 @@ async fn password_change_revokes_older_sessions_by_default() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn unlock_resumes_pushes_but_not_the_old_token() {
+async fn unlock_resumes_open_connections_but_rejects_the_old_token_elsewhere() {
     let server = server_with_auth().await;
     let admin = access_token_for(&server, "nacos").await;
     let reader = create_user(&server, &admin, "reader", "dev:*:*", "r").await;
@@ -300,7 +320,125 @@ async fn unlock_resumes_pushes_but_not_the_old_token() {
 
     server.put(&format!("{lock}&locked=false")).await.assert_ok();
     expect_config_and_service_pushes(&mut app).await;
-    assert_eq!(app.read("a").await.body["errorCode"], 403);
+    assert_eq!(app.read("a").await.body["content"], "1");
+    // Setting the same password does not revive the token either.
+    set_password(&server, &admin, PASSWORD, "").await;
+    let mut newcomer = SdkClient::new(&server, &reader).await;
+    assert_eq!(newcomer.read("a").await.body["errorCode"], 403);
+    assert_eq!(http_status(&server, &reader).await, 403);
+    server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn same_password_disturbs_no_application() {
+    for level in ["7", "8"] {
+        let settings = [
+            ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
+            ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
+            ("RNACOS_FEATURE_LEVEL_MAX", level),
+        ];
+        let server = TestServer::start_ready(&settings).await;
+        server.wait_for_feature_level(level).await;
+        let admin = admin_token(&server).await;
+        let reader = create_user(&server, &admin, "reader", "dev:*:*", "r").await;
+        let mut app = SdkClient::new(&server, &reader).await;
+        assert_eq!(app.listen(&["a"]).await, Ok(Vec::new()));
+
+        for more in ["", "&keepTokens=true", ""] {
+            set_password(&server, &admin, PASSWORD, more).await;
+        }
+        wait_for_permission_check(&server, &admin).await;
+        publish(&server, &admin, "a", "1").await;
+        assert_eq!(app.next_push_subject().await, "a");
+        assert_eq!(app.read("a").await.body["content"], "1");
+        assert_eq!(http_status(&server, &reader).await, 404, "level {level}");
+        server.close().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn same_password_ends_the_kept_logins_of_the_previous_one() {
+    let server = server_with_auth().await;
+    server.wait_for_feature_level("8").await;
+    let admin = access_token_for(&server, "nacos").await;
+    let old = create_user(&server, &admin, "reader", "dev:*:*", "r").await;
+    set_password(&server, &admin, "another-horse", "&keepTokens=true").await;
+    let login = server.post("/nacos/v1/auth/login", "username=reader&password=another-horse");
+    let new = login.await.json()["accessToken"]
+        .as_str()
+        .expect("a token")
+        .to_owned();
+    // This connection is newer than the password, but its login is not.
+    let mut outdated = SdkClient::new(&server, &old).await;
+    assert_eq!(outdated.read("a").await.body["errorCode"], CONFIG_NOT_FOUND_CODE);
+
+    set_password(&server, &admin, "another-horse", "").await;
+    assert_eq!(http_status(&server, &new).await, 404);
+    assert_eq!(http_status(&server, &old).await, 403);
+    assert_eq!(outdated.read("a").await.body["errorCode"], 403);
+    server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn suspended_client_appears_among_listeners_and_rejected_clients() {
+    let server = server_with_auth().await;
+    let admin = access_token_for(&server, "nacos").await;
+    let reader = create_user(&server, &admin, "reader", "dev:*:*", "r").await;
+    let mut app = SdkClient::new(&server, &reader).await;
+    assert_eq!(app.listen(&["a"]).await, Ok(Vec::new()));
+    assert_eq!(app.subscribe().await.body["resultCode"], 200);
+
+    set_password(&server, &admin, "another-horse", "").await;
+    wait_for_permission_check(&server, &admin).await;
+    let listed = listeners(&server, &admin, "a").await;
+    assert_eq!(listed[0]["isSuspended"], true, "{listed}");
+    assert_eq!(listed[0]["isCurrent"], false, "{listed}");
+    let observed = server
+        .get("/nacos/v3/console/rnacos/access/observed")
+        .token(&admin);
+    let observed = observed.await.data();
+    let rows = observed["requests"].as_array().expect("requests").iter();
+    let rejected = rows.filter(|row| row["user"] == "reader" && row["refused"] == true);
+    let mut requests: Vec<_> = rejected.filter_map(|row| row["request"].as_str()).collect();
+    requests.sort_unstable();
+    assert_eq!(
+        requests,
+        ["gRPC ConfigBatchListenRequest", "gRPC SubscribeServiceRequest"]
+    );
+    server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn login_from_before_the_first_administrator_counts_once_auth_is_enabled() {
+    let server = TestServer::start_ready(&[]).await;
+    server.wait_for_feature_level("8").await;
+    let hash = PasswordHash::from_password(PASSWORD).expect("a hash");
+    let add_user = async |user: &str, role: &str| {
+        let user = user.to_owned();
+        let add = LocalCommand::AddUser {
+            user: user.clone(),
+            hash: hash.expose().to_owned(),
+        };
+        let role = role.to_owned();
+        for command in [add, LocalCommand::Bind { role, user }] {
+            assert!(matches!(
+                server.run_local_command(command).await,
+                LocalResponse::Done(_)
+            ));
+        }
+    };
+    add_user("reader", "readers").await;
+    let mut app = SdkClient::new(&server, &access_token_for(&server, "reader").await).await;
+    assert_eq!(app.listen(&["a"]).await, Ok(Vec::new()));
+
+    add_user("ops", "ROLE_ADMIN").await;
+    let admin = access_token_for(&server, "ops").await;
+    grant_permission(&server, &admin, "readers", "dev:*:*").await;
+    let switch = server.put("/nacos/v3/console/rnacos/access/required?required=true&force=true");
+    switch.token(&admin).await.assert_ok();
+    wait_for_permission_check(&server, &admin).await;
+    publish(&server, &admin, "a", "1").await;
+    app.expect_change_and_read("a").await;
     server.close().await;
 }
 
@@ -440,5 +578,51 @@ async fn expired_token_stays_valid_on_connection_that_used_it() {
     assert_eq!(changed.read("a").await.body["errorCode"], 403);
     delete_via_auth_api(&server, &admin, "users?username=stays").await;
     assert_eq!(app.read("a").await.body["errorCode"], 403);
+    server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn client_whose_login_has_ended_is_an_outdated_listener_on_any_connection() {
+    let server = server_with_auth().await;
+    let admin = access_token_for(&server, "nacos").await;
+    let ended = create_user(&server, &admin, "reader", "dev:*:*", "r").await;
+    set_password(&server, &admin, "another-horse", "").await;
+    let unpermitted = create_user(&server, &admin, "other", "test:*:*", "r").await;
+
+    for (name, token, listed) in [("a", &*ended, 2), ("b", &*unpermitted, 2), ("c", "forged", 0)] {
+        let mut app = SdkClient::new(&server, token).await;
+        assert_eq!(app.listen(&[name]).await, Err(403.into()));
+        for _ in 0..3 {
+            let form = format!("Listening-Configs={name}%02g%02%02dev%01");
+            let poll = server.post("/nacos/v1/cs/configs/listener", &form);
+            assert_eq!(poll.token(token).await.status, 403);
+        }
+        let clients = listeners(&server, &admin, name).await;
+        let clients = clients.as_array().expect("clients");
+        assert_eq!(clients.len(), listed, "{name}: {clients:?}");
+        assert!(clients.iter().all(|client| client["isCurrent"] == false));
+    }
+    wait_until("the poll is forgotten", async || {
+        listeners(&server, &admin, "a").await == Value::Array(Vec::new())
+    })
+    .await;
+    server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn provider_that_lost_its_permission_appears_among_rejected_clients() {
+    let server = server_with_auth().await;
+    let admin = access_token_for(&server, "nacos").await;
+    let provider = create_user(&server, &admin, "reader", "dev:*:*", "rw").await;
+    let _connection = register(&server, &provider).await;
+
+    set_password(&server, &admin, "another-horse", "").await;
+    wait_until("the provider is listed", async || {
+        let observed = server.get("/nacos/v3/console/rnacos/access/observed");
+        let observed = observed.token(&admin).await.data();
+        let mut rows = observed["requests"].as_array().expect("requests").iter();
+        rows.any(|row| row["user"] == "reader" && row["request"] == "gRPC InstanceRequest")
+    })
+    .await;
     server.close().await;
 }

@@ -4,8 +4,8 @@
 //! dropped because of a missing permission. It is withheld, and resumes as soon as the client has the permission.
 //! Connections and registered instances are not affected.
 //!
-//! This module also records the clients whose subscriptions are withheld or, while authentication is not required,
-//! would be: a client may stay connected for hours without sending a request that could be recorded.
+//! This module also records the clients that have no permission for their subscriptions or instances: a client may stay
+//! connected for hours without sending a request that could be recorded.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -89,7 +89,7 @@ pub(super) async fn monitor_permissions(gateway: Arc<Gateway>) {
             .as_ref()
             .is_some_and(|known| Arc::ptr_eq(&known.0, &now.0) && known.1 == now.1);
         if !is_known {
-            if known.is_some_and(|(_, was_required)| was_required != now.1) {
+            if now.1 || known.is_some_and(|(_, was_required)| was_required) {
                 noted = None;
             }
             known = Some(now);
@@ -158,7 +158,7 @@ fn recheck_client_permissions(gateway: &Gateway, client: &Arc<Client>) -> bool {
     ended > 0
 }
 
-/// Records the clients that are suspended, or would be denied if authentication were required. Returns false if this
+/// Records the clients that lack a permission, or would lack it if authentication were required. Returns false if this
 /// node records neither.
 async fn record_denied_clients(gateway: &Gateway, access: &Access) -> bool {
     let is_enforced = access.requires_auth(ApiArea::Applications);
@@ -166,9 +166,7 @@ async fn record_denied_clients(gateway: &Gateway, access: &Access) -> bool {
         return false;
     }
     for client in gateway.connections.clients() {
-        if !is_enforced || client.has_withheld_pushes.load(Ordering::Acquire) {
-            record_denied_client(access, &client, is_enforced);
-        }
+        record_denied_client(access, &client, is_enforced);
         tokio::task::consume_budget().await;
     }
     true

@@ -11,7 +11,7 @@ mod gray;
 mod history;
 mod history_v3;
 mod import_export;
-mod listener;
+pub(crate) mod listener;
 mod metadata;
 pub(super) mod openapi;
 mod proposals;

@@ -226,6 +226,9 @@ async fn authenticate_and_authorize(
     if area == ApiArea::Applications {
         access.unauthorized_requests.record_rejected(&refusable, reason);
     }
+    if route.has(Policy::LongPoll) && credentials.has_issued_token(access) {
+        super::config::listener::record_poll_after_login(services, request, params);
+    }
     // Report a missing administrator, because no user can log in before one exists. Applications get the usual Nacos
     // error messages instead.
     let is_early = denied == AccessDenied::NoUser

@@ -10,6 +10,7 @@ mod history;
 pub mod listen;
 mod listeners;
 pub mod preview;
+pub mod rejected_polls;
 mod request;
 pub mod secrets;
 mod selection;
@@ -109,6 +110,8 @@ pub struct Configs {
     pub history: ConfigHistoryReader,
     /// Listener queries for operators.
     pub listeners: ConfigListenerReports,
+    /// The clients whose long polls are rejected.
+    pub rejected_polls: Arc<rejected_polls::RejectedPolls>,
     /// The release pipeline, which commits every config change.
     pub releases: Arc<Releases>,
     /// Quotas of groups and namespaces.
@@ -143,6 +146,10 @@ impl Configs {
                 peers: shared.peers.clone(),
                 resolver: Arc::clone(&releases.resolver),
             },
+            rejected_polls: Arc::new(rejected_polls::RejectedPolls::new(
+                Arc::clone(&push),
+                shared.stopping.clone(),
+            )),
             releases,
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),

@@ -20,6 +20,7 @@ use domain::access::{Action, Resource};
 use domain::config::ClientConfigVersion;
 use domain::model::{ConfigKey, NamespaceId};
 use engine::error::{Error, Result};
+use rnacos_service::Services;
 use rnacos_service::clients::Clients;
 use rnacos_service::config::RawConfigName;
 use rnacos_service::config::listen::{LISTENED_CONFIGS_MAX, ListenRequest, ListenedConfig};
@@ -77,7 +78,11 @@ fn long_poll(mut call: Call<'_>) -> Result<HandlerOutput> {
         )));
     };
     let listened = entries.iter().map(|entry| Resource::config(&entry.key));
-    permissions.check_any_permitted(listened, Action::Read)?;
+    if let Err(denied) = permissions.check_any_permitted(listened, Action::Read) {
+        let configs = &call.services.configs;
+        configs.rejected_polls.record(&request.client_ip(), entries);
+        return Err(denied);
+    }
     let timeout = request.header("long-pulling-timeout");
     let is_short = timeout.is_none();
     let hold = match timeout {
@@ -112,6 +117,19 @@ fn long_poll(mut call: Call<'_>) -> Result<HandlerOutput> {
         poll.is_answered = true;
         Ok(poll_reply(&changed?, is_short))
     }))
+}
+
+/// Lists the client of a long poll whose login has ended as an outdated listener. A malformed poll names no configs.
+pub(crate) fn record_poll_after_login(services: &Services, request: &Request, params: &Params<'_>) {
+    let text = params.get("Listening-Configs").unwrap_or_default();
+    if let Ok(text) = form::decode(text.as_bytes())
+        && let Ok(Some(entries)) = parse_listen_entries(&text)
+    {
+        services
+            .configs
+            .rejected_polls
+            .record(&request.client_ip(), entries);
+    }
 }
 
 /// Guard that records which configs a client listened to if it disconnects during a long poll. This helps to diagnose a

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use storage::RandomSeedHashBuilder;
 
 use super::{Access, AccessDenied, Credentials, Identity};
-use domain::access::TokenError;
+use domain::access::{Claims, TokenError};
 use engine::clock;
 use engine::cluster::FailureLogLimiter;
 use engine::settings::Guarded;
@@ -265,12 +265,26 @@ fn truncate(text: &str) -> String {
         .to_owned()
 }
 
+impl Credentials<'_> {
+    /// Whether they contain a login token of this cluster, even one that has expired or was revoked.
+    pub fn has_issued_token(&self, access: &Access) -> bool {
+        access.claims_of_issued_token(self).is_some()
+    }
+}
+
 impl Access {
     /// True while applications are served without a login and such requests are recorded.
     pub fn is_recording_unauthorized_requests(&self) -> bool {
         let directory = self.state.borrow_access_directory();
         directory.has_administrator()
             && self.application_auth_mode(&directory) == Guarded::FromFirstAdministrator
+    }
+
+    fn claims_of_issued_token(&self, credentials: &Credentials<'_>) -> Option<Claims> {
+        // Verify the token at time 0, so that its signature is checked but its expiry is ignored.
+        self.current_token_keys()?
+            .verify_token(credentials.token?, 0)
+            .ok()
     }
 
     /// The user and the reason to record for a rejected request. The user is the authenticated one, the subject of the
@@ -286,11 +300,9 @@ impl Access {
             denied,
             AccessDenied::NoUser | AccessDenied::Token(TokenError::Expired)
         );
-        // Verify the token at time 0, so that its signature is checked but its expiry is ignored.
-        let claims = credentials
-            .token
-            .filter(|_| has_ended)
-            .and_then(|token| self.current_token_keys()?.verify_token(token, 0).ok());
+        let claims = has_ended
+            .then(|| self.claims_of_issued_token(credentials))
+            .flatten();
         match (who, claims, credentials.login) {
             (Identity::Anonymous, Some(claims), _) => {
                 let directory = self.user_directory();

@@ -80,7 +80,9 @@ async fn find_changed_configs(
         return Err(use_another_node_error().into());
     }
     let permissions = call.client_permissions();
-    if !permissions.is_authenticated() {
+    // A client whose login has ended stays among the listeners. An anonymous one must not use up watches.
+    let credentials = guard::request_credentials(&call.payload);
+    if !permissions.is_authenticated() && !credentials.has_issued_token(&call.services().access) {
         admitted.clone()?;
     }
     let may_read = |entry: &ListenedConfig| permissions.has_permission(&config_read_permission(&entry.key));
