@@ -11,6 +11,7 @@ use support::accounts::{
 use support::http::HttpResponse;
 use support::mock_ldap::{self, BASE_DN, MockEntry, MockLdapServer};
 use support::test_server::TestServer;
+use support::wait::wait_until;
 
 const LOGIN_PATH: &str = "/nacos/v1/auth/login";
 const CONFIG_PATH: &str = "/nacos/v1/cs/configs?dataId=a&group=g";
@@ -371,4 +372,110 @@ async fn import_grants_permissions_to_mapped_roles_and_leaves_external_accounts_
     let rejected = put_with_token(&server, "/nacos/v1/auth/users", reset, &admin).await;
     assert!(rejected.body.contains("unlinks"), "{rejected:?}");
     server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn account_known_to_be_deleted_loses_its_token_and_cached_password() {
+    let directory = MockLdapServer::start_with_entries(&[ldap_account("ann", "one", "ops")]).await;
+    let test_server = start_ldap_auth_server(&directory).await;
+    let ann = login_token(&test_server, "ann", "one").await;
+    directory.modify_entries(|entries| entries.retain(|entry| !entry.dn.starts_with("uid=ann")));
+    // This password is not cached, so the server asks the directory.
+    assert_eq!(log_in(&test_server, "ann", "another").await.status, 403);
+    wait_until("the token is rejected", async || {
+        get_with_token(&test_server, CONFIG_PATH, &ann).await.status == 403
+    })
+    .await;
+    assert_eq!(log_in(&test_server, "ann", "one").await.status, 403);
+    test_server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn console_login_reads_current_groups_despite_cached_password() {
+    let directory = MockLdapServer::start_with_entries(&[ldap_account("ann", "one", "ops")]).await;
+    let test_server = start_ldap_auth_server(&directory).await;
+    let ann = login_token(&test_server, "ann", "one").await;
+    directory.modify_entries(|entries| {
+        entries.retain(|entry| !entry.dn.starts_with("uid=ann"));
+        entries.push(ldap_account("ann", "one", "shop"));
+    });
+    let login = test_server.post(LOGIN_PATH, "username=ann&password=one");
+    login.header("x-rnacos-console", 1).await.assert_ok();
+    assert_eq!(get_with_token(&test_server, CONFIG_PATH, &ann).await.status, 403);
+    test_server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn removals_name_the_access_that_comes_from_the_directory() {
+    let directory = MockLdapServer::start_with_entries(&[ldap_account("ann", "one", "ops")]).await;
+    let test_server = start_ldap_auth_server(&directory).await;
+    let admin = access_token_for(&test_server, "nacos").await;
+    login_token(&test_server, "ann", "one").await;
+    for (target, reason, warning) in [
+        (
+            "roles?role=ROLE_ADMIN&username=ann",
+            Some("access-remains"),
+            "through a group",
+        ),
+        ("users?username=ann", None, "can log in again"),
+    ] {
+        let removal = test_server
+            .delete(&format!("/nacos/v1/auth/{target}"))
+            .token(&admin);
+        let response = removal.await.assert_ok();
+        assert_eq!(response.header("x-rnacos-reason"), reason);
+        let header = response.header("x-rnacos-warning");
+        assert!(header.is_some_and(|text| text.contains(warning)), "{response:?}");
+    }
+    test_server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn ldap_login_works_beside_an_assigned_administrator() {
+    let directory = MockLdapServer::start_with_entries(&[ldap_account("ann", "one", "ops")]).await;
+    let url = format!("ldap://{}", directory.address);
+    let settings = [
+        ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
+        ("RNACOS_LDAP_URL", url.as_str()),
+        ("RNACOS_LDAP_BIND_DN", mock_ldap::BIND_DN),
+        ("RNACOS_LDAP_BIND_PASSWORD", mock_ldap::PASSWORD),
+        ("RNACOS_LDAP_USER_BASE_DN", BASE_DN),
+    ];
+    let test_server = TestServer::start_ready(&settings).await;
+    test_server.wait_for_feature_level("8").await;
+    let hash = PasswordHash::from_password(PASSWORD).expect("a hash");
+    let add = LocalCommand::AddUser {
+        user: "ops".to_owned(),
+        hash: hash.expose().to_owned(),
+    };
+    test_server.run_local_command(add).await;
+    let bind = LocalCommand::Bind {
+        role: "ROLE_ADMIN".to_owned(),
+        user: "ops".to_owned(),
+    };
+    test_server.run_local_command(bind).await;
+    login_token(&test_server, "ann", "one").await;
+    test_server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn account_that_was_hidden_temporarily_gets_its_token_back() {
+    let directory = MockLdapServer::start_with_entries(&[ldap_account("ann", "one", "ops")]).await;
+    let test_server = start_ldap_auth_server(&directory).await;
+    let ann = login_token(&test_server, "ann", "one").await;
+    let is_rejected = async || get_with_token(&test_server, CONFIG_PATH, &ann).await.status == 403;
+
+    let mut all_entries = Vec::new();
+    directory.modify_entries(|entries| {
+        all_entries = entries.clone();
+        entries.retain(|entry| !entry.dn.starts_with("uid=ann"));
+    });
+    let login = test_server.post(LOGIN_PATH, "username=ann&password=one");
+    assert_eq!(login.header("x-rnacos-console", 1).await.status, 403);
+    wait_until("the token is rejected", async || is_rejected().await).await;
+
+    directory.modify_entries(|entries| *entries = all_entries);
+    wait_until("the token is accepted", async || !is_rejected().await).await;
+    login_token(&test_server, "ann", "one").await;
+    test_server.close().await;
 }

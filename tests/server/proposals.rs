@@ -227,7 +227,7 @@ async fn approval_is_invalidated_only_if_account_is_deleted() {
     admin.wait_for_proposal(&id, |one| one["given"] == 2).await;
     assert_rejection_contains(
         approvers[2].apply_proposal_action("approve", &id).await,
-        "you do not have write permission",
+        "token expired",
     );
     for approver in &approvers[..2] {
         approver

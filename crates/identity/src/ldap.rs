@@ -162,7 +162,7 @@ impl LdapAuthenticator {
         )
     }
 
-    /// Evicts credentials from the cache. Used when this server no longer has their account.
+    /// Evicts credentials from the cache, whether they were accepted or refused.
     pub fn evict_credentials(&self, user: &str, password: &str) {
         self.cache.lock().evict_credentials(user, password);
     }

@@ -23,6 +23,7 @@ pub mod permission_recheck;
 mod permissions;
 pub mod public_passwords;
 mod removals;
+mod removed_accounts;
 pub mod secrets;
 pub mod sso;
 pub(super) mod tokens;

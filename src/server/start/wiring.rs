@@ -16,7 +16,7 @@ use crate::server::membership::repair;
 use crate::server::tasks::retention::RetentionTask;
 use crate::server::tasks::{backups, clock_watch, local_commands, offline_expiry, reclaim_space};
 use crate::service::access::Access;
-use crate::service::access::external_accounts::ExternalAuthenticator;
+use crate::service::access::external_accounts::{ExternalAuthenticator, restore_hidden_accounts};
 use crate::service::ai::{self, AiRegistry};
 use crate::service::backup::Backups;
 use crate::service::base::log::ReplicatedLog;
@@ -348,6 +348,7 @@ pub(crate) async fn start_service_tasks(
     let logins = Arc::clone(&services.access);
     let others = services.cluster.peers.clone();
     stopping.spawn_until_shutdown(async move { logins.cluster_wide(&others).poll_logouts().await });
+    stopping.spawn_until_shutdown(restore_hidden_accounts(Arc::clone(&services.access)));
     stopping.spawn_until_shutdown(follow::leader::run(Arc::clone(
         &services.migration.sync_dependencies,
     )));

@@ -134,6 +134,7 @@ impl Cache {
     pub(super) fn evict_credentials(&mut self, user: &str, password: &str) {
         let key = self.cache_key(user, password);
         self.valid.remove(&key);
+        self.invalid.remove(&key);
     }
 
     /// Computes the keyed hash of a name or ID, and a password.

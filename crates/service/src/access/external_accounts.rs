@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 
 use super::accounts::check_name;
 use super::logins::LoginResult;
+use super::removed_accounts::{RemovedAccounts, RevealingLogin};
 use super::users::local_password_hash;
 use super::{Access, AccessDenied, Identity};
 use crate::base::caller::Caller;
@@ -40,6 +41,7 @@ pub struct ExternalAuthenticator {
     pub(super) oidc: Option<OidcAuthenticator>,
     /// External accounts that could not log in, because another user has their name.
     unlinked_accounts: Mutex<VecDeque<UnlinkedAccount>>,
+    removed_accounts: RemovedAccounts,
 }
 
 /// An external account that cannot log in, because another user has its name. An administrator can link the two.
@@ -75,6 +77,7 @@ impl ExternalAuthenticator {
                 .map(|oidc| OidcAuthenticator::new(oidc, proxy))
                 .transpose()?,
             unlinked_accounts: Mutex::default(),
+            removed_accounts: RemovedAccounts::default(),
         })
     }
 
@@ -184,6 +187,12 @@ impl Access {
                 Ok(verdict @ (LdapOutcome::Refused | LdapOutcome::AccountRemoved)) => {
                     if let (LdapOutcome::AccountRemoved, Some(known)) = (verdict, &known) {
                         self.accounts.record_account_status(&known.account, None);
+                        self.external_auth.removed_accounts.record(RevealingLogin {
+                            account_id: Arc::clone(&known.account.id),
+                            user: user.to_owned(),
+                            password: settings::Secret::new(password.to_owned()),
+                            from,
+                        });
                     }
                     if is_new {
                         // Verify a dummy hash, to take as long as a wrong local password. Otherwise the timing would
@@ -204,6 +213,34 @@ impl Access {
             }
         }
         Some(Err(AccessDenied::NotStored))
+    }
+
+    /// Returns whether the login must be repeated again. A wrong password is not, because that could lock the account.
+    async fn repeat_login(&self, ldap: &LdapAuthenticator, login: &RevealingLogin) -> bool {
+        let id = &*login.account_id;
+        // A login would create the user again after an administrator has deleted it.
+        let directory = self.user_directory();
+        if directory
+            .user_for_external_account(LDAP_LOGIN_SOURCE, id)
+            .is_none()
+        {
+            return false;
+        }
+
+        let password = login.password.expose();
+        ldap.evict_credentials(&login.user, password);
+        let enter = async |found| self.record_external_login(found, login.from).await.map(drop);
+        match ldap
+            .check_credentials(&login.user, password, Some(id), enter)
+            .await
+        {
+            Ok(LdapOutcome::Authenticated(_)) => {
+                tracing::info!(target: "rnacos::audit", user = login.user, "the LDAP server accepts this account again");
+                false
+            }
+            Ok(LdapOutcome::AccountRemoved | LdapOutcome::Unavailable) | Err(AccessDenied::NotStored) => true,
+            Ok(LdapOutcome::Refused) | Err(_) => false,
+        }
     }
 
     /// Stores the account data from an external login, if it has changed. Returns the name of the linked user.
@@ -305,6 +342,21 @@ impl Access {
         self.accounts
             .apply_edit(DirectoryEdit::Link { user, account }, caller)
             .await
+    }
+}
+
+/// Restores the LDAP accounts that the directory has hidden only temporarily. Runs until its task is stopped.
+pub async fn restore_hidden_accounts(access: Arc<Access>) {
+    let Some(ldap) = &access.external_auth.ldap else {
+        return;
+    };
+    let removed = &access.external_auth.removed_accounts;
+    loop {
+        for (login, end) in removed.take_due().await {
+            if access.repeat_login(ldap, &login).await {
+                removed.repeat_until(login, end);
+            }
+        }
     }
 }
 
