@@ -209,6 +209,24 @@ async fn only_listed_namespaces_are_served_with_auth() {
 }
 
 #[tokio::test]
+async fn authentication_switch_is_refused_if_it_would_end_lookups() {
+    for (namespaces, status) in [("", 400), ("public", 200)] {
+        let port = DnsPort::find_free();
+        let settings = [
+            port.setting(),
+            ("RNACOS_DNS_NAMESPACES", namespaces),
+            ("RNACOS_INIT_ADMIN_PASSWORD", support::accounts::PASSWORD),
+        ];
+        let server = TestServer::start_ready(&settings).await;
+        let admin = support::accounts::admin_token(&server).await;
+        port.query_udp("db.nacos.").await;
+        let switch = server.put("/nacos/v3/console/rnacos/access/required?required=true");
+        assert_eq!(switch.token(&admin).await.status, status, "{namespaces:?}");
+        server.close().await;
+    }
+}
+
+#[tokio::test]
 async fn dns_port_stays_closed_while_waiting_for_cluster() {
     let (unused_address, port) = (format!("127.0.0.1:{}", next_free_port()), DnsPort::find_free());
     let node = Node::with_empty_data_dir(2).with_join_address(unused_address);

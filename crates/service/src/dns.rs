@@ -1,8 +1,10 @@
 //! DNS service discovery for programs without an SDK. Decides whether this node may answer a query for a name.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
-use super::access::{Access, ApiArea};
+use super::access::unauthorized_requests::UnauthorizedRequest;
+use super::access::{Access, AccessDenied, ApiArea};
 use super::base::dependencies::SharedDependencies;
 use super::base::readiness::Readiness;
 use super::naming::ServiceRegistry;
@@ -75,8 +77,25 @@ impl DnsResolver {
         self.settings.namespaces.is_none() && self.access.requires_auth(ApiArea::Applications)
     }
 
+    /// Lists a DNS client among those that client authentication would reject, which also blocks the switch.
+    fn record_if_closed_by_authentication(&self, requester: IpAddr) {
+        if self.settings.namespaces.is_some() || !self.access.is_recording_unauthorized_requests() {
+            return;
+        }
+        let request = UnauthorizedRequest {
+            from: requester.to_canonical(),
+            client: "DNS resolver",
+            application: "",
+            user: "",
+            operation: ("DNS", "lookup without RNACOS_DNS_NAMESPACES"),
+        };
+        let log = &self.access.unauthorized_requests;
+        log.record_served(&request, AccessDenied::NoUser);
+    }
+
     /// Resolves a DNS name, which must be in lower case and without the domain suffix.
-    pub fn look_up(&self, name: &str) -> Lookup {
+    pub fn look_up(&self, name: &str, requester: IpAddr) -> Lookup {
+        self.record_if_closed_by_authentication(requester);
         if self.serves_no_namespace() {
             return Lookup::Closed;
         }
