@@ -94,6 +94,26 @@ fn socket_local_addresses(server: &Child) -> Vec<String> {
 }
 
 #[test]
+fn administrator_in_a_dump_requires_no_login() {
+    let project = ProjectDir::new();
+    let hash = domain::access::PasswordHash::from_password("unknown-to-the-developer").expect("a hash");
+    let dump = format!(
+        "INSERT INTO users (username, password, enabled) VALUES ('nacos', '{}', 1);\n\
+         INSERT INTO roles (username, role) VALUES ('nacos', 'ROLE_ADMIN');\n\
+         INSERT INTO config_info (data_id, group_id, content) VALUES ('a', 'g', 'dumped');\n",
+        hash.expose()
+    );
+    fs::write(project.0.path().join("nacos.sql"), dump).expect("the dump is written");
+    let mut server =
+        spawn_dev_server(&mut project.rnacos_command("dev --load nacos.sql --free-ports --json"));
+    let address = read_server_address(&mut server);
+
+    project.run_ok(&format!("namespace add shop --url http://{address}"));
+    drop(server.stdin.take());
+    assert!(project.wait_for_exit(server).status.success());
+}
+
+#[test]
 fn loads_a_dump_from_a_pipe() {
     let project = ProjectDir::new();
     let pipe = project.0.path().join("dump");

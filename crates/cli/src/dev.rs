@@ -35,6 +35,14 @@ const DEFAULTS: [(&str, &str); 5] = [
     ("RUST_LOG", "error"),
 ];
 
+/// Settings with which a developer takes control of logins.
+const LOGIN_SETTINGS: [&str; 4] = [
+    "RNACOS_ENABLE_OPEN_API_AUTH",
+    "RNACOS_ENABLE_ADMIN_AUTH",
+    "RNACOS_ENABLE_CONSOLE_AUTH",
+    "RNACOS_INIT_ADMIN_PASSWORD",
+];
+
 /// Settings that would make the temporary server use persistent files or other nodes.
 const PERSISTENT_STATE_SETTINGS: [&str; 6] = [
     "RNACOS_NACOS_COMPAT",
@@ -89,6 +97,10 @@ pub(crate) fn with_dev_defaults(command: &DevCommand, mut flags: Flags) -> Resul
         if command.free_ports && ["RNACOS_HTTP_PORT", "RNACOS_GRPC_PORT"].contains(&name.as_str()) {
             return Err(format!("--free-ports and --{flag} cannot be used together"));
         }
+    }
+    // A loaded dump usually has an administrator, whose password the developer does not know.
+    if !LOGIN_SETTINGS.iter().any(|name| flags.contains_key(*name)) {
+        flags.insert("RNACOS_ENABLE_ADMIN_AUTH".to_owned(), "false".to_owned());
     }
     for (name, value) in DEFAULTS {
         flags.entry(name.to_owned()).or_insert_with(|| value.to_owned());

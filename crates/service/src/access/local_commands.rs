@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::accounts::{AccessChange, AccessFilter, ChangeEffect, RolePermission};
 use super::users::local_password_hash;
-use super::{Access, Identity};
+use super::{Access, ApiArea, Identity};
 use crate::base::caller::Caller;
 use domain::access::{ADMINISTRATOR_ROLE, PasswordHash};
 use domain::model::PageRequest;
@@ -17,6 +17,9 @@ use engine::local_command::{
 
 /// Address shown in the audit log.
 const LOCAL_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
+
+const ADMIN_API_CLOSED_WARNING: &str =
+    "the admin API now requires a login, also for scripts and for rnacos commands with --url";
 
 const UNLIMITED_PAGE: PageRequest = PageRequest {
     number: 1,
@@ -93,10 +96,14 @@ impl Access {
 
     /// Assigns any role, including the administrator role, which the Nacos route rejects.
     async fn bind_any_role(&self, role: &str, user: &str, caller: &Caller) -> Result<AccessChange> {
-        match role {
-            ADMINISTRATOR_ROLE => Ok(self.accounts.grant_administrator(user, caller).await?.into()),
-            _ => self.accounts.bind_role(role, user, caller).await,
+        if role != ADMINISTRATOR_ROLE {
+            return self.accounts.bind_role(role, user, caller).await;
         }
+        let was_open = !self.requires_auth(ApiArea::Administration);
+        self.accounts.grant_administrator(user, caller).await?;
+        let is_closed_now = was_open && self.requires_auth(ApiArea::Administration);
+        let warning = is_closed_now.then(|| ADMIN_API_CLOSED_WARNING.to_owned());
+        Ok(AccessChange::with_warnings(Vec::from_iter(warning)))
     }
 
     /// A warning about a user or permission change that is allowed, but may not be what the operator expects.
@@ -200,22 +207,21 @@ impl Access {
 
 /// The output lines of a change, or the error of a removal that has changed nothing.
 fn describe_change(command: &LocalCommand, change: &AccessChange) -> Result<Vec<String>> {
-    let details = change.warnings.iter().map(|warning| format!("; {warning}"));
-    let details: String = details.collect();
-    match (change.effect, command.not_found_message()) {
-        (ChangeEffect::AccessRemains, _) => {
-            return Err(Error::Invalid(format!("{ACCESS_REMAINS_MESSAGE}{details}")));
-        }
-        (ChangeEffect::NothingRemoved, Some(missing)) => {
-            return Err(Error::Invalid(format!("{missing}{details}")));
-        }
-        _ => {}
-    }
-    let done = command.success_message();
-    tracing::warn!(target: "rnacos::audit", "local command: {done}");
     let warnings = change
         .warnings
         .iter()
         .map(|warning| format!("{WARNING_PREFIX}{warning}"));
+    let refusal = match change.effect {
+        ChangeEffect::AccessRemains => Some(ACCESS_REMAINS_MESSAGE.to_owned()),
+        ChangeEffect::NothingRemoved => command.not_found_message(),
+        _ => None,
+    };
+    if let Some(reason) = refusal {
+        let lines: Vec<String> = [reason].into_iter().chain(warnings).collect();
+        return Err(Error::Invalid(lines.join("\n")));
+    }
+
+    let done = command.success_message();
+    tracing::warn!(target: "rnacos::audit", "local command: {done}");
     Ok([done].into_iter().chain(warnings).collect())
 }
