@@ -6,7 +6,7 @@ mod auth_server;
 mod cli_invariants;
 mod copied_attributes;
 #[cfg(feature = "mysql")]
-mod database;
+pub(crate) mod database;
 mod directory;
 mod doc_examples;
 mod drop_in;
@@ -17,6 +17,7 @@ mod migration;
 mod mistyped_targets;
 mod outdated_changes;
 mod pipes;
+mod removals;
 mod results;
 mod run;
 mod tls;

@@ -2,6 +2,7 @@
 
 mod archived_data;
 mod bootstrap;
+mod closed_server;
 mod commands;
 mod config_secrets;
 mod contract;

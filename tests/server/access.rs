@@ -2,6 +2,7 @@
 
 mod initial_setup;
 mod renewal;
+mod switch;
 
 use std::fmt::Write as _;
 

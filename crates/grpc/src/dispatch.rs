@@ -480,3 +480,8 @@ pub(super) fn is_inter_node_request(name: &str) -> bool {
             | "ServerReloadRequest"
     )
 }
+
+/// The names of the request types that this server handles on a registered connection.
+pub fn request_types() -> impl Iterator<Item = &'static str> {
+    super::handlers::handler_entries().map(|entry| entry.name)
+}

@@ -14,7 +14,7 @@ use support::wait::wait_until_blocking;
 const NACOS_SQL_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/migration/nacos.sql");
 
 /// A running MariaDB with the Nacos tables. Killed on drop.
-struct Database {
+pub(crate) struct Database {
     process: Child,
     port: u16,
     _dir: TempDir,
@@ -36,7 +36,8 @@ fn find_program(name: &str) -> PathBuf {
 }
 
 impl Database {
-    fn start() -> Database {
+    /// Starts the database with the sample data, and then executes `more_sql`.
+    pub(crate) fn start(more_sql: &str) -> Database {
         let (server, install, client) = (
             find_program("mariadbd"),
             find_program("mariadb-install-db"),
@@ -94,16 +95,21 @@ impl Database {
         wait_until_blocking("the database answers", || quiet(ask().args(["-e", "SELECT 1"])));
         let tables = File::open(NACOS_SQL_PATH).expect("a file");
         assert!(quiet(ask().stdin(tables)), "the tables cannot be made");
+        assert!(quiet(ask().args(["nacos", "-e", more_sql])), "{more_sql}");
         database
+    }
+
+    pub(crate) fn url(&self) -> String {
+        format!("mysql://nacos:se%20cret%401@127.0.0.1:{}/nacos", self.port)
     }
 }
 
 #[test]
 fn nacos_database_is_imported_completely() {
-    let database = Database::start();
+    let database = Database::start("SELECT 1");
     let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();
-    let url = format!("mysql://nacos:se%20cret%401@127.0.0.1:{}/nacos", database.port);
+    let url = database.url();
     let output = try_run(dir, &["import", "mysql", &url, "--json"]);
     let reported = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{reported}");

@@ -36,6 +36,24 @@ def change_other_password(site):
     site.request("PUT", "/v1/auth/users", username=SOMEBODY, newPassword="a better horse")
 
 
+def repeat_password(site):
+    """The applications' user gets the password that it already has, as from a provisioning job."""
+    site.request("PUT", "/v1/auth/users", username=site.login["username"], newPassword=site.login["password"])
+
+
+def lock_briefly(site):
+    """The applications' user is locked for five seconds. Its tokens then count only on open gRPC connections, so SDKs
+    that send a token over HTTP are restarted, and no later step may close a connection."""
+    lock = partial(site.request, "PUT", "/v3/console/rnacos/access/users/lock", username=site.login["username"])
+    lock(locked="true")
+    time.sleep(5)
+    lock(locked="false")
+    for application in site.applications:
+        uses_http = "beats" not in application.sdk.cannot
+        if uses_http and "password" not in application.sdk.quirks:
+            application.start()
+
+
 def change_own_password(site):
     """The applications' user gets a new password. Their tokens stay valid, so only SDKs that send their password with
     each request are restarted. Until then they send the old one, which must not end the logins of others."""
@@ -94,10 +112,12 @@ STEPS = [
     ("user", add_user, False),
     ("role", change_roles, False),
     ("other-password", change_other_password, False),
+    ("same-password", repeat_password, False),
     ("own-password", change_own_password, False),
     ("certificate", renew_certificate, False),
     ("kill-node", kill_node, True),
     ("restore", restore, True),
     ("first-secret", change_secret, True),
     ("next-secret", change_secret, True),
+    ("short-lock", lock_briefly, False),
 ]
