@@ -17,7 +17,7 @@ pub struct ProposalView {
     pub proposal: Proposal,
     /// Number of required approvals; for a finished proposal, the number received.
     pub needed: u32,
-    /// Number of valid approvals. An approval by a user who may no longer publish the proposal does not count.
+    /// Number of valid approvals. An approval by a user who is no longer allowed to publish the proposal does not count.
     pub given: u32,
     /// Whether the proposal has the required number of approvals.
     pub is_approved: bool,
@@ -50,14 +50,14 @@ pub enum Warning {
          SSO and LDAP roles last 30 days after login. Log in again to renew the roles, or schedule an earlier time"
     )]
     PermissionsExpire,
-    /// The user or API token that scheduled the proposal may no longer publish it.
+    /// The user or API token that scheduled the proposal is no longer allowed to publish it.
     #[error(
-        "the user or API token that scheduled the proposal may no longer publish it, so it will fail: schedule it again"
+        "the user or API token that scheduled the proposal is no longer allowed to publish it, so it will fail: schedule it again"
     )]
     SchedulerDenied,
-    /// A scheduled proposal needs the approval of a user who may no longer publish it.
+    /// A scheduled proposal needs the approval of a user who is no longer allowed to publish it.
     #[error(
-        "an approver may no longer publish the proposal, so it will fail unless another user approves it"
+        "an approver is no longer allowed to publish the proposal, so it will fail unless another user approves it"
     )]
     ApproverDenied,
     /// The proposal builds on the proposal with this ID.
