@@ -1,4 +1,4 @@
-//! Detects that a member has lost entries that it had acknowledged.
+//! Detects that a member has lost entries that it had acknowledged, and readmits it.
 //!
 //! Such a member is *suspect*: its acknowledgements and votes do not count until a leader has refilled its log.
 //! Otherwise it could help to elect a leader that is missing committed entries.
@@ -10,11 +10,21 @@
 //! A new leader does not know what members have acknowledged to the previous one. So the loss remains undetected if the
 //! old leader is replaced before it sends this member another heartbeat. The member then catches up like any lagging
 //! member, but until then its vote can help to elect a leader that is missing the entry.
+//!
+//! A suspect member may also have forgotten terms and votes. The leader therefore clears it only after an entry that was
+//! appended since then is committed without it. This commit proves two things (see `Bug::R56`, `Bug::R57`):
+//!
+//! - No other leader was elected with a forgotten vote, because a leader that has been replaced cannot commit.
+//! - None will be, because a candidate that got such a vote lacks the entry, and a quorum now refuses it.
+
+use bytes::Bytes;
 
 use crate::core::Core;
+use crate::entry::EntryKind;
 use crate::injected_bugs::Bug;
-use crate::message::AcknowledgedEntry;
-use crate::types::{EntryId, Index, NodeId, Term};
+use crate::leader::Leader;
+use crate::message::{AcknowledgedEntry, Body, DataLossRepaired};
+use crate::types::{DiskSpaceLevel, EntryId, Index, NodeId, Term};
 
 impl Core {
     /// Returns the entry at `index`, the last one that member `id` has acknowledged to this leader.
@@ -49,5 +59,58 @@ impl Core {
         self.suspicion = Some(self.identity.boot);
         self.clear_suspicion_write = None;
         self.next_write.raise_suspicion = true;
+    }
+}
+
+impl Leader {
+    /// Appends a no-op if a suspect peer is waiting for an entry, and no other one has been appended.
+    pub(crate) fn append_noop_for_suspects(&mut self, core: &mut Core) {
+        if core.is_bug_injected(Bug::R56) || core.is_bug_injected(Bug::R57) {
+            return;
+        }
+        let last = core.log.last().index;
+        let mut suspects = self.peers.values().filter_map(|peer| peer.suspect);
+        let is_needed = suspects.any(|suspect| suspect.target > last);
+        if is_needed && core.space != DiskSpaceLevel::Critical {
+            self.append(core, EntryKind::Noop, Bytes::new());
+        }
+    }
+
+    /// Notifies a suspect peer that it counts towards quorums again, once its target entry is committed and in its log.
+    /// Repeated until the peer no longer reports data loss.
+    pub(crate) fn clear_suspect_if_repaired(&self, core: &mut Core, id: NodeId) {
+        let Some(peer) = self.peers.get(&id) else { return };
+        let Some(suspect) = peer.suspect else { return };
+        let is_repaired = core.committed >= suspect.target && peer.matched >= suspect.target;
+        #[cfg(feature = "seeded-bugs")]
+        let is_repaired = is_repaired || self.is_cleared_by_injected_bug(core, peer.matched, suspect);
+        if is_repaired {
+            let cleared = DataLossRepaired {
+                suspicion: suspect.since,
+                boot: peer.boot,
+            };
+            core.send(id, Body::Cleared(cleared));
+        }
+    }
+
+    /// The wrong rules for clearing a suspect peer that tests can inject.
+    #[cfg(feature = "seeded-bugs")]
+    fn is_cleared_by_injected_bug(
+        &self,
+        core: &Core,
+        matched: Index,
+        suspect: crate::progress::PeerDataLoss,
+    ) -> bool {
+        let has_caught_up = self.is_noop_committed(core) && matched >= suspect.target.prev();
+        let is_silent = |id: NodeId| {
+            let acked_round = self.peers.get(&id).map(|peer| peer.acked_round_for_quorum());
+            id != core.id() && acked_round <= suspect.noticed_in_round
+        };
+        match core.config.bug {
+            Some(Bug::R43) => true,
+            Some(Bug::R56) => has_caught_up,
+            Some(Bug::R57) => has_caught_up && !core.configuration().has_quorum(is_silent),
+            _ => false,
+        }
     }
 }

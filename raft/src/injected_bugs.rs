@@ -1,6 +1,7 @@
 //! Deliberate bugs (feature `seeded-bugs`). Each disables one safety check of the Raft core.
 //!
-//! The simulator must detect every one of them, which shows that it would also find a real bug of the same kind.
+//! The simulator or the model checker must detect every one of them, which shows that it would also find a real bug of
+//! the same kind.
 //! Without the feature no bug can be enabled, and every check for one is a constant `false`.
 
 /// A bug that tests can inject by disabling one safety check. Each is named after a numbered hazard (a known way to
@@ -57,11 +58,17 @@ pub enum Bug {
     R54,
     /// Injected bug: log compaction does not wait for a member that is slow to install a snapshot.
     R55,
+    /// Injected bug: a leader clears a suspect peer as soon as the peer has its whole log. The leader may have been
+    /// replaced in a term that the peer has forgotten.
+    R56,
+    /// Injected bug: like `R56`, but the leader first confirms with heartbeats that no quorum of its own membership can
+    /// have replaced it. That membership may be uncommitted, and a heartbeat reply does not prevent a later vote.
+    R57,
 }
 
 impl Bug {
     /// All injectable bugs, in numerical order.
-    pub const ALL: [Bug; 22] = [
+    pub const ALL: [Bug; 24] = [
         Bug::R1,
         Bug::R2,
         Bug::R3,
@@ -84,5 +91,7 @@ impl Bug {
         Bug::R53,
         Bug::R54,
         Bug::R55,
+        Bug::R56,
+        Bug::R57,
     ];
 }

@@ -11,8 +11,7 @@ use crate::inflight::EntrySizeQueue;
 use crate::injected_bugs::Bug;
 use crate::membership::{Change, Configuration};
 use crate::message::{
-    AppendReply, Body, DataLossRepaired, Heartbeat, HeartbeatReply, Proposal, ProposalOutcome,
-    ReadIndexReply, Sender,
+    AppendReply, Body, Heartbeat, HeartbeatReply, Proposal, ProposalOutcome, ReadIndexReply, Sender,
 };
 use crate::progress::{InjectedStaleAckBugs, Progress, ReplicationMode};
 use crate::read::{LeaderReads, PendingRead};
@@ -87,7 +86,7 @@ impl Leader {
         }
     }
 
-    fn append(&mut self, core: &mut Core, kind: EntryKind, payload: Bytes) -> EntryId {
+    pub(crate) fn append(&mut self, core: &mut Core, kind: EntryKind, payload: Bytes) -> EntryId {
         let size = payload.len() + Entry::OVERHEAD_BYTES;
         let id = core.append_as_leader(kind, payload);
         self.uncommitted.push(id.index, size);
@@ -314,7 +313,6 @@ impl Leader {
     /// Updates a member's progress from the sender information that every message carries. Only replies prove that the
     /// member has received this leader's messages.
     pub(crate) fn record_peer_state(&mut self, core: &mut Core, sender: &Sender, is_reply: bool) {
-        let target = self.is_noop_committed(core).then_some(core.log.last().index);
         let Some(peer) = self.peers.get_mut(&sender.id) else {
             return;
         };
@@ -325,10 +323,12 @@ impl Leader {
             in_restarts: core.is_bug_injected(Bug::R44) || core.is_bug_injected(Bug::R53),
             in_suspects: core.is_bug_injected(Bug::R44),
         };
-        if peer.record_sender_state(sender, self.round, belief)
-            && let Some(suspect) = &mut peer.suspect
+        peer.record_sender_state(sender, core.log.last().index, belief);
+        #[cfg(feature = "seeded-bugs")]
+        if let Some(suspect) = &mut peer.suspect
+            && core.is_bug_injected(Bug::R57)
         {
-            suspect.target = target;
+            suspect.noticed_in_round.get_or_insert(self.round);
         }
         if is_reply {
             peer.last_reply_at = core.now;
@@ -385,39 +385,8 @@ impl Leader {
         if let Some(peer) = self.peers.get_mut(&id) {
             peer.update_catch_up_round(last, core.now, core.config.election_ticks);
         }
-        self.maybe_clear_data_loss_flag(core, id);
         self.maybe_commit(core);
-    }
-
-    /// Notifies a suspect peer (one with possible data loss) that it counts towards quorums again, once its log
-    /// contains all entries that it could have acknowledged. Repeated until the peer no longer reports data loss.
-    fn maybe_clear_data_loss_flag(&mut self, core: &mut Core, id: NodeId) {
-        let Some(peer) = self.peers.get(&id) else { return };
-        let Some(suspect) = peer.suspect else { return };
-        let is_refilled = suspect.target.is_some_and(|target| peer.matched >= target);
-        let is_repaired = is_refilled && !self.may_have_been_replaced(core, suspect.noticed_in_round);
-        if is_repaired || core.is_bug_injected(Bug::R43) {
-            let boot = peer.boot;
-            core.send(
-                id,
-                Body::Cleared(DataLossRepaired {
-                    suspicion: suspect.since,
-                    boot,
-                }),
-            );
-        }
-    }
-
-    /// Whether the members that have acknowledged no heartbeat after `round` could have elected another leader. A
-    /// suspect peer is one of them: with an older copy of its data directory, it has also forgotten later terms.
-    fn may_have_been_replaced(&self, core: &Core, round: u64) -> bool {
-        core.configuration().has_quorum(|id| {
-            id != core.id()
-                && self
-                    .peers
-                    .get(&id)
-                    .is_none_or(|peer| peer.acked_round_for_quorum() <= round)
-        })
+        self.clear_suspect_if_repaired(core, id);
     }
 
     /// Advances the commit index to the last entry that a quorum has stored, but only if that is an entry of the
@@ -445,27 +414,12 @@ impl Leader {
         if core.log.term(agreed) != Some(core.term) && !core.is_bug_injected(Bug::R3) {
             return;
         }
-        let was_noop_committed = self.is_noop_committed(core);
         core.advance_commit_index(agreed);
         self.uncommitted.release_up_to(agreed);
-        if !was_noop_committed && self.is_noop_committed(core) {
-            self.on_noop_committed(core);
-        }
         if core.memberships.current_entry_index() <= core.committed && !core.is_voter() {
             // The leader's own removal is committed (Raft thesis §4.2.2). The messages sent before it steps down notify
             // the other members.
             self.must_step_down = true;
-        }
-    }
-
-    fn on_noop_committed(&mut self, core: &Core) {
-        let last = core.log.last().index;
-        for peer in self.peers.values_mut() {
-            if let Some(suspect) = &mut peer.suspect
-                && suspect.target.is_none()
-            {
-                suspect.target = Some(last);
-            }
         }
     }
 
@@ -559,6 +513,7 @@ impl Leader {
     /// Performs the leader's work, such as replication, that is deferred until the end of a batch of inputs.
     pub(crate) fn finish_input_batch(&mut self, core: &mut Core) {
         self.advance_membership(core);
+        self.append_noop_for_suspects(core);
         self.advance_transfer(core);
         self.start_read_index_round(core);
         self.replicate(core);

@@ -96,11 +96,10 @@
 //!
 //! A node that may have lost acknowledged entries is *suspect*: it starts with [`RecoveredState::suspicion`] and
 //! reports this in every [`Sender`]. It does not vote, campaign, or get promoted; leaders reset its match index to 0,
-//! count neither its acknowledgements nor its heartbeat replies, and ignore replies from its earlier boots. Once a
-//! leader that has committed its own no-op sees the node's log durable up to the leader's last index (as of that commit
-//! or of learning that the node is suspect, whichever is later), it sends [`Body::Cleared`]; the node persists this
-//! ([`Persist::clear_suspicion`]) and counts towards quorums again (R43, R51). The node may have forgotten a later
-//! term, so the leader first confirms with a new heartbeat that the other members have not replaced it.
+//! count neither its acknowledgements nor its heartbeat replies, and ignore replies from its earlier boots. A leader
+//! that learns of a suspect node appends a no-op. Once that entry is committed without the node, and the node has it
+//! too, the leader sends [`Body::Cleared`]. The node persists this ([`Persist::clear_suspicion`]) and counts towards
+//! quorums again (R43, R51, R56, R57).
 //!
 //! A log may also lose acknowledged entries at its end without any sign of corruption. Each heartbeat therefore names
 //! the last entry that its receiver has acknowledged in this term ([`AcknowledgedEntry`]); a node that is missing this
@@ -145,7 +144,7 @@
 //!
 //! With the feature `seeded-bugs`, [`Config`] has a field `bug: Option<Bug>` that disables one safety check; see
 //! [`Bug`] for the list. Comments refer to the hazards that these checks prevent by the same names: R1, R2, R3, R4, R5,
-//! R5Rollback, R6, R7, R9, R12, R13, R14, R15, R16, R30, R43, R44, R46, R51, R53, R54, R55.
+//! R5Rollback, R6, R7, R9, R12, R13, R14, R15, R16, R30, R43, R44, R46, R51, R53, R54, R55, R56, R57.
 
 mod candidate;
 mod config;

@@ -62,19 +62,17 @@ pub(crate) enum ReplicationMode {
     Snapshot(Box<OutgoingSnapshot>),
 }
 
-/// A peer that may have lost data. It does not count towards a quorum until its log again contains all entries that it
-/// could have acknowledged.
+/// A peer that may have lost data. It does not count towards a quorum until the leader clears it (see `data_loss`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct PeerDataLoss {
     /// The boot number (restart counter) at which the peer detected possible data loss. Distinguishes one loss from the
     /// next.
     pub(crate) since: Boot,
-    /// The peer counts towards quorums again when its log is durable up to this index. It is the leader's last index at
-    /// the time when the leader committed its no-op or learned of the peer's possible data loss, whichever was later.
-    /// `None` before that commit.
-    pub(crate) target: Option<Index>,
-    /// The last heartbeat round before the leader detected the possible data loss.
-    pub(crate) noticed_in_round: u64,
+    /// Index of the first entry that the leader appends after it has learned of the possible data loss.
+    pub(crate) target: Index,
+    /// The last heartbeat round before the leader learned of it. Only `Bug::R57` sets and uses this.
+    #[cfg(feature = "seeded-bugs")]
+    pub(crate) noticed_in_round: Option<u64>,
 }
 
 /// Deliberate bugs: whether to keep relying on a peer's earlier acknowledgements. Both must be false in
@@ -150,13 +148,8 @@ impl Progress {
         now.saturating_sub(self.last_reply_at) <= u64::from(election_ticks)
     }
 
-    /// Records the sender information of a message. Returns true if the peer has become suspect (may have lost data).
-    pub(crate) fn record_sender_state(
-        &mut self,
-        sender: &Sender,
-        round: u64,
-        belief: InjectedStaleAckBugs,
-    ) -> bool {
+    /// Records the sender information of a message. `last` is the leader's last index.
+    pub(crate) fn record_sender_state(&mut self, sender: &Sender, last: Index, belief: InjectedStaleAckBugs) {
         self.space = sender.space;
         if sender.boot > self.boot {
             // The peer has restarted: in-flight messages are lost, and possibly data as well. For a peer seen for the
@@ -171,20 +164,20 @@ impl Progress {
         }
         let known = self.suspect.map(|suspect| suspect.since);
         if known == sender.suspicion {
-            return false;
+            return;
         }
         self.suspect = sender.suspicion.map(|since| PeerDataLoss {
             since,
-            target: None,
-            noticed_in_round: round,
+            target: last.next(),
+            #[cfg(feature = "seeded-bugs")]
+            noticed_in_round: None,
         });
         if self.suspect.is_none() {
-            return false;
+            return;
         }
         // The peer may have lost any of the entries it has acknowledged. Replies from before its restart are ignored
         // from now on, so `matched` only advances on new acknowledgements.
         self.invalidate_match_index(belief.in_suspects);
-        true
     }
 
     /// Resets the match index, so that the peer must acknowledge its log again. Probing restarts from the last

@@ -119,7 +119,7 @@ fn entries_lost_during_restart_are_replicated_again() {
         }
     }
     assert!(was_suspect);
-    assert_eq!(cluster.node(3).raft.status().last, Index(4));
+    assert_eq!(cluster.node(3).raft.status().last, Index(5));
     assert_eq!(cluster.node(3).raft.status().suspicion, None);
     assert_eq!(cluster.node(3).disk.suspicion, None);
     // The restored node counts towards quorums again, so two of three nodes form a quorum.
@@ -127,7 +127,7 @@ fn entries_lost_during_restart_are_replicated_again() {
     cluster.propose(1, &["x"]);
     cluster.tick_all(40);
     let leader = cluster.node(1).raft.status();
-    assert_eq!((leader.last, leader.committed), (Index(5), Index(5)));
+    assert_eq!((leader.last, leader.committed), (Index(6), Index(6)));
 }
 
 /// An entry acknowledged before a restart does not count towards the commit quorum until it is acknowledged again. See
@@ -273,4 +273,91 @@ fn node_with_data_loss_ignores_commit_index_in_heartbeats() {
     assert_eq!(node.status().committed, Index(1));
     node.receive_message(3, 2, append_request(&[1, 2], 1, 2));
     assert_eq!(node.status().committed, Index(2));
+}
+
+fn suspect_heartbeat_reply(node: &mut NodeUnderTest, id: u64) {
+    let suspect = Sender {
+        boot: Boot(2),
+        suspicion: Some(Boot(2)),
+        ..sender(id)
+    };
+    let reply = raft::HeartbeatReply {
+        round: 0,
+        durable: Index(0),
+    };
+    node.receive_message_from(suspect, 1, Body::HeartbeatReply(reply));
+}
+
+#[test]
+fn suspect_without_the_committed_noop_is_not_cleared() {
+    let mut node = NodeUnderTest::new_leader();
+    suspect_heartbeat_reply(&mut node, 2);
+    node.receive_message(3, 1, accepted_reply(2));
+    assert_eq!(node.status().committed, Index(2));
+
+    suspect_heartbeat_reply(&mut node, 2);
+    let sent = node.take_sent_messages();
+    assert!(!sent.iter().any(|(_, body)| matches!(body, Body::Cleared(_))));
+    assert_eq!(node.status().last, Index(2), "one no-op is enough");
+}
+
+#[test]
+fn noop_for_suspect_waits_for_disk_space() {
+    let mut node = NodeUnderTest::new_leader();
+    node.cluster.step(OWN_ID, Input::Space(DiskSpaceLevel::Critical));
+    suspect_heartbeat_reply(&mut node, 2);
+    assert_eq!(node.status().last, Index(1));
+
+    node.cluster.step(OWN_ID, Input::Space(DiskSpaceLevel::Low));
+    assert_eq!(node.status().last, Index(2));
+}
+
+/// A delayed request must not complete an election with a vote that its voter has forgotten. See `Bug::R57`.
+#[test]
+fn forgotten_vote_elects_no_leader_after_the_voter_is_cleared() {
+    let mut cluster = Cluster::new(&[1, 2, 3, 4, 5], config_with_small_limits());
+    let election_ticks = cluster.config.election_ticks;
+    cluster.elect(1);
+    let old_copy = cluster.node(3).disk.clone();
+
+    // Node 2 gets the vote of node 3. Its request to node 4 is delayed, and the other nodes receive none.
+    cluster.partition(&[1, 5], &[2, 3, 4]);
+    for id in [3, 4] {
+        cluster.tick(id, election_ticks);
+    }
+    cluster.network.clear();
+    cluster.tick(2, 2 * election_ticks);
+    while cluster.node(2).raft.status().role != RoleKind::Candidate {
+        assert!(!cluster.network.is_empty(), "node 2 does not campaign");
+        cluster.deliver(1);
+    }
+    let mut delayed = cluster.network.clone();
+    delayed.retain(|(_, to, _)| *to == NodeId(4));
+    cluster.network.retain(|(_, to, _)| *to != NodeId(4));
+    cluster.deliver_all_messages();
+    assert_eq!(cluster.node(3).disk.hard_state.vote, Some(NodeId(2)));
+
+    // Node 3 is rolled back. Node 1 clears it, and commits a write without node 4.
+    cluster.restart(3, |disk, boot| {
+        *disk = old_copy;
+        disk.suspicion = Some(boot);
+    });
+    cluster.heal();
+    cluster.partition(&[2], &[1, 3, 4, 5]);
+    for _ in 0..election_ticks - 1 {
+        cluster.tick(1, 1);
+        cluster.deliver_all_messages();
+    }
+    assert_eq!(cluster.node(3).raft.status().suspicion, None);
+    cluster.partition(&[4], &[1]);
+    cluster.propose(1, &["acknowledged"]);
+    cluster.deliver_all_messages();
+    assert_eq!(cluster.node(1).disk.state.len(), 1);
+
+    cluster.tick(4, election_ticks);
+    cluster.heal();
+    cluster.network = delayed;
+    cluster.deliver_all_messages();
+    assert_eq!(cluster.node(4).raft.status().term, Term(2), "the request arrived");
+    assert_ne!(cluster.node(2).raft.status().role, RoleKind::Leader);
 }

@@ -263,10 +263,9 @@ fn replies_from_before_restart_are_ignored() {
 }
 
 /// A suspect member (one with possible data loss) does not count towards a quorum, and its match index is
-/// reset. It counts again only after catching up to the leader's last index at the time the loss was reported
-/// (see `Bug::R43`).
+/// reset. It counts again only after it has a new entry that was committed without it (see `Bug::R43`, `Bug::R56`).
 #[test]
-fn member_with_data_loss_counts_toward_quorum_only_after_catch_up() {
+fn member_with_data_loss_counts_toward_quorum_only_after_new_commit() {
     let mut node = NodeUnderTest::new_leader();
     node.cluster.propose(OWN_ID, &["a", "b"]);
     node.receive_message(2, 1, accepted_reply(2));
@@ -279,45 +278,38 @@ fn member_with_data_loss_counts_toward_quorum_only_after_catch_up() {
     node.receive_message_from(suspect, 1, heartbeat_reply(0));
     assert_eq!(node.status().peers[0].matched, Index(0));
     assert!(node.status().peers[0].suspect);
-    node.take_sent_messages();
-    node.receive_message_from(suspect, 1, accepted_reply(2));
-    let is_clearing =
-        |output: &[(u64, Body)]| output.iter().any(|(_, body)| matches!(body, Body::Cleared(_)));
-    assert!(
-        !is_clearing(&node.take_sent_messages()),
-        "cleared before it held all of the log"
-    );
-    node.receive_message_from(suspect, 1, accepted_reply(3));
+    assert_eq!(node.status().last, Index(4), "a no-op follows the two commands");
+
+    let is_clearing = |node: &mut NodeUnderTest| {
+        let cleared = DataLossRepaired {
+            suspicion: Boot(2),
+            boot: Boot(2),
+        };
+        node.take_sent_messages().contains(&(2, Body::Cleared(cleared)))
+    };
+    node.receive_message_from(suspect, 1, accepted_reply(4));
     assert_eq!(
         node.status().committed,
         Index(2),
         "a suspect's acknowledgement was counted"
     );
-    assert!(
-        !is_clearing(&node.take_sent_messages()),
-        "cleared by a leader that nodes 2 and 3 may have replaced"
-    );
     node.tick(2);
     node.receive_message(3, 1, heartbeat_reply(1));
+    node.receive_message(3, 1, accepted_reply(3));
     node.receive_message_from(suspect, 1, heartbeat_reply(1));
-    let cleared = DataLossRepaired {
-        suspicion: Boot(2),
-        boot: Boot(2),
+    assert!(!is_clearing(&mut node), "cleared before the no-op was committed");
+
+    node.receive_message(3, 1, accepted_reply(4));
+    node.receive_message_from(suspect, 1, heartbeat_reply(1));
+    assert!(is_clearing(&mut node));
+
+    node.cluster.propose(OWN_ID, &["c"]);
+    let repaired = Sender {
+        suspicion: None,
+        ..suspect
     };
-    assert!(node.take_sent_messages().contains(&(2, Body::Cleared(cleared))));
-    node.receive_message_from(
-        Sender {
-            boot: Boot(2),
-            ..sender(2)
-        },
-        1,
-        heartbeat_reply(0),
-    );
-    assert_eq!(
-        node.status().committed,
-        Index(3),
-        "what it holds counts once it is cleared"
-    );
+    node.receive_message_from(repaired, 1, accepted_reply(5));
+    assert_eq!(node.status().committed, Index(5), "it counts once it is cleared");
 }
 
 /// A suspect member (one with possible data loss) neither votes nor campaigns, even after a restart (see
