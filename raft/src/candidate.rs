@@ -71,6 +71,7 @@ impl Candidate {
             own_vote: Some(core.writes.next_token()),
             timer: ElectionTimer::new(core.random_election_timeout()),
         };
+        candidate.timer.back_off(core.failed_elections());
         if is_early {
             candidate.own_vote = None;
             candidate.votes.insert(core.id(), true);
@@ -82,7 +83,11 @@ impl Candidate {
     /// durable and the requests are sent. Otherwise a candidate whose disk stalls for longer than a timeout would
     /// increment its term repeatedly before any other node has received a request.
     pub(crate) fn tick(&mut self) -> bool {
-        self.own_vote.is_none() && self.timer.tick()
+        if self.own_vote.is_some() {
+            self.timer.wait_for_disk();
+            return false;
+        }
+        self.timer.tick()
     }
 
     /// Handles completed disk writes, which may include the node's own vote.

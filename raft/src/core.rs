@@ -211,6 +211,11 @@ impl Core {
         ticks + self.rng.next_u32() % ticks
     }
 
+    /// Number of terms before the current one that have added no entry to this node's log.
+    pub(crate) fn failed_elections(&self) -> u64 {
+        (self.term.0 - self.log.last().term.0).saturating_sub(1)
+    }
+
     // --- messages -----------------------------------------------------------------------------
 
     pub(crate) fn build_message(&self, body: Body) -> Message {

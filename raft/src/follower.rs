@@ -33,7 +33,25 @@ impl Follower {
     /// Records that a message from the leader has arrived.
     pub(crate) fn on_leader_contact(&mut self, leader: NodeId) {
         self.leader = Some(leader);
-        self.timer.elapsed = 0;
+        self.timer.restart();
+    }
+
+    /// Gives the candidate that has received this node's vote the time to collect the other votes.
+    pub(crate) fn on_vote_granted(&mut self, core: &Core) {
+        self.timer.restart();
+        if self.leader.is_none() {
+            self.timer.back_off(core.failed_elections());
+        }
+    }
+
+    /// Handles a tick. Returns true when the election timeout has expired. A node that is still writing its part of an
+    /// election does not start the next one.
+    pub(crate) fn tick(&mut self, core: &Core) -> bool {
+        if self.leader.is_none() && !core.writes.is_vote_durable(core.term, core.vote) {
+            self.timer.wait_for_disk();
+            return false;
+        }
+        self.timer.tick()
     }
 
     /// Returns whether a leader was heard from within the minimum election timeout. During that time this node votes

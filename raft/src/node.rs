@@ -244,7 +244,7 @@ impl Raft {
             Role::Leader(leader) => leader.tick(&mut self.core),
             Role::Follower(follower) => {
                 // A sole voter needs no other node's vote, so it does not wait for its election timeout.
-                if follower.timer.tick() || is_sole_voter {
+                if follower.tick(&self.core) || is_sole_voter {
                     follower.leader = None;
                     self.campaign_if_able();
                 }
@@ -295,7 +295,7 @@ impl Raft {
         if let Role::Follower(follower) = &mut self.role {
             follower.leader = leader;
             if leader.is_some() {
-                follower.timer.elapsed = 0;
+                follower.timer.restart();
             }
             return;
         }
@@ -469,7 +469,7 @@ impl Raft {
                 if self.core.on_vote(from, request, leader)
                     && let Role::Follower(follower) = &mut self.role
                 {
-                    follower.timer.elapsed = 0;
+                    follower.on_vote_granted(&self.core);
                 }
             }
             Body::PreVoteReply(reply) => self.on_vote_reply(from, sender.suspicion, reply, true),

@@ -9,6 +9,7 @@ mod elections;
 mod hazards;
 mod membership;
 mod replication;
+mod slow_disks;
 mod snapshots;
 
 use crate::cluster::{self, Cluster, config_with_small_limits};
