@@ -25,7 +25,6 @@ impl Inflight {
     }
 
     /// Total size of the unacknowledged AppendEntries requests, in bytes.
-    #[cfg(test)]
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }

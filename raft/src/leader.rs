@@ -104,6 +104,7 @@ impl Leader {
         self.tick_snapshots(core);
         self.expire_reads(core);
         self.check_quorum(core);
+        self.hand_over_if_stalled(core);
     }
 
     /// Rejects reads that timed out waiting for a heartbeat round. They are safe to retry.

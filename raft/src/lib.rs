@@ -135,6 +135,7 @@
 //! | commit rule | `leader` | paper §5.4.2 |
 //! | membership, learners | `membership`, `leader`, `quorum` | thesis §4.1-4.3 |
 //! | transfer | `transfer` | thesis §3.10 |
+//! | stalled replication | `stall` | this crate |
 //! | snapshots, compaction | `snapshot_send`, `snapshot_receive`, `log` | paper §7; thesis §5 |
 //! | silent data loss | `data_loss`, `conflict` | this crate |
 //! | ReadIndex | `read`, `leader` | thesis §6.4 |
@@ -171,6 +172,7 @@ mod replication;
 mod role;
 mod snapshot_receive;
 mod snapshot_send;
+mod stall;
 mod status;
 mod tick_coalescing;
 mod transfer;

@@ -554,7 +554,8 @@ impl Raft {
     }
 
     fn on_timeout_now(&mut self, from: NodeId) {
-        if self.leader() == Some(from) && self.core.may_campaign() {
+        if self.leader() == Some(from) && self.core.may_campaign() && !self.core.is_mistaken_for_stalled(from)
+        {
             self.campaign(true);
         }
     }

@@ -1,8 +1,10 @@
 //! A leader's view of one peer.
 
+use crate::core::Core;
 use crate::inflight::Inflight;
 use crate::message::Sender;
 use crate::snapshot_send::OutgoingSnapshot;
+use crate::stall::AcknowledgementWait;
 use crate::types::{Boot, DiskSpaceLevel, Index, LoadId};
 
 /// Replication state of a peer.
@@ -34,6 +36,7 @@ pub(crate) struct Progress {
     pub(crate) sent_round: u64,
     /// Tick at which the latest AppendEntries request was sent.
     pub(crate) sent_at: u64,
+    pub(crate) wait: AcknowledgementWait,
 
     /// The peer's highest boot number (restart counter) seen so far; 0 before the first message.
     pub(crate) boot: Boot,
@@ -115,6 +118,7 @@ impl Progress {
             acked_round: 0,
             sent_round: 0,
             sent_at: now,
+            wait: AcknowledgementWait::default(),
             boot,
             suspect: None,
             space: DiskSpaceLevel::Ample,
@@ -146,6 +150,14 @@ impl Progress {
 
     pub(crate) fn is_active(&self, now: u64, election_ticks: u32) -> bool {
         now.saturating_sub(self.last_reply_at) <= u64::from(election_ticks)
+    }
+
+    /// Returns whether the peer is responsive, is not suspected of data loss, has disk space, and needs no snapshot.
+    pub(crate) fn is_fit_to_lead(&self, core: &Core) -> bool {
+        self.suspect.is_none()
+            && self.space == DiskSpaceLevel::Ample
+            && self.is_active(core.now, core.config.election_ticks)
+            && !matches!(self.mode, ReplicationMode::Snapshot(_))
     }
 
     /// Records the sender information of a message. `last` is the leader's last index.
@@ -226,6 +238,7 @@ impl Progress {
         if index > self.matched {
             self.matched = index;
             self.inflight.release_up_to(index);
+            self.wait.on_acknowledgement(self.inflight.bytes());
         }
         self.next = self.next.max(self.matched.next());
     }

@@ -253,6 +253,8 @@ fn send_append(core: &mut Core, id: NodeId, peer: &mut Progress, entries: Vec<En
     peer.sent_commit = commit;
     peer.sent_round = round;
     peer.sent_at = core.now;
+    peer.wait
+        .on_request_sent(entries.iter().map(Entry::size_bytes).sum());
     core.send(
         id,
         Body::Append(AppendRequest {

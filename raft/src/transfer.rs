@@ -7,8 +7,7 @@ use crate::core::Core;
 use crate::error::RejectionReason;
 use crate::leader::Leader;
 use crate::message::Body;
-use crate::progress::ReplicationMode;
-use crate::types::{DiskSpaceLevel, NodeId, ProposalId};
+use crate::types::{NodeId, ProposalId};
 
 /// A leadership transfer in progress.
 #[derive(Clone, Copy, Debug)]
@@ -87,16 +86,10 @@ impl Leader {
             .map(|(id, _)| *id)
     }
 
-    /// Returns whether a member can become the leader: it must be a responsive voter that is not suspected of data
-    /// loss, has disk space, and needs no snapshot.
+    /// Returns whether a member is a voter that can become the leader.
     fn can_lead(&self, core: &Core, id: NodeId) -> bool {
         core.configuration().voters.contains(&id)
-            && self.peers.get(&id).is_some_and(|peer| {
-                peer.suspect.is_none()
-                    && peer.space == DiskSpaceLevel::Ample
-                    && peer.is_active(core.now, core.config.election_ticks)
-                    && !matches!(peer.mode, ReplicationMode::Snapshot(_))
-            })
+            && self.peers.get(&id).is_some_and(|peer| peer.is_fit_to_lead(core))
     }
 
     pub(crate) fn tick_transfer(&mut self, core: &Core) {

@@ -11,6 +11,7 @@ mod membership;
 mod replication;
 mod slow_disks;
 mod snapshots;
+mod stalls;
 
 use crate::cluster::{self, Cluster, config_with_small_limits};
 use bytes::Bytes;
