@@ -13,7 +13,8 @@ mod slow_disks;
 mod snapshots;
 mod stalls;
 
-use crate::cluster::{self, Cluster, config_with_small_limits};
+use super::cluster::{Cluster, config_with_small_limits};
+use crate::common::members::voters;
 use bytes::Bytes;
 use raft::{
     AppendReply, AppendRequest, Body, Boot, Checksum, DiskSpaceLevel, Entry, EntryId, EntryKind, Incarnation,

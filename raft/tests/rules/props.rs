@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::cluster::{Cluster, config_with_small_limits, member};
+use super::cluster::{Cluster, config_with_small_limits};
+use crate::common::members::member;
 use bytes::Bytes;
 use raft::{
     AcknowledgedEntry, AppendReply, AppendRequest, Body, Boot, Checksum, Configuration, DataLossRepaired,

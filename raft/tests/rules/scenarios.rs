@@ -6,7 +6,10 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::cluster::{self, Cluster, config_with_small_limits, describe_configuration, member};
+use super::cluster::{Cluster, config_with_small_limits};
+use crate::common::describe::{describe_configuration, describe_message};
+use crate::common::disk::Disk;
+use crate::common::members::member;
 use raft::{Boot, Change, Config, DiskSpaceLevel, Index, Input, NodeId};
 
 #[test]
@@ -122,7 +125,7 @@ fn run_command(cluster: &mut Cluster, words: &[&str]) {
         }
         "heal" => cluster.heal(),
         "join" => {
-            cluster.start(number(2), cluster::Disk::default(), Boot(1));
+            cluster.start(number(2), Disk::default(), Boot(1));
             change_membership(cluster, number(1), Change::Add(member(number(2))));
         }
         "remove" => change_membership(cluster, number(1), Change::Remove(NodeId(number(2)))),
@@ -172,7 +175,7 @@ fn drop_messages(cluster: &mut Cluster, words: &[&str]) {
                 "{}->{} {} LOST",
                 message.0,
                 message.1,
-                cluster::describe_message(&message.2)
+                describe_message(&message.2)
             );
             cluster.add_transcript_line(text);
         } else {

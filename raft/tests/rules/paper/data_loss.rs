@@ -58,7 +58,7 @@ fn conflict_persists_until_logs_match() {
     let meta = raft::SnapshotMeta {
         last: entry_id(5, 9),
         checksum: Checksum(9),
-        configuration: cluster::voters(&[1, 2, 3]),
+        configuration: voters(&[1, 2, 3]),
         size_bytes: 1,
         file_checksum: crc32fast::hash(b"s"),
     };
@@ -157,7 +157,7 @@ fn match_index_is_reconfirmed_after_each_restart() {
         "only this node is known to have it"
     );
     node.take_sent_messages();
-    node.tick(cluster::config_with_small_limits().heartbeat_ticks);
+    node.tick(config_with_small_limits().heartbeat_ticks);
     let held = AcknowledgedEntry {
         incarnation: Incarnation(20),
         entry: entry_id(1, 2),
@@ -218,7 +218,7 @@ fn restart_counter_of_replaced_member_is_reset() {
         ..sender(3)
     };
     node.receive_message_from(old, 1, append_request(&[1], 0, 0));
-    let mut configuration = cluster::voters(&[1, 2, 3]);
+    let mut configuration = voters(&[1, 2, 3]);
     let member = configuration.members.get_mut(&NodeId(3)).expect("a voter");
     member.incarnation = Incarnation(99);
     let data = Bytes::from_static(b"snapshot ");

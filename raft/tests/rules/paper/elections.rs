@@ -1,6 +1,7 @@
 //! Elections: Raft paper §5.1, §5.2, §5.4.1; thesis §3.10, §4.2.3, §6.2, §9.6.
 
 use super::*;
+use crate::common::disk::Disk;
 
 /// Raft paper §5.1: a leader that sees a higher term steps down.
 #[test]
@@ -287,7 +288,7 @@ fn leader_without_quorum_steps_down() {
 #[test]
 fn empty_node_neither_campaigns_nor_votes() {
     let mut cluster = Cluster::new(&[1], config_with_small_limits());
-    cluster.start(4, cluster::Disk::default(), Boot(1));
+    cluster.start(4, Disk::default(), Boot(1));
     cluster.tick(4, 100);
     cluster.step(
         4,

@@ -114,7 +114,7 @@ fn member_with_full_disk_is_not_flooded_with_queries() {
         space: DiskSpaceLevel::Critical,
         ..sender(3)
     };
-    let election_ticks = cluster::config_with_small_limits().election_ticks;
+    let election_ticks = config_with_small_limits().election_ticks;
     for _ in 0..election_ticks - 1 {
         node.receive_message_from(full, 1, Body::AppendReply(AppendReply::NoSpace));
         node.receive_message(2, 1, heartbeat_reply(0));
@@ -136,7 +136,7 @@ fn decreasing_terms_are_ignored() {
             meta: raft::SnapshotMeta {
                 last: entry_id(term, 9),
                 checksum: before.checksum,
-                configuration: cluster::voters(&[1, 2, 3]),
+                configuration: voters(&[1, 2, 3]),
                 size_bytes: data.len() as u64,
                 file_checksum: crc32fast::hash(&data),
             },
@@ -166,9 +166,9 @@ fn decreasing_terms_are_ignored() {
 /// forwarded.
 #[test]
 fn snapshot_with_invalid_membership_is_ignored() {
-    let mut unknown_voter = cluster::voters(&[1, 2, 3]);
+    let mut unknown_voter = voters(&[1, 2, 3]);
     unknown_voter.voters.insert(NodeId(9));
-    let mut crowded = cluster::voters(&[1, 2, 3]);
+    let mut crowded = voters(&[1, 2, 3]);
     let member = |id| raft::Member {
         id: NodeId(id),
         incarnation: raft::Incarnation(id),
@@ -176,12 +176,12 @@ fn snapshot_with_invalid_membership_is_ignored() {
     };
     let crowd = 10..=10 + raft::MEMBERS_MAX as u64;
     crowded.members.extend(crowd.map(|id| (NodeId(id), member(id))));
-    let mut endless = cluster::voters(&[1, 2, 3]);
+    let mut endless = voters(&[1, 2, 3]);
     let address = "a".repeat(raft::ADDRESS_BYTES_MAX + 1);
     endless
         .members
         .insert(NodeId(4), raft::Member { address, ..member(4) });
-    let mut misfiled = cluster::voters(&[1, 2, 3]);
+    let mut misfiled = voters(&[1, 2, 3]);
     misfiled.members.insert(NodeId(5), member(6));
     for configuration in [unknown_voter, crowded, endless, misfiled] {
         let mut node = NodeUnderTest::new();
@@ -587,7 +587,7 @@ fn corrupt_snapshot_is_transferred_again() {
     let meta = raft::SnapshotMeta {
         last: entry_id(1, 9),
         checksum: Checksum(99),
-        configuration: cluster::voters(&[1, 2, 3]),
+        configuration: voters(&[1, 2, 3]),
         size_bytes: 9,
         file_checksum: crc32fast::hash(b"snapshot "),
     };

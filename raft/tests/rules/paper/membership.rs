@@ -2,7 +2,8 @@
 //! entry of its current term).
 
 use super::*;
-use crate::cluster::{describe_configuration, member, voters};
+use crate::common::describe::describe_configuration;
+use crate::common::members::member;
 use raft::{Change, Configuration, ProposalId, RejectionReason};
 
 fn request_change(node: &mut NodeUnderTest, change: Change) {

@@ -361,7 +361,7 @@ fn snapshot_keeps_matching_log_tail() {
     let meta = SnapshotMeta {
         last: all[2].id,
         checksum: all[2].checksum,
-        configuration: cluster::voters(&[1, 2, 3]),
+        configuration: voters(&[1, 2, 3]),
         size_bytes: 4,
         file_checksum: crc32fast::hash(b"file"),
     };

@@ -54,7 +54,7 @@ fn snapshot_install_steps_are_ordered() {
     let meta = SnapshotMeta {
         last: entry_id(1, 9),
         checksum: Checksum(99),
-        configuration: cluster::voters(&[1, 2, 3]),
+        configuration: voters(&[1, 2, 3]),
         size_bytes: 9,
         file_checksum: crc32fast::hash(b"snapshot "),
     };

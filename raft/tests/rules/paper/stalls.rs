@@ -131,7 +131,7 @@ fn large_request_gets_the_time_of_a_slow_link() {
 #[test]
 fn removed_leader_hands_over_to_a_follower_that_is_writing() {
     let mut node = NodeUnderTest::new();
-    let others = cluster::voters(&[1, 3]).encode();
+    let others = voters(&[1, 3]).encode();
     let removal = Entry::with_checksum(entry_id(1, 1), EntryKind::Configuration, others, Checksum(0));
     let append = AppendRequest {
         previous: EntryId::default(),

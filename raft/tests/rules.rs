@@ -1,0 +1,11 @@
+//! Tests the rules of Raft with a few in-memory nodes. `sim` tests them in randomized runs, and `model` in all runs
+//! within small bounds.
+
+mod common;
+
+mod rules {
+    mod cluster;
+    mod paper;
+    mod props;
+    mod scenarios;
+}
