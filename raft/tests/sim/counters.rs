@@ -73,6 +73,12 @@ counters! {
     losses_noticed,
     /// Data directories that were replaced by an older copy.
     folders_put_back,
+    /// Losses of data while a membership change was in progress.
+    losses_during_changes,
+    /// Recoveries in which a write had to succeed while a minority was unreachable.
+    writes_without_minority,
+    /// Recoveries in which a leader had to be elected on disks that are slower than an election timeout.
+    elections_on_slow_disks,
     /// Disks that were wiped.
     wipes,
     /// Wiped nodes added again under a new incarnation (data directory ID).

@@ -81,28 +81,38 @@ impl World {
 
     /// Like `can_tolerate_data_loss`, but counts only the other nodes whose disk satisfies `holds`.
     fn quorum_survives_node_loss(&self, victim: usize, holds: impl Fn(&Disk) -> bool) -> bool {
-        if self.damages >= self.plan.damage_max || self.now < self.changing_until {
-            return false;
-        }
-        let harmed = self.nodes[victim].id;
-        let committed = self.oracle.history.last_index();
-        let stays_clean = |member: &raft::Member| {
-            member.id != harmed
-                && self.member_has_intact_data(member)
-                && holds(&self.nodes[member.id.0 as usize - 1].disk)
+        self.damages < self.plan.damage_max
+            && self.has_intact_quorum(|at| at != victim && holds(&self.nodes[at].disk))
+    }
+
+    /// Returns whether the nodes that satisfy `is_available` and have lost no data are a quorum in every membership that
+    /// a node may use.
+    pub(crate) fn has_intact_quorum(&self, is_available: impl Fn(usize) -> bool) -> bool {
+        let counts = |member: &raft::Member| {
+            self.member_has_intact_data(member) && is_available(member.id.0 as usize - 1)
         };
+        self.memberships_in_use().all(|mut configuration| {
+            // Count the other learners as voters, since a leader may promote one before it learns of its failure.
+            let failed = configuration.members.values().filter(|member| !counts(member));
+            let failed_learners = failed.filter(|member| configuration.is_learner(member.id));
+            let promoted: Vec<raft::NodeId> = failed_learners.map(|member| member.id).collect();
+            let is_quorum_now = is_quorum(&configuration, counts);
+            configuration.voters.extend(promoted);
+            is_quorum_now && is_quorum(&configuration, counts)
+        })
+    }
+
+    fn memberships_in_use(&self) -> impl Iterator<Item = raft::Configuration> {
+        let committed = self.oracle.history.last_index();
         self.nodes
             .iter()
-            .flat_map(|node| node.configurations(committed))
-            .all(|mut configuration| {
-                // Count learners with data loss as voters, since the leader may promote one before it learns of the
-                // loss.
-                let learners: Vec<raft::Member> = configuration.members.values().cloned().collect();
-                for member in learners.into_iter().filter(|member| !stays_clean(member)) {
-                    configuration.voters.insert(member.id);
-                }
-                !configuration.is_joint() && is_quorum(&configuration, stays_clean)
-            })
+            .flat_map(move |node| node.configurations(committed))
+    }
+
+    fn count_data_loss(&mut self) {
+        self.damages += 1;
+        let is_changing = self.memberships_in_use().any(|members| members.is_joint());
+        self.counters.losses_during_changes += u64::from(is_changing);
     }
 
     fn inject_bit_rot(&mut self, at: usize) -> CheckResult {
@@ -112,7 +122,7 @@ impl World {
         // Bit rot is detected when the data directory is opened, so stop the process first.
         self.stop(at, self.nodes[at].generation.is_multiple_of(2))?;
         if self.nodes[at].disk.inject_bit_rot(&mut self.rng) {
-            self.damages += 1;
+            self.count_data_loss();
             self.counters.rots += 1;
             if self.trace {
                 let disk = &self.nodes[at].disk;
@@ -145,7 +155,7 @@ impl World {
         // Skip the fault if the in-flight write reached the disk, because no other node has its entries.
         let is_same = self.nodes[at].disk.log.last().id == last;
         if is_same && self.nodes[at].disk.truncate_log_undetectably(&mut self.rng) {
-            self.damages += 1;
+            self.count_data_loss();
             self.counters.logs_shortened += 1;
             if self.trace {
                 let left = self.nodes[at].disk.log.last().id;
@@ -167,7 +177,7 @@ impl World {
         let node = &mut self.nodes[at];
         if let Some(copy) = node.copy.take() {
             node.disk.restore_stale_data_dir(*copy);
-            self.damages += 1;
+            self.count_data_loss();
             self.counters.folders_put_back += 1;
             if self.trace {
                 let left = self.nodes[at].disk.log.last().id;
@@ -183,7 +193,7 @@ impl World {
             return Ok(());
         }
         self.stop(at, true)?;
-        self.damages += 1;
+        self.count_data_loss();
         self.counters.wipes += 1;
         if self.trace {
             self.print_trace(&format!("n{} is wiped", at + 1));
@@ -256,12 +266,16 @@ impl World {
     }
 
     fn isolate(&mut self, at: usize) -> CheckResult {
+        self.cut_all_links(at);
+        self.schedule_heal();
+        Ok(())
+    }
+
+    pub(crate) fn cut_all_links(&mut self, at: usize) {
         for other in (0..self.nodes.len()).filter(|other| *other != at) {
             self.net.cut_link(at, other);
             self.net.cut_link(other, at);
         }
-        self.schedule_heal();
-        Ok(())
     }
 
     // ---- pauses and delays -------------------------------------------------------------------------

@@ -1,6 +1,7 @@
 //! The recovery phase, without faults. Within a bounded time there must be a leader, every member must have caught up,
 //! no node may still be suspected of data loss, wiped nodes must be members again, and one write and one read of every
-//! key must succeed. Then all replicas must be equal and contain every acknowledged write.
+//! key must succeed. Then all replicas must be equal and contain every acknowledged write. `degraded.rs` adds two
+//! periods in which a write must succeed although the cluster is not healthy.
 
 use bytes::Bytes;
 use raft::{AppendRequest, Body, Boot, DiskSpaceLevel, Entry, EntryId, EntryKind, Input, Message, Sender};
@@ -18,6 +19,9 @@ const HEAL_TIMEOUT_US: u64 = 120_000 * MICROS_PER_MS;
 /// Interval at which the simulated operator checks the cluster.
 const OPERATOR_POLL_INTERVAL_US: u64 = 50 * MICROS_PER_MS;
 
+/// One seed in this many has an election on slow disks, which takes as many steps as the rest of its run.
+const SLOW_DISK_SEED_RATIO: u64 = 8;
+
 impl World {
     /// Runs the fault-free recovery phase.
     pub(crate) fn heal(&mut self) -> CheckResult {
@@ -30,6 +34,7 @@ impl World {
         // time, would appear to be stuck.
         self.plan.sync_max_us = self.plan.sync_max_us.min(self.plan.sync_min_us + MICROS_PER_MS);
         self.plan.delay_max_us = self.plan.delay_max_us.min(self.plan.delay_min_us + MICROS_PER_MS);
+        self.require_write_without_minority()?;
         self.run_until_done(
             |world| world.all_keys_written_and_read(),
             "one write and one read of every key",
@@ -43,6 +48,10 @@ impl World {
         self.maybe_truncate_follower_log()?;
         self.quiet = true;
         self.run_until_done(|world| world.is_cluster_settled(), "a settled cluster")?;
+        if self.rng.one_in(SLOW_DISK_SEED_RATIO) {
+            self.require_election_on_slow_disks()?;
+            self.run_until_done(|world| world.is_cluster_settled(), "a settled cluster")?;
+        }
         self.check_final_state()?;
         self.check_log_conflicts_reported()
     }
@@ -131,6 +140,19 @@ impl World {
         mut done: impl FnMut(&mut World) -> Result<bool, Violation>,
         what: &str,
     ) -> CheckResult {
+        let repair_and_check = |world: &mut World| {
+            world.run_operator_repairs()?;
+            done(world)
+        };
+        self.run_unattended_until(repair_and_check, what)
+    }
+
+    /// Advances time until `done` returns true.
+    pub(crate) fn run_unattended_until(
+        &mut self,
+        mut done: impl FnMut(&mut World) -> Result<bool, Violation>,
+        what: &str,
+    ) -> CheckResult {
         let end = self.now + HEAL_TIMEOUT_US;
         let mut look = self.now;
         while self.now < end {
@@ -139,14 +161,13 @@ impl World {
                 continue;
             }
             look = self.now + OPERATOR_POLL_INTERVAL_US;
-            self.run_operator_repairs()?;
             if done(self)? {
                 return Ok(());
             }
         }
         let nodes: Vec<String> = self.nodes.iter().map(|node| self.describe_node(node)).collect();
         let text = format!(
-            "no sign of {what} after {} s without faults:\n{}",
+            "no sign of {what} after {} s without new faults:\n{}",
             HEAL_TIMEOUT_US / MICROS_PER_MS / 1_000,
             nodes.join("\n")
         );

@@ -10,7 +10,7 @@ use super::plan::MICROS_PER_MS;
 use super::state_machine::ApplyOutcome;
 use super::world::World;
 
-/// Time after which a write without a response is retried.
+/// Shortest time after which a write without a response is retried.
 const WRITE_RETRY_TIMEOUT_US: u64 = 150 * MICROS_PER_MS;
 
 /// Maximum number of pending reads per node. More would only slow down the run.
@@ -51,6 +51,7 @@ impl World {
         let key = self.rng.next_below(u64::from(self.plan.keys)) as u8;
         let bytes = self.rng.size_in_range(0, self.plan.payload_max);
         let (now, stamp) = (self.now, self.stamps);
+        let retry_timeout_us = self.retry_timeout_us();
         let Some(process) = &mut self.nodes[at].process else {
             return Ok(());
         };
@@ -65,7 +66,7 @@ impl World {
                 }
             }
             SessionState::Opening { requested_us } => {
-                if requested_us.is_some_and(|asked| asked + WRITE_RETRY_TIMEOUT_US > now) {
+                if requested_us.is_some_and(|asked| asked + retry_timeout_us > now) {
                     return Ok(());
                 }
                 process.proposer.session = SessionState::Opening {
@@ -84,9 +85,15 @@ impl World {
         }
     }
 
+    /// Clients wait for a few syncs. On very slow disks, their retries would otherwise fill the log faster than it is
+    /// written.
+    fn retry_timeout_us(&self) -> u64 {
+        WRITE_RETRY_TIMEOUT_US.max(3 * self.plan.sync_max_us)
+    }
+
     /// Retries writes that have timed out.
     pub(crate) fn retry_writes(&mut self, at: usize) -> CheckResult {
-        let Some(then) = self.now.checked_sub(WRITE_RETRY_TIMEOUT_US) else {
+        let Some(then) = self.now.checked_sub(self.retry_timeout_us()) else {
             return Ok(());
         };
         let now = self.now;
@@ -300,7 +307,6 @@ impl World {
         if self.trace {
             self.print_trace(&format!("operator asks n{}: {change:?}", leader + 1));
         }
-        self.changing_until = self.now + 500 * MICROS_PER_MS;
         self.step(
             leader,
             Input::Change {

@@ -131,8 +131,6 @@ pub(crate) struct World {
     pub(crate) stamps: u64,
     /// Number of bit rot faults and disk wipes injected so far.
     pub(crate) damages: u32,
-    /// No data loss is injected before this time, because a membership change may be in progress.
-    pub(crate) changing_until: u64,
     /// Incarnations of wiped nodes that have become members.
     pub(crate) rejoined: std::collections::BTreeSet<u64>,
     /// Whether the simulated clients have stopped, so that the cluster can converge.
@@ -171,7 +169,6 @@ impl World {
             incarnations: 0,
             stamps: 0,
             damages: 0,
-            changing_until: 0,
             rejoined: Default::default(),
             quiet: false,
             heal_goal: None,
@@ -278,7 +275,9 @@ impl World {
                 self.inject_fault()
             }
             SimEvent::Heal => {
-                self.net.heal_links();
+                if !self.healing {
+                    self.net.heal_links();
+                }
                 Ok(())
             }
             SimEvent::Start { node } => self.start(node),
