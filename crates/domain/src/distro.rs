@@ -22,10 +22,12 @@
 //!
 //! This module is independent of sockets, wire formats, and the rules of the registry (`crate::naming`).
 
+mod membership;
 mod message;
 mod protocol;
 mod responsible_node;
 
+pub use membership::Membership;
 pub use message::{IncompleteRegistryStatus, Message, OriginDigest};
 pub use protocol::{
     CLOCK_START_MS, Distro, DistroStats, GRACE_PERIOD_MS, OutgoingMessage, REREGISTRATION_WAIT_MS,

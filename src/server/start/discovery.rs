@@ -1,11 +1,10 @@
 //! Connects the service registry with the rest of the server. It is opened together with the data directory
 //! and gets the members from the raft configuration.
 
-use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use raft::NodeId;
+use raft::{Configuration, NodeId};
 
 use crate::server::run_blocking;
 use crate::service::follow::pending_changes::LocalChanges;
@@ -83,15 +82,12 @@ pub(crate) fn on_change(discovery: &Discovery, events: &[Event]) {
 /// is stopped.
 pub(crate) async fn watch_members(handle: Handle, discovery: Arc<Discovery>) {
     let mut statuses = handle.status_changes();
-    let mut known = BTreeSet::new();
+    let mut known = Configuration::default();
     loop {
-        let members: BTreeSet<u64> = {
-            let status = statuses.borrow_and_update();
-            status.raft.configuration.members.keys().map(|id| id.0).collect()
-        };
-        if members != known && !members.is_empty() {
-            discovery.set_members(members.clone());
-            known = members;
+        let current = statuses.borrow_and_update().raft.configuration.clone();
+        if current != known && !current.members.is_empty() {
+            discovery.set_members((&current).into());
+            known = current;
         }
         if statuses.changed().await.is_err() {
             return;

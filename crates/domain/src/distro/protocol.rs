@@ -11,6 +11,7 @@ use crate::naming::{
     BUCKET_COUNT, Batch, BatchRejected, Digest, Origin, RecordKey, Registry, ReplicaRemovalProgress, Revision,
 };
 
+use super::membership::Membership;
 use super::message::{IncompleteRegistryStatus, Message, OriginDigest};
 use fetch::BucketFetch;
 use timestamps::ServiceTimestampOutbox;
@@ -139,8 +140,8 @@ impl Peer {
 #[derive(Debug)]
 pub struct Distro {
     local_origin: Origin,
-    /// IDs of all members, including this node.
-    members: BTreeSet<u64>,
+    /// All members, including this node.
+    membership: Membership,
     /// False until the member list has been set. The node may be about to join a cluster.
     members_known: bool,
     peers: BTreeMap<u64, Peer>,
@@ -171,16 +172,16 @@ pub struct Distro {
 }
 
 impl Distro {
-    /// Creates the state of a node without connections. If `members` is empty, the node keeps loading until the members
-    /// are set.
-    pub fn new(local_origin: Origin, members: impl IntoIterator<Item = u64>, now_ms: u64) -> Distro {
+    /// Creates the state of a node without connections. If `membership` is empty, the node keeps loading until the
+    /// members are set.
+    pub fn new(local_origin: Origin, membership: Membership, now_ms: u64) -> Distro {
         assert!(
             now_ms >= CLOCK_START_MS,
             "now_ms must be at least CLOCK_START_MS, so that subtracting an age reported by a peer cannot underflow"
         );
         let mut distro = Distro {
             local_origin,
-            members: BTreeSet::from([local_origin.node]),
+            membership: Membership::from_iter([local_origin.node]),
             members_known: false,
             peers: BTreeMap::new(),
             absent: BTreeMap::new(),
@@ -197,19 +198,19 @@ impl Distro {
             client_wait_deadline_ms: 0,
             out: Vec::new(),
         };
-        let members: BTreeSet<u64> = members.into_iter().collect();
-        if !members.is_empty() {
-            distro.set_members(members);
+        if membership.count() > 0 {
+            distro.set_members(membership);
         }
         distro
     }
 
     /// Sets the members of the cluster.
-    pub fn set_members(&mut self, members: impl IntoIterator<Item = u64>) {
+    pub fn set_members(&mut self, membership: Membership) {
         self.members_known = true;
-        self.members = members.into_iter().collect();
-        self.members.insert(self.local_origin.node);
-        self.peers.retain(|peer, _| self.members.contains(peer));
+        self.membership = membership;
+        self.membership.members.insert(self.local_origin.node);
+        self.peers
+            .retain(|peer, _| self.membership.members.contains(peer));
     }
 
     /// True while reads must not be served, because this node may not know all instances yet.
@@ -253,9 +254,10 @@ impl Distro {
         heard.map(|(id, _)| *id).chain([self.local_origin.node])
     }
 
-    /// True if this node is connected to a majority of the members, counting itself.
+    /// True if this node is connected to a majority of the voters, counting itself if it is one.
     pub fn is_connected_to_majority(&self) -> bool {
-        self.live_members().count() * 2 > self.members.len()
+        self.membership
+            .is_quorum(|id| self.live_members().any(|live| live == id))
     }
 
     /// Returns the replication statistics for the metrics endpoint.
@@ -280,7 +282,7 @@ impl Distro {
     /// Handles a newly opened stream to a peer. Returns false if the peer is not a known member. Messages on such a
     /// stream would be ignored, so the caller must close it and reconnect.
     pub fn on_connected(&mut self, now_ms: u64, registry: &Registry, peer: u64) -> bool {
-        if !self.members.contains(&peer) || peer == self.local_origin.node {
+        if !self.membership.members.contains(&peer) || peer == self.local_origin.node {
             return false;
         }
         let fresh = Peer {
@@ -414,7 +416,7 @@ impl Distro {
             self.on_disconnected(*peer);
         }
         self.request_digests_again(now_ms);
-        registry.set_single_node(self.members_known && self.members.len() == 1);
+        registry.set_single_node(self.members_known && self.membership.count() == 1);
         // A single node needs no acknowledgements.
         self.discard_acknowledged_removals(registry);
         let peers: Vec<u64> = self.peers.keys().copied().collect();
@@ -542,6 +544,7 @@ impl Distro {
         }
         let mut confirmed = self.persisted_revision.unwrap_or(registry.newest_revision());
         for member in self
+            .membership
             .members
             .iter()
             .filter(|member| **member != self.local_origin.node)
@@ -614,7 +617,7 @@ impl Distro {
         if !registry.is_isolated {
             registry.majority_ms = now_ms;
         }
-        if self.live_members().count() < self.members.len() {
+        if self.live_members().count() < self.membership.count() {
             registry.missed_member_ms = now_ms;
         }
         if registry.is_isolated && !is_bug_enabled(Bug::TimersRunWhileIsolated) {
@@ -722,7 +725,7 @@ impl Distro {
         if is_bug_enabled(Bug::NoLoad) {
             self.loading_since = None;
         }
-        let all = self.members_known && self.peers.len() + 1 == self.members.len();
+        let all = self.members_known && self.peers.len() + 1 == self.membership.count();
         let late = self.members_known && now_ms >= since + LOAD_TIMEOUT_MS;
         if (all || late) && self.peers.values().all(heard_out) {
             self.loading_since = None;

@@ -149,7 +149,7 @@ pub struct Registry {
     pub(super) extended_ms: u64,
     /// The last time at which this node was not connected to every member.
     pub(crate) missed_member_ms: u64,
-    /// True while this node is not connected to a majority of the members.
+    /// True while this node is not connected to a majority of the voters.
     pub(crate) is_isolated: bool,
     /// The last time at which this node was connected to a majority.
     pub(crate) majority_ms: u64,

@@ -25,7 +25,8 @@ use crate::cluster::{Link, LinkKind, Links};
 use crate::counted_mutex::CountedMutex;
 use crate::error::{Error, Result};
 use domain::distro::{
-    CLOCK_START_MS, Distro, DistroStats, GRACE_PERIOD_MS, REREGISTRATION_WAIT_MS, responsible_member,
+    CLOCK_START_MS, Distro, DistroStats, GRACE_PERIOD_MS, Membership, REREGISTRATION_WAIT_MS,
+    responsible_member,
 };
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{
@@ -135,7 +136,7 @@ pub(super) struct DiscoveryState {
     pub(super) distro: Distro,
     /// Replication streams by node.
     pub(super) links: BTreeMap<u64, Link>,
-    members: BTreeSet<u64>,
+    members: Membership,
     /// The members that have given up their share of heartbeats.
     off_duty: BTreeSet<u64>,
     /// The members that share the health checks of persistent instances.
@@ -153,7 +154,7 @@ pub(super) struct DiscoveryState {
 impl DiscoveryState {
     /// True if the cluster has no other nodes.
     pub(super) fn is_single_node(&self) -> bool {
-        self.members.len() == 1
+        self.members.count() == 1
     }
 
     fn readiness(&self, now_ms: u64) -> Readiness {
@@ -273,8 +274,8 @@ impl Discovery {
             // the stored high-water mark exceeds all timestamps assigned before the restart.
             boot: floor,
         };
-        let members = BTreeSet::new();
-        let mut distro = Distro::new(me, [], CLOCK_START_MS);
+        let members = Membership::default();
+        let mut distro = Distro::new(me, members.clone(), CLOCK_START_MS);
         let instances = parts.data_dir.join("instances");
         let (keeper, last_known) = RecordFileWriter::open(instances, me, downtime_ms, CLOCK_START_MS);
         let mut registry = Registry::new(me, clocks_after_restart(floor, records_floor, &last_known));
@@ -541,9 +542,9 @@ impl Discovery {
     }
 
     /// Sets the members of the cluster, as in the raft configuration.
-    pub fn set_members(&self, members: BTreeSet<u64>) {
+    pub fn set_members(&self, members: Membership) {
         let mut shared = self.lock();
-        shared.distro.set_members(members.iter().copied());
+        shared.distro.set_members(members.clone());
         shared.members = members;
         drop(shared);
         self.wake();
@@ -564,7 +565,7 @@ impl Discovery {
         responsible_member(service, self.lock().health_checkers.iter().copied()) == Some(self.node)
     }
 
-    /// True if the instances that register on this node reach a majority of the members.
+    /// True if the instances that register on this node reach a majority of the voters.
     pub fn is_connected_to_majority(&self) -> bool {
         self.lock().distro.is_connected_to_majority()
     }
@@ -730,7 +731,7 @@ impl Discovery {
             },
         );
         shared.row_load_state = NamingLoadState::NotLoaded;
-        shared.distro = Distro::new(me, shared.members.iter().copied(), now_ms);
+        shared.distro = Distro::new(me, shared.members.clone(), now_ms);
         shared.links.clear();
         shared.response_cache.clear();
         shared.last_known = SavedRecords::new();

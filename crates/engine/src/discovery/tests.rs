@@ -39,7 +39,7 @@ fn open_discovery(dir: &std::path::Path) -> Arc<Discovery> {
 
 fn open_with_naming_data(dir: &std::path::Path, rows: ReadNamingDataFn) -> Arc<Discovery> {
     let discovery = open_member(dir, 1, rows);
-    discovery.set_members([1].into());
+    discovery.set_members([1].into_iter().collect());
     discovery
 }
 
@@ -713,7 +713,7 @@ async fn cluster_waits_for_clients_before_serving_saved_records() {
     let dir = tempfile::tempdir().unwrap();
     register_instances_and_kill_node(dir.path()).await;
     let node = open_discovery(dir.path());
-    node.set_members([1, 2, 3].into());
+    node.set_members([1, 2, 3].into_iter().collect());
     let running = tokio::spawn(Arc::clone(&node).run());
     tokio::time::sleep(Duration::from_secs(14)).await;
     assert_eq!(
@@ -736,7 +736,7 @@ async fn heartbeat_does_not_confirm_saved_record_after_cluster_restart() {
     let dir = tempfile::tempdir().unwrap();
     register_instances_and_kill_node(dir.path()).await;
     let node = open_discovery(dir.path());
-    node.set_members([1, 2, 3].into());
+    node.set_members([1, 2, 3].into_iter().collect());
     let running = tokio::spawn(Arc::clone(&node).run());
     tokio::time::sleep(Duration::from_secs(8)).await;
     let known =
@@ -775,7 +775,7 @@ async fn restarted_registry_serves_only_after_loading_replicated_state() {
     assert_eq!((node.readiness(), ports()), (Readiness::Ready, vec![80]));
     fails.store(true, Relaxed);
     // Another node has joined, and this process is suspended for longer than the grace period.
-    node.set_members([1, 2].into());
+    node.set_members([1, 2].into_iter().collect());
     tokio::time::sleep(Duration::from_secs(1)).await;
     tokio::time::advance(Duration::from_secs(50)).await;
     tokio::time::sleep(Duration::from_secs(20)).await;
@@ -885,7 +885,7 @@ async fn loading_node_leaves_heartbeats_to_its_peers() {
     let dir = tempfile::tempdir().unwrap();
     register_instances_and_kill_node(dir.path()).await;
     let node = open_discovery(dir.path());
-    node.set_members([1, 2, 3].into());
+    node.set_members([1, 2, 3].into_iter().collect());
     for full in [None, Some(Arc::default())] {
         let heartbeat = instance_operation(OperationKind::Beat { full });
         assert_eq!(node.execute(heartbeat), OperationResult::NotExecuted);

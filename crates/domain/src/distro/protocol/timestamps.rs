@@ -86,7 +86,7 @@ impl Distro {
     /// Sends new service timestamps to all peers, so that no other node assigns a lower timestamp to a later change of
     /// the same service.
     pub(super) fn send_timestamps(&mut self, now_ms: u64, registry: &mut Registry) {
-        let all_hear = self.live_members().count() == self.members.len();
+        let all_hear = self.live_members().count() == self.membership.count();
         let stamps = self.stamps.take_due_timestamps(now_ms, registry, all_hear);
         let peers: Vec<u64> = self.peers.keys().copied().collect();
         for some in stamps.chunks(TIMESTAMPS_PER_MESSAGE_MAX) {

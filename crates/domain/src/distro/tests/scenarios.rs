@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::distro::{CLOCK_START_MS, Distro, GRACE_PERIOD_MS, OutgoingMessage, REREGISTRATION_WAIT_MS};
+use crate::distro::{
+    CLOCK_START_MS, Distro, GRACE_PERIOD_MS, Membership, OutgoingMessage, REREGISTRATION_WAIT_MS,
+};
 use crate::model::{Endpoint, NamespaceId, ServiceKey};
 use crate::naming::{Filter, Instance, LogicalTimes, Origin, Owner, Registry, Timestamp, TimestampClock};
 
@@ -43,7 +45,7 @@ impl DistroTestCluster {
                 me,
                 TimestampClock::new(START_WALL_CLOCK_MS + self.now_ms, CLOCK_START_MS),
             ),
-            distro: Distro::new(me, 1..=count, CLOCK_START_MS),
+            distro: Distro::new(me, (1..=count).collect(), CLOCK_START_MS),
             started_ms: self.now_ms,
         };
         self.nodes.insert(id, node);
@@ -208,6 +210,34 @@ fn dropping_failed_node_records_keeps_timestamps_equal() {
         "{stamps:?}: what node 3 had said is dropped"
     );
     assert_eq!(one, two);
+}
+
+#[test]
+fn only_voters_form_the_majority_that_drops_records() {
+    for (stopped, is_dropped) in [([3, 4, 5], true), ([2, 3, 3], false)] {
+        let mut nodes = DistroTestCluster::with_node_count(5);
+        let mut configuration = raft::Configuration::default();
+        for id in (1..=5).map(raft::NodeId) {
+            let member = raft::Member {
+                id,
+                incarnation: raft::Incarnation(1),
+                address: String::new(),
+            };
+            configuration.members.insert(id, member);
+        }
+        configuration.voters.extend((1..=3).map(raft::NodeId));
+        for node in nodes.nodes.values_mut() {
+            node.distro.set_members(Membership::from(&configuration));
+        }
+        nodes.register(3, &Owner::Connection("c".into()), 3);
+        nodes.advance_time(1_000);
+
+        for id in stopped {
+            nodes.stop_node(id);
+        }
+        nodes.advance_time(GRACE_PERIOD_MS + 1_000);
+        assert_eq!(!nodes.lists_service(1), is_dropped, "without {stopped:?}");
+    }
 }
 
 /// The host has failed, so its streams are never closed.
@@ -398,10 +428,10 @@ fn node_with_unreachable_members_waits_for_clients() {
 fn node_keeps_loading_until_members_are_known() {
     let me = Origin { node: 1, boot: 1 };
     let mut registry = Registry::new(me, TimestampClock::new(START_WALL_CLOCK_MS, CLOCK_START_MS));
-    let mut distro = Distro::new(me, [], CLOCK_START_MS);
+    let mut distro = Distro::new(me, Membership::default(), CLOCK_START_MS);
     drop(distro.poll(CLOCK_START_MS + 60_000, &mut registry));
     assert!(distro.is_loading());
-    distro.set_members([1]);
+    distro.set_members(Membership::from_iter([1]));
     drop(distro.poll(CLOCK_START_MS + 60_100, &mut registry));
     assert!(!distro.is_loading() && !distro.is_waiting_for_clients(CLOCK_START_MS + 60_100));
 }
@@ -441,10 +471,10 @@ fn reregistration_wait_ends_on_timeout_or_full_load_from_peer() {
 fn stream_from_unknown_member_is_rejected() {
     let me = Origin { node: 1, boot: 1 };
     let registry = Registry::new(me, TimestampClock::new(START_WALL_CLOCK_MS, CLOCK_START_MS));
-    let mut distro = Distro::new(me, [], CLOCK_START_MS);
+    let mut distro = Distro::new(me, Membership::default(), CLOCK_START_MS);
     assert!(!distro.on_connected(CLOCK_START_MS, &registry, 2));
     assert!(distro.take_outgoing().is_empty());
-    distro.set_members([1, 2]);
+    distro.set_members(Membership::from_iter([1, 2]));
     assert!(distro.on_connected(CLOCK_START_MS, &registry, 2));
     assert_eq!(distro.take_outgoing().len(), 1);
 }

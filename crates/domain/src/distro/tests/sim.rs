@@ -133,7 +133,7 @@ fn new_simulated_node(id: u64, boot: u64, now_ms: u64, skew_ms: u64, mark: Persi
     };
     Node {
         registry: Registry::new(me, clocks),
-        distro: Distro::new(me, 1..=SIMULATED_NODE_COUNT, CLOCK_START_MS),
+        distro: Distro::new(me, (1..=SIMULATED_NODE_COUNT).collect(), CLOCK_START_MS),
         up: true,
         boot,
         started_ms: now_ms,

@@ -121,7 +121,7 @@ async fn replication_of_a_backlog_does_not_wait_for_the_batch_delay() {
     let nodes = [0, 1].map(|at| open_member(dirs[at].path(), at as u64 + 1, Box::new(|| Ok(Vec::new()))));
     let links = [2, 1].map(|peer| Link::unconnected(LinkKind::Distro, NodeId(peer)));
     for (node, link) in nodes.iter().zip(&links) {
-        node.set_members([1, 2].into());
+        node.set_members([1, 2].into_iter().collect());
         DiscoveryLinkService::new(node).on_link_opened(link.kind(), link.peer(), link.clone());
         drop(tokio::spawn(Arc::clone(node).run()));
     }

@@ -59,7 +59,7 @@ impl TestNode {
             rows: Box::new(|| Ok(Vec::new())),
         });
         let discovery = discovery.expect("a folder");
-        discovery.set_members([1].into());
+        discovery.set_members([1].into_iter().collect());
         let running = tokio::spawn(Arc::clone(&discovery).run());
         let lists = Arc::clone(&discovery);
         drop(tokio::spawn(
