@@ -11,7 +11,7 @@ use support::process::{Node, rnacos_command, run_and_capture_output, write_setti
 use support::wait::wait_until_blocking;
 
 /// Writes the settings of three nodes, each in its own directory. Returns their HTTP ports.
-fn write_node_settings(dir: &Path, more: &str) -> [u16; 3] {
+pub(crate) fn write_node_settings(dir: &Path, more: &str) -> [u16; 3] {
     let grpc = [(); 3].map(|()| ports::next_free_port());
     let members = grpc.map(|port| format!("127.0.0.1:{port}"));
     [0, 1, 2].map(|place| {

@@ -10,6 +10,7 @@ mod dev;
 mod kinds;
 mod logins;
 mod mcp_atomicity;
+mod pauses;
 mod process;
 mod proposals;
 mod released;

@@ -183,6 +183,7 @@ fn build_shared_dependencies(from: &ServiceBuildContext<'_>) -> SharedDependenci
         handle.clone(),
         Arc::clone(reader),
         Arc::clone(&readiness),
+        Arc::clone(&from.observers.discovery),
         settings.operation.write_timeout,
     );
     let node = ThisNode::new(

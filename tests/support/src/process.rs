@@ -261,6 +261,14 @@ impl Node {
         self.process().signal(Signal::KILL).expect("it runs");
     }
 
+    /// Suspends the process while `meanwhile` runs.
+    pub fn suspend_during<T>(&self, meanwhile: impl FnOnce() -> T) -> T {
+        self.process().signal(Signal::STOP).expect("it runs");
+        let result = meanwhile();
+        self.process().signal(Signal::CONT).expect("it runs");
+        result
+    }
+
     /// Sends SIGTERM. The server must exit successfully.
     pub fn stop(self) {
         let status = self.process().terminate(TEST_TIMEOUT).expect("it runs");

@@ -461,6 +461,11 @@ impl Discovery {
             || now_ms < self.resumed_ms.load(Ordering::Acquire) + RESUMPTION_MS
     }
 
+    /// Whether the requests that this process reads now may have been abandoned, and repeated on another member.
+    pub fn may_read_abandoned_requests(&self) -> bool {
+        self.has_just_resumed() && self.lock().members.count() > 1
+    }
+
     /// Returns whether this process was suspended for too long for links of this kind. See
     /// `LinkService::is_stale_after_process_pause`.
     pub(super) fn is_link_stale_after_pause(&self, kind: LinkKind) -> bool {

@@ -13,6 +13,7 @@ use domain::seeded::{self, Bug};
 use domain::state::{Author, AuthorType, Command, Feature, Outcome, Reader};
 use engine::clock;
 use engine::consensus::{Handle, ProposeError};
+use engine::discovery::Discovery;
 use engine::error::{Error, Result};
 
 /// Writes to the replicated state, and orders local reads after writes.
@@ -21,6 +22,8 @@ pub struct ReplicatedLog {
     consensus: Handle,
     state: Arc<Reader>,
     readiness: Arc<Readiness>,
+    /// The service registry, whose timer detects a pause of this process.
+    discovery: Arc<Discovery>,
     /// Timeout for a write or a linearizable read.
     write_timeout: Duration,
 }
@@ -31,12 +34,14 @@ impl ReplicatedLog {
         consensus: Handle,
         state: Arc<Reader>,
         readiness: Arc<Readiness>,
+        discovery: Arc<Discovery>,
         write_timeout: Duration,
     ) -> ReplicatedLog {
         ReplicatedLog {
             consensus,
             state,
             readiness,
+            discovery,
             write_timeout,
         }
     }
@@ -91,6 +96,7 @@ impl ReplicatedLog {
         let guarded = guard.map(|guard| Box::new(Command::SyncWrite(Box::new((guard, command.clone())))));
         loop {
             self.readiness.check_not_lagging()?;
+            self.check_not_just_resumed()?;
             let revision = self.recheck_authorization(caller, &command)?;
             match self
                 .consensus
@@ -110,6 +116,18 @@ impl ReplicatedLog {
                 outcome => return Ok(outcome),
             }
         }
+    }
+
+    /// Rejects the writes that have waited in the kernel while this process was paused. Their clients have given up, and
+    /// may have written newer values through another node.
+    fn check_not_just_resumed(&self) -> Result<()> {
+        if !self.discovery.may_read_abandoned_requests() {
+            return Ok(());
+        }
+        Err(Error::Unavailable(
+            "this node has just resumed from a pause and did not process the request; retry on another node"
+                .to_owned(),
+        ))
     }
 
     /// Checks that the caller may still write the command. Returns the revision of the access control data
