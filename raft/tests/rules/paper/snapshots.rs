@@ -347,3 +347,67 @@ fn take_sent_chunks(leader: &mut NodeUnderTest) -> Vec<(EntryId, u64)> {
         })
         .collect()
 }
+
+/// Entries can overtake a snapshot while its last chunk is being written. The node acknowledges them, so it must not
+/// reset its log when the file is complete.
+#[test]
+fn log_that_catches_up_during_the_last_chunk_is_kept() {
+    let mut node = NodeUnderTest::new();
+    let data = Bytes::from_static(b"snapshot ");
+    let checksum = crc32fast::hash(&data);
+    let meta = SnapshotMeta {
+        last: entry_id(1, 2),
+        checksum: entries_with_terms(&[1, 1])[1].checksum,
+        configuration: voters(&[1, 2, 3]),
+        size_bytes: 9,
+        file_checksum: checksum,
+    };
+    let chunk = SnapshotChunk {
+        meta,
+        offset: 0,
+        data,
+        checksum,
+    };
+    node.pause_disk();
+    node.receive_message(2, 1, Body::Snapshot(chunk));
+    node.receive_message(2, 1, append_request(&[1, 1, 1], 0, 0));
+    node.resume_disk();
+
+    assert!(node.take_sent_messages().contains(&(2, accepted_reply(3))));
+    let disk = &node.cluster.node(OWN_ID).disk;
+    assert_eq!((disk.base.id.index, disk.last_index()), (Index(0), Index(3)));
+}
+
+/// The reply to a snapshot that the log already covers is an acknowledgement, so it waits for the sync.
+#[test]
+fn snapshot_covered_by_the_log_is_acknowledged_after_the_sync() {
+    let mut node = NodeUnderTest::new();
+    node.receive_message(2, 1, append_request(&[1], 0, 0));
+    node.take_sent_messages();
+    let meta = SnapshotMeta {
+        last: entry_id(1, 2),
+        checksum: entries_with_terms(&[1, 1])[1].checksum,
+        configuration: voters(&[1, 2, 3]),
+        size_bytes: 9,
+        file_checksum: 0,
+    };
+    let query = SnapshotChunk {
+        meta,
+        offset: 0,
+        data: Bytes::new(),
+        checksum: crc32fast::hash(&[]),
+    };
+    node.pause_disk();
+    node.receive_message(2, 1, append_request(&[1, 1], 1, 0));
+    node.receive_message(2, 1, Body::Snapshot(query));
+    assert_eq!(node.take_sent_messages(), []);
+
+    node.resume_disk();
+    let is_installed =
+        |body: &Body| matches!(body, Body::SnapshotReply(reply) if reply.installed == Some(Index(2)));
+    assert!(
+        node.take_sent_messages()
+            .iter()
+            .any(|(_, body)| is_installed(body))
+    );
+}
