@@ -10,7 +10,7 @@ use crate::role::ElectionTimer;
 use crate::types::{NodeId, Term, Token};
 
 /// State of a candidate.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Candidate {
     /// True during the pre-vote phase, in which the term is not incremented yet.
     pub(crate) is_pre_vote: bool,
@@ -21,7 +21,7 @@ pub(crate) struct Candidate {
     /// Sequence number of the disk write that persists the node's vote for itself. The vote counts only once this write
     /// is durable (see `Bug::R1`).
     own_vote: Option<Token>,
-    timer: ElectionTimer,
+    pub(crate) timer: ElectionTimer,
 }
 
 impl Candidate {

@@ -32,7 +32,7 @@ use crate::writes::WriteTracker;
 pub(crate) const TERM_AND_INDEX_MAX: u64 = u64::MAX / 2;
 
 /// State shared by all Raft roles.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Core {
     pub(crate) config: Config,
     pub(crate) identity: Identity,

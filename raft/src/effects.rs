@@ -12,7 +12,7 @@ use crate::types::{HardState, Index, LoadId, LogPosition, NodeId, ReadId, Term, 
 
 /// The I/O that the caller must perform, like `Ready` in etcd-io/raft. The fields are independent of each other unless
 /// stated otherwise. In particular, the leader writes to its disk in parallel with replicating to its followers.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 #[must_use]
 pub struct Effects {
     /// Messages that may be sent without waiting for `persist`. The transport should keep the order of messages to the

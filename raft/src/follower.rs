@@ -14,7 +14,7 @@ use crate::role::ElectionTimer;
 use crate::types::{DiskSpaceLevel, Index, NodeId};
 
 /// State of a follower or learner.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Follower {
     /// The leader of the term, if it is known.
     pub(crate) leader: Option<NodeId>,

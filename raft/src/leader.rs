@@ -19,7 +19,7 @@ use crate::transfer::LeadershipTransfer;
 use crate::types::{Boot, DiskSpaceLevel, EntryId, Index, NodeId, ProposalId, ReadId};
 
 /// State of a leader.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Leader {
     /// All other members, including learners.
     pub(crate) peers: BTreeMap<NodeId, Progress>,
@@ -36,7 +36,7 @@ pub(crate) struct Leader {
     uncommitted: EntrySizeQueue,
     /// Set when the leader must step down after the current batch of inputs, because it has lost its quorum
     /// or was removed.
-    must_step_down: bool,
+    pub(crate) must_step_down: bool,
 }
 
 impl Leader {
@@ -130,7 +130,7 @@ impl Leader {
     }
 
     /// Sends a heartbeat. It prevents elections, announces the commit index, and confirms leadership for pending reads.
-    fn send_heartbeat(&mut self, core: &mut Core) {
+    pub(crate) fn send_heartbeat(&mut self, core: &mut Core) {
         self.heartbeat_elapsed = 0;
         self.round += 1;
         let min_match_index = self.min_match_index(core);

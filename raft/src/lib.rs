@@ -140,6 +140,7 @@
 //! | silent data loss | `data_loss`, `conflict` | this crate |
 //! | ReadIndex | `read`, `leader` | thesis §6.4 |
 //! | tick coalescing | `tick_coalescing` | this crate |
+//! | support for the model checker | `untimed` | this crate |
 //!
 //! # Injected bugs
 //!
@@ -177,6 +178,7 @@ mod status;
 mod tick_coalescing;
 mod transfer;
 mod types;
+mod untimed;
 mod writes;
 
 pub use injected_bugs::Bug;

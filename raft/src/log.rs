@@ -19,7 +19,7 @@ use crate::types::{Checksum, EntryId, Index, LogPosition, Term};
 
 /// The in-memory part of the Raft log: its terms, its last and durable indices, and a cache of the newest
 /// entries.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Log {
     /// The last compacted entry.
     base: LogPosition,
@@ -365,7 +365,7 @@ impl Log {
 const SIZE_SAMPLES_PER_WINDOW: u64 = 128;
 
 /// Approximate size of the log up to each index.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct SizeSamples {
     /// Samples of a log index and the cumulative size up to that index, in ascending order. Never empty.
     marks: VecDeque<(Index, u64)>,

@@ -28,7 +28,7 @@ use crate::types::{Boot, DiskSpaceLevel, Index, LoadId, NodeId, ProposalId, Read
 use crate::writes::WriteTracker;
 
 /// One node of a Raft group. See the crate documentation for the contract with its driver.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Raft {
     pub(crate) core: Core,
     pub(crate) role: Role,

@@ -8,7 +8,7 @@ use crate::stall::AcknowledgementWait;
 use crate::types::{Boot, DiskSpaceLevel, Index, LoadId};
 
 /// Replication state of a peer.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Progress {
     /// The peer's log durably matches the leader's up to this index. It is reset to 0 when the peer becomes suspect
     /// (may have lost data), and does not count while the peer is suspect ([`Progress::quorum_match_index`]).
@@ -49,7 +49,7 @@ pub(crate) struct Progress {
 }
 
 /// How entries are sent to a peer (Raft thesis §10.2.2; the states are named as in etcd-io/raft).
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) enum ReplicationMode {
     /// The match index is unknown. One AppendEntries request is sent at a time.
     Probe {

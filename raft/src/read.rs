@@ -27,7 +27,7 @@ pub(crate) struct PendingRead {
 }
 
 /// The reads served by one round of heartbeats.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct ReadRound {
     /// Heartbeat round number. The reads are served once a quorum has acknowledged this round or a later one.
     number: u64,
@@ -37,7 +37,7 @@ struct ReadRound {
 }
 
 /// Reads that are pending on a leader.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct LeaderReads {
     /// Reads that are not assigned to a heartbeat round yet, with their arrival tick; oldest first.
     waiting: Vec<(u64, PendingRead)>,
@@ -136,7 +136,7 @@ struct ForwardedRead {
 }
 
 /// All local reads that are waiting for the leader's reply.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct ForwardedReads {
     readers: BTreeMap<ReadId, ForwardedRead>,
     /// Whether a read index request must be sent after the current batch of inputs.

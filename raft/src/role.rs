@@ -5,7 +5,7 @@ use crate::follower::Follower;
 use crate::leader::Leader;
 
 /// Current role.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) enum Role {
     /// Follows a leader or waits for one. Also used for learners.
     Follower(Follower),

@@ -20,7 +20,7 @@ use crate::message::{AppendReply, Body, SnapshotChunk, SnapshotMeta, SnapshotRep
 use crate::types::{DiskSpaceLevel, NodeId, Token};
 
 /// A snapshot being received or installed.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct IncomingSnapshot {
     meta: SnapshotMeta,
     /// All snapshot data before this offset was submitted for writing.

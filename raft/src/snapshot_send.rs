@@ -17,7 +17,7 @@ use crate::progress::{Progress, ReplicationMode};
 use crate::types::{DiskSpaceLevel, Index, LoadId, NodeId};
 
 /// Progress of a snapshot being sent to a peer.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct OutgoingSnapshot {
     /// The snapshot being sent; `None` while no snapshot is recent enough for log replication to continue from it.
     meta: Option<SnapshotMeta>,

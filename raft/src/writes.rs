@@ -20,7 +20,7 @@ struct PendingWrite {
 }
 
 /// Tracks the disk writes that were submitted but are not durable yet.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct WriteTracker {
     /// Sequence number of the next disk write, which has not been submitted yet.
     next: Token,
@@ -60,6 +60,14 @@ impl WriteTracker {
     /// Returns whether all writes so far are durable.
     pub(crate) fn is_idle(&self) -> bool {
         self.confirmed.0 + 1 == self.next.0
+    }
+
+    /// Numbers the following writes from 1 again. All writes must be durable, and nothing may refer to their tokens.
+    pub(crate) fn restart_numbering(&mut self) {
+        assert!(self.is_idle(), "a pending write still needs its token");
+        self.next = Token(1);
+        self.confirmed = Token(0);
+        self.vote_token = Token(0);
     }
 
     /// Returns whether this term and vote were submitted to the disk.
