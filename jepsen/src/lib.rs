@@ -39,6 +39,7 @@ pub mod scheduled_release;
 pub mod sdk;
 mod secrets;
 mod session;
+pub mod slow_disks;
 pub mod small_volume;
 pub mod stale_data_dirs;
 pub mod state_consistency;

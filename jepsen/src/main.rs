@@ -15,8 +15,8 @@ use jepsen::verdict::{Report, Verdict, log_progress};
 use jepsen::{
     auth_rollout, chaos, churn, data_dir, degraded, errors, first_starts, fsync_trace, hostile,
     injected_bugs, kill_all, leader_kill, naming, old_version_crash, pause_leader, power_cut,
-    restored_data_dir, scale, scheduled_release, small_volume, stale_data_dirs, three_node_example, upgrade,
-    year_simulation,
+    restored_data_dir, scale, scheduled_release, slow_disks, small_volume, stale_data_dirs,
+    three_node_example, upgrade, year_simulation,
 };
 
 /// Black-box fault-injection tests against real server processes.
@@ -71,6 +71,15 @@ enum Scenario {
     },
     /// Kill the leader under load; check that no acknowledged write is lost and that failover is fast.
     LeaderKill(LeaderKillArguments),
+    /// Kill the leader while all syncs are slow; check that a leader is elected within 30 s, and stays. Requires strace.
+    SlowDisks {
+        /// Durations of a sync, in milliseconds.
+        #[arg(long, value_delimiter = ',', default_value = "600,1500")]
+        sync_ms: Vec<u64>,
+        /// Number of times to kill the leader for each duration.
+        #[arg(long, default_value_t = 3)]
+        rounds: usize,
+    },
     /// Kill the leader at the scheduled time of a change; check that the change is published exactly once.
     GivenTime {
         /// Number of times to kill the leader.
@@ -413,6 +422,10 @@ async fn run(scenario: Scenario, server: &std::path::Path, scratch: &ScratchDir)
             load_average,
         } => first_starts::run(server, scratch, count, &load, load_average).await,
         Scenario::LeaderKill(kills) => run_leader_kill(server, scratch, kills).await,
+        Scenario::SlowDisks { sync_ms, rounds } => {
+            let syncs: Vec<Duration> = sync_ms.into_iter().map(Duration::from_millis).collect();
+            slow_disks::run(server, scratch, &syncs, rounds).await
+        }
         Scenario::GivenTime {
             count,
             clocks,
