@@ -361,3 +361,29 @@ fn forgotten_vote_elects_no_leader_after_the_voter_is_cleared() {
     assert_eq!(cluster.node(4).raft.status().term, Term(2), "the request arrived");
     assert_ne!(cluster.node(2).raft.status().role, RoleKind::Leader);
 }
+
+/// A suspect member may have forgotten a later leader, so its replies do not confirm this one.
+#[test]
+fn heartbeat_replies_of_suspect_confirm_no_read_and_no_leadership() {
+    let mut node = NodeUnderTest::new_leader();
+    let suspect = Sender {
+        boot: Boot(2),
+        suspicion: Some(Boot(2)),
+        ..sender(2)
+    };
+    node.cluster.read(OWN_ID);
+    for _ in 0..=config_with_small_limits().election_ticks {
+        let reply = raft::HeartbeatReply {
+            round: 1,
+            durable: Index(1),
+        };
+        node.receive_message_from(suspect, 1, Body::HeartbeatReply(reply));
+        node.tick(1);
+    }
+    let transcript = node.take_transcript();
+    assert!(
+        !transcript.iter().any(|line| line.contains("read 1 at")),
+        "{transcript:?}"
+    );
+    assert_eq!(node.status().role, RoleKind::Follower);
+}
