@@ -384,3 +384,23 @@ fn snapshot_keeps_matching_log_tail() {
         (Index(4), Index(3))
     );
 }
+
+/// The IDs match, but the entry follows another log than this node has. Accepting it would hide a divergence.
+#[test]
+fn entry_that_breaks_the_checksum_chain_is_not_accepted() {
+    let mut node = NodeUnderTest::new();
+    node.receive_message(2, 1, append_request(&[1], 0, 0));
+    node.take_sent_messages();
+    let foreign = Entry::with_checksum(entry_id(1, 2), EntryKind::Noop, Bytes::new(), Checksum(7));
+    let append = AppendRequest {
+        previous: entry_id(1, 1),
+        entries: vec![foreign],
+        commit: Index(2),
+    };
+    node.receive_message(2, 1, Body::Append(append));
+    assert_eq!(node.take_sent_messages(), []);
+    assert_eq!(
+        (node.status().last, node.status().committed),
+        (Index(1), Index(0))
+    );
+}
