@@ -350,8 +350,9 @@ fn divergence_is_reported_once_with_diverged_member() {
         view.attention,
         [
             "the data of node 2 differs from that of node 1, 3 since log entry 30 (last identical at entry 29); node 2 \
-             is in the minority: stop it, run `rnacos cluster remove 2` on another member, move its data directory \
-             away (it may contain writes that the other nodes do not have), and start it with RNACOS_RAFT_JOIN_ADDR set to another member"
+             is in the minority, but may have writes that the other nodes have lost: first run `rnacos backup FILE` on \
+             it. Then stop it, run `rnacos cluster remove 2` on another member, move its data directory away, and start \
+             it with RNACOS_RAFT_JOIN_ADDR set to another member"
         ]
     );
     assert_eq!(view.members[1].state, "differs from the majority");

@@ -59,9 +59,10 @@ impl fmt::Display for Divergence {
         if self.from_majority {
             write!(
                 f,
-                "; node {node} is in the minority: stop it, run `rnacos cluster remove {node}` on another \
-                 member, move its data directory away (it may contain writes that the other nodes do not \
-                 have), and start it with RNACOS_RAFT_JOIN_ADDR set to another member"
+                "; node {node} is in the minority, but may have writes that the other nodes have lost: first \
+                 run `rnacos backup FILE` on it. Then stop it, run `rnacos cluster remove {node}` on another \
+                 member, move its data directory away, and start it with RNACOS_RAFT_JOIN_ADDR set to \
+                 another member"
             )
         } else {
             write!(
