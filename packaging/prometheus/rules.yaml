@@ -33,7 +33,7 @@ groups:
           severity: critical
         annotations:
           summary: "The node has committed entries that its leader does not have"
-          description: "Export its data, then replace it"
+          description: "Back up its data, then replace it"
           runbook: docs/operations/runbooks/alerts.md#logconflict
       - alert: RnacosNodeSuspect
         expr: "rnacos_raft_suspect == 1"
@@ -62,6 +62,15 @@ groups:
           summary: "The cluster has no leader and rejects writes"
           description: "Start enough nodes for a quorum"
           runbook: docs/operations/runbooks/alerts.md#noleader
+      - alert: RnacosCommitsStalled
+        expr: "rnacos_raft_uncommitted_bytes > 0 and rnacos_raft_committed_index == rnacos_raft_committed_index offset 1m"
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "The leader cannot commit writes"
+          description: "Check the disks of the followers, and the network"
+          runbook: docs/operations/runbooks/alerts.md#commitsstalled
       - alert: RnacosNodeLagging
         expr: "rnacos_replica_state{state=\"lagging\"} == 1"
         for: 1m

@@ -61,6 +61,19 @@ tests:
       - {eval_time: 50s, expr: *firing}
       - {eval_time: 1m, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosNodeLagging", instance="ill"}'}]}
 
+  - name: CommitsStalled
+    interval: 10s
+    input_series:
+      - {series: 'rnacos_raft_uncommitted_bytes{instance="ill"}', values: 80x9}
+      - {series: 'rnacos_raft_committed_index{instance="ill"}', values: 7x9}
+      - {series: 'rnacos_raft_uncommitted_bytes{instance="busy"}', values: 80x9}
+      - {series: 'rnacos_raft_committed_index{instance="busy"}', values: 7+1x9}
+      - {series: 'rnacos_raft_uncommitted_bytes{instance="idle"}', values: 0x8 80}
+      - {series: 'rnacos_raft_committed_index{instance="idle"}', values: 7x9}
+    promql_expr_test:
+      - {eval_time: 80s, expr: *firing}
+      - {eval_time: 90s, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosCommitsStalled", instance="ill"}'}]}
+
   - name: ClockMismatch
     interval: 30s
     input_series:
