@@ -264,6 +264,7 @@ export const server: Record<string, string> = {
   'no leader is known: writes are rejected, reads may be stale': '没有已知的领导者：拒绝写入，读取的数据可能已过时',
   'this node is catching up with the leader': '此节点正在与领导者同步',
   'this node is lagging behind the cluster and did not process the request; retry on another node': '此节点已落后于集群：未执行任何操作，请使用其他节点',
+  'this node has just resumed from a pause and did not process the request; retry on another node': '该节点刚从暂停中恢复，未处理该请求；请在其他节点上重试',
   'this node is lagging behind the cluster: {}': '此节点已落后于集群：{1}',
   'this node is redirecting its clients; retry on another node': '此节点正在迁出客户端，请使用其他节点',
   "the local Raft log conflicts with the leader's log": '它的日志与 Leader 冲突',
