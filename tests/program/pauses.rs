@@ -4,7 +4,8 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::time::Duration;
 
-use support::process::Node;
+use serde_json::Value;
+use support::process::{Node, rnacos_command, run_and_capture_output};
 use support::wait::{TEST_TIMEOUT, wait_until_blocking};
 use tempfile::TempDir;
 
@@ -49,6 +50,12 @@ fn resumed_member_does_not_revert_a_newer_write() {
     wait_until_blocking("three voters", || {
         let metrics = nodes[0].send_request("GET", "/metrics");
         metrics.body.contains("rnacos_raft_members{kind=\"voter\"} 3")
+    });
+    // The metric already counts the third voter during joint consensus, when the first two must both respond.
+    wait_until_blocking("the end of the membership change", || {
+        let mut command = rnacos_command(&dir.path().join("node-0"));
+        let status = run_and_capture_output(command.args(["-e", "env", "cluster", "status", "--json"]));
+        serde_json::from_slice::<Value>(&status.stdout).is_ok_and(|status| status["changing"] == false)
     });
 
     let response = publish_during_pause(&nodes[2], || publish(&nodes[0], "newer"));
