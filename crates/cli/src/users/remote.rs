@@ -40,8 +40,8 @@ pub(super) async fn execute(
     }
     let done = command.success_message();
     let warning = warning(command, &mut context.client).await?;
-    if missing.is_none() {
-        context.confirm_write(&format!("Result of this command: {done}"))?;
+    if let Err(unconfirmed) = context.confirm_write(&format!("Result of this command: {done}")) {
+        return missing.map(LocalResponse::Refused).ok_or(unconfirmed);
     }
     // A removal is sent even if its object is missing, because only the server knows what else grants the access.
     match context.client.request_change(method, path, &params).await {
