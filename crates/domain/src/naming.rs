@@ -2,10 +2,12 @@
 //!
 //! - [`Instance`] is what a client registers. [`Record`] is what one node reports about an instance.
 //! - Each node changes only its own instance records, so two nodes never change the same one. The [`Origin`] of a
-//!   record is the node that wrote it, plus a boot number that increases with each start of that node's registry.
+//!   record is the node that wrote it, plus a boot number that differs for each start of that node's registry.
 //! - If several nodes report the same instance, consumers see the record with the highest [`Timestamp`]. A
 //!   timestamp is the logical time of the client's operation. Nodes exchange their clock values and advance
 //!   to the highest one, so timestamps from different nodes are comparable.
+//! - A record whose connection or node is gone is a *placeholder*. It keeps the instance listed while its client may
+//!   return. The module `placeholders` decides what remains when a registration ends.
 //! - Each node numbers its changes ([`Revision`]). A peer acknowledges the last revision it received and is sent the
 //!   later changes ([`Batch`]). Nodes also compare digests of buckets of services. If a digest differs, the peer is
 //!   sent all records of that bucket ([`BucketPage`]).
@@ -16,6 +18,7 @@
 //! This module reads no clock, never blocks and does no I/O. The caller passes monotonic times in milliseconds, so a
 //! test can simulate many nodes in one loop.
 
+mod adoption;
 mod bucket;
 mod changes;
 mod checker;
@@ -31,6 +34,7 @@ mod local_records;
 mod memory;
 mod mirrored_instances;
 mod operator_settings;
+mod placeholders;
 mod publishers;
 mod reconnecting_clients;
 mod record;
@@ -43,6 +47,7 @@ mod timer_wheel;
 mod timestamp;
 mod view;
 
+pub(crate) use adoption::LostRun;
 pub use bucket::{BucketPage, PAGE_RECORDS_MAX};
 pub use changes::{BUCKET_COUNT, Digest, bucket_index};
 pub use checker::{Checker, HttpCheck, InvalidChecker};

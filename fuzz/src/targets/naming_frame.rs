@@ -133,7 +133,13 @@ fn sample_deltas() -> Vec<RecordDelta> {
             Owner::Connection("1790000000000_10.0.0.9_40000".into()),
             Some(live),
         ),
-        (Owner::Heartbeats, Some(RecordBody::Tombstone { keep_ms: 90_000 })),
+        (
+            Owner::Heartbeats,
+            Some(RecordBody::Tombstone {
+                keep_ms: 90_000,
+                ends_heartbeats: true,
+            }),
+        ),
         (Owner::Heartbeats, None),
     ];
     let numbered = bodies.into_iter().zip(1u16..);

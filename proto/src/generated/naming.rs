@@ -82,6 +82,9 @@ pub struct Live {
 pub struct Tombstone {
     #[prost(uint64, tag = "1")]
     pub keep_ms: u64,
+    /// The tombstone is not from a deregistration over HTTP. 0.7 does not send this field.
+    #[prost(bool, tag = "2")]
+    pub keeps_heartbeats: bool,
 }
 /// Consecutive changes of one service.
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -1,15 +1,14 @@
 //! The replication protocol between nodes, as a state machine without I/O.
 
 mod fetch;
+mod lost_nodes;
 mod timestamps;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use crate::naming::injected_bugs::{Bug, is_bug_enabled};
-use crate::naming::{
-    BUCKET_COUNT, Batch, BatchRejected, Digest, Origin, RecordKey, Registry, ReplicaRemovalProgress, Revision,
-};
+use crate::naming::{BUCKET_COUNT, Batch, BatchRejected, Digest, Origin, RecordKey, Registry, Revision};
 
 use super::membership::Membership;
 use super::message::{IncompleteRegistryStatus, Message, OriginDigest};
@@ -42,9 +41,6 @@ const LOADING_EXTENSION_STEP_MS: u64 = 1_000;
 /// with the node stay listed for the same time. This is acceptable: callers retry after reaching a dead provider,
 /// whereas a missing one is an outage.
 pub const GRACE_PERIOD_MS: u64 = 45_000;
-/// Delay until a node takes over a failed node's instances whose clients are reconnecting, in milliseconds.
-/// This is shortly before the grace period ends.
-const INSTANCE_TAKEOVER_DELAY_MS: u64 = GRACE_PERIOD_MS - 15_000;
 /// Initial value of a node's monotonic clock, in milliseconds. It is not 0, because peers may report that a node became
 /// unreachable before this node started.
 pub const CLOCK_START_MS: u64 = 24 * 3_600 * 1_000;
@@ -149,9 +145,11 @@ pub struct Distro {
     absent: BTreeMap<Origin, u64>,
     /// For each remote origin node, the last time that any node received a message from it, in monotonic milliseconds.
     last_contact_ms: BTreeMap<Origin, u64>,
-    /// For each node, the highest boot number whose instance records were dropped locally. These records are
-    /// not accepted again from other nodes, which may drop them slightly later.
-    dropped_runs: BTreeMap<u64, u64>,
+    /// The runs whose stream was closed while they were responsive, as happens when a process ends.
+    closed_runs: BTreeSet<Origin>,
+    /// The latest runs whose instance records were dropped locally. These records are not accepted again from other
+    /// nodes, which may drop them slightly later.
+    dropped_runs: VecDeque<Origin>,
     /// The members among which services were distributed at the last check.
     last_live_members: BTreeSet<u64>,
     verified_ms: u64,
@@ -186,7 +184,8 @@ impl Distro {
             peers: BTreeMap::new(),
             absent: BTreeMap::new(),
             last_contact_ms: BTreeMap::new(),
-            dropped_runs: BTreeMap::new(),
+            closed_runs: BTreeSet::new(),
+            dropped_runs: VecDeque::new(),
             last_live_members: BTreeSet::from([local_origin.node]),
             verified_ms: now_ms,
             polled_ms: now_ms,
@@ -233,6 +232,12 @@ impl Distro {
     /// True while clients are the only source of instance data and still need time to register again.
     pub fn is_waiting_for_clients(&self, now_ms: u64) -> bool {
         !self.loaded_from_peer && now_ms < self.client_wait_deadline_ms
+    }
+
+    /// True while the records that this node has restored from its disk may be older than those of another node.
+    pub fn may_have_outdated_records(&self, now_ms: u64) -> bool {
+        let is_single_node = self.members_known && self.membership.count() == 1;
+        !is_single_node && self.is_waiting_for_clients(now_ms)
     }
 
     /// True if this node is connected to the origin.
@@ -325,6 +330,9 @@ impl Distro {
             if let Some(origin) = peer.origin {
                 let heard_ms = self.last_contact_ms.entry(origin).or_default();
                 *heard_ms = peer.last_received_ms.max(*heard_ms);
+                if self.polled_ms < peer.last_received_ms + 2 * HEARTBEAT_INTERVAL_MS {
+                    self.closed_runs.insert(origin);
+                }
             }
             self.peer_lost = true;
             self.stamps.requeue_recently_sent();
@@ -347,6 +355,8 @@ impl Distro {
                 peer.incomplete = incomplete;
                 peer.reset_progress(self.local_origin, known_revision);
                 self.absent.remove(&origin);
+                self.closed_runs.remove(&origin);
+                registry.set_reachable_origins(now_ms, &self.reachable_origins());
                 registry.on_peer_connected(now_ms, known_revision.is_none() && incomplete.is_none());
                 self.send_digests(now_ms, registry, from, false);
             }
@@ -415,12 +425,16 @@ impl Distro {
         for peer in &dead {
             self.on_disconnected(*peer);
         }
-        self.request_digests_again(now_ms);
+        let has_lost_peer = std::mem::take(&mut self.peer_lost);
+        if has_lost_peer && self.is_loading() {
+            self.request_digests_again(now_ms);
+        }
         registry.set_single_node(self.members_known && self.membership.count() == 1);
         // A single node needs no acknowledgements.
         self.discard_acknowledged_removals(registry);
         let peers: Vec<u64> = self.peers.keys().copied().collect();
-        if now_ms >= self.verified_ms + VERIFY_INTERVAL_MS {
+        // The other peers count a node as reachable for as long as this one reports it.
+        if has_lost_peer || now_ms >= self.verified_ms + VERIFY_INTERVAL_MS {
             self.verified_ms = now_ms;
             for peer in &peers {
                 self.send_digests(now_ms, registry, *peer, false);
@@ -609,82 +623,9 @@ impl Distro {
         }
     }
 
-    /// Time without a majority does not count towards a grace period. Otherwise, the first two nodes to meet after a
-    /// network outage would immediately drop the instances of the third.
-    fn suspend_grace_periods_if_isolated(&mut self, now_ms: u64, registry: &mut Registry) {
-        let elapsed_ms = now_ms - std::mem::replace(&mut self.polled_ms, now_ms);
-        registry.is_isolated = !self.is_connected_to_majority();
-        if !registry.is_isolated {
-            registry.majority_ms = now_ms;
-        }
-        if self.live_members().count() < self.membership.count() {
-            registry.missed_member_ms = now_ms;
-        }
-        if registry.is_isolated && !is_bug_enabled(Bug::TimersRunWhileIsolated) {
-            for since_ms in self.absent.values_mut().chain(self.last_contact_ms.values_mut()) {
-                *since_ms = now_ms.min(*since_ms + elapsed_ms);
-            }
-        }
-    }
-
-    /// Drops the instance records of an unreachable origin node once the grace period since its last message
-    /// has ended.
-    fn expire_unreachable_nodes(&mut self, now_ms: u64, registry: &mut Registry) {
-        // A peer that has just connected may be able to reach an origin that this node cannot.
-        let may_drop =
-            self.is_connected_to_majority() && self.peers.values().all(|peer| peer.load_to.is_some());
-        let origins: Vec<Origin> = registry
-            .replicated_origins()
-            .map(|(origin, _, _)| origin)
-            .collect();
-        // An origin node can be known to be unreachable before its instance records have been fetched.
-        let fetched = |origin: &Origin| self.peers.values().any(|peer| peer.pulls.contains_key(origin));
-        self.absent
-            .retain(|origin, _| origins.contains(origin) || fetched(origin));
-        self.last_contact_ms
-            .retain(|origin, _| origins.contains(origin) || fetched(origin));
-        for origin in origins {
-            let heard = self.peers.values().any(|peer| {
-                peer.origin == Some(origin) || peer.origin_reachability.get(&origin) == Some(&true)
-            });
-            if heard {
-                self.absent.remove(&origin);
-                registry.on_node_recovered(now_ms, origin);
-                continue;
-            }
-            let heard_ms = self.last_contact_ms.get(&origin).copied();
-            let since = *self.absent.entry(origin).or_insert(heard_ms.unwrap_or(now_ms));
-            let since = since.max(heard_ms.unwrap_or_default());
-            if now_ms >= since + INSTANCE_TAKEOVER_DELAY_MS && may_drop {
-                registry.adopt_failed_node_instances(now_ms, origin, heard_ms.unwrap_or_default());
-            }
-            let grace_ms = if is_bug_enabled(Bug::NoGrace) {
-                0
-            } else {
-                GRACE_PERIOD_MS
-            };
-            if now_ms >= since + grace_ms && may_drop && !is_bug_enabled(Bug::GraceNeverEnds) {
-                self.dropped_runs.insert(origin.node, origin.boot);
-                match registry.drop_records_of_origin(now_ms, origin) {
-                    ReplicaRemovalProgress::All => drop(self.absent.remove(&origin)),
-                    // The next poll drops more of the unreachable node's instance records.
-                    ReplicaRemovalProgress::More => {}
-                    // The remaining tombstones are checked again after [`VERIFY_INTERVAL_MS`].
-                    ReplicaRemovalProgress::TombstonesRemain => {
-                        let again = (now_ms + VERIFY_INTERVAL_MS).saturating_sub(GRACE_PERIOD_MS);
-                        self.absent.insert(origin, again);
-                    }
-                }
-            }
-        }
-    }
-
     /// Requests the digests of all peers again if a peer disconnected while this node was loading from it. While that
     /// peer was connected, the other peers did not offer their replicas of its instance records.
     fn request_digests_again(&mut self, now_ms: u64) {
-        if !std::mem::take(&mut self.peer_lost) || !self.is_loading() {
-            return;
-        }
         let peers: Vec<u64> = self.peers.keys().copied().collect();
         for id in peers {
             if let Some(peer) = self.peers.get_mut(&id) {

@@ -91,7 +91,7 @@ impl Registry {
             covered
         });
         for key in stale {
-            self.remove_replica_and_retained_copies(now_ms, origin, &key);
+            self.remove_replica(now_ms, origin, &key);
         }
         let floor = self.contiguous_revision(origin);
         for delta in bucket.deltas {

@@ -8,7 +8,7 @@
 use crate::model::{Endpoint, ServiceKey, address};
 
 use super::record::{Owner, Record};
-use super::registry::{HEARTBEAT_HOLDOFF_MS, InstanceKind, Registry, RegistryEvent};
+use super::registry::{InstanceKind, Registry};
 use super::service::InstanceEntry;
 
 impl Registry {
@@ -35,6 +35,16 @@ impl Registry {
         } else {
             found
         }
+    }
+
+    /// The ephemeral instances that a deregistration over HTTP means. Those of HTTP clients come first. Any other at
+    /// the address may be a placeholder, which an operator wants to remove.
+    pub fn http_deregistration_targets(&self, service: &ServiceKey, named: &Endpoint) -> Vec<Endpoint> {
+        let found = self.find_in_any_cluster(service, named, InstanceKind::Ephemeral);
+        if found.contains(named) {
+            return vec![self.find_endpoint(service, named)];
+        }
+        found
     }
 
     /// The lookup of every deregistration: the exact endpoint if it matches, otherwise the same address in any cluster.
@@ -81,8 +91,9 @@ impl Registry {
             return found;
         }
         let has_left = |entry: &InstanceEntry| {
-            let winner = entry.winning_record().filter(|winner| !winner.is_live());
-            winner.is_some_and(|tombstone| now_ms < tombstone.last_activity_ms + HEARTBEAT_HOLDOFF_MS)
+            entry
+                .winning_record()
+                .is_some_and(|winner| winner.holds_off_heartbeats(now_ms))
         };
         let mut others = self.entries_in_other_clusters(service, there);
         let left = others.find(|(_, entry)| has_left(entry));
@@ -98,38 +109,6 @@ impl Registry {
         let others = self.entries_in_other_clusters(service, here);
         let persistent = others.filter(|(_, entry)| entry.persistent.is_some());
         persistent.map(|(endpoint, _)| endpoint.clone()).collect()
-    }
-
-    /// Deregisters an instance for an HTTP client, even if this node does not know it. Registrations by gRPC
-    /// connections are kept (nacos-protocol.md, "Failure handling"). If a tombstone must be written, it also
-    /// hides the gRPC registrations; each affected connection, on any node, is then probed to confirm that
-    /// its client is alive ([`RegistryEvent::HiddenByTombstone`]).
-    pub fn deregister_via_http(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) {
-        let me = self.local_origin;
-        let records = self
-            .instance_entry(service, endpoint)
-            .map(|entry| entry.records.iter());
-        let live: Vec<&Record> = records
-            .into_iter()
-            .flatten()
-            .filter(|record| record.is_live())
-            .collect();
-        let is_connected = live.iter().any(|record| record.owner != Owner::Heartbeats);
-        let beats_there = live
-            .iter()
-            .any(|record| record.owner == Owner::Heartbeats && record.origin != me);
-        if !is_connected {
-            self.deregister(now_ms, service, endpoint);
-        } else if beats_there {
-            self.write_tombstone(now_ms, service, endpoint);
-            let asked = self
-                .instance_entry(service, endpoint)
-                .map_or_else(Vec::new, |entry| self.local_connections_of_instance(entry));
-            self.events
-                .extend(asked.into_iter().map(RegistryEvent::HiddenByTombstone));
-        } else {
-            self.remove_local_record(now_ms, service, endpoint, &Owner::Heartbeats);
-        }
     }
 
     /// After an HTTP client has registered at the endpoint `here`, removes its instances in other clusters of the

@@ -1,7 +1,11 @@
 //! Expiry of instances, tombstones and empty services.
 
+use crate::model::{Endpoint, ServiceKey};
+
 use super::changes::BUCKET_COUNT;
 use super::injected_bugs::{Bug, is_bug_enabled};
+use super::operator_settings::OperatorSettings;
+use super::placeholders::EndReason;
 use super::record::{Owner, Record, RecordBody, RecordKey};
 use super::registry::{Registry, Timer};
 use super::service::InstanceEntry;
@@ -20,31 +24,57 @@ const ISOLATION_GRACE_MS: u64 = 60_000;
 const ISOLATION_RECHECK_MS: u64 = 1_000;
 /// Maximum number of expired timers processed per tick. Each takes about 3 µs if it changes its instance record.
 const DEADLINES_PER_TICK: usize = 1_000;
-/// Maximum lifetime of a tombstone, even if a member has not acknowledged it, in milliseconds.
+/// Maximum lifetime of a tombstone that hides nothing here, even if a member has not acknowledged it, in milliseconds.
 pub(super) const TOMBSTONE_LIFETIME_MAX_MS: u64 = 3_600_000;
+/// How long tombstones are kept after all members are connected again, in milliseconds. This exceeds the grace period,
+/// during which a peer can still have the placeholders that they hide.
+const TOMBSTONE_RECOVERY_MS: u64 = 60_000;
+
+/// The deadlines of a heartbeat-based record or a tombstone, in milliseconds after its last activity.
+#[derive(Clone, Copy)]
+pub(super) struct Timeouts {
+    unhealthy_ms: u64,
+    delete_ms: u64,
+    /// The first deadline that would change the record.
+    pub(super) next_check_ms: u64,
+}
 
 impl Record {
-    /// Returns the delay between the last activity of a heartbeat-based record or tombstone and its next
-    /// expiry check, in milliseconds.
-    pub(super) fn expiry_check_delay_ms(&self) -> u64 {
+    /// Returns the timeouts that lists report: those of the client, unless an update has overridden them.
+    pub(super) fn timeouts(&self, settings: &OperatorSettings, endpoint: &Endpoint) -> Timeouts {
         match &self.body {
             RecordBody::Live {
-                instance,
-                healthy: true,
-                ..
-            } => instance.heartbeat_timeout_ms().min(instance.delete_timeout_ms()),
-            RecordBody::Live { instance, .. } => instance.delete_timeout_ms(),
-            RecordBody::Tombstone { keep_ms } => *keep_ms,
+                instance, healthy, ..
+            } => {
+                let instance = settings.effective_instance(endpoint, instance);
+                let unhealthy_ms = instance.heartbeat_timeout_ms();
+                let delete_ms = instance.delete_timeout_ms();
+                let next_check_ms = if *healthy {
+                    unhealthy_ms.min(delete_ms)
+                } else {
+                    delete_ms
+                };
+                Timeouts {
+                    unhealthy_ms,
+                    delete_ms,
+                    next_check_ms,
+                }
+            }
+            RecordBody::Tombstone { keep_ms, .. } => Timeouts {
+                unhealthy_ms: *keep_ms,
+                delete_ms: *keep_ms,
+                next_check_ms: *keep_ms,
+            },
         }
     }
 }
 
-/// Whether removing a tombstone would bring an instance back. The records of a failed node, or of this node's previous
-/// run, can outlive the usual lifetime of a tombstone.
-fn hides_foreign_record(entry: &InstanceEntry, tombstone: &Record) -> bool {
-    let is_hidden =
-        |other: &Record| other.is_live() && other.origin != tombstone.origin && other.stamp < tombstone.stamp;
-    entry.records.iter().any(is_hidden)
+/// This node's heartbeat-based record or tombstone of an instance.
+#[derive(Clone, Copy)]
+struct TimedRecord<'a> {
+    entry: &'a InstanceEntry,
+    record: &'a Record,
+    timeouts: Timeouts,
 }
 
 /// What happens to an instance record whose timer has fired.
@@ -53,14 +83,15 @@ enum ExpiryAction {
     /// The instance has timed out within [`ISOLATION_GRACE_MS`].
     Postpone,
     Unhealthy,
-    Remove,
+    EndRegistration,
+    RemoveTombstone,
 }
 
 impl Registry {
     /// Marks instances without heartbeats as unhealthy, removes them later, and drops old tombstones. Must be called
     /// about every 100 ms. Returns true if more work is due, in which case it should be called again soon.
     pub fn tick(&mut self, now_ms: u64) -> bool {
-        self.expire_adopted_records(now_ms);
+        self.expire_placeholders(now_ms);
         let due = self.timers.take_due(now_ms, DEADLINES_PER_TICK);
         let more = due.len() == DEADLINES_PER_TICK;
         for timer in due {
@@ -107,15 +138,38 @@ impl Registry {
             let Some(key) = self.own.get(id).cloned() else {
                 continue;
             };
-            let record = self.local_record(&key.service, &key.endpoint, &Owner::Heartbeats);
-            let has_timed_out = |record: &Record| match record.body {
-                RecordBody::Live { healthy, .. } => {
-                    !healthy || record.last_activity_ms + record.expiry_check_delay_ms() <= now_ms
-                }
-                RecordBody::Tombstone { .. } => false,
+            let Some(TimedRecord {
+                entry,
+                record,
+                timeouts,
+            }) = self.timed_record(&key.service, &key.endpoint)
+            else {
+                continue;
             };
-            if record.is_some_and(has_timed_out) {
+            let RecordBody::Live {
+                instance, healthy, ..
+            } = &record.body
+            else {
+                continue;
+            };
+            if *healthy && now_ms < record.last_activity_ms + timeouts.next_check_ms {
+                continue;
+            }
+            // The records of the other nodes still count as placeholders. One with the same values takes over unnoticed.
+            let has_same_values = entry
+                .unhidden_records()
+                .filter_map(Record::settings)
+                .all(|(other, _)| other == instance);
+            if *healthy && has_same_values {
                 self.remove_local_record(now_ms, &key.service, &key.endpoint, &Owner::Heartbeats);
+            } else {
+                self.end_registration(
+                    now_ms,
+                    &key.service,
+                    &key.endpoint,
+                    &Owner::Heartbeats,
+                    EndReason::OwnerGone,
+                );
             }
         }
     }
@@ -129,16 +183,32 @@ impl Registry {
         self.renewed_ms = now_ms;
     }
 
+    fn timed_record(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<TimedRecord<'_>> {
+        let service = self.services.get(service)?;
+        let entry = service.entries.get(endpoint)?;
+        let record = entry.record(self.local_origin, &Owner::Heartbeats)?;
+        let timeouts = record.timeouts(&service.overlay, endpoint);
+        Some(TimedRecord {
+            entry,
+            record,
+            timeouts,
+        })
+    }
+
     /// Returns the start time for the deadlines of an instance record: its last activity, reset or extension.
-    fn deadline_start_ms(&self, entry: &InstanceEntry, record: &Record) -> u64 {
-        match &record.body {
-            RecordBody::Live { instance, .. } if entry.winning_record().is_some_and(Record::is_live) => {
-                let start_ms = record.last_activity_ms.max(self.renewed_ms);
-                self.extended_ms
-                    .clamp(start_ms, start_ms + instance.heartbeat_timeout_ms())
-            }
-            _ => record.last_activity_ms,
+    fn deadline_start_ms(
+        &self,
+        TimedRecord {
+            entry,
+            record,
+            timeouts,
+        }: TimedRecord<'_>,
+    ) -> u64 {
+        if !record.is_live() || !entry.winning_record().is_some_and(Record::is_live) {
+            return record.last_activity_ms;
         }
+        let start_ms = record.last_activity_ms.max(self.renewed_ms);
+        self.extended_ms.clamp(start_ms, start_ms + timeouts.unhealthy_ms)
     }
 
     fn fire_timer(&mut self, now_ms: u64, timer: Timer) {
@@ -149,28 +219,33 @@ impl Registry {
         else {
             return;
         };
-        let Some(entry) = self.instance_entry(&service, &endpoint) else {
+        let Some(timed) = self.timed_record(&service, &endpoint) else {
             return;
         };
-        let Some(record) = entry.record(self.local_origin, &Owner::Heartbeats) else {
-            return;
-        };
+        let record = timed.record;
         if record.timer_ms != at_ms {
             return;
         }
-        let from_ms = self.deadline_start_ms(entry, record);
-        let again_ms = match self.expiry_action(now_ms, from_ms, entry, record) {
+        let from_ms = self.deadline_start_ms(timed);
+        let again_ms = match self.expiry_action(now_ms, from_ms, timed) {
             ExpiryAction::Reschedule(at_ms) => at_ms,
             ExpiryAction::Postpone => {
                 self.isolated_timeouts.insert(id);
                 now_ms + ISOLATION_RECHECK_MS
             }
-            ExpiryAction::Remove => {
+            ExpiryAction::RemoveTombstone => {
                 return self.remove_local_record(now_ms, &service, &endpoint, &Owner::Heartbeats);
             }
-            // An unhealthy record would take the connected provider out of service.
-            ExpiryAction::Unhealthy if entry.is_connected() => {
-                return self.remove_local_record(now_ms, &service, &endpoint, &Owner::Heartbeats);
+            ExpiryAction::EndRegistration => {
+                self.end_registration(
+                    now_ms,
+                    &service,
+                    &endpoint,
+                    &Owner::Heartbeats,
+                    EndReason::OwnerGone,
+                );
+                // If the record has become a tombstone, that inherits its timer.
+                now_ms + TOMBSTONE_RECHECK_MS
             }
             ExpiryAction::Unhealthy => {
                 let mut stamp = record.stamp;
@@ -186,7 +261,7 @@ impl Registry {
                 else {
                     return;
                 };
-                let at_ms = from_ms + instance.delete_timeout_ms();
+                let at_ms = from_ms + timed.timeouts.delete_ms;
                 let body = RecordBody::Live {
                     instance,
                     healthy: false,
@@ -198,10 +273,7 @@ impl Registry {
             }
         };
         let me = self.local_origin;
-        let entry = self
-            .services
-            .get_mut(&service)
-            .and_then(|service| service.entries.get_mut(&endpoint));
+        let entry = self.instance_entry_mut(&service, &endpoint);
         if let Some(record) = entry.and_then(|entry| entry.record_mut(me, &Owner::Heartbeats)) {
             let again_ms = again_ms.min(now_ms + TIMER_DELAY_MAX_MS);
             record.timer_ms = again_ms;
@@ -218,10 +290,13 @@ impl Registry {
         &self,
         now_ms: u64,
         from_ms: u64,
-        entry: &InstanceEntry,
-        record: &Record,
+        TimedRecord {
+            entry,
+            record,
+            timeouts,
+        }: TimedRecord<'_>,
     ) -> ExpiryAction {
-        let due_ms = from_ms + record.expiry_check_delay_ms();
+        let due_ms = from_ms + timeouts.next_check_ms;
         if due_ms > now_ms {
             return ExpiryAction::Reschedule(due_ms);
         }
@@ -234,22 +309,32 @@ impl Registry {
             {
                 ExpiryAction::Postpone
             }
-            RecordBody::Live {
-                instance,
-                healthy: true,
-                ..
-            } if now_ms < from_ms + instance.delete_timeout_ms() => ExpiryAction::Unhealthy,
-            RecordBody::Live { .. } => ExpiryAction::Remove,
+            // An unhealthy record would take a connected provider out of service.
+            RecordBody::Live { healthy: true, .. }
+                if now_ms < from_ms + timeouts.delete_ms && !self.is_connected(entry) =>
+            {
+                ExpiryAction::Unhealthy
+            }
+            RecordBody::Live { .. } => ExpiryAction::EndRegistration,
             RecordBody::Tombstone { .. } => {
-                let is_unconfirmed = record.revision > self.confirmed_by_all;
-                let is_needed = is_unconfirmed || hides_foreign_record(entry, record);
+                let may_be_needed_by_peer = record.revision > self.confirmed_by_all
+                    || self.has_missed_member_within(now_ms, TOMBSTONE_RECOVERY_MS);
                 let is_within_lifetime = now_ms < record.last_activity_ms + TOMBSTONE_LIFETIME_MAX_MS;
-                if is_needed && is_within_lifetime && !is_bug_enabled(Bug::TombstoneForgotten) {
+                let is_needed =
+                    entry.needs_tombstone(record) || (may_be_needed_by_peer && is_within_lifetime);
+                if is_needed && !is_bug_enabled(Bug::TombstoneForgotten) {
                     ExpiryAction::Reschedule(now_ms + TOMBSTONE_RECHECK_MS)
                 } else {
-                    ExpiryAction::Remove
+                    ExpiryAction::RemoveTombstone
                 }
             }
         }
+    }
+
+    /// Whether an open connection to any node keeps the instance alive.
+    fn is_connected(&self, entry: &InstanceEntry) -> bool {
+        entry
+            .unhidden_records()
+            .any(|record| record.owner != Owner::Heartbeats && !self.is_placeholder(record))
     }
 }

@@ -41,8 +41,7 @@ impl Registry {
     }
 
     pub(super) fn clear_health_change_time(&mut self, service: &ServiceKey, endpoint: &Endpoint) {
-        let service = self.services.get_mut(service);
-        if let Some(entry) = service.and_then(|service| service.entries.get_mut(endpoint)) {
+        if let Some(entry) = self.instance_entry_mut(service, endpoint) {
             entry.health_since_ms = None;
         }
     }

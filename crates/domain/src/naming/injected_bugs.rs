@@ -43,12 +43,18 @@ pub(crate) enum Bug {
     EndlessExtension,
     /// Grace periods continue while a node has no majority.
     TimersRunWhileIsolated,
+    /// An exit or a timeout leaves no tombstone, and uncovers the placeholder that the registration had replaced.
+    PlaceholderReturns,
+    /// A tombstone hides the records of other connected owners until they have answered a probe.
+    TombstoneHidesOwners,
+    /// The HTTP instances of a lost node last for the grace period, whatever their timeouts.
+    LostTimeoutsIgnored,
 }
 
 impl Bug {
     /// All bugs.
     #[cfg(test)]
-    pub(crate) const ALL: [Bug; 19] = [
+    pub(crate) const ALL: [Bug; 22] = [
         Bug::StampsDoNotRise,
         Bug::BeatStaysBelow,
         Bug::TimerDrawsStamp,
@@ -68,6 +74,9 @@ impl Bug {
         Bug::NothingTakenOver,
         Bug::EndlessExtension,
         Bug::TimersRunWhileIsolated,
+        Bug::PlaceholderReturns,
+        Bug::TombstoneHidesOwners,
+        Bug::LostTimeoutsIgnored,
     ];
 }
 

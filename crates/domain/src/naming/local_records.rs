@@ -104,7 +104,9 @@ impl Registry {
             .record_write(id, before.map(|record| record.revision));
         // If the timestamp is unchanged, a timer caused this write, so it does not count as client activity.
         let last_activity_ms = match before {
-            Some(record) if record.stamp == stamp => record.last_activity_ms,
+            Some(record) if record.stamp == stamp && matches!(body, RecordBody::Live { .. }) => {
+                record.last_activity_ms
+            }
             _ => now_ms,
         };
         let mut record = Record {
@@ -116,6 +118,7 @@ impl Registry {
             body,
             last_activity_ms,
             timer_ms: before.map_or(u64::MAX, |record| record.timer_ms),
+            is_exempt: false,
         };
         self.tombstones += usize::from(!record.is_live());
         let bucket = bucket_index(key);
@@ -125,7 +128,10 @@ impl Registry {
         }
         self.digest.toggle_record(bucket, record.digest(key, endpoint));
         match owner {
-            Owner::Heartbeats => arm_timer(&mut self.timers, now_ms, &mut record),
+            Owner::Heartbeats => {
+                let delay_ms = record.timeouts(&service.overlay, endpoint).next_check_ms;
+                arm_timer(&mut self.timers, now_ms, &mut record, delay_ms);
+            }
             Owner::Connection(connection) => match self.connections.get_mut(connection) {
                 Some(kept) => drop(kept.insert(id)),
                 None => drop(self.connections.insert(connection.clone(), BTreeSet::from([id]))),
@@ -141,6 +147,18 @@ impl Registry {
             entry.upsert_record(record)
         });
         self.supersede_retained_record(now_ms, key, endpoint);
+    }
+
+    /// Checks the deadlines of an instance at the next tick, because its timeouts may have changed.
+    pub(super) fn recheck_deadlines(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) {
+        let entry = self
+            .services
+            .get_mut(service)
+            .and_then(|service| service.entries.get_mut(endpoint));
+        if let Some(record) = entry.and_then(|entry| entry.record_mut(self.local_origin, &Owner::Heartbeats))
+        {
+            arm_timer(&mut self.timers, now_ms, record, 0);
+        }
     }
 
     /// Removes an instance record of this node.
@@ -178,8 +196,8 @@ impl Registry {
 }
 
 /// Sets a timer for the instance record's next deadline, unless an earlier one is set already.
-fn arm_timer(timers: &mut TimerWheel<Timer>, now_ms: u64, record: &mut Record) {
-    let at_ms = (record.last_activity_ms + record.expiry_check_delay_ms()).min(now_ms + TIMER_DELAY_MAX_MS);
+fn arm_timer(timers: &mut TimerWheel<Timer>, now_ms: u64, record: &mut Record, delay_ms: u64) {
+    let at_ms = (record.last_activity_ms + delay_ms).min(now_ms + TIMER_DELAY_MAX_MS);
     if at_ms < record.timer_ms {
         record.timer_ms = at_ms;
         let record = record.id;

@@ -1,6 +1,7 @@
 //! Operator settings for services, clusters and instances. They are stored separately from client registrations and are
 //! replicated through the log.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -176,6 +177,20 @@ pub struct OperatorSettings {
     pub clusters: BTreeMap<Arc<str>, ClusterMetadata>,
     /// Settings of its instances.
     pub instances: BTreeMap<Endpoint, InstanceOverride>,
+}
+
+impl OperatorSettings {
+    /// A registered instance with its overrides applied, which can change its timeouts.
+    pub(super) fn effective_instance<'a>(
+        &self,
+        endpoint: &Endpoint,
+        registered: &'a Arc<Instance>,
+    ) -> Cow<'a, Arc<Instance>> {
+        match self.instances.get(endpoint) {
+            Some(overrides) => Cow::Owned(overrides.apply_to_instance(registered)),
+            None => Cow::Borrowed(registered),
+        }
+    }
 }
 
 #[cfg(test)]

@@ -30,13 +30,7 @@ impl Registry {
         let content = found.map(|service| service.content_timestamp).unwrap_or_default();
         let entries = found.into_iter().flat_map(|service| &service.entries);
         entries.flat_map(move |(endpoint, entry)| {
-            // Skip instances that are hidden by a tombstone.
-            let lives = entry.winning_record().is_some_and(|winner| winner.is_live());
-            let records = entry
-                .records
-                .iter()
-                .filter(move |record| lives && record.is_live());
-            let clients = records.map(|record| match &record.owner {
+            let clients = entry.unhidden_records().map(|record| match &record.owner {
                 Owner::Heartbeats => (Publisher::Heartbeats, record.stamp),
                 Owner::Connection(id) => (Publisher::Connection(Arc::clone(id)), record.stamp),
             });
@@ -78,6 +72,8 @@ mod tests {
         let both = vec![Publisher::Heartbeats, Publisher::Connection("1_a_2".into())];
         assert_eq!(told(&registry), both);
         registry.deregister(1, &service, &endpoint);
+        assert_eq!(told(&registry), both[1..]);
+        registry.deregister_via_grpc(2, &"1_a_2".into(), &service, &endpoint);
         assert_eq!(told(&registry), vec![]);
     }
 }

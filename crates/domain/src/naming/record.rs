@@ -18,7 +18,7 @@ const DIGEST_BUFFER_BYTES: usize = 320;
 pub struct Origin {
     /// ID of the node.
     pub node: u64,
-    /// Increases with every start of the registry on that node.
+    /// Differs for every start of the registry on that node. It can decrease if the node has lost its disk.
     pub boot: u64,
 }
 
@@ -60,11 +60,14 @@ pub enum RecordBody {
         /// a heartbeat wrote the record. Unlike a second timestamp, it does not make the record larger.
         settings_age_ms: u32,
     },
-    /// The instance was deregistered. Hides all of its records that have a lower timestamp.
+    /// A registration has ended. Hides the records of the instance that have a lower timestamp, unless they are
+    /// [exempt](Record::is_exempt).
     Tombstone {
         /// Minimum retention of the tombstone, in milliseconds. It must exceed the lifetime of a hidden record on a
         /// node that has not received the tombstone.
         keep_ms: u64,
+        /// True for a deregistration over HTTP, which also ends the registration that heartbeats keep alive.
+        ends_heartbeats: bool,
     },
 }
 
@@ -90,12 +93,26 @@ pub struct Record {
     /// For an instance record owned by this node, the monotonic time at which its current timer fires, in
     /// milliseconds. Timers that fire at other times are stale.
     pub timer_ms: u64,
+    /// True if newer tombstones do not hide this record, because they belong to another owner. Each node decides this
+    /// for itself, until the owner has registered again or is gone.
+    pub is_exempt: bool,
 }
 
 impl Record {
     /// True unless the instance record is a tombstone.
     pub fn is_live(&self) -> bool {
         matches!(self.body, RecordBody::Live { .. })
+    }
+
+    /// True for the tombstone of a deregistration over HTTP.
+    pub(super) fn ends_heartbeats(&self) -> bool {
+        matches!(
+            self.body,
+            RecordBody::Tombstone {
+                ends_heartbeats: true,
+                ..
+            }
+        )
     }
 
     /// Returns the key that orders the records of one instance; the highest wins. The order is the same on every node.
@@ -129,7 +146,7 @@ impl Record {
         }
     }
 
-    /// Hashes the replicated fields of the instance record, except the age of its settings, which 0.6 does not know.
+    /// Hashes the replicated fields of the instance record, except those that 0.6 does not know.
     pub fn digest(&self, service: &ServiceKey, endpoint: &Endpoint) -> u64 {
         // Buffer the bytes first, because incremental hashing costs five times as much.
         let mut bytes = Vec::with_capacity(DIGEST_BUFFER_BYTES);
@@ -159,7 +176,7 @@ impl Record {
                 1 | u64::from(*healthy) << 1 | u64::from(instance.enabled) << 2,
                 instance.weight.to_bits(),
             ),
-            RecordBody::Tombstone { keep_ms } => (0, *keep_ms),
+            RecordBody::Tombstone { keep_ms, .. } => (0, *keep_ms),
         };
         let numbers = [
             u64::from(endpoint.port),
@@ -194,6 +211,7 @@ mod tests {
             body,
             last_activity_ms: 5,
             timer_ms: 6,
+            is_exempt: false,
         };
         let instance = Arc::new(Instance {
             weight: 2.5,
@@ -207,7 +225,13 @@ mod tests {
             settings_age_ms: 8,
         };
         let live = record(Owner::Connection("17_1.2.3.4_5".into()), live);
-        let tombstone = record(Owner::Heartbeats, RecordBody::Tombstone { keep_ms: 7 });
+        let tombstone = record(
+            Owner::Heartbeats,
+            RecordBody::Tombstone {
+                keep_ms: 7,
+                ends_heartbeats: true,
+            },
+        );
         let digests = [live, tombstone].map(|record| record.digest(&service, &endpoint));
         assert_eq!(digests, EXPECTED_DIGESTS);
     }

@@ -13,11 +13,12 @@ use storage::RandomSeedHashBuilder;
 
 use crate::model::{Endpoint, ServiceKey};
 
+use super::adoption::Adoptions;
 use super::changes::{Digest, RecordChangelog};
-use super::expiry::TOMBSTONE_LIFETIME_MAX_MS;
 use super::injected_bugs::{Bug, is_bug_enabled};
-use super::instance::{DELETE_TIMEOUT_MS, HEARTBEAT_INTERVAL_MS, Instance};
+use super::instance::{HEARTBEAT_INTERVAL_MS, Instance};
 use super::local_record_keys::{LocalRecordKeys, RecordId};
+use super::placeholders::EndReason;
 use super::reconnecting_clients::ReconnectTracker;
 use super::record::{Origin, Owner, Record, RecordBody, RecordKey, Revision};
 use super::replica::ReplicaState;
@@ -26,11 +27,6 @@ use super::service_table::ServiceTable;
 use super::timer_wheel::TimerWheel;
 use super::timestamp::{RegistryClocks, Timestamp};
 
-/// How long a tombstone is kept beyond the delete timeout of the instance that it hides, in milliseconds.
-const TOMBSTONE_TTL_MARGIN_MS: u64 = 60_000;
-/// Above this number of tombstones, deregistering an instance that this node does not know writes no tombstone.
-/// Otherwise a client could exhaust memory by deregistering arbitrary names.
-const UNKNOWN_INSTANCE_TOMBSTONES_MAX: usize = 10_000;
 /// For this many milliseconds after a deregistration, a full heartbeat does not recreate the instance. The
 /// heartbeat may have been sent before the deregistration.
 pub(super) const HEARTBEAT_HOLDOFF_MS: u64 = 10_000;
@@ -61,9 +57,9 @@ pub enum RegistryEvent {
     /// A local registration has replaced the instance synced from a remote registry at the same address, or the
     /// reverse. Consumers see no difference.
     Replaced(ServiceKey),
-    /// Another node has deregistered an instance that a connection to this node keeps alive. If the client then proves
-    /// that it is alive, [`Registry::reregister_hidden_instances`] registers the instance again.
-    HiddenByTombstone(Arc<str>),
+    /// Another registration has ended for an instance that this connection keeps alive. If the client then proves that
+    /// it is alive, the caller must call [`Registry::confirm_registrations`].
+    ProbeConnection(Arc<str>),
 }
 
 /// The kind of instances in a service.
@@ -148,14 +144,20 @@ pub struct Registry {
     /// Monotonic time of the last [`Registry::extend_heartbeat_deadlines`].
     pub(super) extended_ms: u64,
     /// The last time at which this node was not connected to every member.
-    pub(crate) missed_member_ms: u64,
+    pub(crate) missed_member_ms: Option<u64>,
+    /// The runs of other nodes that this node can reach. The records of all other runs are placeholders.
+    pub(super) reachable_origins: BTreeSet<Origin>,
+    /// The instances that may have an [exempt](Record::is_exempt) record.
+    pub(super) exempt_instances: BTreeSet<(ServiceKey, Endpoint)>,
     /// True while this node is not connected to a majority of the voters.
     pub(crate) is_isolated: bool,
     /// The last time at which this node was connected to a majority.
     pub(crate) majority_ms: u64,
     /// The records that timed out while this node was isolated.
     pub(super) isolated_timeouts: BTreeSet<RecordId>,
-    /// Clients of failed nodes that are reconnecting.
+    /// The records that this node has taken over from lost nodes.
+    pub(super) adoptions: Adoptions,
+    /// Closed connections of this node whose clients may return.
     pub(super) reconnecting: ReconnectTracker,
     /// Memory limit in bytes; see [`Registry::set_memory_limit`].
     pub(super) bytes_max: usize,
@@ -205,10 +207,13 @@ impl Registry {
             tombstones: 0,
             renewed_ms: 0,
             extended_ms: 0,
-            missed_member_ms: 0,
+            missed_member_ms: None,
+            reachable_origins: BTreeSet::new(),
+            exempt_instances: BTreeSet::new(),
             is_isolated: false,
             majority_ms: 0,
             isolated_timeouts: BTreeSet::new(),
+            adoptions: Adoptions::default(),
             reconnecting: ReconnectTracker::default(),
             bytes_max: 0,
         }
@@ -218,6 +223,12 @@ impl Registry {
     /// deregisters, so a multi-node cluster must keep tombstones longer.
     pub fn set_single_node(&mut self, is_alone: bool) {
         self.is_single_node = is_alone;
+    }
+
+    /// Whether this node was not connected to every member at some time in the last `period_ms`.
+    pub(super) fn has_missed_member_within(&self, now_ms: u64, period_ms: u64) -> bool {
+        self.missed_member_ms
+            .is_some_and(|missed_ms| now_ms < missed_ms + period_ms)
     }
 
     /// Drains the events since the last call, in order.
@@ -293,7 +304,7 @@ impl Registry {
             // The client may have registered other settings meanwhile, on a node that this one cannot reach.
             stamp_min = stamp_min.max(self.clocks.records.now(now_ms));
         }
-        if winner.is_some_and(|record| record.body == body && record.stamp >= stamp_min) {
+        if winner.is_some_and(|record| record.body == body && record.stamp >= stamp_min.max(highest)) {
             // The registration is unchanged, so only update the time of the last activity.
             return self.record_client_activity(now_ms, service, endpoint, owner);
         }
@@ -333,60 +344,16 @@ impl Registry {
         Ok(gone)
     }
 
-    /// Deregisters an instance and hides its records on other nodes. Returns false if this node does not know the
-    /// instance. A tombstone is written even then, because another node may know it.
-    pub fn deregister(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) -> bool {
-        let me = self.local_origin;
-        let records = self
-            .instance_entry(service, endpoint)
-            .map(|entry| entry.records.iter());
-        let own = records
-            .into_iter()
-            .flatten()
-            .filter(|record| record.is_live() && record.origin == me && record.owner != Owner::Heartbeats);
-        let own: Vec<Owner> = own.map(|record| record.owner.clone()).collect();
-        let known = self.write_tombstone(now_ms, service, endpoint);
-        for owner in own {
-            self.remove_local_record(now_ms, service, endpoint, &owner);
-        }
-        known
-    }
-
-    /// Writes a tombstone with a higher timestamp than all records of an instance. The return value is the same as for
-    /// [`Registry::deregister`].
-    pub(super) fn write_tombstone(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) -> bool {
-        let records = self
-            .instance_entry(service, endpoint)
-            .map(|entry| &*entry.records);
-        let records = records.unwrap_or_default();
-        let live: Vec<_> = records.iter().filter(|record| record.is_live()).collect();
-        let known = !live.is_empty();
-        if !known && (!records.is_empty() || self.tombstones >= UNKNOWN_INSTANCE_TOMBSTONES_MAX) {
-            return false;
-        }
-        let longest = live.iter().filter_map(|record| match &record.body {
-            RecordBody::Live { instance, .. } => Some(instance.delete_timeout_ms()),
-            RecordBody::Tombstone { .. } => None,
-        });
-        let keep_ms = longest.max().unwrap_or(DELETE_TIMEOUT_MS) + TOMBSTONE_TTL_MARGIN_MS;
-        // On a single node, the tombstone only has to block heartbeats that are already in flight.
-        let keep_ms = if self.is_single_node {
-            HEARTBEAT_HOLDOFF_MS
-        } else {
-            keep_ms.min(TOMBSTONE_LIFETIME_MAX_MS)
-        };
-        if is_bug_enabled(Bug::NoTombstone) {
-            self.remove_local_record(now_ms, service, endpoint, &Owner::Heartbeats);
-        } else {
-            let keep_ms = if is_bug_enabled(Bug::TombstoneForgotten) {
-                2_000
-            } else {
-                keep_ms
-            };
-            let tombstone = RecordBody::Tombstone { keep_ms };
-            self.write_superseding_record(now_ms, service, endpoint, &Owner::Heartbeats, tombstone);
-        }
-        known
+    /// Deregisters an instance for an HTTP client or an operator, even if only another node knows it. Registrations of
+    /// open gRPC connections are kept (nacos-protocol.md, "Failure handling").
+    pub fn deregister(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) {
+        self.end_registration(
+            now_ms,
+            service,
+            endpoint,
+            &Owner::Heartbeats,
+            EndReason::Deregistration,
+        );
     }
 
     /// Handles a heartbeat. `full` is the instance described by a full heartbeat; a light heartbeat has no description.
@@ -397,7 +364,8 @@ impl Registry {
         endpoint: &Endpoint,
         full: Option<Instance>,
     ) -> HeartbeatResult {
-        let entry = self.instance_entry(service, endpoint);
+        let known = self.services.get(service);
+        let entry = known.and_then(|known| known.entries.get(endpoint));
         let newest = entry.and_then(InstanceEntry::heartbeat_record);
         let live = newest.filter(|record| record.is_live());
         let settings = entry.and_then(InstanceEntry::latest_http_settings);
@@ -406,20 +374,21 @@ impl Registry {
                 return HeartbeatResult::Unknown;
             };
             let response = accepted_heartbeat_result(&instance);
-            if newest.is_none_or(|tombstone| now_ms >= tombstone.last_activity_ms + HEARTBEAT_HOLDOFF_MS) {
+            if !newest.is_some_and(|tombstone| tombstone.holds_off_heartbeats(now_ms)) {
                 let registration = Registration::new(instance, true);
                 self.register_unchecked(now_ms, &Owner::Heartbeats, service, endpoint, registration);
             }
             return response;
         };
-        let response = accepted_heartbeat_result(instance);
+        let effective = known.map(|known| known.overlay.effective_instance(endpoint, instance));
+        let response = accepted_heartbeat_result(effective.as_deref().unwrap_or(instance));
         let stays_below = is_bug_enabled(Bug::BeatStaysBelow)
             && self.local_record(service, endpoint, &Owner::Heartbeats).is_some();
         let is_own = record.origin == self.local_origin || stays_below;
         let is_healthy =
             matches!(record.body, RecordBody::Live { healthy: true, .. }) || is_bug_enabled(Bug::NoRevival);
         let has_latest_settings = record.settings().is_some_and(|(_, at)| at == registered);
-        if is_own && is_healthy && has_latest_settings {
+        if is_own && is_healthy && has_latest_settings && !record.is_exempt {
             self.record_client_activity(now_ms, service, endpoint, &Owner::Heartbeats);
             return response;
         }
@@ -456,34 +425,17 @@ impl Registry {
                 service, endpoint, ..
             }) = self.own.get(id).cloned()
             {
-                self.remove_local_record(now_ms, &service, &endpoint, &owner);
+                self.end_registration(now_ms, &service, &endpoint, &owner, EndReason::OwnerGone);
             }
         }
         more
     }
+}
 
-    /// Re-registers the instances of a connection that are hidden by tombstones from other nodes. Call this after the
-    /// client has proved that it is alive.
-    pub fn reregister_hidden_instances(&mut self, now_ms: u64, connection: &Arc<str>) {
-        let owner = Owner::Connection(Arc::clone(connection));
-        for id in self.connections.get(connection).cloned().unwrap_or_default() {
-            let Some(RecordKey {
-                service, endpoint, ..
-            }) = self.own.get(id).cloned()
-            else {
-                continue;
-            };
-            let winner = self
-                .instance_entry(&service, &endpoint)
-                .and_then(InstanceEntry::winning_record);
-            if winner.is_some_and(Record::is_live) {
-                continue;
-            }
-            if let Some(record) = self.local_record(&service, &endpoint, &owner) {
-                let body = record.body.clone();
-                self.write_superseding_record(now_ms, &service, &endpoint, &owner, body);
-            }
-        }
+impl Record {
+    /// Whether this is the tombstone of a deregistration whose client may still have a heartbeat in flight.
+    pub(super) fn holds_off_heartbeats(&self, now_ms: u64) -> bool {
+        self.ends_heartbeats() && now_ms < self.last_activity_ms + HEARTBEAT_HOLDOFF_MS
     }
 }
 

@@ -6,8 +6,6 @@
 //! not have the record: the record has since been removed, and a late message must not resurrect it. If the origin has
 //! discarded a removal, or if digests differ, an entire bucket of services is replaced (`bucket`).
 
-use std::sync::Arc;
-
 use crate::model::{Endpoint, ServiceKey};
 
 use super::changes::{BUCKET_COUNT, Digest, RecordChange, bucket_index};
@@ -354,8 +352,8 @@ impl Registry {
         };
         let tombstone = entry
             .record(origin, &key.owner)
-            .is_some_and(|record| !record.is_live());
-        tombstone && entry.records.iter().any(Record::is_live)
+            .filter(|record| !record.is_live());
+        tombstone.is_some_and(|tombstone| entry.needs_tombstone(tombstone))
     }
 
     /// Records that every member has acknowledged the changes of this node up to this revision.
@@ -393,11 +391,12 @@ impl Registry {
             return;
         }
         let Some((stamp, body)) = written else {
-            return self.remove_replica_and_retained_copies(now_ms, origin, &key);
+            return self.remove_replica(now_ms, origin, &key);
         };
         let before = before.map(|record| record.digest(&key.service, &key.endpoint));
         self.clocks.records.observe(now_ms, stamp);
-        let covers = matches!(body, RecordBody::Tombstone { .. });
+        let is_tombstone = matches!(body, RecordBody::Tombstone { .. });
+        self.exempt_other_owners(&key.service, &key.endpoint, stamp, &body);
         let record = Record {
             origin,
             id: RecordId::NONE,
@@ -407,6 +406,7 @@ impl Registry {
             body,
             last_activity_ms: now_ms,
             timer_ms: u64::MAX,
+            is_exempt: false,
         };
         let digest = record.digest(&key.service, &key.endpoint);
         let copies = self.replicas.entry(origin).or_default();
@@ -421,8 +421,8 @@ impl Registry {
             entry.upsert_record(record)
         });
         self.supersede_retained_record(now_ms, &key.service, &key.endpoint);
-        if covers {
-            self.emit_hidden_by_tombstone_events(&key.service, &key.endpoint);
+        if is_tombstone {
+            self.probe_connections(&key.service, &key.endpoint, stamp);
         }
     }
 
@@ -445,19 +445,6 @@ impl Registry {
                 entry.retain_records(|record| record.origin != origin || record.owner != key.owner);
             },
         );
-    }
-
-    /// Emits [`RegistryEvent::HiddenByTombstone`] for each local connection whose instance is hidden by a tombstone.
-    fn emit_hidden_by_tombstone_events(&mut self, service: &ServiceKey, endpoint: &Endpoint) {
-        let Some(entry) = self.instance_entry(service, endpoint) else {
-            return;
-        };
-        if entry.winning_record().is_some_and(Record::is_live) {
-            return;
-        }
-        let covered: Vec<Arc<str>> = self.local_connections_of_instance(entry);
-        self.events
-            .extend(covered.into_iter().map(RegistryEvent::HiddenByTombstone));
     }
 }
 

@@ -148,6 +148,7 @@ impl Registry {
             };
             differs
         });
+        self.recheck_deadlines(now_ms, service, endpoint);
     }
 
     /// Applies a change to the operator settings of a service. `change` returns whether it modified anything.

@@ -50,12 +50,30 @@ pub(crate) struct InstanceEntry {
 }
 
 impl InstanceEntry {
-    /// Returns the winning record: the one with the highest timestamp, with ties broken identically on every node.
+    /// Returns the record that consumers see, or the tombstone that hides all records.
     pub(super) fn winning_record(&self) -> Option<&Record> {
-        self.records.iter().max_by_key(|record| record.precedence_key())
+        select_winner(self.records.iter())
     }
 
-    fn http_records(&self) -> impl Iterator<Item = &Record> {
+    /// The tombstones that are newer than a record.
+    pub(super) fn tombstones_above<'a>(&'a self, record: &'a Record) -> impl Iterator<Item = &'a Record> {
+        let tombstones = self.records.iter().filter(|other| !other.is_live());
+        tombstones.filter(|tombstone| tombstone.precedence_key() > record.precedence_key())
+    }
+
+    /// The registrations that no tombstone hides.
+    pub(super) fn unhidden_records(&self) -> impl Iterator<Item = &Record> {
+        let live = self.records.iter().filter(|record| record.is_live());
+        live.filter(|record| record.is_exempt || self.tombstones_above(record).next().is_none())
+    }
+
+    /// Whether removing a tombstone could bring back a record of another node, or of an earlier run.
+    pub(super) fn needs_tombstone(&self, tombstone: &Record) -> bool {
+        let mut live = self.records.iter().filter(|record| record.is_live());
+        live.any(|record| record.origin != tombstone.origin && record.stamp < tombstone.stamp)
+    }
+
+    fn http_records(&self) -> impl Iterator<Item = &Record> + Clone {
         self.records
             .iter()
             .filter(|record| record.owner == Owner::Heartbeats)
@@ -63,7 +81,7 @@ impl InstanceEntry {
 
     /// The newest record of an HTTP client, or a newer tombstone. Records of connections belong to other clients.
     pub(super) fn heartbeat_record(&self) -> Option<&Record> {
-        self.http_records().max_by_key(|record| record.precedence_key())
+        select_winner(self.http_records())
     }
 
     /// The settings that an HTTP client registered last, and when. The newest record can have earlier ones, if a
@@ -91,17 +109,6 @@ impl InstanceEntry {
         Some((instance, *healthy))
     }
 
-    /// Whether a connection keeps the instance alive, and no tombstone hides its record.
-    pub(super) fn is_connected(&self) -> bool {
-        let records = self
-            .records
-            .iter()
-            .filter(|record| record.owner != Owner::Heartbeats || !record.is_live());
-        records
-            .max_by_key(|record| record.precedence_key())
-            .is_some_and(Record::is_live)
-    }
-
     /// The instance record of an origin node with this owner.
     pub(super) fn record(&self, origin: Origin, owner: &Owner) -> Option<&Record> {
         let mut records = self.records.iter();
@@ -115,9 +122,19 @@ impl InstanceEntry {
 
     /// Adds an instance record, or replaces the one with the same origin and owner.
     pub(super) fn upsert_record(&mut self, mut record: Record) {
+        if record.ends_heartbeats() {
+            let ended = self
+                .records
+                .iter_mut()
+                .filter(|other| other.owner == Owner::Heartbeats);
+            ended
+                .filter(|other| other.stamp < record.stamp)
+                .for_each(|other| other.is_exempt = false);
+        }
         match self.record_mut(record.origin, &record.owner) {
             Some(old) => {
                 record.share_settings_with(old);
+                record.is_exempt = old.is_exempt && record.is_live() && record.stamp == old.stamp;
                 *old = record;
             }
             None => {
@@ -144,6 +161,19 @@ impl InstanceEntry {
     fn is_empty(&self) -> bool {
         self.records.is_empty() && self.persistent.is_none() && self.copy.is_none()
     }
+}
+
+/// Selects the record with the highest timestamp, with ties broken identically on every node. A tombstone wins only
+/// if no record is exempt from it.
+fn select_winner<'a>(records: impl Iterator<Item = &'a Record> + Clone) -> Option<&'a Record> {
+    let newest = records.clone().max_by_key(|record| record.precedence_key())?;
+    if newest.is_live() {
+        return Some(newest);
+    }
+    let exempt = records.filter(|record| record.is_exempt);
+    exempt
+        .max_by_key(|record| record.precedence_key())
+        .or(Some(newest))
 }
 
 /// The visible effect of a change to an instance entry.

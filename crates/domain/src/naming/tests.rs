@@ -190,7 +190,7 @@ fn every_node_knows_if_last_instance_was_deregistered() {
     let beats = both(0, &mut |one| register(one, 0, &Owner::Heartbeats, "s", 1));
     assert_eq!(beats, none);
     assert_eq!(
-        both(1, &mut |one| one.deregister_via_http(
+        both(1, &mut |one| one.deregister(
             1,
             &service("s"),
             &endpoint_with_port(1)
@@ -264,11 +264,11 @@ fn two_connections_may_own_one_instance() {
     assert_eq!(visible_instances(&registry, "s"), []);
 }
 
-fn connections_hidden_by_tombstone(registry: &mut Registry) -> Vec<String> {
+fn probed_connections(registry: &mut Registry) -> Vec<String> {
     let events = registry.take_events().into_iter();
     events
         .filter_map(|event| match event {
-            RegistryEvent::HiddenByTombstone(connection) => Some(connection.to_string()),
+            RegistryEvent::ProbeConnection(connection) => Some(connection.to_string()),
             _ => None,
         })
         .collect()
@@ -278,6 +278,7 @@ fn connections_hidden_by_tombstone(registry: &mut Registry) -> Vec<String> {
 fn expired_heartbeats_do_not_degrade_provider_connected_to_any_node() {
     let mut peer = registry(PEER_ORIGIN);
     let mut local = registry(LOCAL_ORIGIN);
+    local.set_reachable_origins(0, &[PEER_ORIGIN].into());
     register(&mut local, 0, &connection("local"), "s", 1);
     register(&mut peer, 0, &connection("remote"), "s", 2);
     replicate_changes(0, &peer, &mut local);
@@ -316,14 +317,14 @@ fn grpc_deregistration_affects_own_connection_and_probes_others() {
     registry.take_events();
     registry.deregister_via_grpc(10, &"new".into(), &service("s"), &endpoint_with_port(1));
     assert_eq!(visible_instances(&registry, "s"), [(1, true)]);
-    assert_eq!(connections_hidden_by_tombstone(&mut registry), ["old"]);
+    assert_eq!(probed_connections(&mut registry), ["old"]);
     // The connection has already deregistered its only instance, so nothing changes.
     registry.deregister_via_grpc(11, &"new".into(), &service("s"), &endpoint_with_port(2));
     registry.deregister_via_grpc(11, &"old".into(), &service("s"), &endpoint_with_port(1));
     assert_eq!(
         (
             visible_instances(&registry, "s"),
-            connections_hidden_by_tombstone(&mut registry)
+            probed_connections(&mut registry)
         ),
         (vec![], vec![])
     );
@@ -370,13 +371,10 @@ fn new_connection_can_deregister_instance_of_lost_connection() {
     a.take_events();
     replicate_changes(3, &b, &mut a);
     assert_eq!(
-        (
-            visible_instances(&a, "s"),
-            connections_hidden_by_tombstone(&mut a)
-        ),
-        (vec![], vec!["lost".to_owned()])
+        (visible_instances(&a, "s"), probed_connections(&mut a)),
+        (vec![(1, true)], vec!["lost".to_owned()])
     );
-    a.reregister_hidden_instances(4, &"lost".into());
+    a.confirm_registrations(4, &"lost".into());
     replicate_changes(5, &a, &mut b);
     assert_eq!(
         (visible_instances(&a, "s"), visible_instances(&b, "s")),
@@ -407,10 +405,13 @@ fn batch_registration_replaces_previous_instances() {
 fn in_flight_messages_do_not_restore_deregistered_instance() {
     let mut registry = registry(LOCAL_ORIGIN);
     register(&mut registry, 0, &Owner::Heartbeats, "s", 1);
-    assert!(registry.deregister(1_000, &service("s"), &endpoint_with_port(1)));
-    assert!(
-        !registry.deregister(1_000, &service("s"), &endpoint_with_port(1)),
-        "known as gone"
+    registry.deregister(1_000, &service("s"), &endpoint_with_port(1));
+    let revision = registry.newest_revision();
+    registry.deregister(1_000, &service("s"), &endpoint_with_port(1));
+    assert_eq!(
+        registry.newest_revision(),
+        revision,
+        "a repetition writes nothing"
     );
     assert_eq!(
         registry.heartbeat(1_001, &service("s"), &endpoint_with_port(1), None),
@@ -490,7 +491,7 @@ fn nodes_converge_and_latest_operation_wins() {
         0,
         "nothing of a's own is left"
     );
-    assert!(b.deregister(42_000, &service("s"), &endpoint_with_port(1)));
+    b.deregister(42_000, &service("s"), &endpoint_with_port(1));
     replicate_changes(42_001, &b, &mut a);
     assert_eq!(
         (visible_instances(&a, "s"), visible_instances(&b, "s")),
@@ -527,7 +528,7 @@ fn gap_is_rejected_and_bucket_sync_repairs_pruned_removals() {
         Err(BatchRejected::Gap { floor: Revision(0) })
     );
     replicate_changes(0, &a, &mut b);
-    a.deregister(1, &service("s"), &endpoint_with_port(2));
+    a.deregister_via_grpc(1, &"c".into(), &service("s"), &endpoint_with_port(2));
     a.set_acknowledged_revision(a.newest_revision());
     assert_eq!(
         a.change_batch(Revision(3), 10),
@@ -556,12 +557,13 @@ fn live_connection_overrides_remote_tombstone() {
     replicate_changes(1, &a, &mut b);
     b.deregister(2, &service("s"), &endpoint_with_port(1));
     replicate_changes(3, &b, &mut a);
-    assert_eq!(visible_instances(&a, "s"), []);
+    assert_eq!(visible_instances(&a, "s"), [(1, true)]);
+    assert_eq!(visible_instances(&b, "s"), [], "the other node is unreachable");
     assert!(
         a.take_events()
-            .contains(&RegistryEvent::HiddenByTombstone("c".into()))
+            .contains(&RegistryEvent::ProbeConnection("c".into()))
     );
-    a.reregister_hidden_instances(4, &Arc::from("c"));
+    a.confirm_registrations(4, &Arc::from("c"));
     replicate_changes(5, &a, &mut b);
     assert_eq!(
         (visible_instances(&a, "s"), visible_instances(&b, "s")),

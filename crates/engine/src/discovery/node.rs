@@ -180,8 +180,7 @@ impl DiscoveryState {
         let outdated = |origin: Origin| {
             origin != self.registry.local_origin() && !self.distro.is_origin_connected(origin)
         };
-        !self.is_single_node()
-            && self.distro.is_waiting_for_clients(now_ms)
+        self.distro.may_have_outdated_records(now_ms)
             && self
                 .registry
                 .newest_record_origin(&operation.service, &operation.endpoint)
@@ -839,7 +838,7 @@ fn duration_to_ms(duration: Duration) -> u64 {
 fn affected_endpoints(registry: &Registry, now_ms: u64, operation: &InstanceOperation) -> Vec<Endpoint> {
     match operation.kind {
         OperationKind::DeregisterAnywhere => {
-            registry.find_in_any_cluster(&operation.service, &operation.endpoint, InstanceKind::Ephemeral)
+            registry.http_deregistration_targets(&operation.service, &operation.endpoint)
         }
         OperationKind::Beat { .. } => {
             vec![registry.heartbeat_target(now_ms, &operation.service, &operation.endpoint)]
@@ -884,12 +883,12 @@ fn execute_on_registry(
             }
         }
         OperationKind::Deregister => {
-            registry.deregister_via_http(now_ms, &service, &endpoint);
+            registry.deregister(now_ms, &service, &endpoint);
             OperationResult::Success
         }
         OperationKind::DeregisterAnywhere => {
-            for place in registry.find_in_any_cluster(&service, &endpoint, InstanceKind::Ephemeral) {
-                registry.deregister_via_http(now_ms, &service, &place);
+            for place in registry.http_deregistration_targets(&service, &endpoint) {
+                registry.deregister(now_ms, &service, &place);
             }
             OperationResult::Success
         }

@@ -464,8 +464,7 @@ impl ResponseCache {
                     shown.stamp = *stamp;
                 }
             }
-            RegistryEvent::Appeared(_) | RegistryEvent::Replaced(_) | RegistryEvent::HiddenByTombstone(_) => {
-            }
+            RegistryEvent::Appeared(_) | RegistryEvent::Replaced(_) | RegistryEvent::ProbeConnection(_) => {}
         }
     }
 

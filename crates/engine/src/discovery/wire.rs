@@ -352,9 +352,13 @@ fn delta_to_wire(delta: &RecordDelta) -> pb::Delta {
             RecordBody::Live {
                 instance, healthy, ..
             } => pb::delta::Written::Live(instance_with_health_to_wire(instance, *healthy)),
-            RecordBody::Tombstone { keep_ms } => {
-                pb::delta::Written::Tombstone(pb::Tombstone { keep_ms: *keep_ms })
-            }
+            RecordBody::Tombstone {
+                keep_ms,
+                ends_heartbeats,
+            } => pb::delta::Written::Tombstone(pb::Tombstone {
+                keep_ms: *keep_ms,
+                keeps_heartbeats: !ends_heartbeats,
+            }),
         }),
     }
 }
@@ -420,13 +424,19 @@ fn delta_from_wire(
                 settings_age_ms: delta.settings_age_ms,
             })
         }
-        Some(pb::delta::Written::Tombstone(pb::Tombstone { keep_ms })) => {
+        Some(pb::delta::Written::Tombstone(pb::Tombstone {
+            keep_ms,
+            keeps_heartbeats,
+        })) => {
             if owner != Owner::Heartbeats {
                 return Err(WireError::InvalidValue(
                     "an instance tombstone must not have a connection ID",
                 ));
             }
-            Some(RecordBody::Tombstone { keep_ms })
+            Some(RecordBody::Tombstone {
+                keep_ms,
+                ends_heartbeats: !keeps_heartbeats,
+            })
         }
     };
     Ok(RecordDelta {

@@ -126,7 +126,7 @@ impl NamingPush {
                     shared.postponed.cancel(&service);
                     shared.pacing.record_change(service, now, delay);
                 }
-                RegistryEvent::HiddenByTombstone(connection) => {
+                RegistryEvent::ProbeConnection(connection) => {
                     if let Some(watcher) = shared.watchers.get(&connection) {
                         watcher.marks.mark_dirty(WatcherTask::LivenessCheck, now);
                     }

@@ -164,11 +164,10 @@ impl NamingClient {
         }
     }
 
-    /// Re-registers this connection's instances that tombstones from other nodes have marked as deregistered. Call this
-    /// when the client has proved that it is alive.
-    pub(crate) fn reregister_hidden_instances(&self) {
+    /// Confirms this connection's registrations after its client has answered a probe.
+    pub(crate) fn confirm_registrations(&self) {
         self.discovery
-            .update_registry(|registry, now_ms| registry.reregister_hidden_instances(now_ms, &self.id));
+            .update_registry(|registry, now_ms| registry.confirm_registrations(now_ms, &self.id));
     }
 
     /// Subscribes to a service, or changes the clusters of a subscription. Returns the current JSON of the service;

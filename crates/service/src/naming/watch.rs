@@ -192,7 +192,7 @@ fn on_push_result(client: &NamingClient, sent: InFlightPush, taken: bool, outbox
         (WatcherTask::LivenessCheck, true) => {
             // If another liveness probe is pending, ignore this response and wait for the next one.
             if outbox.on_ack(&subject) {
-                client.reregister_hidden_instances();
+                client.confirm_registrations();
             }
         }
         (WatcherTask::Service(service), true) => {

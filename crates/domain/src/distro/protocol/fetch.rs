@@ -63,9 +63,7 @@ impl Distro {
                 // If the revisions differ, changes are still in flight and a digest mismatch is expected.
                 ours == known || begin_again
             } else {
-                let given_up = self.dropped_runs.get(&origin.node);
-                let given_up = given_up.is_some_and(|boot| origin.boot <= *boot);
-                if absent_ms.is_some() && given_up {
+                if absent_ms.is_some() && self.dropped_runs.contains(&origin) {
                     continue;
                 }
                 // If the origin node is connected, fetch its instance records from it rather than from this peer. If

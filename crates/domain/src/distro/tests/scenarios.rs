@@ -401,7 +401,7 @@ fn deregistration_wins_despite_peer_clock_ahead() {
     nodes.advance_time(100);
     nodes.with_node(2, |node, now_ms| {
         let endpoint = Endpoint::new("10.0.0.1", 1, "");
-        assert!(node.registry.deregister(now_ms, &service(), &endpoint));
+        node.registry.deregister(now_ms, &service(), &endpoint);
     });
     nodes.connect(1, 2);
     nodes.advance_time(1_000);

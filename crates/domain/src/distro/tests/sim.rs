@@ -315,8 +315,8 @@ impl DistroSimulation {
                         assert!(stamp > last, "seed {}: a stamp does not rise", self.seed);
                     }
                     // In the simulation the connection is always alive and responds immediately.
-                    RegistryEvent::HiddenByTombstone(connection) => {
-                        node.registry.reregister_hidden_instances(now, &connection)
+                    RegistryEvent::ProbeConnection(connection) => {
+                        node.registry.confirm_registrations(now, &connection)
                     }
                     _ => {}
                 }
@@ -681,7 +681,7 @@ impl DistroSimulation {
             Some(connection) => node
                 .registry
                 .deregister_via_grpc(there, &connection, &service, &endpoint),
-            None => drop(node.registry.deregister(there, &service, &endpoint)),
+            None => node.registry.deregister(there, &service, &endpoint),
         }
         self.deliver_to_forwarding_node(asked, id, &service, &endpoint);
         self.clients[place].alive = false;

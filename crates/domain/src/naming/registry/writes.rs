@@ -4,7 +4,7 @@ use crate::model::{Endpoint, ServiceKey};
 
 use super::super::injected_bugs::{Bug, is_bug_enabled};
 use super::super::operator_settings::OperatorSettings;
-use super::super::record::{Owner, Record, RecordBody};
+use super::super::record::{Owner, Record};
 use super::super::service::{InstanceEntry, Service};
 use super::super::timestamp::{Timestamp, TimestampClock};
 use super::service_index::ServiceIndex;
@@ -13,6 +13,15 @@ use super::{InstanceKind, InstanceKindMismatch, Registry, RegistryEvent};
 impl Registry {
     pub(crate) fn instance_entry(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<&InstanceEntry> {
         self.services.get(service)?.entries.get(endpoint)
+    }
+
+    /// Gives access to an entry for changes that consumers do not see.
+    pub(in crate::naming) fn instance_entry_mut(
+        &mut self,
+        service: &ServiceKey,
+        endpoint: &Endpoint,
+    ) -> Option<&mut InstanceEntry> {
+        self.services.get_mut(service)?.entries.get_mut(endpoint)
     }
 
     pub(in crate::naming) fn local_record(
@@ -55,30 +64,14 @@ impl Registry {
         owner: &Owner,
     ) {
         let me = self.local_origin;
-        let entry = self
-            .services
-            .get_mut(service)
-            .and_then(|service| service.entries.get_mut(endpoint));
+        let entry = self.instance_entry_mut(service, endpoint);
         if let Some(record) = entry.and_then(|entry| entry.record_mut(me, owner)) {
             record.last_activity_ms = now_ms;
         }
     }
 
-    /// Writes an instance record of this node with a timestamp above those of all known records of the instance.
-    pub(in crate::naming) fn write_superseding_record(
-        &mut self,
-        now_ms: u64,
-        service: &ServiceKey,
-        endpoint: &Endpoint,
-        owner: &Owner,
-        body: RecordBody,
-    ) {
-        let stamp = self.superseding_timestamp(now_ms, service, endpoint);
-        self.write_local_record(now_ms, service, endpoint, owner, stamp, body);
-    }
-
     /// Allocates a timestamp above those of all known records of an instance.
-    pub(super) fn superseding_timestamp(
+    pub(in crate::naming) fn superseding_timestamp(
         &mut self,
         now_ms: u64,
         service: &ServiceKey,

@@ -14,6 +14,7 @@ fn isolated_node_with_moved_client() -> Registry {
 fn retained_instance_ends_with_its_new_connection() {
     let mut node = isolated_node_with_moved_client();
     let mut peer = registry(PEER_ORIGIN);
+    replicate_changes(0, &node, &mut peer);
     register(&mut peer, 1_000, &connection("new"), "s", 1);
     replicate_changes(1_000, &peer, &mut node);
     peer.disconnect_incrementally(2_000, &"new".into(), 10);
@@ -68,9 +69,14 @@ fn instance_stays_while_its_client_reconnects_to_any_node() {
         replicate_changes(0, &lost, &mut late);
         early.on_client_connected(1_000, "1_10.0.9.1_2");
         late.on_client_connected(25_000, "2_10.0.9.1_3");
-        early.adopt_failed_node_instances(30_000, lost.local_origin(), 0);
+        let run = LostRun {
+            origin: lost.local_origin(),
+            last_contact_ms: 0,
+            reconnect_deadline_ms: None,
+        };
+        early.adopt_connections(30_000, run);
         replicate_changes(30_000, &early, &mut late);
-        late.adopt_failed_node_instances(30_000, lost.local_origin(), 0);
+        late.adopt_connections(30_000, run);
         late.drop_records_of_origin(45_000, lost.local_origin());
         for now_ms in (45_000..80_000).step_by(1_000) {
             early.tick(now_ms);

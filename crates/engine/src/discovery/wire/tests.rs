@@ -71,6 +71,7 @@ impl MessageGenerator {
         let body = match self.0.random_range(0..3) {
             0 => None,
             1 if beats => Some(RecordBody::Tombstone {
+                ends_heartbeats: self.random_bool(),
                 keep_ms: self.random_number(),
             }),
             _ => Some(RecordBody::Live {
@@ -292,7 +293,10 @@ fn invalid_values_are_rejected() {
             unhealthy: false,
         })
     };
-    let tombstone = pb::delta::Written::Tombstone(pb::Tombstone { keep_ms: 1 });
+    let tombstone = pb::delta::Written::Tombstone(pb::Tombstone {
+        keep_ms: 1,
+        keeps_heartbeats: false,
+    });
     assert!(deltas_from_wire(vec![delta("", 65_535, live(1.0))]).is_ok());
     assert!(deltas_from_wire(vec![delta("", 65_536, live(1.0))]).is_err());
     assert!(deltas_from_wire(vec![delta("", 1, live(f64::NAN))]).is_err());

@@ -154,8 +154,8 @@ async fn remote_deregistration_triggers_liveness_check() {
     let a = subscribe_client(&push, "a", &[]);
     let b = subscribe_client(&push, "b", &[]);
     push.on_events(vec![
-        RegistryEvent::HiddenByTombstone("a".into()),
-        RegistryEvent::HiddenByTombstone("gone".into()),
+        RegistryEvent::ProbeConnection("a".into()),
+        RegistryEvent::ProbeConnection("gone".into()),
     ]);
     assert_eq!(
         (take_pending_services(&a), take_pending_services(&b)),

@@ -1,0 +1,297 @@
+//! Decides what remains of an instance when one of its registrations ends.
+//!
+//! An instance can have several records: its client has moved to another node, or several workers share an address.
+//! SDKs send no identity, so these cases look alike. They differ in whether the other record has a *keeper*: a reachable
+//! node that will notice when the record's client is gone. A record without a keeper is a *placeholder*.
+//!
+//! 1. **A placeholder that was replaced never returns.** A registration that ends leaves a tombstone above the older
+//!    records, whether it ends by a deregistration, an exit or a timeout.
+//! 2. **One owner does not hide another.** A listed record with a keeper is exempt from that tombstone. Its node probes
+//!    the connection, or waits for the next heartbeat, and then writes the record again above the tombstone. If the
+//!    record loses its keeper before that, the exemption ends.
+//!
+//! A record that arrives after the tombstone is not exempt. Otherwise, a node that returns from a partition would list
+//! the providers that have exited meanwhile.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use crate::model::{Endpoint, ServiceKey};
+
+use super::expiry::TOMBSTONE_LIFETIME_MAX_MS;
+use super::injected_bugs::{Bug, is_bug_enabled};
+use super::instance::DELETE_TIMEOUT_MS;
+use super::reconnecting_clients::RECOVERY_RESYNC_MS;
+use super::record::{Origin, Owner, Record, RecordBody};
+use super::registry::{HEARTBEAT_HOLDOFF_MS, Registry, RegistryEvent};
+use super::service::InstanceEntry;
+use super::timestamp::Timestamp;
+
+/// How long a tombstone is kept beyond the delete timeout of the instance that it hides, in milliseconds.
+const TOMBSTONE_TTL_MARGIN_MS: u64 = 60_000;
+/// Above this number of tombstones, none is written for a record that this node does not know. Otherwise a client
+/// could exhaust memory by deregistering arbitrary names.
+const UNKNOWN_INSTANCE_TOMBSTONES_MAX: usize = 10_000;
+
+/// The reason why a registration ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum EndReason {
+    /// A client or an operator has asked for it.
+    Deregistration,
+    /// The connection has closed, or the heartbeats have stopped.
+    OwnerGone,
+}
+
+/// The place of a new tombstone among the records of an instance.
+enum TombstonePosition {
+    /// Above all registrations so far.
+    Newest,
+    /// At an earlier timestamp, because the client may since have registered on another node.
+    At(Timestamp),
+}
+
+impl Registry {
+    /// Sets the runs of other nodes that this node can reach, directly or through a peer.
+    pub(crate) fn set_reachable_origins(&mut self, now_ms: u64, origins: &BTreeSet<Origin>) {
+        if self.reachable_origins != *origins {
+            self.reachable_origins.clone_from(origins);
+            self.review_exemptions(now_ms);
+        }
+    }
+
+    /// Whether a registration is kept only because its client may return.
+    pub(super) fn is_placeholder(&self, record: &Record) -> bool {
+        if record.origin == self.local_origin {
+            return self.is_retained_for_reconnect(record);
+        }
+        !self.reachable_origins.contains(&record.origin)
+    }
+
+    /// Ends the registration of an owner on this node. The owner need not have a record here.
+    pub(super) fn end_registration(
+        &mut self,
+        now_ms: u64,
+        service: &ServiceKey,
+        endpoint: &Endpoint,
+        owner: &Owner,
+        reason: EndReason,
+    ) {
+        let unknown = InstanceEntry::default();
+        let entry = self.instance_entry(service, endpoint).unwrap_or(&unknown);
+        let has_record = entry
+            .record(self.local_origin, owner)
+            .is_some_and(Record::is_live);
+        let is_shared = entry.records.len() > usize::from(has_record);
+        let is_http = *owner == Owner::Heartbeats;
+        let is_deregistration = reason == EndReason::Deregistration;
+        let position = self.tombstone_position(now_ms, entry, owner, reason);
+        let leaves_tombstone = position.is_some();
+
+        // IMPORTANT: the tombstone comes first, so that no node lists a placeholder between the two changes.
+        if let Some(position) = position {
+            let tombstone = RecordBody::Tombstone {
+                keep_ms: self.tombstone_retention_ms(entry),
+                ends_heartbeats: is_http && is_deregistration,
+            };
+            let stamp = match position {
+                TombstonePosition::Newest => self.superseding_timestamp(now_ms, service, endpoint),
+                TombstonePosition::At(stamp) => stamp,
+            };
+            self.exempt_other_owners(service, endpoint, stamp, &tombstone);
+            self.write_local_record(now_ms, service, endpoint, &Owner::Heartbeats, stamp, tombstone);
+        }
+        // A tombstone takes the place of the HTTP record.
+        if has_record && !(is_http && leaves_tombstone) {
+            self.remove_local_record(now_ms, service, endpoint, owner);
+        }
+        // An earlier connection of the same client may be half-open.
+        if is_shared && (leaves_tombstone || (is_deregistration && !is_http)) {
+            self.probe_connections(service, endpoint, Timestamp(u64::MAX));
+        }
+    }
+
+    /// Decides whether the end of a registration leaves a tombstone, and where.
+    fn tombstone_position(
+        &self,
+        now_ms: u64,
+        entry: &InstanceEntry,
+        owner: &Owner,
+        reason: EndReason,
+    ) -> Option<TombstonePosition> {
+        let is_local = |record: &Record| record.origin == self.local_origin;
+        let ending = entry
+            .record(self.local_origin, owner)
+            .filter(|record| record.is_live());
+        let others = entry
+            .records
+            .iter()
+            .filter(|record| record.is_live() && !(is_local(record) && record.owner == *owner));
+        let newest_other = others.clone().map(|record| record.stamp).max();
+        let has_capacity = self.tombstones < UNKNOWN_INSTANCE_TOMBSTONES_MAX;
+
+        // The last of this node's own clients leaves the tombstone.
+        let is_own_client = |record: &Record| is_local(record) && !self.is_placeholder(record);
+        let has_only_own_clients = newest_other.is_some() && others.clone().all(is_own_client);
+        let has_own_http_client = others
+            .clone()
+            .any(|record| is_local(record) && record.owner == Owner::Heartbeats);
+        if has_only_own_clients || has_own_http_client || is_bug_enabled(Bug::NoTombstone) {
+            return None;
+        }
+
+        match (reason, owner) {
+            (EndReason::Deregistration, Owner::Heartbeats) => {
+                let is_known = ending.is_some() || newest_other.is_some();
+                let is_repeated = entry.winning_record().is_some_and(Record::ends_heartbeats);
+                (is_known || (has_capacity && !is_repeated)).then_some(TombstonePosition::Newest)
+            }
+            (EndReason::Deregistration, Owner::Connection(_)) => {
+                // A newer record is not this connection's to end. Without a record of its own, the connection means
+                // that of its predecessor.
+                let is_due = match ending {
+                    Some(ending) => newest_other <= Some(ending.stamp),
+                    None => newest_other.is_some(),
+                };
+                is_due.then_some(TombstonePosition::Newest)
+            }
+            (EndReason::OwnerGone, _) => {
+                let ending = ending.filter(|_| !is_bug_enabled(Bug::PlaceholderReturns))?;
+                if ending.stamp < entry.highest_timestamp() {
+                    return None;
+                }
+                // Adopted copies of the ending record have its timestamp, and are not replaced by it.
+                let replaced = others
+                    .map(|record| record.stamp)
+                    .filter(|stamp| *stamp < ending.stamp)
+                    .max();
+                let below_ending = Timestamp(ending.stamp.0.saturating_sub(1));
+                if let Some(replaced) = replaced {
+                    return Some(TombstonePosition::At(below_ending.max(Timestamp(replaced.0 + 1))));
+                }
+                // An unreachable member may keep a placeholder for the client's earlier connection.
+                let may_have_replaced =
+                    *owner != Owner::Heartbeats && self.has_missed_member_within(now_ms, RECOVERY_RESYNC_MS);
+                (may_have_replaced && has_capacity).then_some(TombstonePosition::At(below_ending))
+            }
+        }
+    }
+
+    fn tombstone_retention_ms(&self, entry: &InstanceEntry) -> u64 {
+        if is_bug_enabled(Bug::TombstoneForgotten) {
+            return 2_000;
+        }
+        // On a single node, the tombstone only has to block heartbeats that are already in flight.
+        if self.is_single_node {
+            return HEARTBEAT_HOLDOFF_MS;
+        }
+        let registered = entry.records.iter().filter_map(Record::settings);
+        let longest_ms = registered.map(|(instance, _)| instance.delete_timeout_ms()).max();
+        (longest_ms.unwrap_or(DELETE_TIMEOUT_MS) + TOMBSTONE_TTL_MARGIN_MS).min(TOMBSTONE_LIFETIME_MAX_MS)
+    }
+
+    /// Exempts the listed records that have a keeper from a tombstone. Must be called before the tombstone is stored.
+    pub(super) fn exempt_other_owners(
+        &mut self,
+        service: &ServiceKey,
+        endpoint: &Endpoint,
+        stamp: Timestamp,
+        tombstone: &RecordBody,
+    ) {
+        let RecordBody::Tombstone { ends_heartbeats, .. } = *tombstone else {
+            return;
+        };
+        let Some(entry) = self.instance_entry(service, endpoint) else {
+            return;
+        };
+        let exempt: Vec<(Origin, Owner)> = entry
+            .unhidden_records()
+            .filter(|record| record.stamp <= stamp && !self.is_placeholder(record))
+            .filter(|record| !(ends_heartbeats && record.owner == Owner::Heartbeats))
+            .map(|record| (record.origin, record.owner.clone()))
+            .collect();
+        if exempt.is_empty() || is_bug_enabled(Bug::TombstoneHidesOwners) {
+            return;
+        }
+        self.exempt_instances.insert((service.clone(), endpoint.clone()));
+        // The records are listed already, so consumers see no change.
+        if let Some(entry) = self.instance_entry_mut(service, endpoint) {
+            entry.set_exempt(&exempt, true);
+        }
+    }
+
+    /// Ends the exemptions of records that have lost their keeper, or that no longer need one.
+    pub(super) fn review_exemptions(&mut self, now_ms: u64) {
+        for (service, endpoint) in std::mem::take(&mut self.exempt_instances) {
+            let Some(entry) = self.instance_entry(&service, &endpoint) else {
+                continue;
+            };
+            let exempt = entry.records.iter().filter(|record| record.is_exempt);
+            let ended: Vec<(Origin, Owner)> = exempt
+                .clone()
+                .filter(|record| {
+                    self.is_placeholder(record) || entry.tombstones_above(record).next().is_none()
+                })
+                .map(|record| (record.origin, record.owner.clone()))
+                .collect();
+            let has_more = exempt.count() > ended.len();
+            if !ended.is_empty() {
+                self.update_instance_entry(now_ms, &service, &endpoint, Timestamp::default(), |entry| {
+                    entry.set_exempt(&ended, false);
+                });
+            }
+            if has_more {
+                self.exempt_instances.insert((service, endpoint));
+            }
+        }
+    }
+
+    /// Asks for proof that the connections of this node are alive that registered an instance no later than `until`.
+    pub(super) fn probe_connections(&mut self, service: &ServiceKey, endpoint: &Endpoint, until: Timestamp) {
+        let Some(entry) = self
+            .services
+            .get(service)
+            .and_then(|service| service.entries.get(endpoint))
+        else {
+            return;
+        };
+        for record in &entry.records {
+            if record.origin == self.local_origin
+                && record.stamp <= until
+                && let Owner::Connection(id) = &record.owner
+            {
+                self.events.push(RegistryEvent::ProbeConnection(Arc::clone(id)));
+            }
+        }
+    }
+
+    /// Writes the records of a connection again above any newer tombstones. Call this after the client has proved that
+    /// it is alive.
+    pub fn confirm_registrations(&mut self, now_ms: u64, connection: &Arc<str>) {
+        let owner = Owner::Connection(Arc::clone(connection));
+        for id in self.connections.get(connection).cloned().unwrap_or_default() {
+            if let Some(key) = self.own.get(id).cloned()
+                && let Some(entry) = self.instance_entry(&key.service, &key.endpoint)
+                && let Some(record) = entry.record(self.local_origin, &owner)
+                && let Some(newest) = entry
+                    .tombstones_above(record)
+                    .map(|tombstone| tombstone.stamp)
+                    .max()
+            {
+                // The current time would override what another owner has registered since the tombstone.
+                let stamp = Timestamp(newest.0.saturating_add(1));
+                let body = record.body.clone();
+                self.write_local_record(now_ms, &key.service, &key.endpoint, &owner, stamp, body);
+            }
+        }
+    }
+}
+
+impl InstanceEntry {
+    fn set_exempt(&mut self, records: &[(Origin, Owner)], is_exempt: bool) {
+        for (origin, owner) in records {
+            if let Some(record) = self.record_mut(*origin, owner) {
+                record.is_exempt = is_exempt;
+            }
+        }
+    }
+}
