@@ -1,7 +1,7 @@
 //! A persistent high-water mark, which keeps timestamps increasing across restarts.
 //!
 //! The service registry issues thousands of timestamps per second from memory. The disk only stores a *high-water mark*
-//! above all of them. It is raised before the timestamps reach it, and so rarely that nothing has to wait for it. The
+//! above those issued so far, which the registry extrapolates from the time of the file. Nothing has to wait for it. The
 //! file is replaced atomically. If it is corrupt, the registry gets an error and has to rely on the wall clock alone.
 
 use std::io;
@@ -23,7 +23,7 @@ const LEGACY_WATERMARK_BYTES: usize = 9;
 /// Contents of the high-water mark file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Watermark {
-    /// Upper bound on all timestamps issued so far.
+    /// Upper bound on all timestamps issued until the file was written.
     pub reserved: u64,
     /// Whether the service registry had instances that clients will register again after a restart.
     pub in_use: bool,

@@ -41,6 +41,7 @@ mod record;
 mod registry;
 mod replica;
 mod replicated_state;
+mod saved_clocks;
 mod service;
 mod service_table;
 mod timer_wheel;
@@ -71,6 +72,7 @@ pub use registry::{
 };
 pub use replica::{Batch, BatchRejected, RecordDelta, ReplicaRemovalProgress};
 pub use replicated_state::{ReplicatedNamingValue, ServiceRejection};
+pub use saved_clocks::{BackupClock, SavedClocks};
 pub use service::{InstanceView, StoredInstance};
 pub use timestamp::{LogicalTimes, RegistryClocks, Timestamp, TimestampClock};
 pub use view::{Filter, ServiceCounts, ServiceSnapshot, View};

@@ -19,6 +19,7 @@ pub use domain::config::{
     ConfigHistoryRow, EntryWithAuthor, GrayVersion, Operation, VersionSelector as Version,
 };
 use domain::model::{Attributes, ConfigKey};
+use domain::naming::BackupClock;
 use domain::secret::SecretId;
 pub use domain::state::backup::BackupRow;
 pub use domain::state::backup::BackupScope;
@@ -58,13 +59,13 @@ pub struct Manifest {
 
 impl Manifest {
     /// A timestamp above those of the instance lists that the backed-up cluster has served until `now_ms`.
-    ///
-    /// Each crash moves these timestamps ahead by up to a minute. The margin for that is constant, so that a second restore
-    /// starts above the first, whichever backup it uses.
     fn restored_list_timestamp(&self, now_ms: u64) -> u64 {
-        const MARGIN_MS: u64 = 24 * 3_600_000;
-        let made_ms = u64::try_from(self.made_ms).unwrap_or_default();
-        (now_ms.max(made_ms) + MARGIN_MS).saturating_add(self.list_clock_lead_ms.unwrap_or(MARGIN_MS))
+        let clock = BackupClock {
+            version: &self.version,
+            created_ms: u64::try_from(self.made_ms).unwrap_or_default(),
+            lead_ms: self.list_clock_lead_ms,
+        };
+        clock.restored_list_timestamp(now_ms).0
     }
 }
 
@@ -348,30 +349,5 @@ impl Drop for PartialBackup {
         // After `verify_and_persist` the file has been renamed, so this is a no-op. If a partial file cannot be
         // deleted, its name shows that it is incomplete.
         drop(fs::remove_file(&self.path));
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn second_restore_starts_above_the_first_with_any_backup() {
-        let backup = |made_ms| Manifest {
-            made_ms,
-            node: 1,
-            cluster: String::new(),
-            version: String::new(),
-            feature_level: 1,
-            index: 1,
-            term: 1,
-            is_current: true,
-            with_users: true,
-            with_secrets: None,
-            list_clock_lead_ms: Some(0),
-        };
-        assert!(
-            backup(990_000).restored_list_timestamp(1_001_000) > backup(0).restored_list_timestamp(1_000_000)
-        );
     }
 }

@@ -49,12 +49,16 @@ pub(crate) enum Bug {
     TombstoneHidesOwners,
     /// The HTTP instances of a lost node last for the grace period, whatever their timeouts.
     LostTimeoutsIgnored,
+    /// Each crash moves list timestamps a minute ahead, and each restore a day.
+    RestartAddsLead,
+    /// List timestamps keep a lead that they have inherited.
+    LeadNeverShrinks,
 }
 
 impl Bug {
     /// All bugs.
     #[cfg(test)]
-    pub(crate) const ALL: [Bug; 22] = [
+    pub(crate) const ALL: [Bug; 24] = [
         Bug::StampsDoNotRise,
         Bug::BeatStaysBelow,
         Bug::TimerDrawsStamp,
@@ -77,6 +81,8 @@ impl Bug {
         Bug::PlaceholderReturns,
         Bug::TombstoneHidesOwners,
         Bug::LostTimeoutsIgnored,
+        Bug::RestartAddsLead,
+        Bug::LeadNeverShrinks,
     ];
 }
 

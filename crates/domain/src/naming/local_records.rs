@@ -85,7 +85,7 @@ impl Registry {
     ) {
         let me = self.local_origin;
         let key = service;
-        let started = self.clocks.lists.now(now_ms);
+        let started = self.clocks.list_time(now_ms);
         let new = || Service::new(key.clone(), now_ms, started);
         let service = self.services.get_or_insert(key, new);
         let known = service.entries.get_key_value(endpoint);
@@ -140,7 +140,7 @@ impl Registry {
         let mut shown = ViewUpdater {
             index: &mut self.index,
             events: &mut self.events,
-            clock: &mut self.clocks.lists,
+            clocks: &mut self.clocks,
             restamped: (!self.is_single_node).then_some(&mut self.restamped),
         };
         shown.update_instance_entry(now_ms, service, endpoint, stamp, |entry| {

@@ -337,7 +337,7 @@ impl Registry {
 
     /// Raises the timestamp of a service to at least the timestamp that a peer has served.
     pub fn raise_to_peer_timestamp(&mut self, now_ms: u64, service: &ServiceKey, stamp: Timestamp) {
-        self.clocks.lists.observe(now_ms, stamp);
+        self.clocks.observe_list_timestamp(now_ms, stamp);
         if let Some(service) = self.services.get_mut(service).filter(|it| it.stamp < stamp) {
             service.stamp = stamp;
             self.events
@@ -363,7 +363,7 @@ impl Registry {
     }
 
     pub(super) fn check_remote_origin(&self, origin: Origin) -> Result<(), BatchRejected> {
-        if origin.node == self.local_origin.node && origin.boot >= self.local_origin.boot {
+        if origin == self.local_origin {
             return Err(BatchRejected::Own);
         }
         Ok(())

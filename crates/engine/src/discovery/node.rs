@@ -18,7 +18,7 @@ use super::naming_loader::{NamingDataLoader, NamingLoadState};
 use super::network::{FORWARD_TIMEOUT, PendingForwards, Routing};
 use super::record_file::{RecordFileWriter, SavedRecords, newest_record_timestamp};
 use super::response_cache::{CacheBuckets, ResponseCache};
-use super::watermark::{PreviousRun, SavedRegistryClock, TimestampWatermark};
+use super::watermark::{PreviousRun, RestartInfo, TimestampWatermark};
 use crate::capacity::{Capacity, LOCAL_RECORD_CAPACITY_MIN};
 use crate::clock;
 use crate::cluster::{Link, LinkKind, Links};
@@ -32,7 +32,7 @@ use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{
     BUCKET_COUNT, HEARTBEAT_TIMEOUT_MS, HeartbeatResult, Instance, InstanceKind, InstanceKindMismatch,
     Origin, Owner, RecordDelta, Registration, Registry, RegistryClocks, RegistryEvent, ReplicatedNamingValue,
-    Timestamp, TimestampClock,
+    Timestamp,
 };
 use domain::seeded::{self, Bug};
 
@@ -262,22 +262,22 @@ impl Discovery {
         let opened = TimestampWatermark::open(file, wall_ms);
         let PreviousRun {
             watermark,
-            floor,
-            records_floor,
+            mut times,
             expects_clients,
             downtime_ms,
         } = opened.map_err(|error| Error::Internal(error.to_string()))?;
         let me = Origin {
             node: parts.node,
-            // The first timestamp serves as the boot number. It is higher than that of every earlier process, because
-            // the stored high-water mark exceeds all timestamps assigned before the restart.
-            boot: floor,
+            // The first list timestamp differs from that of every earlier run.
+            boot: times.lists.0,
         };
         let members = Membership::default();
         let mut distro = Distro::new(me, members.clone(), CLOCK_START_MS);
         let instances = parts.data_dir.join("instances");
         let (keeper, last_known) = RecordFileWriter::open(instances, me, downtime_ms, CLOCK_START_MS);
-        let mut registry = Registry::new(me, clocks_after_restart(floor, records_floor, &last_known));
+        // New operations must sort after the saved ones, even if the wall clock was set back.
+        times.records = times.records.max(Timestamp(newest_record_timestamp(&last_known)));
+        let mut registry = Registry::new(me, RegistryClocks::new(times, CLOCK_START_MS));
         registry.set_memory_limit(parts.capacity.registry_bytes_max());
         registry.replace_replicated_values(CLOCK_START_MS, (parts.rows)()?);
         if expects_clients || !last_known.is_empty() {
@@ -669,6 +669,8 @@ impl Discovery {
         }
         let more_rings = this.registry.tick(now_ms);
         this.sweep(now_ms);
+        self.cached_responses
+            .set_query_timestamp_min(this.registry.query_timestamp_min(now_ms));
         for peer in this.distro.poll(now_ms, &mut this.registry) {
             if let Some(link) = this.links.get(&peer) {
                 link.close();
@@ -727,13 +729,7 @@ impl Discovery {
             node: self.node,
             boot,
         };
-        shared.registry = Registry::new(
-            me,
-            RegistryClocks {
-                lists: TimestampClock::new(times.lists.0, now_ms),
-                records: TimestampClock::new(times.records.0, now_ms),
-            },
-        );
+        shared.registry = Registry::new(me, RegistryClocks::new(times, now_ms));
         shared.row_load_state = NamingLoadState::NotLoaded;
         shared.distro = Distro::new(me, shared.members.clone(), now_ms);
         shared.links.clear();
@@ -746,12 +742,12 @@ impl Discovery {
         true
     }
 
-    fn pending_watermark_update(&self) -> Option<SavedRegistryClock> {
+    fn pending_watermark_update(&self) -> Option<RestartInfo> {
         let known = self.restart_info();
         self.watermark.lock().is_rewrite_due(known).then_some(known)
     }
 
-    fn restart_info(&self) -> SavedRegistryClock {
+    fn restart_info(&self) -> RestartInfo {
         let (times, in_use) = {
             let shared = self.lock();
             let registry = &shared.registry;
@@ -760,22 +756,22 @@ impl Discovery {
             (registry.logical_times(self.now_ms()), in_use)
         };
         let wall_ms = u64::try_from(clock::wall_ms()).unwrap_or_default();
-        SavedRegistryClock {
-            lists_ms: times.lists.0,
-            ahead_ms: times.records.0.saturating_sub(wall_ms),
+        RestartInfo {
+            times,
+            wall_ms,
             in_use,
         }
     }
 
-    /// Writes a higher upper bound for the logical timestamps to disk. Blocks.
-    fn renew_watermark(&self, known: SavedRegistryClock) {
+    /// Saves the logical clocks. Blocks.
+    fn renew_watermark(&self, known: RestartInfo) {
         self.in_use_recorded.store(known.in_use, Ordering::Relaxed);
         self.watermark.lock().renew(known);
     }
 
     /// Persists the registry state needed after a restart. Must be called when no more changes can happen. Blocks.
     pub fn close(&self) {
-        self.watermark.lock().lower_to_last_timestamp(self.restart_info());
+        self.watermark.lock().close(self.restart_info());
         self.save_records_now();
     }
 
@@ -817,15 +813,6 @@ impl Discovery {
 
     pub(super) fn lock_record_writer(&self) -> MutexGuard<'_, RecordFileWriter> {
         self.record_writer.lock()
-    }
-}
-
-/// New operations must get higher timestamps than those assigned before the restart, even if the wall clock was set back
-/// in the meantime.
-fn clocks_after_restart(lists_floor: u64, records_floor: u64, saved: &SavedRecords) -> RegistryClocks {
-    RegistryClocks {
-        lists: TimestampClock::new(lists_floor, CLOCK_START_MS),
-        records: TimestampClock::new(records_floor.max(newest_record_timestamp(saved)), CLOCK_START_MS),
     }
 }
 

@@ -78,9 +78,7 @@ impl RecordFileWriter {
         let mut found = SavedRecords::new();
         let mut malformed = None;
         let opened = FrameFile::open(&path, |frame| match wire::decode_message(frame) {
-            Ok(Some(Message::Changes(batch)))
-                if batch.origin.node == me.node && batch.origin.boot < me.boot =>
-            {
+            Ok(Some(Message::Changes(batch))) if batch.origin.node == me.node && batch.origin != me => {
                 found.push_back(Arc::unwrap_or_clone(batch));
             }
             Ok(_) => {}

@@ -68,6 +68,8 @@ pub(super) struct CacheBuckets {
     buckets: [Mutex<Bucket>; BUCKET_COUNT],
     /// Number of lookups under the registry lock. It acts as a logical clock for the age of cached responses.
     read_sequence: AtomicU64,
+    /// A recent value of [`Registry::query_timestamp_min`], so that a cache hit needs neither the registry nor a clock.
+    query_timestamp_min: AtomicU64,
 }
 
 impl Default for CacheBuckets {
@@ -75,6 +77,7 @@ impl Default for CacheBuckets {
         CacheBuckets {
             buckets: std::array::from_fn(|_| Mutex::default()),
             read_sequence: AtomicU64::new(0),
+            query_timestamp_min: AtomicU64::new(0),
         }
     }
 }
@@ -91,7 +94,8 @@ impl CacheBuckets {
     ) -> Option<(Timestamp, SharedJson)> {
         let mut bucket = self.bucket_for_service(service);
         let shown = bucket.get_mut(service)?;
-        if shown.is_outdated && freshness == Freshness::Current {
+        let is_stale = shown.is_outdated || shown.stamp.0 < self.query_timestamp_min.load(Relaxed);
+        if is_stale && freshness == Freshness::Current {
             return None;
         }
         let content_timestamp = shown.content_timestamp;
@@ -105,6 +109,10 @@ impl CacheBuckets {
         cached.idle = 0;
         cached.last_read = self.read_sequence.load(Relaxed);
         Some((content_timestamp, json.clone()))
+    }
+
+    pub(super) fn set_query_timestamp_min(&self, stamp: Timestamp) {
+        self.query_timestamp_min.store(stamp.0, Relaxed);
     }
 
     fn bucket(&self, number: usize) -> MutexGuard<'_, Bucket> {

@@ -43,7 +43,7 @@ impl DiscoveryState {
 
 impl Discovery {
     /// Returns the response to a query, in the JSON format of nacos-protocol.md, "Service JSON". Cached bytes
-    /// are returned while the service is unchanged.
+    /// are returned while the service is unchanged, with a recent timestamp.
     pub fn query(&self, service: &ServiceKey, filter: &Filter, form: ResponseFormat) -> ResponseLookup {
         if let Some((_, json)) =
             self.cached_responses
@@ -51,9 +51,12 @@ impl Discovery {
         {
             return ResponseLookup::Ready(json);
         }
-        let (_, found) = self
-            .lock()
-            .find_response(self.now_ms(), service, filter, form, Freshness::Current);
+        let (_, found) = {
+            let mut shared = self.lock();
+            let now_ms = self.now_ms();
+            shared.registry.refresh_timestamp(now_ms, service);
+            shared.find_response(now_ms, service, filter, form, Freshness::Current)
+        };
         self.render_if_quick(found)
     }
 

@@ -1,39 +1,29 @@
-//! The on-disk high-water mark of the registry's logical timestamps. It guarantees that timestamps keep increasing
-//! after a restart.
+//! Stores the clocks of the registry in the file `naming`. [`SavedClocks`] decides when, and how they continue after a
+//! restart.
 
 use storage::{Watermark, WatermarkFile};
 
-/// How far the high-water mark is set ahead of the logical clock, in milliseconds.
-const WATERMARK_LEAD_MS: u64 = 60_000;
-/// The high-water mark is raised when the logical clock is within this many milliseconds of it.
-const WATERMARK_RENEWAL_MARGIN_MS: u64 = 30_000;
-/// The offset between the logical clock for registry writes and the wall clock is written again when it has changed
-/// by more than this many milliseconds.
-const CLOCK_OFFSET_TOLERANCE_MS: u64 = 500;
+use domain::naming::{LogicalTimes, SavedClocks, Timestamp};
 
 /// Registry clock state recovered from before the restart.
 #[derive(Debug)]
 pub(super) struct PreviousRun {
-    /// Persists the upper bound of the logical timestamps that this process assigns.
+    /// Saves the clocks of this process.
     pub(super) watermark: TimestampWatermark,
-    /// First timestamp for instance lists: the wall clock or the high-water mark, whichever is higher.
-    pub(super) floor: u64,
-    /// First logical timestamp for registry writes, as if the logical clock had kept running during the downtime.
-    pub(super) records_floor: u64,
+    /// The times at which the clocks continue.
+    pub(super) times: LogicalTimes,
     /// True if clients that were registered before the restart are expected to register again.
     pub(super) expects_clients: bool,
     /// Wall-clock time since the previous process stopped, in milliseconds, accurate to a minute.
     pub(super) downtime_ms: u64,
 }
 
-/// Registry clock state that is persisted across restarts.
+/// The state of the registry that is needed after a restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct SavedRegistryClock {
-    /// Current time of the logical clock for instance lists.
-    pub(super) lists_ms: u64,
-    /// How far the logical clock for operations is ahead of the wall clock, in milliseconds. This happens if other
-    /// nodes' clocks are ahead or the local one was set back.
-    pub(super) ahead_ms: u64,
+pub(super) struct RestartInfo {
+    pub(super) times: LogicalTimes,
+    /// The wall clock at `times`, as Unix time in milliseconds.
+    pub(super) wall_ms: u64,
     /// True if this node has instances that clients will register again.
     pub(super) in_use: bool,
 }
@@ -42,8 +32,10 @@ pub(super) struct SavedRegistryClock {
 #[derive(Debug)]
 pub(super) struct TimestampWatermark {
     file: WatermarkFile,
-    /// The watermark that was last written to the file.
-    stored: Watermark,
+    /// The clocks that this process has last written to the file.
+    saved: SavedClocks,
+    /// Whether the file says that clients will register again.
+    in_use: bool,
     /// True if the last write failed and was logged.
     failed: bool,
 }
@@ -70,31 +62,33 @@ impl TimestampWatermark {
                 }
             }
         };
-        // The mark is ahead of the wall clock after crashes and restores, so the time of the file can be earlier.
-        let stopped_ms = last
-            .reserved
-            .saturating_sub(WATERMARK_LEAD_MS)
-            .min(file.modified_ms().unwrap_or(u64::MAX));
-        let floor = last.reserved.max(wall_ms);
-        let stored = Watermark {
-            reserved: floor + WATERMARK_LEAD_MS,
-            ..last
+        let saved = SavedClocks {
+            saved_ms: file.modified_ms().unwrap_or(last.reserved),
+            lists: Timestamp(last.reserved),
+            records_ahead_ms: last.ahead_ms,
         };
-        let stored = match file.store(stored) {
-            // The disk is full. Mark the high-water mark as due for renewal, so that the write is retried until there
-            // is free space.
-            Err(error) if error.is_disk_full() => Watermark { reserved: 0, ..last },
-            written => written.map(|()| stored)?,
-        };
-        let watermark = TimestampWatermark {
+        let times = saved.resume(wall_ms);
+        let mut watermark = TimestampWatermark {
             file,
-            stored,
+            saved: SavedClocks::default(),
+            in_use: last.in_use,
             failed: false,
         };
+        let in_use = last.in_use;
+        match watermark.store(RestartInfo {
+            times,
+            wall_ms,
+            in_use,
+        }) {
+            // The write stays due, so it is retried until there is free space.
+            Err(error) if error.is_disk_full() => {}
+            written => written?,
+        }
+        // A copied file is newer than its content.
+        let stopped_ms = saved.saved_ms.min(last.reserved);
         Ok(PreviousRun {
             watermark,
-            floor,
-            records_floor: wall_ms.saturating_add(last.ahead_ms),
+            times,
             expects_clients: last.in_use,
             downtime_ms: wall_ms.saturating_sub(stopped_ms),
         })
@@ -102,37 +96,22 @@ impl TimestampWatermark {
 
     /// True if the file has to be rewritten. If the node no longer has any instances, recording that can wait until the
     /// next regular write.
-    pub(super) fn is_rewrite_due(&self, known: SavedRegistryClock) -> bool {
-        known.lists_ms + WATERMARK_RENEWAL_MARGIN_MS >= self.stored.reserved
-            || (known.in_use && !self.stored.in_use)
-            || known.ahead_ms.abs_diff(self.stored.ahead_ms) > CLOCK_OFFSET_TOLERANCE_MS
+    pub(super) fn is_rewrite_due(&self, current: RestartInfo) -> bool {
+        self.saved.is_outdated(current.times, current.wall_ms) || (current.in_use && !self.in_use)
     }
 
-    /// Lowers the high-water mark to the last assigned timestamp on shutdown. Otherwise every graceful restart would
-    /// move the logical clock further ahead of the wall clock. Blocks.
-    pub(super) fn lower_to_last_timestamp(&mut self, known: SavedRegistryClock) {
+    /// Saves the clocks on shutdown. Blocks.
+    pub(super) fn close(&mut self, current: RestartInfo) {
         // The clients may have been disconnected already. They register again after the restart.
-        let in_use = known.in_use || self.stored.in_use;
-        self.write(known.lists_ms + 1, SavedRegistryClock { in_use, ..known });
+        let in_use = current.in_use || self.in_use;
+        self.renew(RestartInfo { in_use, ..current });
     }
 
-    /// Raises the high-water mark. Blocks. If the write fails, clients can still register, and the write is retried.
+    /// Saves the clocks. Blocks. If the write fails, clients can still register, and the write is retried.
     /// Timestamps then increase across a restart only if the wall clock does.
-    pub(super) fn renew(&mut self, known: SavedRegistryClock) {
-        self.write(known.lists_ms + WATERMARK_LEAD_MS, known);
-    }
-
-    fn write(&mut self, reserved: u64, known: SavedRegistryClock) {
-        let wanted = Watermark {
-            reserved,
-            in_use: known.in_use,
-            ahead_ms: known.ahead_ms,
-        };
-        match self.file.store(wanted) {
-            Ok(()) => {
-                self.stored = wanted;
-                self.failed = false;
-            }
+    pub(super) fn renew(&mut self, current: RestartInfo) {
+        match self.store(current) {
+            Ok(()) => self.failed = false,
             Err(error) if !self.failed => {
                 self.failed = true;
                 tracing::error!(
@@ -144,75 +123,80 @@ impl TimestampWatermark {
             Err(_) => {}
         }
     }
+
+    fn store(&mut self, current: RestartInfo) -> Result<(), storage::StorageError> {
+        let saved = SavedClocks::new(current.times, current.wall_ms);
+        self.file.store(Watermark {
+            reserved: saved.lists.0,
+            in_use: current.in_use,
+            ahead_ms: saved.records_ahead_ms,
+        })?;
+        self.saved = saved;
+        self.in_use = current.in_use;
+        Ok(())
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    #[test]
-    fn restart_begins_above_issued_timestamps() {
-        let dir = tempfile::tempdir().unwrap();
-        let file = WatermarkFile::in_directory(dir.path());
-        let left = TimestampWatermark::open(file.clone(), 1_000_000).unwrap();
-        assert_eq!((left.floor, left.expects_clients), (1_000_000, false));
-        let mut reserve = left.watermark;
-        let known = |lists_ms, in_use| SavedRegistryClock {
-            lists_ms,
-            ahead_ms: 7,
-            in_use,
-        };
-        assert!(!reserve.is_rewrite_due(known(1_000_001, false)));
-        assert!(
-            reserve.is_rewrite_due(known(1_000_001, true)),
-            "that there is something is told at once"
-        );
-        reserve.renew(known(1_040_000, true));
-        assert!(!reserve.is_rewrite_due(known(1_050_000, true)));
-        assert!(!reserve.is_rewrite_due(known(1_050_000, false)));
-        assert!(reserve.is_rewrite_due(known(1_070_000, true)));
-        let moved = SavedRegistryClock {
-            ahead_ms: 600,
-            ..known(1_050_000, true)
-        };
-        assert!(
-            reserve.is_rewrite_due(moved),
-            "by that much acts would be out of order"
-        );
-        // The wall clock was set back.
-        let left = TimestampWatermark::open(file.clone(), 5).unwrap();
-        assert_eq!(
-            (left.floor, left.expects_clients, left.downtime_ms),
-            (1_100_000, true, 0)
-        );
-        assert_eq!(
-            left.records_floor, 12,
-            "what is reserved does not matter for records"
-        );
-        let left = TimestampWatermark::open(file, 2_000_000).unwrap();
-        assert_eq!(
-            left.downtime_ms, 900_000,
-            "it began at 1,100,000 by its own clock"
-        );
+    fn wall_ms() -> u64 {
+        crate::clock::wall_ms().try_into().unwrap()
     }
 
     #[test]
-    fn graceful_restarts_do_not_advance_logical_clock() {
+    fn crashes_add_no_lead() {
         let dir = tempfile::tempdir().unwrap();
         let file = WatermarkFile::in_directory(dir.path());
-        let mut wall_ms = 1_000_000;
-        for _ in 0..100 {
-            let left = TimestampWatermark::open(file.clone(), wall_ms).unwrap();
-            assert!(left.floor <= wall_ms + 1, "{} at {wall_ms}", left.floor);
-            let mut reserve = left.watermark;
-            wall_ms += 15;
-            let last = SavedRegistryClock {
-                lists_ms: left.floor + 10,
-                ahead_ms: 0,
-                in_use: false,
-            };
-            reserve.lower_to_last_timestamp(last);
-            assert!(file.load().unwrap().unwrap().reserved > last.lists_ms);
+        let mut previous = Timestamp::default();
+        for _ in 0..10 {
+            let run = TimestampWatermark::open(file.clone(), wall_ms()).unwrap();
+            assert!(run.times.lists > previous);
+            previous = run.times.lists;
         }
+        assert!(previous.0 < wall_ms() + 500);
+    }
+
+    #[test]
+    fn inherited_lead_is_kept_and_does_not_hide_the_downtime() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = WatermarkFile::in_directory(dir.path());
+        let reserved = wall_ms() + 86_400_000;
+        file.store(Watermark {
+            reserved,
+            in_use: true,
+            ahead_ms: 7,
+        })
+        .unwrap();
+        let start_ms = file.modified_ms().unwrap() + 20_000;
+
+        let run = TimestampWatermark::open(file, start_ms).unwrap();
+        assert_eq!(run.times.lists, Timestamp(reserved + 10_000));
+        assert_eq!(run.times.records, Timestamp(start_ms + 7));
+        assert_eq!(run.downtime_ms, 20_000);
+        assert!(run.expects_clients);
+    }
+
+    #[test]
+    fn first_instance_is_recorded_immediately_and_outlasts_a_shutdown() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = WatermarkFile::in_directory(dir.path());
+        let wall_ms = wall_ms();
+        let PreviousRun {
+            mut watermark, times, ..
+        } = TimestampWatermark::open(file.clone(), wall_ms).unwrap();
+        let info = |in_use| RestartInfo {
+            times,
+            wall_ms,
+            in_use,
+        };
+        assert!(!watermark.is_rewrite_due(info(false)));
+        assert!(watermark.is_rewrite_due(info(true)));
+
+        watermark.renew(info(true));
+        assert!(!watermark.is_rewrite_due(info(false)));
+        watermark.close(info(false));
+        assert!(file.load().unwrap().unwrap().in_use);
     }
 }

@@ -41,7 +41,7 @@ impl Distro {
         // and the node does not adopt them as its own.
         let own = self.local_origin;
         let others = heard.into_iter().filter(|heard| {
-            heard.origin.node != me || (heard.origin.boot < own.boot && !is_bug_enabled(Bug::OwnBootIgnored))
+            heard.origin.node != me || (heard.origin != own && !is_bug_enabled(Bug::OwnBootIgnored))
         });
         let others: Vec<OriginDigest> = others.collect();
         self.record_reachability(now_ms, from, &others, &living);

@@ -21,7 +21,7 @@ use crate::model::{Endpoint, NamespaceId, ServiceKey};
 use crate::naming::injected_bugs::{Bug, set_enabled_bug};
 use crate::naming::{
     Batch, Digest, Filter, HeartbeatResult, Instance, Origin, Owner, Registry, RegistryClocks, RegistryEvent,
-    Revision, Timestamp, TimestampClock,
+    Revision, SavedClocks, Timestamp,
 };
 
 use crate::distro::{
@@ -31,8 +31,6 @@ use crate::distro::{
 const SIMULATED_NODE_COUNT: u64 = 3;
 const SIMULATED_SERVICE_COUNT: u64 = 6;
 const STEP_MS: u64 = 100;
-/// Amount by which a node's logical clock for instance lists jumps ahead on restart, in milliseconds.
-const RESTART_CLOCK_LEAD_MS: u64 = 60_000;
 /// Faults and client changes are injected until this simulated time, in milliseconds.
 const FAULT_PHASE_MS: u64 = 120_000;
 /// Time within which all nodes must converge on the same instance lists, in milliseconds.
@@ -42,12 +40,13 @@ struct Node {
     registry: Registry,
     distro: Distro,
     up: bool,
-    boot: u64,
     /// When the node started. Its monotonic clock counts from here.
     started_ms: u64,
     /// Offset of the node's wall clock, in milliseconds.
     skew_ms: u64,
     stamps: BTreeMap<ServiceKey, Timestamp>,
+    /// The clocks on the disk.
+    saved_clocks: SavedClocks,
     /// True if the disk was lost.
     wiped: bool,
     /// Persisted instance records of the node's previous run, until they are restored or discarded.
@@ -111,31 +110,23 @@ fn ordered_node_pair(a: u64, b: u64) -> (u64, u64) {
     (a.min(b), a.max(b))
 }
 
-/// The persistent state of a node.
-#[derive(Clone, Copy, Default)]
-struct PersistedClockState {
-    /// Reserved upper bound, far above all instance list timestamps that the node has issued.
-    reserved: u64,
-    /// How far the logical clock for client operations is ahead of the wall clock, in milliseconds.
-    ahead_ms: u64,
-}
-
 fn wall_clock_ms(now_ms: u64, skew_ms: u64) -> u64 {
     1_000_000_000 + now_ms + skew_ms
 }
 
-fn new_simulated_node(id: u64, boot: u64, now_ms: u64, skew_ms: u64, mark: PersistedClockState) -> Node {
-    let me = Origin { node: id, boot };
+fn new_simulated_node(id: u64, now_ms: u64, skew_ms: u64, saved_clocks: SavedClocks) -> Node {
     let wall_ms = wall_clock_ms(now_ms, skew_ms);
-    let clocks = RegistryClocks {
-        lists: TimestampClock::new(wall_ms.max(mark.reserved), CLOCK_START_MS),
-        records: TimestampClock::new(wall_ms + mark.ahead_ms, CLOCK_START_MS),
+    let times = saved_clocks.resume(wall_ms);
+    let me = Origin {
+        node: id,
+        boot: times.lists.0,
     };
+    let clocks = RegistryClocks::new(times, CLOCK_START_MS);
     Node {
         registry: Registry::new(me, clocks),
         distro: Distro::new(me, (1..=SIMULATED_NODE_COUNT).collect(), CLOCK_START_MS),
         up: true,
-        boot,
+        saved_clocks: SavedClocks::new(times, wall_ms),
         started_ms: now_ms,
         skew_ms,
         stamps: BTreeMap::new(),
@@ -155,10 +146,7 @@ impl DistroSimulation {
         let mut random = StdRng::seed_from_u64(seed);
         let nodes = (1..=SIMULATED_NODE_COUNT).map(|id| {
             let skew_ms = random.random_range(0..20_000);
-            (
-                id,
-                new_simulated_node(id, 1, 0, skew_ms, PersistedClockState::default()),
-            )
+            (id, new_simulated_node(id, 0, skew_ms, SavedClocks::default()))
         });
         DistroSimulation {
             seed,
@@ -307,6 +295,11 @@ impl DistroSimulation {
             }
             node.registry.tick(now);
             node.registry.sweep_empty_services(now);
+            let times = node.registry.logical_times(now);
+            let wall_ms = wall_clock_ms(self.now_ms, node.skew_ms);
+            if node.saved_clocks.is_outdated(times, wall_ms) {
+                node.saved_clocks = SavedClocks::new(times, wall_ms);
+            }
             let events = node.registry.take_events();
             for event in events {
                 match event {
@@ -442,20 +435,15 @@ impl DistroSimulation {
         let now = self.now_ms;
         self.trace(|| format!("node {id} starts, unless it runs"));
         if let Some(old) = self.nodes.get_mut(&id).filter(|node| !node.up) {
-            let clock = CLOCK_START_MS + now - old.started_ms;
-            let mark = if old.wiped {
-                PersistedClockState::default()
+            let saved_clocks = if old.wiped {
+                SavedClocks::default()
             } else {
-                let times = old.registry.logical_times(clock);
-                PersistedClockState {
-                    reserved: times.lists.0 + RESTART_CLOCK_LEAD_MS,
-                    ahead_ms: times.records.0.saturating_sub(wall_clock_ms(now, old.skew_ms)),
-                }
+                old.saved_clocks
             };
             let held = !old.wiped;
             let all = old.registry.newest_revision();
             let disk = old.registry.initial_sync_batch(Revision(0), all, usize::MAX);
-            *old = new_simulated_node(id, old.boot + 1, now, old.skew_ms, mark);
+            *old = new_simulated_node(id, now, old.skew_ms, saved_clocks);
             old.last_known = (held && self.persists_records).then_some(disk);
             if held {
                 old.distro

@@ -11,6 +11,10 @@ use super::super::timestamp::{LogicalTimes, Timestamp};
 use super::super::view::{Filter, ServiceCounts, ServiceSnapshot, View};
 use super::{InstanceKind, Registry};
 
+/// Maximum age of the timestamp in the response to a query, in milliseconds. SDKs query every 10 s, but every second
+/// while the timestamp stays the same.
+const QUERY_TIMESTAMP_AGE_MAX_MS: u64 = 2_000;
+
 impl Registry {
     /// Returns a consumer's view of a service; `None` if this node does not know the service or it was removed.
     pub fn view(&self, service: &ServiceKey, filter: &Filter) -> Option<View> {
@@ -67,10 +71,32 @@ impl Registry {
     pub fn raise_timestamp(&mut self, now_ms: u64, service: &ServiceKey) -> Timestamp {
         match self.services.get_mut(service) {
             Some(service) => {
-                service.stamp = self.clocks.lists.next_timestamp(now_ms, service.stamp);
+                service.stamp = self.clocks.next_list_timestamp(now_ms, service.stamp);
                 service.stamp
             }
-            None => self.clocks.lists.next_timestamp(now_ms, Timestamp::default()),
+            None => self.clocks.next_list_timestamp(now_ms, Timestamp::default()),
+        }
+    }
+
+    /// The lowest timestamp that the response to a query may have.
+    pub fn query_timestamp_min(&self, now_ms: u64) -> Timestamp {
+        Timestamp(
+            self.clocks
+                .list_time(now_ms)
+                .0
+                .saturating_sub(QUERY_TIMESTAMP_AGE_MAX_MS),
+        )
+    }
+
+    /// Raises the timestamp of a service for a query, if it is too old.
+    pub fn refresh_timestamp(&mut self, now_ms: u64, service: &ServiceKey) {
+        let stamp_min = self.query_timestamp_min(now_ms);
+        if let Some(service) = self
+            .services
+            .get_mut(service)
+            .filter(|service| service.stamp < stamp_min)
+        {
+            service.stamp = self.clocks.list_time(now_ms);
         }
     }
 

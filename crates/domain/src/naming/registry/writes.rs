@@ -6,7 +6,7 @@ use super::super::injected_bugs::{Bug, is_bug_enabled};
 use super::super::operator_settings::OperatorSettings;
 use super::super::record::{Owner, Record};
 use super::super::service::{InstanceEntry, Service};
-use super::super::timestamp::{Timestamp, TimestampClock};
+use super::super::timestamp::{RegistryClocks, Timestamp};
 use super::service_index::ServiceIndex;
 use super::{InstanceKind, InstanceKindMismatch, Registry, RegistryEvent};
 
@@ -94,13 +94,13 @@ impl Registry {
         stamp: Timestamp,
         edit: impl FnOnce(&mut InstanceEntry),
     ) {
-        let started = self.clocks.lists.now(now_ms);
+        let started = self.clocks.list_time(now_ms);
         let new = || Service::new(key.clone(), now_ms, started);
         let service = self.services.get_or_insert(key, new);
         let mut shown = ViewUpdater {
             index: &mut self.index,
             events: &mut self.events,
-            clock: &mut self.clocks.lists,
+            clocks: &mut self.clocks,
             restamped: (!self.is_single_node).then_some(&mut self.restamped),
         };
         shown.update_instance_entry(now_ms, service, endpoint, stamp, edit);
@@ -112,7 +112,7 @@ impl Registry {
             self.index.on_service_changed(key);
             let restamped = (!self.is_single_node).then_some(&mut self.restamped);
             self.events.push(bump_timestamp(
-                &mut self.clocks.lists,
+                &mut self.clocks,
                 now_ms,
                 service,
                 at_least,
@@ -122,7 +122,7 @@ impl Registry {
     }
 
     pub(in crate::naming) fn service_mut(&mut self, now_ms: u64, key: &ServiceKey) -> &mut Service {
-        let stamp = self.clocks.lists.now(now_ms);
+        let stamp = self.clocks.list_time(now_ms);
         let new = || Service::new(key.clone(), now_ms, stamp);
         self.services.get_or_insert(key, new)
     }
@@ -145,7 +145,7 @@ impl Registry {
 pub(in crate::naming) struct ViewUpdater<'a> {
     pub(in crate::naming) index: &'a mut ServiceIndex,
     pub(in crate::naming) events: &'a mut Vec<RegistryEvent>,
-    pub(in crate::naming) clock: &'a mut TimestampClock,
+    pub(in crate::naming) clocks: &'a mut RegistryClocks,
     /// Services whose new timestamps must be sent to peers; `None` if there are no peers.
     pub(in crate::naming) restamped: Option<&'a mut Vec<ServiceKey>>,
 }
@@ -187,7 +187,7 @@ impl ViewUpdater<'_> {
             self.index.on_service_changed(&service.key);
             let restamped = self.restamped.as_deref_mut();
             self.events
-                .push(bump_timestamp(self.clock, now_ms, service, stamp, restamped));
+                .push(bump_timestamp(self.clocks, now_ms, service, stamp, restamped));
         } else if edited.is_replaced {
             self.events.push(RegistryEvent::Replaced(service.key.clone()));
         }
@@ -196,19 +196,19 @@ impl ViewUpdater<'_> {
 
 /// Gives a service a new timestamp after a visible change, and returns the event.
 fn bump_timestamp(
-    clock: &mut TimestampClock,
+    clocks: &mut RegistryClocks,
     now_ms: u64,
     service: &mut Service,
     at_least: Timestamp,
     restamped: Option<&mut Vec<ServiceKey>>,
 ) -> RegistryEvent {
-    clock.observe(now_ms, at_least);
+    clocks.observe_list_timestamp(now_ms, at_least);
     service.stamp = if is_bug_enabled(Bug::StampsDoNotRise) {
-        clock.now(now_ms)
+        clocks.list_time(now_ms)
     } else {
         // The timestamp must also exceed `at_least`, because another node may serve different content under
         // that timestamp.
-        clock.next_timestamp(now_ms, service.stamp.max(at_least))
+        clocks.next_list_timestamp(now_ms, service.stamp.max(at_least))
     };
     service.content_timestamp = service.stamp;
     if let Some(restamped) = restamped
