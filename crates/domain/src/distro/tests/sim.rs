@@ -8,6 +8,7 @@
 //!
 //! `DISTRO_SEEDS=2000 cargo test -p domain --lib distro::tests::sim` runs longer; `DISTRO_SEED=7` runs one.
 
+mod deployments;
 mod lasting_faults;
 mod slow_clients;
 
@@ -847,6 +848,7 @@ impl DistroSimulation {
 fn run_scenarios(seed: u64) {
     DistroSimulation::new(seed).run();
     DistroSimulation::new(seed).run_lasting_fault();
+    deployments::run(seed);
 }
 
 /// Seeds that have found a bug.

@@ -1,0 +1,334 @@
+//! The providers of a deployment, and the checks of how nodes list them.
+
+use super::*;
+use crate::distro::GRACE_PERIOD_MS;
+use crate::naming::{InstanceOverride, InstanceView, Metadata, preserved};
+
+/// Minimum time between two operations at one address. A node drops a superseded record within it.
+const SETTLE_MS: u64 = 4_000;
+/// The heartbeat timeouts of HTTP providers. They send two heartbeats in that time.
+const TIMEOUTS_MS: [u64; 3] = [4_000, 15_000, 170_000];
+/// The longest time for which a fault delays the timers of an HTTP instance: without a majority, and otherwise.
+const ISOLATION_DELAY_MS: u64 = 60_000;
+const TAKEOVER_DELAY_MS: u64 = 17_000;
+
+/// An address, and the processes that register it.
+pub(super) struct Provider {
+    service: ServiceKey,
+    endpoint: Endpoint,
+    /// The current values. The weight increases with every change, so it identifies them.
+    values: Instance,
+    /// The heartbeat timeout of an HTTP provider.
+    timeout_ms: Option<u64>,
+    overrides: Option<InstanceOverride>,
+    workers: Vec<Worker>,
+    changed_ms: u64,
+    /// Since when the provider has been registered without interruption.
+    registered_ms: Option<u64>,
+    /// Whether the provider has ended without a node noticing it.
+    has_died_silently: bool,
+}
+
+struct Worker {
+    connection: Option<(u64, Arc<str>)>,
+    /// The time of the next heartbeat, or of the next attempt to connect.
+    next_ms: u64,
+}
+
+impl Provider {
+    pub(super) fn new(port: u16) -> Provider {
+        let timeout_ms = TIMEOUTS_MS.get(usize::from(port / 2)).copied();
+        let timeouts = timeout_ms.map(timeout_metadata).unwrap_or_default();
+        // An operator has set the timeouts of every other provider.
+        let is_overridden = port.is_multiple_of(2);
+        Provider {
+            service: service(u64::from(port) % SIMULATED_SERVICE_COUNT),
+            endpoint: Endpoint::new("10.0.0.1", port, ""),
+            values: Instance {
+                metadata: if is_overridden {
+                    Metadata::default()
+                } else {
+                    timeouts.clone()
+                },
+                ..Instance::default()
+            },
+            timeout_ms,
+            overrides: is_overridden.then(|| InstanceOverride {
+                metadata: timeouts,
+                ..InstanceOverride::default()
+            }),
+            workers: Vec::new(),
+            changed_ms: 0,
+            registered_ms: None,
+            has_died_silently: false,
+        }
+    }
+
+    /// Backups contain no ephemeral instances.
+    pub(super) fn forget_registrations(&mut self) {
+        self.registered_ms = None;
+    }
+}
+
+fn timeout_metadata(timeout_ms: u64) -> Metadata {
+    let timeouts = [
+        (preserved::HEARTBEAT_TIMEOUT_KEY, timeout_ms),
+        (preserved::DELETE_TIMEOUT_KEY, 2 * timeout_ms),
+    ];
+    timeouts
+        .into_iter()
+        .map(|(key, value)| (key, value.to_string()))
+        .collect()
+}
+
+impl Deployment {
+    pub(super) fn step_providers(&mut self) {
+        let now_ms = self.cluster.now_ms;
+        // A change that has reached no other node is lost with its node.
+        let is_fault_imminent = self
+            .events
+            .front()
+            .is_some_and(|(at_ms, _)| *at_ms < now_ms + PROPAGATION_MS);
+        for index in 0..self.providers.len() {
+            for worker in 0..self.providers[index].workers.len() {
+                self.keep_alive(index, worker);
+            }
+            let is_settled = now_ms >= self.providers[index].changed_ms + SETTLE_MS;
+            if is_settled && !is_fault_imminent && self.cluster.random_chance(20) {
+                self.change_provider(index);
+            }
+        }
+    }
+
+    /// Sends a heartbeat or reconnects, if that is due.
+    fn keep_alive(&mut self, index: usize, worker: usize) {
+        let time_ms = self.cluster.now_ms;
+        let Worker { connection, next_ms } = &self.providers[index].workers[worker];
+        if connection.is_some() || time_ms < *next_ms {
+            return;
+        }
+        let Some(id) = (0..10).find_map(|_| self.pick_node()) else {
+            return;
+        };
+        let Some(timeout_ms) = self.providers[index].timeout_ms else {
+            return self.connect(index, worker, id);
+        };
+        let (service, endpoint) = self.instance_key(index);
+        let (registry, now_ms) = self.registry(self.cluster.responsible_node(id, &service));
+        if registry.heartbeat(now_ms, &service, &endpoint, None) == HeartbeatResult::Unknown {
+            self.register(index, worker, id);
+        }
+        self.providers[index].workers[worker].next_ms = time_ms + timeout_ms / 2;
+    }
+
+    fn connect(&mut self, index: usize, worker: usize, id: u64) {
+        let connection = self.cluster.new_connection_id(index);
+        let (registry, now_ms) = self.registry(id);
+        registry.on_client_connected(now_ms, &connection);
+        self.providers[index].workers[worker].connection = Some((id, connection));
+        self.providers[index].changed_ms = self.cluster.now_ms;
+        self.register(index, worker, id);
+    }
+
+    /// Registers the current values over the worker's connection, or else over HTTP through the node `id`.
+    fn register(&mut self, index: usize, worker: usize, id: u64) {
+        let (service, endpoint) = self.instance_key(index);
+        let provider = &mut self.providers[index];
+        provider.registered_ms.get_or_insert(self.cluster.now_ms);
+        let values = provider.values.clone();
+        let (id, owner) = match provider.workers[worker].connection.clone() {
+            Some((id, connection)) => (id, Owner::Connection(connection)),
+            None => (self.cluster.responsible_node(id, &service), Owner::Heartbeats),
+        };
+        self.cluster.trace(|| {
+            format!(
+                "{endpoint} registers weight {} on node {id} as {owner:?}",
+                values.weight
+            )
+        });
+        let (registry, now_ms) = self.registry(id);
+        registry
+            .register(now_ms, &owner, &service, &endpoint, values, true)
+            .expect("an ephemeral service");
+    }
+
+    /// Starts, updates or stops a worker.
+    fn change_provider(&mut self, index: usize) {
+        let provider = &self.providers[index];
+        let is_http = provider.timeout_ms.is_some();
+        let count = provider.workers.len();
+        // A worker that is reconnecting cannot be told from the earlier connection of another one.
+        let is_connected = |worker: &Worker| {
+            worker
+                .connection
+                .as_ref()
+                .is_some_and(|(id, _)| !self.is_isolated(*id))
+        };
+        if !is_http && !provider.workers.iter().all(is_connected) {
+            return;
+        }
+        let Some(id) = self.pick_node() else {
+            return;
+        };
+        // Addresses stay unused for long enough that a wrong return or a late timeout shows.
+        if count == 0 && self.cluster.now_ms > FAULT_START_MS && !self.cluster.random_chance(200) {
+            return;
+        }
+        let choice = self.cluster.random.random_range(0..if is_http { 10 } else { 5 });
+        match (count, choice) {
+            (0, _) => self.start_worker(index, id),
+            (1 | 2, 0) if !is_http => self.start_worker(index, id),
+            (1, 1) => {
+                let values = &mut self.providers[index].values;
+                values.weight += 1.0;
+                values.enabled = !values.enabled;
+                self.register(index, 0, id);
+            }
+            (_, 2) => self.stop_worker(index, Some(id)),
+            (_, 3) => self.stop_worker(index, None),
+            _ => return,
+        }
+        self.providers[index].changed_ms = self.cluster.now_ms;
+    }
+
+    fn start_worker(&mut self, index: usize, id: u64) {
+        self.apply_override(index);
+        let provider = &mut self.providers[index];
+        let worker = provider.workers.len();
+        if worker == 0 {
+            provider.values.weight += 1.0;
+            provider.has_died_silently = false;
+        }
+        provider.workers.push(Worker {
+            connection: None,
+            next_ms: 0,
+        });
+        if provider.timeout_ms.is_some() {
+            self.register(index, worker, id);
+        } else {
+            self.connect(index, worker, id);
+        }
+    }
+
+    /// Ends a random worker. With `deregister_on`, it deregisters first; an HTTP client does so through that node.
+    fn stop_worker(&mut self, index: usize, deregister_on: Option<u64>) {
+        let (service, endpoint) = self.instance_key(index);
+        let provider = &mut self.providers[index];
+        let worker = provider
+            .workers
+            .remove(self.cluster.random.random_range(0..provider.workers.len()));
+        if provider.workers.is_empty() {
+            provider.registered_ms = None;
+        }
+        self.cluster.trace(|| {
+            format!(
+                "{endpoint} stops {:?}, deregistering on {deregister_on:?}",
+                worker.connection
+            )
+        });
+        match (worker.connection, deregister_on) {
+            (Some((id, connection)), _) => {
+                let (registry, now_ms) = self.registry(id);
+                if deregister_on.is_some() {
+                    registry.deregister_via_grpc(now_ms, &connection, &service, &endpoint);
+                }
+                registry.disconnect(now_ms, &connection);
+            }
+            (None, Some(id)) => {
+                let (registry, now_ms) = self.registry(self.cluster.responsible_node(id, &service));
+                registry.deregister(now_ms, &service, &endpoint);
+            }
+            (None, None) => self.providers[index].has_died_silently = true,
+        }
+    }
+
+    /// Makes the workers of a node reconnect, because it has crashed or has asked them to.
+    pub(super) fn move_workers(&mut self, from: u64) {
+        let mut closed = Vec::new();
+        for worker in self
+            .providers
+            .iter_mut()
+            .flat_map(|provider| &mut provider.workers)
+        {
+            if let Some((_, connection)) = worker.connection.take_if(|(id, _)| *id == from) {
+                worker.next_ms = self.cluster.now_ms + self.cluster.random.random_range(500..8_000);
+                closed.push(connection);
+            }
+        }
+        if self.cluster.nodes[&from].up {
+            let (registry, now_ms) = self.registry(from);
+            closed
+                .iter()
+                .for_each(|connection| registry.retain_moved_instances(now_ms, connection));
+        }
+    }
+
+    /// Gives all nodes the overrides of a provider, as the Raft log does.
+    pub(super) fn apply_override(&mut self, index: usize) {
+        let (service, endpoint) = self.instance_key(index);
+        for id in 1..=SIMULATED_NODE_COUNT {
+            let overrides = self.providers[index].overrides.clone();
+            let (registry, now_ms) = self.registry(id);
+            registry.set_override(now_ms, &service, &endpoint, overrides);
+        }
+    }
+
+    fn instance_key(&self, index: usize) -> (ServiceKey, Endpoint) {
+        let provider = &self.providers[index];
+        (provider.service.clone(), provider.endpoint.clone())
+    }
+
+    pub(super) fn check_providers(&self) {
+        for id in self.serving_nodes() {
+            let registry = &self.cluster.nodes[&id].registry;
+            for provider in &self.providers {
+                let listed = registry.instance(&provider.service, &provider.endpoint);
+                if let Some(violation) = self.find_violation(provider, listed.as_ref()) {
+                    let entry = registry.instance_entry(&provider.service, &provider.endpoint);
+                    let DistroSimulation { seed, now_ms, .. } = &self.cluster;
+                    panic!(
+                        "seed {seed} at {now_ms} ms: on node {id}, {} {violation}: {entry:?}",
+                        provider.endpoint
+                    );
+                }
+            }
+        }
+    }
+
+    fn find_violation(&self, provider: &Provider, listed: Option<&InstanceView>) -> Option<&'static str> {
+        let now_ms = self.cluster.now_ms;
+        let is_healthy = listed.is_some_and(|listed| listed.healthy);
+        if provider
+            .registered_ms
+            .is_some_and(|since_ms| now_ms >= since_ms + PROPAGATION_MS)
+            && !is_healthy
+        {
+            return Some("is running, but not listed as healthy");
+        }
+        let listed = listed.filter(|_| now_ms >= provider.changed_ms + PROPAGATION_MS)?;
+        if listed.instance.weight != provider.values.weight {
+            return Some("has values that were replaced");
+        }
+        if provider.has_died_silently {
+            return (is_healthy && now_ms > self.latest_timeout_ms(provider)?)
+                .then_some("has outlasted its timeout");
+        }
+        provider.workers.is_empty().then_some("has left, but is listed")
+    }
+
+    /// The time by which a dead HTTP provider must be unhealthy. A change of the members doubles its timeout.
+    fn latest_timeout_ms(&self, provider: &Provider) -> Option<u64> {
+        let timeout_ms = provider.timeout_ms?;
+        let cluster = &self.cluster;
+        let delay_ms = if cluster.nodes.values().filter(|node| node.up).count() == 1 {
+            // The last node knows nothing about a provider that has never reached it.
+            let has_reached_node = provider.changed_ms > self.disturbed_ms + timeout_ms;
+            has_reached_node.then_some(ISOLATION_DELAY_MS)?
+        } else if cluster.healed_ms > 0 {
+            GRACE_PERIOD_MS
+        } else {
+            TAKEOVER_DELAY_MS
+        };
+        Some(provider.changed_ms.max(self.disturbed_ms).max(cluster.healed_ms) + delay_ms + 2 * timeout_ms)
+    }
+}
