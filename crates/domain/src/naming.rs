@@ -63,7 +63,8 @@ pub use mirrored_instances::LocalInstances;
 #[cfg(test)]
 pub(crate) use mirrored_instances::merge_with_mirrored_instance;
 pub use operator_settings::{
-    ClusterMetadata, InstanceOverride, MetadataPatch, OperatorSettings, OverridePatch, ServiceMetadata,
+    ClusterMetadata, EnableIntent, InstanceOverride, MetadataPatch, OperatorSettings, OverridePatch,
+    ServiceMetadata,
 };
 pub use publishers::Publisher;
 pub use record::{Origin, Owner, Record, RecordBody, RecordKey, Revision};

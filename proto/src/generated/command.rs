@@ -1373,6 +1373,12 @@ pub struct NamingOverridePut {
     /// The instances are taken offline for maintenance, without a time limit. From feature level 7 on.
     #[prost(bool, tag = "11")]
     pub maintenance: bool,
+    /// `enabled` does not apply to instances in maintenance. From feature level 8 on.
+    #[prost(bool, tag = "12")]
+    pub keeps_maintenance: bool,
+    /// Instances in maintenance return to their earlier state. From feature level 8 on.
+    #[prost(bool, tag = "13")]
+    pub ends_maintenance: bool,
     /// Metadata update; unchanged if absent.
     #[prost(oneof = "naming_override_put::Metadata", tags = "5, 6, 7, 10")]
     pub metadata: ::core::option::Option<naming_override_put::Metadata>,

@@ -270,6 +270,9 @@ pub struct NamingOverrideRow {
     /// The instance is offline for maintenance, so the row outlives it for a day. From feature level 7 on.
     #[prost(bool, tag = "7")]
     pub maintenance: bool,
+    /// `enabled` was true before the maintenance, and is restored after it. From feature level 8 on.
+    #[prost(bool, tag = "8")]
+    pub was_enabled: bool,
 }
 /// The newest session of a node.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

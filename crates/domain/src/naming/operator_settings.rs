@@ -55,6 +55,9 @@ pub struct InstanceOverride {
     pub until_ms: Option<i64>,
     /// Whether the instance was taken offline for maintenance, without a time limit. Requires feature level 7.
     pub is_maintenance: bool,
+    /// Whether an override had enabled the instance before its maintenance, and does so again afterwards. Requires
+    /// feature level 8.
+    pub was_enabled: bool,
     /// Keys of the client's metadata that are hidden from consumers; see [`MetadataPatch::Remove`].
     pub hidden: BTreeSet<Box<str>>,
 }
@@ -93,6 +96,11 @@ impl InstanceOverride {
         shown.chain(self.metadata.iter()).collect()
     }
 
+    /// Whether maintenance takes precedence over the value of `enabled` in a patch.
+    pub fn ignores_enabled(&self, patch: &OverridePatch) -> bool {
+        patch.intent == EnableIntent::Implied && self.outlives_instance()
+    }
+
     /// Returns these overrides with a patch applied.
     pub fn with_patch(&self, patch: &OverridePatch) -> InstanceOverride {
         let mut hidden = self.hidden.clone();
@@ -112,12 +120,14 @@ impl InstanceOverride {
             }
             MetadataPatch::Unset(names) => self.metadata_without(names),
         };
-        let keeps_maintenance = patch.enabled != Some(true) && patch.until_ms.is_none();
+        let enabled = patch.enabled.filter(|_| !self.ignores_enabled(patch));
+        let keeps_maintenance = enabled != Some(true) && patch.until_ms.is_none();
         InstanceOverride {
             is_maintenance: keeps_maintenance && (self.is_maintenance || patch.is_maintenance),
             weight: patch.weight.or(self.weight),
-            enabled: patch.enabled.or(self.enabled),
-            until_ms: if patch.enabled.is_some() {
+            was_enabled: self.was_enabled,
+            enabled: enabled.or(self.enabled),
+            until_ms: if enabled.is_some() {
                 patch.until_ms
             } else {
                 self.until_ms
@@ -141,6 +151,8 @@ pub struct OverridePatch {
     pub weight: Option<f64>,
     /// The new value of `enabled`.
     pub enabled: Option<bool>,
+    /// The meaning of `enabled` for an instance in maintenance.
+    pub intent: EnableIntent,
     /// Expiry of the `enabled` override, as Unix time in milliseconds.
     pub until_ms: Option<i64>,
     /// Sets [`InstanceOverride::is_maintenance`].
@@ -149,6 +161,18 @@ pub struct OverridePatch {
     pub if_expired_by_ms: Option<i64>,
     /// The change to the metadata.
     pub metadata: MetadataPatch,
+}
+
+/// The reason why a patch enables an instance. All but the default require feature level 8.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum EnableIntent {
+    /// The request has named the value.
+    #[default]
+    Explicit,
+    /// An update has omitted the value. That enables the instance, as in Nacos, unless it is in maintenance.
+    Implied,
+    /// An operator brings the instance online, so it returns to its state before the maintenance.
+    EndMaintenance,
 }
 
 /// A change to the metadata that operators have set for an instance.

@@ -348,6 +348,7 @@ fn describe_instance_patch(patch: &OverridePatch) -> String {
         until_ms,
         if_expired_by_ms: _,
         is_maintenance: _,
+        intent: _,
         metadata,
     } = patch;
     let until = until_ms.map(|until_ms| format!(" until {} UTC", format_date_time(until_ms)));

@@ -40,7 +40,7 @@ use crate::config::{
 use crate::kinds::StoredKind;
 use crate::model::{ConfigKey, ConfigType, Md5, NamespaceId, OperationId};
 use crate::namespace::NamespaceFields;
-use crate::naming::MetadataPatch;
+use crate::naming::{EnableIntent, MetadataPatch};
 use crate::secret::SecretId;
 use crate::state::Feature;
 
@@ -275,7 +275,11 @@ impl Command {
 
     /// The lowest feature level at which this command can be applied.
     fn required_feature_level(&self, author: Option<&Author>) -> u32 {
-        if let Some(feature) = self.level_7_feature().or_else(|| self.level_6_feature()) {
+        if let Some(feature) = self
+            .level_8_feature()
+            .or_else(|| self.level_7_feature())
+            .or_else(|| self.level_6_feature())
+        {
             return feature.level();
         }
         match (author, self) {
@@ -336,6 +340,16 @@ impl Command {
                 Feature::TimedMaintenance.level()
             }
             (None, _) => Feature::Core.level(),
+        }
+    }
+
+    fn level_8_feature(&self) -> Option<Feature> {
+        match self {
+            Command::SyncWrite(write) => write.1.level_8_feature(),
+            Command::Naming(NamingCommand::OverridePut { patch, .. }) => {
+                (patch.intent != EnableIntent::Explicit).then_some(Feature::ReversibleMaintenance)
+            }
+            _ => None,
         }
     }
 

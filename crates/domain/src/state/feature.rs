@@ -79,6 +79,7 @@ features! {
     SyncSafeguards = 7, "A sync base records registrations, held deletions and a restore of the remote registry";
     AssignedAdministrators = 8, "SSO and LDAP logins work if every administrator was imported or assigned the role";
     RepeatedPasswords = 8, "Setting the current password again ends only the logins of earlier passwords";
+    ReversibleMaintenance = 8, "The end of maintenance returns each instance to its earlier state";
 }
 
 impl Feature {

@@ -16,7 +16,7 @@ use crate::reply::{self, JSON};
 use crate::routes::{Call, Route, route_table};
 use domain::access::{Action, Resource};
 use domain::model::{Endpoint, ServiceKey};
-use domain::naming::{Filter, InstanceKind, InstanceView, MetadataPatch, OverridePatch};
+use domain::naming::{EnableIntent, Filter, InstanceKind, InstanceView, MetadataPatch, OverridePatch};
 use engine::error::{Error, Result};
 use rnacos_service::Services;
 use rnacos_service::naming::udp::UdpSubscribeRequest;
@@ -168,15 +168,20 @@ pub(super) fn deregister(call: Call<'_>) -> Result<HandlerOutput> {
 /// PUT: sets weight, `enabled` and metadata of an instance, which override the client's values.
 fn update(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service_key()?;
-    let (endpoint, instance) =
-        new_instance(&call.params)?.validate(call.services.naming.registry.metadata_length_max())?;
+    let requested = new_instance(&call.params)?;
+    let intent = if requested.enabled.is_some() {
+        EnableIntent::Explicit
+    } else {
+        EnableIntent::Implied
+    };
+    let (endpoint, instance) = requested.validate(call.services.naming.registry.metadata_length_max())?;
     let services = Arc::clone(call.services);
     let caller = call.caller();
     let updated = async move {
         services
             .naming
             .registry
-            .set_instance(service, endpoint, instance, &caller)
+            .set_instance(service, endpoint, instance, intent, &caller)
             .await
     };
     call.await_and_reply_success(updated, "ok")

@@ -15,8 +15,8 @@ use crate::base::caller::Caller;
 use crate::base::error_mapping::unexpected_outcome_error;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{
-    Checker, ClusterMetadata, Filter, Instance, InstanceKind, MetadataPatch, OverridePatch, Registry,
-    ServiceMetadata, ServiceRejection, StoredInstance,
+    Checker, ClusterMetadata, EnableIntent, Filter, Instance, InstanceKind, MetadataPatch, OverridePatch,
+    Registry, ServiceMetadata, ServiceRejection, StoredInstance,
 };
 use domain::state::{Command, Feature, NAMING_BATCH_MAX, NamingCommand, Outcome};
 use engine::error::{Error, NamingRejection, Result};
@@ -304,7 +304,7 @@ impl ServiceRegistry {
         service: ServiceKey,
         endpoint: Endpoint,
         instance: Instance,
-
+        intent: EnableIntent,
         caller: &Caller,
     ) -> Result<()> {
         if self.listed_service_kind(&service).is_none() {
@@ -324,6 +324,7 @@ impl ServiceRegistry {
         let patch = OverridePatch {
             weight: Some(instance.weight),
             enabled: Some(instance.enabled),
+            intent,
             metadata: MetadataPatch::Set(instance.metadata),
             ..OverridePatch::default()
         };
@@ -359,9 +360,19 @@ impl ServiceRegistry {
         &self,
         service: &ServiceKey,
         place: Endpoint,
-        patch: OverridePatch,
+        mut patch: OverridePatch,
         caller: &Caller,
     ) -> Result<()> {
+        // The state ignores such a value from feature level 8 on, but the audit log would still report it.
+        let is_ignored = |registry: &Registry, _| {
+            let current = registry
+                .operator_settings(service)
+                .and_then(|settings| settings.instances.get(&place));
+            current.is_some_and(|current| current.ignores_enabled(&patch))
+        };
+        if self.discovery.with_registry(is_ignored) {
+            patch.enabled = None;
+        }
         let enables = patch.enabled == Some(true);
         self.put_overrides(service, vec![place.clone()], patch.clone(), caller)
             .await?;
@@ -490,9 +501,12 @@ impl ServiceRegistry {
         &self,
         service: &ServiceKey,
         endpoints: Vec<Endpoint>,
-        patch: OverridePatch,
+        mut patch: OverridePatch,
         caller: &Caller,
     ) -> Result<()> {
+        if !self.state.has_feature(Feature::ReversibleMaintenance) {
+            patch.intent = EnableIntent::Explicit;
+        }
         // Operator overrides for ephemeral instances that were synced from another site apply only locally.
         if self.service_kind(service) == Some(InstanceKind::Persistent) {
             self.log

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::ServiceRegistry;
 use crate::base::caller::Caller;
 use domain::model::{Endpoint, ServiceKey};
-use domain::naming::{InstanceOverride, OverridePatch};
+use domain::naming::{EnableIntent, InstanceOverride, OverridePatch};
 use domain::state::{Feature, NAMING_BATCH_MAX};
 use engine::error::Result;
 
@@ -31,6 +31,11 @@ impl ServiceRegistry {
         let is_unlimited = !enabled && until_ms.is_none();
         let patch = OverridePatch {
             enabled: Some(enabled),
+            intent: if enabled {
+                EnableIntent::EndMaintenance
+            } else {
+                EnableIntent::Explicit
+            },
             until_ms,
             is_maintenance: is_unlimited && self.state.has_feature(Feature::LastingMaintenance),
             ..OverridePatch::default()

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{
-    ClusterMetadata, Instance, Metadata, MetadataPatch, OverridePatch, ServiceMetadata, StoredInstance,
+    ClusterMetadata, EnableIntent, Instance, Metadata, MetadataPatch, OverridePatch, ServiceMetadata,
+    StoredInstance,
 };
 use domain::state::{Command, NAMING_BATCH_MAX, NamingCommand};
 use raft::Index;
@@ -151,6 +152,11 @@ pub(super) fn arbitrary_command(kind: usize, input: &mut FuzzInput<'_>) -> Comma
                 weight: input.read_bool().then(|| arbitrary_weight(input)),
                 enabled: input.read_bool().then(|| input.read_bool()),
                 is_maintenance: input.read_bool(),
+                intent: match (input.read_bool(), input.read_bool()) {
+                    (false, _) => EnableIntent::Explicit,
+                    (true, false) => EnableIntent::Implied,
+                    (true, true) => EnableIntent::EndMaintenance,
+                },
                 until_ms: input.read_bool().then(|| i64::from(input.read_u16())),
                 if_expired_by_ms: input.read_bool().then(|| i64::from(input.read_u16())),
                 metadata: match input.number_below(5) {

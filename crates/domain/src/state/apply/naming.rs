@@ -13,8 +13,8 @@ use storage::{StorageError, Table, Tables};
 use super::{ApplyError, PendingChanges};
 use crate::model::{Endpoint, Md5, ServiceKey};
 use crate::naming::{
-    ClusterMetadata, Instance, InstanceOverride, OverridePatch, ReplicatedNamingValue, ServiceMetadata,
-    ServiceRejection, StoredInstance,
+    ClusterMetadata, EnableIntent, Instance, InstanceOverride, OverridePatch, ReplicatedNamingValue,
+    ServiceMetadata, ServiceRejection, StoredInstance,
 };
 use crate::state::command::NamingCommand;
 use crate::state::digest::Digest;
@@ -341,16 +341,7 @@ impl State {
             if patch.if_expired_by_ms.is_some_and(|now_ms| !is_over(now_ms)) {
                 continue;
             }
-            let mut after = before.with_patch(patch);
-            // An instance that is brought back online reverts to its registered state, so its application can disable
-            // it again.
-            let is_put_back = before.enabled == Some(false) && after.enabled == Some(true);
-            if Feature::InstanceRelease.is_enabled_at_level(self.level)
-                && is_put_back
-                && !may_stay_offline_without_override(pending, service, &endpoint)?
-            {
-                after.enabled = None;
-            }
+            let after = self.patch_override(pending, service, &endpoint, &before, patch)?;
             if after.metadata_bytes() > OVERRIDE_METADATA_BYTES_MAX {
                 return Ok(Outcome::NamingRefused(ServiceRejection::TooLarge));
             }
@@ -361,6 +352,61 @@ impl State {
             write_override(pending, service.clone(), endpoint, set, index)?;
         }
         Ok(Outcome::NamingDone)
+    }
+
+    /// Returns the override that results from a patch.
+    fn patch_override(
+        &self,
+        pending: &mut PendingChanges,
+        service: &ServiceKey,
+        endpoint: &Endpoint,
+        before: &InstanceOverride,
+        patch: &OverridePatch,
+    ) -> Result<InstanceOverride, ApplyError> {
+        let is_reversible = Feature::ReversibleMaintenance.is_enabled_at_level(self.level);
+        let mut after = before.with_patch(patch);
+        let was_enabled = before.was_enabled || before.enabled == Some(true);
+        after.was_enabled = is_reversible && was_enabled && after.outlives_instance();
+
+        let is_brought_online = before.enabled == Some(false) && after.enabled == Some(true);
+        if !is_brought_online || !Feature::InstanceRelease.is_enabled_at_level(self.level) {
+            return Ok(after);
+        }
+        let ends_maintenance =
+            patch.intent == EnableIntent::EndMaintenance || patch.if_expired_by_ms.is_some();
+        let needs_override = if is_reversible && ends_maintenance && before.outlives_instance() {
+            before.was_enabled
+        } else {
+            let stored = self.read_persistent_instance(pending, service, endpoint)?;
+            stored.is_some_and(|stored| !stored.instance.enabled)
+        };
+        // A mirrored instance can be disabled in the remote registry. Any other reverts to its registered state, so that
+        // its application can disable it again.
+        if !needs_override && !is_mirrored(pending, service, endpoint)? {
+            after.enabled = None;
+        }
+        Ok(after)
+    }
+
+    /// Prepares for a sync that stores an enabled instance as disabled. During maintenance, that value is an echo of the
+    /// maintenance itself, and must not outlast it.
+    pub(super) fn enable_after_maintenance(
+        &self,
+        pending: &mut PendingChanges,
+        service: &ServiceKey,
+        endpoint: &Endpoint,
+        index: Index,
+    ) -> Result<(), ApplyError> {
+        if Feature::ReversibleMaintenance.is_enabled_at_level(self.level)
+            && let Some((mut set, _)) = self.instance_override(pending, service, endpoint)?
+            && set.outlives_instance()
+            && let Some(stored) = self.read_persistent_instance(pending, service, endpoint)?
+            && stored.instance.enabled
+        {
+            set.was_enabled = true;
+            write_override(pending, service.clone(), endpoint.clone(), Some(set), index)?;
+        }
+        Ok(())
     }
 
     fn sweep_unused_settings(
@@ -540,23 +586,14 @@ fn write_override(
     Ok(())
 }
 
-/// Whether an instance could stay offline after its override is removed: it is a disabled persistent instance, or is
-/// mirrored from a remote registry, whose operators may have disabled it.
-fn may_stay_offline_without_override(
+/// Whether an instance is mirrored from a remote registry.
+fn is_mirrored(
     pending: &mut PendingChanges,
     service: &ServiceKey,
     endpoint: &Endpoint,
 ) -> Result<bool, ApplyError> {
     let key = rows::endpoint_key(service, endpoint);
-    if pending
-        .read(crate::kinds::tables::MIRRORED_INSTANCES, key.clone())?
-        .is_some()
-    {
-        return Ok(true);
-    }
-    let persistent = pending
-        .read(rows::INSTANCES, key)?
-        .map(rows::read_instance)
-        .transpose()?;
-    Ok(persistent.is_some_and(|persistent| !persistent.instance.enabled))
+    Ok(pending
+        .read(crate::kinds::tables::MIRRORED_INSTANCES, key)?
+        .is_some())
 }

@@ -45,7 +45,14 @@ impl State {
             return Ok(Outcome::CasMismatch);
         }
         let registered = match &command {
-            Command::Naming(NamingCommand::InstancePut { persistent, .. }) => {
+            Command::Naming(NamingCommand::InstancePut {
+                service,
+                endpoint,
+                persistent,
+            }) => {
+                if !persistent.instance.enabled {
+                    self.enable_after_maintenance(pending, service, endpoint, index)?;
+                }
                 Some(persistent.instance.clone())
             }
             _ => None,

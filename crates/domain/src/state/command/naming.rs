@@ -9,7 +9,8 @@ use raft::Index;
 use super::{CommandError, NAMING_BATCH_MAX, NAMING_SWITCH_BYTES_MAX};
 use crate::model::{Endpoint, Md5, NamespaceId, ServiceKey};
 use crate::naming::{
-    ClusterMetadata, Instance, Metadata, MetadataPatch, OverridePatch, ServiceMetadata, StoredInstance,
+    ClusterMetadata, EnableIntent, Instance, Metadata, MetadataPatch, OverridePatch, ServiceMetadata,
+    StoredInstance,
 };
 use crate::state::KEY_BYTES_MAX;
 
@@ -257,6 +258,8 @@ fn override_put_to_wire(
         until_ms: patch.until_ms,
         over_ms: patch.if_expired_by_ms,
         maintenance: patch.is_maintenance,
+        keeps_maintenance: patch.intent == EnableIntent::Implied,
+        ends_maintenance: patch.intent == EnableIntent::EndMaintenance,
         metadata: match &patch.metadata {
             MetadataPatch::Keep => None,
             MetadataPatch::Set(metadata) => Some(Wire::Set(pairs(metadata))),
@@ -274,6 +277,16 @@ fn override_put_to_wire(
 fn override_put_from_wire(put: wire::NamingOverridePut) -> Result<NamingCommand, CommandError> {
     use wire::naming_override_put::Metadata as Wire;
     let weight = put.weight.map(weight_from_wire).transpose()?;
+    let intent = match (put.keeps_maintenance, put.ends_maintenance) {
+        (false, false) => EnableIntent::Explicit,
+        (true, false) => EnableIntent::Implied,
+        (false, true) => EnableIntent::EndMaintenance,
+        (true, true) => {
+            return Err(CommandError::Malformed(
+                "an override both keeps and ends maintenance",
+            ));
+        }
+    };
     let metadata = match put.metadata {
         None => MetadataPatch::Keep,
         Some(Wire::Set(metadata)) => MetadataPatch::Set(metadata_from_wire(metadata.pairs)),
@@ -291,6 +304,7 @@ fn override_put_from_wire(put: wire::NamingOverridePut) -> Result<NamingCommand,
         patch: OverridePatch {
             weight,
             enabled: put.enabled,
+            intent,
             until_ms: put.until_ms,
             if_expired_by_ms: put.over_ms,
             is_maintenance: put.maintenance,

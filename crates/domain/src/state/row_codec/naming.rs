@@ -142,6 +142,7 @@ pub(in crate::state) fn encode_instance_override(set: &InstanceOverride, changed
         changed_index: changed.0,
         until_ms: set.until_ms,
         maintenance: set.is_maintenance,
+        was_enabled: set.was_enabled,
     };
     row.encode_to_vec().into()
 }
@@ -186,6 +187,7 @@ pub(in crate::state) fn read_instance_override(row: Bytes) -> Result<(InstanceOv
         hidden: row.hidden.into_iter().map(String::into_boxed_str).collect(),
         until_ms: row.until_ms,
         is_maintenance: row.maintenance,
+        was_enabled: row.was_enabled,
     };
     Ok((set, Index(row.changed_index)))
 }

@@ -70,6 +70,7 @@ fn random_patch(random: &mut Random) -> OverridePatch {
         enabled: random.one_in_n_chance(2).then_some(false),
         until_ms: None,
         is_maintenance: false,
+        intent: crate::naming::EnableIntent::Explicit,
         if_expired_by_ms: None,
         metadata: match random.random_index(4) {
             0 => MetadataPatch::Keep,
