@@ -471,19 +471,17 @@ impl ServiceRegistry {
         })
     }
 
-    /// Checks that queries for a service can be served. For a service with persistent instances this depends only on
-    /// the log, even while clients of other services are still expected to reconnect. An unknown service also requires
-    /// the log, because it may have persistent instances.
+    /// Checks that the instances of a service can be served, over any protocol.
     ///
     /// # Errors
     /// Queries for the service cannot be served yet.
     pub fn check_service_readable(&self, service: &ServiceKey) -> Result<()> {
-        if let Err(not_yet) = self.readiness.check_state_readable() {
-            return match self.service_kind(service) {
-                Some(InstanceKind::Ephemeral) => check_ready(self.discovery.service_readiness(service)),
-                Some(InstanceKind::Persistent) | None => Err(not_yet),
-            };
-        }
+        self.readiness.check_instances_readable()?;
+        self.check_service_loaded(service)
+    }
+
+    /// Checks that this node is not still loading the ephemeral instances of a service, or waiting for their clients.
+    pub(crate) fn check_service_loaded(&self, service: &ServiceKey) -> Result<()> {
         match check_ready(self.discovery.service_readiness(service)) {
             Err(_) if self.service_kind(service) == Some(InstanceKind::Persistent) => Ok(()),
             ready => ready,

@@ -94,7 +94,9 @@ impl Services {
         caller: RelayedCaller,
     ) -> Result<Bytes> {
         if !self.cluster.relays_reads() {
-            // Ephemeral instances are served even if this node does not catch up in time.
+            // An immediate error lets the client try another node.
+            self.naming.registry.check_service_loaded(service)?;
+            // After a timeout, a current peer may be known.
             let _late = self.cluster.readiness.wait_until_state_readable().await;
         }
         if self.cluster.relays_reads()

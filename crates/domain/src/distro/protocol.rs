@@ -166,6 +166,10 @@ pub struct Distro {
     /// Deadline for clients to re-register the instances that this node had before it started, in monotonic
     /// milliseconds.
     client_wait_deadline_ms: u64,
+    /// True once this node has finished loading and was connected to a majority.
+    has_had_majority: bool,
+    /// If this node has started without a majority, the monotonic time until which it reports its data as incomplete.
+    incomplete_until_ms: u64,
     out: Vec<OutgoingMessage>,
 }
 
@@ -195,6 +199,8 @@ impl Distro {
             loaded_from_peer: false,
             persisted_revision: None,
             client_wait_deadline_ms: 0,
+            has_had_majority: false,
+            incomplete_until_ms: 0,
             out: Vec::new(),
         };
         if membership.count() > 0 {
@@ -247,10 +253,17 @@ impl Distro {
 
     /// Set while this node's instance data is incomplete, so that starting peers prefer to load from others.
     fn incomplete_registry_status(&self, now_ms: u64) -> Option<IncompleteRegistryStatus> {
-        let lacks = self.is_loading() || self.is_waiting_for_clients(now_ms);
-        lacks.then(|| IncompleteRegistryStatus {
-            remaining_wait_ms: self.client_wait_deadline_ms.saturating_sub(now_ms),
-        })
+        let remaining_wait_ms = self.remaining_incomplete_ms(now_ms);
+        (self.is_loading() || remaining_wait_ms > 0).then_some(IncompleteRegistryStatus { remaining_wait_ms })
+    }
+
+    fn remaining_incomplete_ms(&self, now_ms: u64) -> u64 {
+        if self.loaded_from_peer {
+            return 0;
+        }
+        self.client_wait_deadline_ms
+            .max(self.incomplete_until_ms)
+            .saturating_sub(now_ms)
     }
 
     /// Returns this node and all connected members. Services are distributed among these nodes.
@@ -460,6 +473,7 @@ impl Distro {
         self.expire_unreachable_nodes(now_ms, registry);
         self.send_timestamps(now_ms, registry);
         self.finish_loading_if_ready(now_ms, registry);
+        self.wait_for_first_majority(now_ms, registry);
         dead
     }
 
@@ -635,6 +649,21 @@ impl Distro {
         }
     }
 
+    /// A node that starts without a majority is not ready, so a load balancer sends it no clients. It serves what it has
+    /// after the usual wait, but that time proves nothing. Its peers must still restore their own records when they
+    /// start, and if no client has registered here, the wait begins again with the first majority.
+    fn wait_for_first_majority(&mut self, now_ms: u64, registry: &Registry) {
+        if self.has_had_majority || self.is_loading() {
+            return;
+        }
+        self.has_had_majority = self.is_connected_to_majority();
+        if !self.has_had_majority {
+            self.incomplete_until_ms = now_ms + REREGISTRATION_WAIT_MS;
+        } else if registry.newest_revision() == Revision::default() {
+            self.client_wait_deadline_ms = self.client_wait_deadline_ms.max(self.incomplete_until_ms);
+        }
+    }
+
     /// Ends the initial load of instances when all members have sent their data. After [`LOAD_TIMEOUT_MS`], the load
     /// ends even if members are missing, unless a peer with data is still sending.
     ///
@@ -649,13 +678,13 @@ impl Distro {
         };
         let heard_out = |peer: &Peer| peer.incomplete.is_some() || has_sent_all(peer);
         let Some(since) = self.loading_since else {
-            if !self.loaded_from_peer && now_ms < self.client_wait_deadline_ms {
+            if self.remaining_incomplete_ms(now_ms) > 0 {
                 let is_complete = |peer: &Peer| peer.incomplete.is_none() && peer.load_to.is_some();
                 let has_complete_peer = self.peers.values().any(is_complete);
                 // The records of a connected peer come only from that peer, so one complete peer is not enough.
                 self.loaded_from_peer = has_complete_peer && self.peers.values().all(heard_out);
                 // A peer that has started sending its instance records is allowed to finish.
-                if has_complete_peer {
+                if has_complete_peer && self.is_waiting_for_clients(now_ms) {
                     self.client_wait_deadline_ms = self
                         .client_wait_deadline_ms
                         .max(now_ms + LOADING_EXTENSION_STEP_MS);

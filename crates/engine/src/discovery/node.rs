@@ -121,7 +121,7 @@ pub struct Discovery {
     /// Streams to peers; set once the cluster is running.
     hub: OnceLock<Links>,
     pub(super) forwards: PendingForwards,
-    /// True once reads can be served. It stays true unless the registry has to restart.
+    /// True once reads can be served. It stays true unless the registry has to wait for its clients again.
     ready: AtomicBool,
     /// False while an operator has disabled the expiry of instances without heartbeats.
     expiry_enabled: AtomicBool,
@@ -523,7 +523,8 @@ impl Discovery {
         if self.ready.load(Ordering::Acquire) || seeded::is_enabled(Bug::EmptyAtOnce) {
             return Readiness::Ready;
         }
-        let readiness = self.lock().readiness(self.now_ms());
+        let shared = self.lock();
+        let readiness = shared.readiness(self.now_ms());
         if readiness == Readiness::Ready {
             self.ready.store(true, Ordering::Release);
         }
@@ -675,6 +676,9 @@ impl Discovery {
             if let Some(link) = this.links.get(&peer) {
                 link.close();
             }
+        }
+        if this.distro.is_waiting_for_clients(now_ms) {
+            self.ready.store(false, Ordering::Release);
         }
         if Discovery::restore_saved_records(this, now_ms) {
             self.wake();

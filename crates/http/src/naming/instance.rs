@@ -77,8 +77,6 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
     });
     let registry = &services.naming.registry;
     if services.cluster.readiness.check_state_readable().is_err() {
-        // An immediate error lets the client try another node.
-        registry.check_service_readable(&service)?;
         return Ok(list_on_stale_node(&call, service, filter));
     }
     let found = registry.query(&service, &filter, ResponseFormat::Http)?;

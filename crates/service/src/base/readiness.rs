@@ -9,7 +9,7 @@
 //! ([`Readiness::is_up_to_date`]) and never returns "not found".
 //!
 //! Ephemeral instances do not depend on the log. A node that was a member before accepts gRPC clients immediately, and
-//! they can register and keep their instances alive. (The registry itself decides when consumers may see them.)
+//! they can register and keep their instances alive. Their consumers wait, because the log says which instances are offline.
 //! Meanwhile, requests for replicated data wait briefly, since a leader is usually found soon, and then fail with
 //! "starting".
 //!
@@ -72,6 +72,8 @@ pub struct Readiness {
     partitioned_since: Mutex<Option<Instant>>,
     /// Wakes waiting requests when the startup stage changes.
     stage_changed: Notify,
+    /// Whether this node is behind, and knows a current peer through which it can read.
+    pub(crate) has_current_peer: AtomicBool,
     /// Whether a recent write of the log took seconds.
     pub(crate) has_slow_disk: AtomicBool,
 }
@@ -205,10 +207,24 @@ impl Readiness {
         if self.stage() >= STAGE_LEADERLESS {
             return Ok(());
         }
-        Err(Error::Unavailable(
-            "server is STARTING now, it has not caught up with its leader, please try again later!"
-                .to_owned(),
-        ))
+        Err(starting_error())
+    }
+
+    /// True while this node is starting and knows a current peer. Its own state can be arbitrarily old.
+    pub fn is_starting_behind_peer(&self) -> bool {
+        !self.has_caught_up() && self.has_current_peer.load(Ordering::Relaxed)
+    }
+
+    /// Checks that consumers may get instances from the local state, which says who is offline. A starting node serves
+    /// an old state only if it knows no better node.
+    ///
+    /// # Errors
+    /// This node is still starting.
+    pub fn check_instances_readable(&self) -> Result<()> {
+        if self.is_starting_behind_peer() {
+            return Err(starting_error());
+        }
+        self.check_state_readable()
     }
 
     /// Waits briefly until replicated data may be served.
@@ -292,6 +308,12 @@ impl Readiness {
             sleep(RETRY_DELAY).await;
         }
     }
+}
+
+fn starting_error() -> Error {
+    Error::Unavailable(
+        "server is STARTING now, it has not caught up with its leader, please try again later!".to_owned(),
+    )
 }
 
 fn lagging_error() -> Error {

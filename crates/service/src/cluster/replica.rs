@@ -90,6 +90,9 @@ impl Cluster {
         self.peers
             .relay
             .set_sources(sources.filter_map(|peer| status.raft.configuration.members.get(&peer.id)));
+        self.readiness
+            .has_current_peer
+            .store(self.peers.relay.has_source(), Relaxed);
 
         if !is_lagging || monitor.progress.0 != applied {
             monitor.progress = (applied, now);
@@ -133,8 +136,7 @@ impl Cluster {
     /// True if reads should go through a current peer. A starting node does not wait until its lag is confirmed,
     /// because its state can be arbitrarily old.
     pub fn relays_reads(&self) -> bool {
-        let is_starting = !self.readiness.has_caught_up();
-        self.readiness.is_lagging() || (is_starting && self.peers.relay.has_source())
+        self.readiness.is_lagging() || self.readiness.is_starting_behind_peer()
     }
 
     /// Starts or stops the timer after which an isolated node asks its clients to move.

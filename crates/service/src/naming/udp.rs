@@ -163,9 +163,7 @@ impl UdpPushSender {
                 return;
             }
             // Until this node has loaded all instances, lists could be incomplete and are not sent.
-            if self.subscribers.registry.switches().push_enabled
-                && self.subscribers.registry.check_readable().is_ok()
-            {
+            if self.subscribers.may_push() && self.subscribers.registry.check_readable().is_ok() {
                 self.send(due).await;
             }
             tokio::task::yield_now().await;

@@ -75,17 +75,22 @@ impl UnacknowledgedPushes {
 }
 
 impl Subscribers {
+    /// Whether this node may push instance lists now.
+    pub(super) fn may_push(&self) -> bool {
+        self.registry.switches().push_enabled && self.registry.readiness.check_instances_readable().is_ok()
+    }
+
     /// Pushes service changes to a client as long as it is connected; never returns.
     ///
     /// # Cancel safety
     /// The future must be dropped together with the connection. Changes that were not sent are lost.
     pub async fn run_push_loop(&self, client: &NamingClient, pusher: &impl NamingPusher) {
-        let may_push = || self.registry.switches().push_enabled;
+        let may_push = || self.may_push();
         run_push_loop(client, pusher, &self.metrics.grpc.pushes.retried, may_push).await;
     }
 }
 
-/// Pushes service changes to a client. While `may_push` returns false, an operator has disabled pushes;
+/// Pushes service changes to a client. While `may_push` returns false, pushes are held back;
 /// afterwards the client gets the current lists.
 async fn run_push_loop(
     client: &NamingClient,

@@ -478,3 +478,25 @@ fn stream_from_unknown_member_is_rejected() {
     assert!(distro.on_connected(CLOCK_START_MS, &registry, 2));
     assert_eq!(distro.take_outgoing().len(), 1);
 }
+
+#[test]
+fn time_without_a_majority_does_not_complete_the_registry() {
+    for has_clients in [false, true] {
+        let mut nodes = DistroTestCluster::default();
+        nodes.start_node(1, 3);
+        nodes.advance_time(25_000);
+        if has_clients {
+            nodes.register(1, &Owner::Connection("c".into()), 1);
+        }
+        nodes.start_node(2, 3);
+        nodes.start_node(3, 3);
+        let waiting = |nodes: &mut DistroTestCluster| {
+            [1, 2, 3].map(|id| nodes.with_node(id, |node, now_ms| node.distro.is_waiting_for_clients(now_ms)))
+        };
+
+        nodes.advance_time(REREGISTRATION_WAIT_MS - 1_000);
+        assert_eq!(waiting(&mut nodes), [!has_clients, true, true]);
+        nodes.advance_time(2_000);
+        assert_eq!(waiting(&mut nodes), [false; 3]);
+    }
+}
