@@ -148,7 +148,7 @@ async fn service_outlives_last_instance_and_can_be_deleted() {
 #[tokio::test(flavor = "multi_thread")]
 async fn metadata_length_limit_is_configurable() {
     for (settings, longest) in [
-        (&[][..], 1_024),
+        (&[][..], 32_768),
         (&[("RNACOS_NAMING_METADATA_MAX", "5000")], 5_000),
     ] {
         let server = TestServer::start_ready(settings).await;

@@ -71,7 +71,7 @@ pub use record::{Origin, Owner, Record, RecordBody, RecordKey, Revision};
 pub use registry::{
     HeartbeatResult, InstanceKind, InstanceKindMismatch, Registration, Registry, RegistryEvent,
 };
-pub use replica::{Batch, BatchRejected, RecordDelta, ReplicaRemovalProgress};
+pub use replica::{Batch, BatchRejected, MESSAGE_METADATA_BYTES, RecordDelta, ReplicaRemovalProgress};
 pub use replicated_state::{ReplicatedNamingValue, ServiceRejection};
 pub use saved_clocks::{BackupClock, SavedClocks};
 pub use service::{InstanceView, StoredInstance};

@@ -124,8 +124,8 @@ impl NewInstance<'_> {
     /// # Errors
     /// A value is invalid.
     pub fn validate_in_heartbeat(self) -> Result<(Endpoint, Instance)> {
-        validate::metadata(self.metadata.iter(), validate::METADATA_LIMIT_MAX).map_err(illegal_name_error)?;
-        self.validate(validate::METADATA_LIMIT_MAX)
+        validate::metadata(self.metadata.iter(), validate::METADATA_MAX).map_err(illegal_name_error)?;
+        self.validate(validate::METADATA_MAX)
     }
 
     /// Like [`NewInstance::validate`], for an instance in a batch registration.

@@ -126,9 +126,9 @@ fn instance_cases(rest: &str) -> Vec<InvalidRequestCase> {
         case(with("metadata=%7B%22a%22:"), 400, "metadata format incorrect:"),
         case(with("metadata=[]"), 400, "metadata format incorrect:[]"),
         case(
-            with(&format!("metadata=a={}", string_of_length(1_024))),
+            with(&format!("metadata=a={}", string_of_length(32_768))),
             400,
-            "Param 'Metadata' is illegal, the param length should not exceed 1024. RNACOS_NAMING_METADATA_MAX sets this limit.\r\n",
+            "Param 'Metadata' is illegal, the param length should not exceed 32768. RNACOS_NAMING_METADATA_MAX sets this limit.\r\n",
         ),
         case(with("clusterName=a_b"), 400, "Instance 'clusterName' should be"),
         case(with("metadata=preserved.heart.beat.interval=40000"), 400, times),
@@ -189,9 +189,9 @@ fn service_settings_cases(rest: &str) -> Vec<InvalidRequestCase> {
     vec![
         case(with("metadata=nonsense"), 400, "metadata format incorrect:"),
         case(
-            with(&format!("metadata=a={}", string_of_length(1_024))),
+            with(&format!("metadata=a={}", string_of_length(32_768))),
             400,
-            "Param 'Metadata' is illegal, the param length should not exceed 1024. RNACOS_NAMING_METADATA_MAX sets this limit.\r\n",
+            "Param 'Metadata' is illegal, the param length should not exceed 32768. RNACOS_NAMING_METADATA_MAX sets this limit.\r\n",
         ),
         case(with("selector=nope"), 400, selector),
         case(with("selector=%7B%22type%22:%22x%22%7D"), 400, selector),

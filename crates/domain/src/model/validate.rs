@@ -70,10 +70,9 @@ pub const SERVICE_NAME_MAX: usize = 512;
 pub const CLUSTER_NAME_MAX: usize = 64;
 /// Maximum length of an IP address or host name.
 pub const HOST_LENGTH_MAX: usize = 128;
-/// Default limit for the metadata of an instance or service: characters of all names and values together.
-pub const METADATA_MAX: usize = 1_024;
-/// The highest value to which operators can raise [`METADATA_MAX`].
-pub const METADATA_LIMIT_MAX: usize = 32_768;
+/// Maximum length of the metadata of an instance or service: characters of all names and values together. Operators can
+/// set a lower limit.
+pub const METADATA_MAX: usize = 32_768;
 /// Maximum length of a config's content: `maxContent` in Nacos.
 pub const CONTENT_MAX: usize = 10 << 20;
 
@@ -508,12 +507,9 @@ mod tests {
         assert_eq!(clusters("a, b"), illegal("cluster"));
         assert_eq!(ip("fe80::1%eth0"), Ok(()));
         assert_eq!(ip("10.0.0.1 "), illegal("ip"));
-        assert_eq!(
-            metadata([("a", &*"é".repeat(1_023))].into_iter(), METADATA_MAX),
-            Ok(())
-        );
-        let reported = metadata([("a", &*"b".repeat(1_024))].into_iter(), METADATA_MAX)
-            .map_err(|wrong| wrong.to_string());
+        assert_eq!(metadata([("a", &*"é".repeat(1_023))].into_iter(), 1_024), Ok(()));
+        let reported =
+            metadata([("a", &*"b".repeat(1_024))].into_iter(), 1_024).map_err(|wrong| wrong.to_string());
         let text = "Param 'Metadata' is illegal, the param length should not exceed 1024.";
         assert_eq!(reported, Err(text.to_owned()));
     }

@@ -12,7 +12,7 @@ use crate::model::Endpoint;
 use super::changes::bucket_index;
 use super::record::{Origin, Record, RecordKey, Revision};
 use super::registry::Registry;
-use super::replica::{BatchRejected, RecordDelta};
+use super::replica::{BatchRejected, MESSAGE_METADATA_BYTES, RecordDelta};
 use super::service::{InstanceEntry, Service};
 
 /// Maximum number of instance records in a page. With the longest names and the largest allowed metadata, a
@@ -56,10 +56,13 @@ impl Registry {
     pub fn bucket_page(&self, origin: Origin, bucket: usize, after: Option<&RecordKey>) -> BucketPage {
         let mut deltas = Vec::new();
         let mut more = false;
+        let mut metadata_bytes = 0;
         self.visit_bucket_records(origin, bucket, after, |key, record| {
-            more = deltas.len() == PAGE_SIZE;
+            more = deltas.len() == PAGE_SIZE || metadata_bytes >= MESSAGE_METADATA_BYTES;
             if !more {
-                deltas.push(self.record_delta(key, record.revision, Some(record)));
+                let delta = self.record_delta(key, record.revision, Some(record));
+                metadata_bytes += delta.metadata_bytes();
+                deltas.push(delta);
             }
             !more
         });

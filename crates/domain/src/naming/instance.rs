@@ -51,6 +51,11 @@ impl Metadata {
         self.0.as_deref().map_or(0, <[_]>::len)
     }
 
+    /// Total length of all keys and values, in bytes.
+    pub fn text_bytes(&self) -> usize {
+        self.iter().map(|(name, value)| name.len() + value.len()).sum()
+    }
+
     /// True if there is no metadata.
     pub fn is_empty(&self) -> bool {
         self.0.is_none()

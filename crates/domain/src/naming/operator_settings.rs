@@ -139,8 +139,7 @@ impl InstanceOverride {
 
     /// Total length of all metadata keys and values, in bytes.
     pub fn metadata_bytes(&self) -> usize {
-        let pairs = self.metadata.iter().map(|(name, value)| name.len() + value.len());
-        pairs.sum::<usize>() + self.hidden.iter().map(|name| name.len()).sum::<usize>()
+        self.metadata.text_bytes() + self.hidden.iter().map(|name| name.len()).sum::<usize>()
     }
 }
 

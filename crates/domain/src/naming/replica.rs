@@ -46,6 +46,9 @@ pub enum ReplicaRemovalProgress {
 /// takes about 3 µs.
 const DROP_BATCH_SIZE: usize = 1_000;
 
+/// A batch or a page ends once it has this many bytes of metadata, so that all those in flight fit in the queue of a peer.
+pub const MESSAGE_METADATA_BYTES: usize = 1 << 20;
+
 /// One change of an instance record, as sent to peers.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RecordDelta {
@@ -58,6 +61,15 @@ pub struct RecordDelta {
     /// The sender's logical timestamp of the service. The receiver raises its own timestamp to at least this
     /// value.
     pub service_stamp: Timestamp,
+}
+
+impl RecordDelta {
+    pub(super) fn metadata_bytes(&self) -> usize {
+        match &self.written {
+            Some((_, RecordBody::Live { instance, .. })) => instance.metadata.text_bytes(),
+            _ => 0,
+        }
+    }
 }
 
 /// The changes of one origin node between two revisions. Superseded changes are omitted.
@@ -108,10 +120,8 @@ impl Registry {
     pub fn change_batch(&self, known: Revision, count_max: usize) -> Option<Batch> {
         let mut through = self.changes.newest_revision();
         let mut deltas = preallocate_deltas(known, through, count_max);
+        let mut metadata_bytes = 0;
         for (revision, change) in self.changes.changes_since_revision(known)? {
-            if deltas.len() == count_max {
-                break;
-            }
             let delta = match change {
                 RecordChange::Removed(_) if is_bug_enabled(Bug::RemovalsAreNotSent) => continue,
                 RecordChange::Removed(key) => self.record_delta(key.clone(), revision, None),
@@ -120,9 +130,11 @@ impl Registry {
                     None => continue,
                 },
             };
+            metadata_bytes += delta.metadata_bytes();
             deltas.push(delta);
-            if deltas.len() == count_max {
+            if deltas.len() >= count_max || metadata_bytes >= MESSAGE_METADATA_BYTES {
                 through = revision;
+                break;
             }
         }
         Some(Batch {

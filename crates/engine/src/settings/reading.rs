@@ -14,9 +14,6 @@ use crate::tls::peer::PeerTls;
 use domain::model::address;
 use domain::model::validate::METADATA_MAX;
 
-/// Upper limit in characters for the configurable size of metadata. A batch of 256 instance records must fit into
-/// one message between nodes.
-const METADATA_LIMIT_MAX: u64 = domain::model::validate::METADATA_LIMIT_MAX as u64;
 /// Minimum of `RNACOS_MEMORY`. A lower value is assumed to be missing its unit.
 const MEMORY_BYTES_MIN: u64 = 64 << 20;
 /// File descriptors not available to HTTP connections, reserved for logs, tables, peers and gRPC.
@@ -384,7 +381,7 @@ fn read_naming_settings(sources: &mut Sources) -> Naming {
     };
     let keep = "RNACOS_NAMING_KEEP_EMPTY_SERVICES";
     let metadata =
-        |text: &str| value::parse_integer_in_range(text, 1, METADATA_LIMIT_MAX).map(|n| n as usize);
+        |text: &str| value::parse_integer_in_range(text, 1, METADATA_MAX as u64).map(|n| n as usize);
     Naming {
         health_checks: sources.read_or_default("RNACOS_NAMING_HEALTH_CHECKS", checks, HealthChecks::default),
         check_networks: sources

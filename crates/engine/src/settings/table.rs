@@ -581,7 +581,7 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_NAMING_METADATA_MAX",
         "naming-metadata-max",
         "CHARACTERS",
-        "1024",
+        "32768",
         "Maximum total length of the metadata keys and values of an instance, cluster or service. At most 32768. Use \
          the same value on all nodes. Corresponds to `nacos.naming.service.metadata.length` in Nacos.",
     ),

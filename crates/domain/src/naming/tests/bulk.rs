@@ -253,3 +253,22 @@ fn metadata_counts_towards_memory_while_instance_exists() {
     a.disconnect(1, &"c".into());
     assert_eq!(a.memory_bytes(), before);
 }
+
+#[test]
+fn large_metadata_ends_batches_and_pages_early() {
+    let mut node = registry(LOCAL_ORIGIN);
+    let large = Instance {
+        metadata: [("methods", "m".repeat(MESSAGE_METADATA_BYTES / 2))]
+            .into_iter()
+            .collect(),
+        ..Instance::default()
+    };
+    let instances = (1..=3).map(|port| (endpoint_with_port(port), large.clone(), true));
+    node.register_instance_batch(0, &"c".into(), &service("s"), instances.collect())
+        .unwrap();
+
+    let batch = node.change_batch(Revision(0), 256).unwrap();
+    assert_eq!((batch.deltas.len(), batch.through), (2, Revision(2)));
+    let page = node.bucket_page(LOCAL_ORIGIN, bucket_index(&service("s")), None);
+    assert_eq!((page.deltas.len(), page.more), (2, true));
+}

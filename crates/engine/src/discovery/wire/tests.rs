@@ -319,10 +319,11 @@ fn largest_distro_page_fits_frame_and_queue_limits() {
     use domain::model::validate::METADATA_MAX;
     let text = |length: usize| "\u{10348}".repeat(length);
     let delta = |number: usize| {
+        // One record can exceed the limit of a page.
+        let share = domain::naming::MESSAGE_METADATA_BYTES / domain::naming::PAGE_RECORDS_MAX / text(1).len();
+        let length = if number == 0 { METADATA_MAX } else { share };
         let instance = Instance {
-            metadata: [(&*text(METADATA_MAX / 2), &*text(METADATA_MAX / 2))]
-                .into_iter()
-                .collect(),
+            metadata: [(&*text(length / 2), &*text(length / 2))].into_iter().collect(),
             ..Instance::default()
         };
         RecordDelta {
