@@ -25,8 +25,11 @@ use domain::seeded::{self, Bug};
 const SUBSCRIBERS_MAX: usize = 50_000;
 /// Maximum number of subscriptions per address. A client has one for each service that it uses.
 const SUBSCRIPTIONS_PER_ADDRESS_MAX: usize = 2_000;
-/// Each list query renews the subscription for this long. Clients poll every ten seconds, some slightly later.
-const SUBSCRIPTION_TTL: Duration = Duration::from_secs(15);
+/// Each list query renews the subscription for this long. A Java 1.x client waits 50 s for a frozen node, and sends no
+/// other query meanwhile.
+const SUBSCRIPTION_TTL: Duration = Duration::from_secs(70);
+/// Clients poll every ten seconds, some slightly later.
+const POLL_INTERVAL_MAX: Duration = Duration::from_secs(15);
 /// Minimum interval between two datagrams for a service to a client; changes in between are coalesced.
 const MIN_PUSH_INTERVAL: Duration = Duration::from_millis(500);
 /// Acknowledgement timeout.
@@ -146,6 +149,19 @@ impl UdpPush {
             subscribers.mark_service_changed(now, &service);
         }
         subscribers.take_due(now, limit)
+    }
+
+    /// Keeps the notifications for clients that may have their current list from this node.
+    pub fn retain_recently_polled(&self, now: Instant, notifications: &mut Vec<UdpNotification>) {
+        let subscribers = self.lock();
+        notifications.retain(|(service, target)| {
+            let subscriber = subscribers
+                .services
+                .get(service)
+                .and_then(|targets| targets.get(target));
+            subscriber
+                .is_some_and(|subscriber| subscriber.expires + POLL_INTERVAL_MAX > now + SUBSCRIPTION_TTL)
+        });
     }
 
     /// Records that a datagram was sent. `reference` identifies it in the acknowledgement.

@@ -156,11 +156,16 @@ impl UdpPushSender {
 
     async fn send_due(&mut self, now: Instant) {
         loop {
-            let (due, given_up) = self.subscribers.udp_push.take_due(now, SEND_BATCH_SIZE);
+            let (mut due, given_up) = self.subscribers.udp_push.take_due(now, SEND_BATCH_SIZE);
             let failed = &self.subscribers.naming_push.metrics.failed;
             failed.fetch_add(given_up, std::sync::atomic::Ordering::Relaxed);
             if due.is_empty() {
                 return;
+            }
+            // A stale list must not replace the one that a client has since got from another node.
+            let registry = &self.subscribers.registry;
+            if registry.readiness.impairment().is_some() || registry.discovery.has_just_resumed() {
+                self.subscribers.udp_push.retain_recently_polled(now, &mut due);
             }
             // Until this node has loaded all instances, lists could be incomplete and are not sent.
             if self.subscribers.may_push() && self.subscribers.registry.check_readable().is_ok() {
