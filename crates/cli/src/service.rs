@@ -1,5 +1,7 @@
 //! `rnacos service …`
 
+use std::time::Duration;
+
 use serde_json::{Map, Value};
 
 use crate::arguments::naming::{ServiceCommand, ServiceName};
@@ -9,6 +11,10 @@ use crate::{CommandResult, Context, Failure, Output, callers, typo_hints, watch}
 use client::{Address, ClientError, Instance};
 use domain::model::address;
 use engine::settings::Settings;
+
+/// How often, and at which interval, the removal of an ephemeral instance is checked.
+const REMOVAL_CHECKS: usize = 8;
+const REMOVAL_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 pub(super) async fn run(command: &ServiceCommand, settings: &Settings) -> CommandResult {
     let namespace = command.namespace();
@@ -97,9 +103,7 @@ async fn deregister(
             return Output::already_removed_result(context.json, must_exist, reason);
         }
         Ok(mut there) => {
-            there.retain(|it| {
-                address::same_host_and_port(&address::join_host_port(&it.ip, &it.port), address)
-            });
+            there.retain(|instance| has_address(instance, address));
             if there.is_empty() {
                 let reason = format!(
                     "instance {address} not found in service {service}; list instances with `rnacos service get`"
@@ -107,10 +111,7 @@ async fn deregister(
                 return Output::already_removed_result(context.json, must_exist, reason);
             }
             if there.iter().all(|it| it.ephemeral == "true") {
-                return Err(Failure::Failed(format!(
-                    "instance {address} was registered by an application, and only that application can deregister \
-                     it; to stop traffic to it, run `rnacos machine offline {address}`"
-                )));
+                return deregister_ephemeral(context, name, address, &there).await;
             }
         }
         Err(ClientError::NotAllowed(_)) => {
@@ -127,6 +128,47 @@ async fn deregister(
         context.json,
         format!("deregistered {address} from {service}"),
     ))
+}
+
+/// Removes ephemeral instances, unless an application still keeps them alive.
+async fn deregister_ephemeral(
+    mut context: Context,
+    name: &ServiceName,
+    address: &str,
+    instances: &[Instance],
+) -> CommandResult {
+    let service = &name.service;
+    let key = service_key(name);
+    let in_use = Failure::Failed(format!(
+        "instance {address} was registered by an application, and only that application can deregister \
+         it; to stop traffic to it, run `rnacos machine offline {address}`"
+    ));
+    for instance in instances {
+        if !instance.site.is_empty() || context.client.may_have_heartbeats(key, instance).await? {
+            return Err(in_use);
+        }
+    }
+
+    context.confirm_write(&format!("deregister {address} from {service}"))?;
+    for instance in instances {
+        context.client.deregister_ephemeral(key, instance).await?;
+    }
+    // Only the node that has a connection knows whether it is still open.
+    for _ in 0..REMOVAL_CHECKS {
+        let listed = context.client.instances(key).await?;
+        if !listed.iter().any(|instance| has_address(instance, address)) {
+            return Ok(Output::success(
+                context.json,
+                format!("deregistered {address} from {service}"),
+            ));
+        }
+        tokio::time::sleep(REMOVAL_CHECK_INTERVAL).await;
+    }
+    Err(in_use)
+}
+
+fn has_address(instance: &Instance, wanted: &str) -> bool {
+    address::same_host_and_port(&address::join_host_port(&instance.ip, &instance.port), wanted)
 }
 
 async fn list(mut context: Context, namespace: &str, pattern: &str) -> CommandResult {

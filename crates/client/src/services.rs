@@ -281,6 +281,61 @@ impl Client {
         Ok(())
     }
 
+    /// Deregisters an ephemeral instance. That has no effect while a gRPC connection keeps it alive.
+    ///
+    /// # Errors
+    /// The server rejects the request or does not respond.
+    pub async fn deregister_ephemeral(&mut self, key: ResourceKey<'_>, instance: &Instance) -> Result<()> {
+        let mut params = service_params(key);
+        params.extend([
+            ("ip", &*instance.ip),
+            ("port", &*instance.port),
+            ("clusterName", &*instance.cluster),
+            ("ephemeral", "true"),
+        ]);
+        self.change_instance(Method::DELETE, &params).await
+    }
+
+    /// Whether an application may be keeping an instance healthy with heartbeats. Only rnacos reports that it is not.
+    ///
+    /// # Errors
+    /// The server does not respond.
+    pub async fn may_have_heartbeats(&mut self, key: ResourceKey<'_>, instance: &Instance) -> Result<bool> {
+        const PAGE_SIZE: &str = "500";
+        for page_number in 1..=u64::from(u16::MAX) {
+            let page_text = page_number.to_string();
+            let mut params = service_params(key);
+            params.extend([
+                ("clusterName", &*instance.cluster),
+                ("pageNo", &*page_text),
+                ("pageSize", PAGE_SIZE),
+            ]);
+            let page = match self
+                .request_extension(Method::GET, "/v3/console/ns/instance/list", &params)
+                .await
+            {
+                Ok(page) => page,
+                Err(error @ ClientError::Unreachable(_)) => return Err(error),
+                Err(_) => break,
+            };
+            let mut rows = page["pageItems"].as_array().into_iter().flatten();
+            let is_wanted = |row: &&Value| {
+                row["ip"] == instance.ip && first_field_as_string(row, &["port"]) == instance.port
+            };
+            if let Some(row) = rows.find(is_wanted) {
+                let has_heartbeats = row["healthy"] == true && row["health"]["lastBeatMs"].is_number();
+                return Ok(has_heartbeats || !row["health"].is_object());
+            }
+            if page["pagesAvailable"]
+                .as_u64()
+                .is_none_or(|count| page_number >= count)
+            {
+                break;
+            }
+        }
+        Ok(true)
+    }
+
     async fn change_instance(&mut self, verb: Method, params: &[(&str, &str)]) -> Result<()> {
         let done = self
             .request_v3(verb.clone(), "/v3/admin/ns/instance", params)

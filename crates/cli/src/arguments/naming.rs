@@ -87,7 +87,7 @@ pub(crate) enum ServiceCommand {
         #[command(flatten)]
         server: ConnectionArgs,
     },
-    /// Deregister a persistent instance.
+    /// Deregister a persistent instance, or an ephemeral one whose application is gone.
     Deregister {
         #[command(flatten)]
         name: ServiceName,
