@@ -11,6 +11,7 @@ mod directory;
 mod doc_examples;
 mod drop_in;
 mod gray;
+mod instances;
 mod last_synced_state;
 mod limits;
 mod migration;

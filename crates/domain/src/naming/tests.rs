@@ -9,6 +9,7 @@ use super::*;
 mod bulk;
 mod latest_registration;
 mod moved_clients;
+mod placeholders;
 
 const LOCAL_ORIGIN: Origin = Origin { node: 1, boot: 1 };
 const PEER_ORIGIN: Origin = Origin { node: 2, boot: 1 };
@@ -306,7 +307,7 @@ fn delayed_record_does_not_restore_grpc_deregistered_instance() {
     replicate_changes(30, &other, &mut registry);
     assert_eq!(visible_instances(&registry, "s"), []);
     replicate_changes(30, &registry, &mut other);
-    assert_eq!(visible_instances(&other, "s"), []);
+    assert_eq!(probed_connections(&mut other), ["old"]);
 }
 
 #[test]

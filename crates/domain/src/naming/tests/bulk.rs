@@ -57,8 +57,10 @@ fn tombstone_that_hides_live_record_survives_bulk_removal() {
     let mut a = registry(LOCAL_ORIGIN);
     let mut b = registry(PEER_ORIGIN);
     register_instances(&mut a, &connection("c"), 2_000);
-    register(&mut b, 0, &connection("d"), "covered", 1);
-    replicate_changes(1, &b, &mut a);
+    let mut lost = registry(Origin { node: 3, boot: 1 });
+    register(&mut lost, 0, &connection("d"), "covered", 1);
+    replicate_changes(1, &lost, &mut a);
+    replicate_changes(1, &lost, &mut b);
     a.deregister(2, &service("covered"), &endpoint_with_port(1));
     replicate_changes(3, &a, &mut b);
     let known = b.contiguous_revision(LOCAL_ORIGIN);
@@ -69,7 +71,7 @@ fn tombstone_that_hides_live_record_survives_bulk_removal() {
     assert_eq!(dropped, ReplicaRemovalProgress::TombstonesRemain);
     assert_eq!(
         b.replicated_origins().collect::<Vec<_>>(),
-        [(LOCAL_ORIGIN, known, 1)]
+        [(LOCAL_ORIGIN, known, 1), (lost.local_origin(), Revision(1), 1)]
     );
     assert_eq!(visible_instances(&b, "covered"), []);
 }

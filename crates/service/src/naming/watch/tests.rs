@@ -437,36 +437,30 @@ fn deregister_on_other_node(world: &TestNode, node: u64) {
 async fn only_live_clients_are_reregistered() {
     let world = TestNode::new().await;
     let (publisher, pusher) = world.connect_with_push_loop("p");
+    let probe_count = || pusher.with_log(|carried| carried.probe_count);
+    let write_count = || {
+        world
+            .discovery
+            .with_registry(|registry, _| registry.newest_revision().0)
+    };
     publisher.register(&service(), instance_on_port(1)).expect("room");
+
     deregister_on_other_node(&world, 2);
-    assert_eq!(world.instance_ports(), [0; 0]);
-    tokio::time::sleep(500 * MILLISECOND).await;
     assert_eq!(
-        (
-            pusher.with_log(|carried| carried.probe_count),
-            world.instance_ports()
-        ),
-        (1, vec![])
+        world.instance_ports(),
+        [1],
+        "it is listed while its connection is open"
     );
+    tokio::time::sleep(500 * MILLISECOND).await;
+    assert_eq!((probe_count(), write_count()), (1, 1));
     pusher.with_log(|carried| carried.is_alive = true);
     tokio::time::sleep(SECOND).await;
-    assert_eq!(
-        (
-            pusher.with_log(|carried| carried.probe_count),
-            world.instance_ports()
-        ),
-        (2, vec![1])
-    );
+    assert_eq!((probe_count(), write_count()), (2, 2));
+
     deregister_on_other_node(&world, 3);
-    assert_eq!(world.instance_ports(), [0; 0]);
     tokio::time::sleep(10 * MILLISECOND).await;
-    assert_eq!(
-        (
-            pusher.with_log(|carried| carried.probe_count),
-            world.instance_ports()
-        ),
-        (3, vec![1])
-    );
+    assert_eq!((probe_count(), write_count()), (3, 3));
+    assert_eq!(world.instance_ports(), [1]);
 }
 
 #[tokio::test(start_paused = true)]
