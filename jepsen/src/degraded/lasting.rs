@@ -16,6 +16,7 @@ mod moves;
 mod name_server;
 mod proxy;
 mod restarting_node;
+mod returned_clients;
 
 use std::path::Path;
 use std::time::Duration;
@@ -139,21 +140,15 @@ pub(super) async fn run(
     }
     // Known client issue: this SDK listens again only five minutes after a reconnect.
     listeners.retain(|name, _| !name.starts_with("go22"));
-    let mut departures_since = start;
+    let mut returned = None;
     // Known issue: nginx can return a client to the partitioned node several times in a row.
     if scenario.has(Fault::CutOff) && scenario.has(Fault::Nginx) {
         let connections = proxy::nginx_connections(&environment.bed)?;
-        let partition = start..healed;
-        departures_since =
-            findings.check_returned_clients(&mut listeners, &published, &partition, &connections);
+        let clients = returned_clients::ReturnedClients::new(start..healed, connections);
+        findings.check_returned_listeners(&mut listeners, &published, &clients);
+        returned = Some(clients);
     }
-    findings.check_consumers(
-        &lists,
-        &applications.ports(),
-        &departed?,
-        listed_since,
-        departures_since,
-    );
+    findings.check_consumers(&lists, &applications.ports(), &departed?, listed_since, returned);
     findings.check_listeners(&listeners, &published, writable_since, invariant);
     for (job, delay) in job_delays {
         findings.record_delay(Invariant::Job, job, delay);

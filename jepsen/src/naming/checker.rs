@@ -20,8 +20,7 @@
 //! - **Ghosts of dead clients.** A node that does not list the instance after a fault-free period must not list it
 //!   again. The instance expires after its timeout, plus the grace period after faults.
 //!
-//!   Exceptions: a request with an unknown outcome may still be applied. If a node that the client used died before the
-//!   client did, the other nodes keep that node's instances for the grace period.
+//!   Exception: a request with an unknown outcome may still be applied.
 //! - **Empty lists.** If a service had several instances when a node died, the node must not list the service as empty
 //!   after its restart, even if all nodes had died. SDKs would drop all providers. The node may return 503 instead.
 //! - **Timestamps.** On one node the timestamp of a service never decreases, even across a restart, and
@@ -479,17 +478,8 @@ fn absence_periods(record: &RunRecord, problems: &FaultPeriods, service: u32) ->
             (false, ClientProtocol::Http) => life.expires + EXPIRY_SLACK,
             (false, ClientProtocol::Grpc) => SECOND,
         };
-        // An earlier connection of this client broke when its node died. The other nodes keep that node's instances for
-        // the grace period.
-        let kept_elsewhere = record.lives.values().any(|other| {
-            let broke = other.end.is_some_and(|end| {
-                end.how == EndReason::Broken && end.asked + LOST_NODE_GRACE_PERIOD + EXPIRY_SLACK > from
-            });
-            other.instance == life.instance && other.keeper < life.keeper && broke
-        });
-        let at_once = problems.next_fault_free_start(from_when, expires + QUIET_PERIOD) == from_when
-            && !in_doubt
-            && !kept_elsewhere;
+        let at_once =
+            problems.next_fault_free_start(from_when, expires + QUIET_PERIOD) == from_when && !in_doubt;
         let removal_deadline = if is_permanent || at_once {
             problems.next_fault_free_start(from_when + expires, QUIET_PERIOD) + QUIET_PERIOD
         } else {

@@ -14,7 +14,6 @@ class Excuse(StrEnum):
     REPLACED_ADDRESS = "replaced-address"
     THRESHOLD_PUSHED = "threshold-pushed"
     LATE_BEAT = "late-beat"
-    TOMBSTONE = "tombstone"
     BACK_ONLINE = "back-online"
     DELETED_SETTINGS = "deleted-settings"
     EMPTY_SERVICE = "empty-service"

@@ -78,10 +78,10 @@ def explain_by_requests(
     return None
 
 
-def explain(difference: Difference, is_cluster: bool) -> Excuse | None:
+def explain(difference: Difference) -> Excuse | None:
     step = difference.step
     is_answer = difference.key == "answer"
-    impossible = set() if is_cluster else {Excuse.TOMBSTONE}
+    impossible: set[Excuse] = set()
     if step.verb == "catalog" and difference.nacos == "rejected" and difference.rnacos == []:
         return Excuse.LENIENT
 

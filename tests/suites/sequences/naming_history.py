@@ -107,7 +107,6 @@ class ServiceHistory:
         self.exists = True
         self.is_phantom = False
         self.registered.pop(owner, None)
-        self.note_other_owners({old.address for old in replaced})
         self.registered[owner] = places
         self.has_disabled_registration |= step.values.get("enabled") == "false"
         if step.verb == "batch":
@@ -130,12 +129,6 @@ class ServiceHistory:
                 self.note(Excuse.ONE_OF_BATCH)
             elif any(old.address == place.address for old in self.replaced[owner]):
                 self.note(Excuse.REPLACED_ADDRESS)
-        self.note_other_owners({place.address, *addresses})
-
-    def note_other_owners(self, removed_addresses: set[str]) -> None:
-        for address in removed_addresses:
-            if any(other.address == address for places in self.registered.values() for other in places):
-                self.note(Excuse.TOMBSTONE, address)
 
     def on_label(self, step: Step, place: Place) -> None:
         self.note(Excuse.PARTIAL_UPDATE, place.address)

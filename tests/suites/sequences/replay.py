@@ -42,7 +42,7 @@ def compare(clients: Clients, history: list[RecordedStep], observation: Observat
         if clients.module == "config":
             excuse = config_excuses.explain(difference)
         else:
-            excuse = naming_excuses.explain(difference, is_cluster=len(clients.ports) > 1)
+            excuse = naming_excuses.explain(difference)
         findings.append(Finding(difference, excuse))
         if excuse not in SAME_DATA:
             break

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::returned_clients::{MOVE_DURATION, ReturnedClients};
 use crate::verdict::{Report, log_progress};
 
 /// The values that each application got, oldest first.
@@ -13,10 +14,6 @@ pub(super) type Timelines<T> = BTreeMap<String, Vec<(Instant, T)>>;
 
 /// How long after the start of a partition a listener can still get a version from before it.
 const IN_FLIGHT: Duration = Duration::from_secs(10);
-/// A client that moves closes its old connection and gets the newest config within this time of each other.
-const MOVE_DURATION: Duration = Duration::from_secs(6);
-/// The time limits assume that clients have left a partitioned node by then.
-const MOVE_DEADLINE: Duration = Duration::from_secs(45);
 
 /// The invariants with a time limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -78,14 +75,14 @@ impl Findings {
         }
     }
 
-    /// Running providers must be listed from `start`. Time limits apply from `since`.
+    /// Running providers must be listed from `start`. Departed ones must leave in time, unless nginx has delayed that.
     pub(super) fn check_consumers(
         &mut self,
         consumers: &Timelines<Vec<u64>>,
         ports: &[u64],
         departed: &[Departure],
         start: Instant,
-        since: Instant,
+        mut returned: Option<ReturnedClients>,
     ) {
         for (name, lists) in consumers {
             self.require(!lists.is_empty(), || format!("{name} has no list"));
@@ -103,13 +100,23 @@ impl Findings {
                         .then(|| format!("A1: {name} was missing {missing:?} after {:.1?}", *at - start))
                 });
             self.violations.extend(gap);
-            for Departure { kind, port, at } in departed {
+            for departure @ Departure { kind, port, at } in departed {
                 let since_gone = lists
                     .iter()
                     .rev()
                     .take_while(|(_, listed)| !listed.contains(port));
                 let gone = since_gone.last().map_or_else(Instant::now, |(at, _)| *at);
-                self.record_delay(*kind, &format!("{name}, provider {port}"), gone - since.max(*at));
+                let subject = format!("{name}, provider {port}");
+                let mut since = *at;
+                if gone - since > Duration::from_secs(kind.describe().1)
+                    && let Some(returned) = &mut returned
+                    && let Some(returned_at) = returned.explain_delay(name, departure, gone)
+                {
+                    self.figures
+                        .push(format!("nginx delayed {subject}: {:.0?}", gone - since));
+                    since = since.max(returned_at);
+                }
+                self.record_delay(*kind, &subject, gone - since);
             }
         }
     }
@@ -154,37 +161,20 @@ impl Findings {
         }
     }
 
-    /// Accounts for the `connections` that nginx has opened to a node during its `partition`. Returns the time from
-    /// which the limits for departed providers apply.
-    pub(super) fn check_returned_clients(
+    /// Checks and removes the listeners that nginx has returned to a partitioned node.
+    pub(super) fn check_returned_listeners(
         &mut self,
         listeners: &mut Timelines<u64>,
         published: &[(Instant, u64)],
-        partition: &Range<Instant>,
-        connections: &[Range<Instant>],
-    ) -> Instant {
-        let second = |at: Instant| (at - partition.start).as_secs();
-        let deadline = partition.start + MOVE_DEADLINE;
-        let mut last_late_return = partition.start;
-        let mut periods = Vec::new();
-        for connection in connections {
-            if !partition.contains(&connection.start) {
-                continue;
-            }
-            periods.push(second(connection.start)..second(connection.end));
-            if connection.end > deadline {
-                self.check_returned_listener(listeners, published, partition.start, connection);
-                // The client may be a consumer. Its late move also keeps the instances of the proxy's address listed.
-                last_late_return = last_late_return.max(connection.start);
-            }
-        }
-        self.figures
-            .push(format!("nginx returned clients for {periods:?} s"));
+        returned: &ReturnedClients,
+    ) {
         self.figures.push(format!(
-            "A2 counts from second {} at the earliest",
-            second(last_late_return)
+            "nginx returned clients for {:?} s",
+            returned.periods_in_seconds()
         ));
-        last_late_return
+        for connection in returned.late_connections() {
+            self.check_returned_listener(listeners, published, returned.partition.start, &connection);
+        }
     }
 
     /// Accounts for one `connection` that a proxy has returned to a node that is partitioned since `start`. Removes one

@@ -324,7 +324,7 @@ fn instance_listed_past_removal_deadline_is_violation() {
         100_000,
     )
     .assert_fails("stale instance");
-    // The instance may also stay listed while the other nodes still retain the instances of a node that died earlier.
+    // An earlier registration on a node that died does not extend the deadline.
     let kept = |to| {
         RunRecordBuilder::new()
             .with_registration(1, ClientProtocol::Grpc, 200)
@@ -333,8 +333,8 @@ fn instance_listed_past_removal_deadline_is_violation() {
             .with_registration_end(2, EndReason::Died, 2000)
             .with_lists(1, Some(1), 1100, to)
     };
-    kept(20_000).assert_passes();
-    kept(100_000).assert_fails("stale instance");
+    kept(7000).assert_passes();
+    kept(20_000).assert_fails("stale instance");
     let deregistered = RunRecordBuilder::new()
         .with_registration(1, ClientProtocol::Http, 1000)
         .with_registration_end(1, EndReason::Deregistered, 2000)
