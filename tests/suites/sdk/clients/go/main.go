@@ -182,12 +182,9 @@ func settings(c *command) (*vo.NacosClientParam, error) {
 		constant.WithUsername(c.Username),
 		constant.WithPassword(c.Password),
 		constant.WithTimeoutMs(timeout),
-		constant.WithNotLoadCacheAtStart(true),
 		constant.WithLogDir(filepath.Join(scratch, "log")),
 		constant.WithCacheDir(filepath.Join(scratch, "cache", c.Client)),
 		constant.WithLogLevel("debug"),
-		// The cache is switched off, since cached values would hide errors of the server.
-		constant.WithDisableUseSnapShot(true),
 		// Without this setting the SDK does not report that the last instance was removed.
 		constant.WithUpdateCacheWhenEmpty(true),
 	)

@@ -30,9 +30,8 @@ def connect(command):
         password=command.get("password"),
         logDir=os.path.join(SCRATCH, "log"),
     )
-    # The cache is switched off, since cached values would hide errors of the server.
-    client.set_options(no_snapshot=True, default_timeout=command.get("timeoutMs", 5000) / 1000)
-    # The SDK reads this directory even with no_snapshot, so each process needs its own.
+    client.set_options(default_timeout=command.get("timeoutMs", 5000) / 1000)
+    # Each client has its own cache, like an application on its own machine.
     client.snapshot_base = os.path.join(SCRATCH, "snapshot", command["client"])
     client.failover_base = os.path.join(SCRATCH, "failover", command["client"])
     clients[command["client"]] = client

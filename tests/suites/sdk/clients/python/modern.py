@@ -37,8 +37,6 @@ async def connect(command):
     if "ca" in command:
         # Without a certificate of the client this SDK cannot use TLS.
         config.tls_config = TLSConfig(True, True, command["ca"], command["certificate"], command["key"])
-    # The cache is switched off, since cached values would hide errors of the server.
-    config.disable_use_config_cache = True
     if command.get("domain") == "naming":
         return await modern_naming.connect(command, config)
     if command.get("domain") == "ai":

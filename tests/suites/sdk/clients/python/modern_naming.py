@@ -17,7 +17,6 @@ subscriptions = {}
 async def connect(command, config):
     # Without this setting the SDK does not report that the last instance was removed.
     config.update_cache_when_empty = True
-    config.load_cache_at_start = False
     registries[command["client"]] = await NacosNamingService.create_naming_service(config)
     return True
 
