@@ -1,3 +1,4 @@
+import com.alibaba.nacos.api.exception.NacosException;
 import com.alibaba.nacos.api.naming.NamingService;
 import com.alibaba.nacos.api.naming.listener.EventListener;
 import com.alibaba.nacos.api.naming.listener.NamingEvent;
@@ -45,7 +46,9 @@ final class Naming {
             case "pick":
                 return pick(client, service, group, clusters, command.get("count").getAsInt());
             case "subscribe":
-                EventListener told = event -> told(listener, (NamingEvent) event);
+                EventListener told = command.has("cached")
+                        ? event -> told(listener, cachedInstances(client, service, group))
+                        : event -> told(listener, ((NamingEvent) event).getInstances());
                 LISTENERS.put(listener, told);
                 client.subscribe(service, group, clusters, told);
                 return true;
@@ -102,9 +105,18 @@ final class Naming {
         return answer;
     }
 
-    private static void told(String listener, NamingEvent event) {
+    /** The list of this client. In old SDKs, a listener also gets the events of the other clients in its process. */
+    private static List<Instance> cachedInstances(NamingService client, String service, String group) {
+        try {
+            return client.getAllInstances(service, group, true);
+        } catch (NacosException error) {
+            throw new IllegalStateException(error);
+        }
+    }
+
+    private static void told(String listener, List<Instance> hosts) {
         JsonObject line = Client.event("instances", "listener", listener);
-        line.add("hosts", list(event.getInstances()));
+        line.add("hosts", list(hosts));
         Client.say(line);
     }
 
