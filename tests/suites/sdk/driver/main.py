@@ -23,6 +23,7 @@ import gray
 import idle
 import idle_steps
 import refusals
+import restored_upgrade
 import sdks
 import testkit
 from client import Client
@@ -108,6 +109,12 @@ def arguments():
         action="store_true",
         help="instead of cases: applications recover from " + ", ".join(name for name, _ in refusals.REFUSALS),
     )
+    parser.add_argument(
+        "--upgrade-from",
+        type=Path,
+        metavar="BINARY",
+        help="instead of cases: consumers follow through the upgrade of a cluster that this 0.7 binary has restored",
+    )
     options = parser.parse_args()
     options.idles = options.idle is not None
     if options.idles and options.domain:
@@ -136,6 +143,9 @@ def main():
         )
         if options.together:
             run_together(suite, [sdk for sdk in ready if "config" in sdk.domains], options)
+        elif options.upgrade_from:
+            with suite.case("restored-upgrade") as case:
+                restored_upgrade.run(case, [sdk for sdk in ready if "naming" in sdk.domains], options)
         elif options.idles:
             idle.run(suite, ready, cases, counts, options)
         elif options.refusals:
