@@ -882,9 +882,13 @@ fn number_from_environment(name: &str) -> Option<u64> {
 /// A seed that has found the bug. It is tried first, because a search takes minutes.
 fn triggering_seed(bug: Bug) -> u64 {
     match bug {
-        Bug::NothingTakenOver | Bug::EndlessExtension => 7,
-        Bug::OwnBootIgnored | Bug::RemovalsAreNotSent => 8,
-        Bug::StampsAreKept => 9,
+        Bug::OwnBootIgnored | Bug::TombstoneHidesOwners | Bug::LostTimeoutsIgnored | Bug::RestartAddsLead => {
+            0
+        }
+        Bug::LeadNeverShrinks => 1,
+        Bug::NothingTakenOver | Bug::EndlessExtension | Bug::GraceNeverEnds => 7,
+        Bug::RemovalsAreNotSent => 8,
+        Bug::StampsAreKept => 17,
         Bug::NoGrace | Bug::NoRevival | Bug::TimersRunWhileIsolated => 14,
         Bug::NoLoad | Bug::NoCommonWait => 19,
         _ => 251,
