@@ -8,5 +8,6 @@ pub(super) mod feature_level;
 pub(super) mod formation;
 pub(super) mod peer_connections;
 pub(super) mod peers;
+mod precedence;
 pub(super) mod removal;
 pub(super) mod repair;

@@ -148,7 +148,10 @@ pub fn force_single_node(
     let paths = Paths {
         root: dir.as_ref().to_owned(),
     };
+    // The repair reports a FORMAT file that cannot be read.
+    let format = FormatFile::load(&paths).unwrap_or_default();
     let (mut opened, synced_before) = repair(dir, layout)?;
+    opened.former_cluster_id = Some(abandoned_cluster(&opened, format));
     let node = opened.identity;
     let address = opened
         .recovered
@@ -191,6 +194,17 @@ pub fn force_single_node(
     Ok(report)
 }
 
+/// The cluster whose members may still exist. If the recovery is repeated, that is the cluster of the first attempt.
+fn abandoned_cluster(opened: &OpenedStorage, format: Option<FormatFile>) -> ClusterId {
+    let membership = opened.recovered.configurations.last();
+    let is_alone = membership.is_some_and(|(_, configuration)| configuration.members.len() == 1);
+    let was_interrupted = format.map(|format| format.cluster_id) == opened.former_cluster_id;
+    match opened.former_cluster_id {
+        Some(former) if is_alone || was_interrupted => former,
+        _ => opened.cluster_id,
+    }
+}
+
 /// Writes the new cluster ID to the log checkpoint file first. After a crash at that point, the node no longer belongs
 /// to its old cluster, and the command must be repeated. If the membership were written first, the node could start as
 /// the only voter of the old cluster, whose other members may still be running. Then writes the log, the complete log
@@ -214,7 +228,7 @@ fn write_single_node_cluster(
     let mark = *state.mark.checkpoint();
     let mark = LogCheckpoint {
         cluster_id: Some(cluster_id),
-        former_cluster_id: mark.cluster_id,
+        former_cluster_id: opened.former_cluster_id,
         ..mark
     };
     state.mark.write_both_slots(mark)?;

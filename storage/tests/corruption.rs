@@ -532,14 +532,16 @@ fn force_single_records_former_cluster() {
     assert_eq!(before.former_cluster_id, None);
     let left = before.cluster_id;
     drop(before);
-    storage::recover::force_single_node(
-        dir.path(),
-        storage::ClusterId(0xd2),
-        storage::StateLayout::default(),
-    )
-    .unwrap();
-    for _ in 0..2 {
-        assert_eq!(open(dir.path()).unwrap().former_cluster_id, Some(left));
+    for new_id in [0xd2, 0xd3] {
+        storage::recover::force_single_node(
+            dir.path(),
+            storage::ClusterId(new_id),
+            storage::StateLayout::default(),
+        )
+        .unwrap();
+        for _ in 0..2 {
+            assert_eq!(open(dir.path()).unwrap().former_cluster_id, Some(left));
+        }
     }
 }
 

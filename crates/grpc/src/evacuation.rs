@@ -38,8 +38,12 @@ pub(super) async fn evacuate_clients(gateway: Arc<Gateway>) {
             Some(_) => None,
             None => resolver.connections_to_redirect().await,
         };
-        // With a missing key, as with lag, a better node is known to exist.
-        let reason = impairment.or(without_key.is_some().then_some(Impairment::Lagging));
+        // With a missing key or another cluster, as with lag, a better node is known to exist.
+        let reason = if without_key.is_some() || gateway.readiness.split.blocks_applications() {
+            Some(Impairment::Lagging)
+        } else {
+            impairment
+        };
         if std::mem::replace(&mut before, reason) != reason {
             requests = MoveRequests::default();
             if reason.is_none() {

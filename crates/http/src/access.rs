@@ -38,8 +38,8 @@ pub(super) static ROUTE_TABLE: &[&[Route]] = &[
 
 #[rustfmt::skip]
 static AUTH_ROUTE_TABLE: &[Route] = route_table! {
-    Post   "/v1/auth/login"                     Classic Open        Nothing V1 login [BeforeLogin, CrossSite];
-    Post   "/v1/auth/users/login"               Classic Open        Nothing V1 login [BeforeLogin, CrossSite];
+    Post   "/v1/auth/login"                     Classic Open        Nothing V1 login [BeforeLogin, CrossSite, BindsClient];
+    Post   "/v1/auth/users/login"               Classic Open        Nothing V1 login [BeforeLogin, CrossSite, BindsClient];
     Post   "/v1/auth/users/admin"               Classic Open        Nothing V1 create_first_admin;
     Post   "/v1/auth/admin"                     Classic Open        Nothing V1 create_first_admin;
     Post   "/v1/auth"                           Classic Users       Leader  V1 create_user;
@@ -59,7 +59,7 @@ static AUTH_ROUTE_TABLE: &[Route] = route_table! {
     Post   "/v1/auth/permissions"               Classic Users       Leader  V1 grant_permission;
     Delete "/v1/auth/permissions"               Classic Users       Leader  V1 revoke_permission;
     Get    "/v1/auth/permissions"               Classic Users       Nothing V1 list_permissions;
-    Post   "/v3/auth/user/login"                Auth    Open        Nothing V3 login [BeforeLogin, CrossSite];
+    Post   "/v3/auth/user/login"                Auth    Open        Nothing V3 login [BeforeLogin, CrossSite, BindsClient];
     Post   "/v3/auth/user/admin"                Auth    Open        Nothing V3 create_first_admin;
     Post   "/v3/auth/user"                      Auth    Users       Leader  V3 create_user;
     Put    "/v3/auth/user"                      Auth    OwnPassword Leader  V3 set_password;

@@ -2,7 +2,7 @@
 
 use std::pin::Pin;
 
-use super::routes::{Call, Policy, RequiredData, RouteAccess, Verb};
+use super::routes::{Call, Policy, RequiredData, Route, RouteAccess, Verb};
 use engine::error::Result;
 use engine::settings::Consistency;
 
@@ -12,6 +12,19 @@ const BULK_PARAMETERS: [&str; 4] = ["import", "clone", "delType", "beta"];
 
 /// A proxy sets this header to `true` if it tries another node after a 503.
 const FAILOVER_HEADER: &str = "x-rnacos-failover";
+
+/// True for the requests that a node accepts while it serves no applications: probes, administration and backups.
+pub(super) fn is_for_operators(route: &Route, user_agent: Option<&str>) -> bool {
+    if route.has(Policy::BindsClient) {
+        // The command line sends no user agent, unlike the SDKs.
+        return user_agent.is_none_or(|agent| agent.starts_with("Mozilla/") || agent.starts_with("curl/"));
+    }
+    let is_administration = matches!(
+        route.access,
+        RouteAccess::Open | RouteAccess::Operator | RouteAccess::OperatorWrite | RouteAccess::Users
+    );
+    is_administration && route.required_data == RequiredData::Nothing
+}
 
 /// The wait that a request needs before its handler runs, if any.
 pub(super) fn precondition<'a>(

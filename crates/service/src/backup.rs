@@ -10,6 +10,7 @@ use serde::Serialize;
 use super::base::dependencies::SharedDependencies;
 use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;
+use super::base::readiness::Readiness;
 use super::secret_resolver::SecretResolver;
 use domain::access::constant_time_eq;
 use domain::state::Reader;
@@ -27,6 +28,7 @@ const READ_BARRIER_TIMEOUT: Duration = Duration::from_secs(2);
 #[derive(Debug)]
 pub struct Backups {
     log: ReplicatedLog,
+    readiness: Arc<Readiness>,
     state: Arc<Reader>,
     node: Arc<ThisNode>,
     discovery: Arc<Discovery>,
@@ -62,6 +64,7 @@ impl Backups {
     ) -> Backups {
         Backups {
             log: shared.log.clone(),
+            readiness: Arc::clone(&shared.readiness),
             state: Arc::clone(&shared.state),
             node: Arc::clone(&shared.node),
             discovery: Arc::clone(&shared.peers.discovery),
@@ -128,11 +131,9 @@ impl Backups {
 
     /// True if this node has applied every write that was acknowledged before the call.
     pub async fn is_node_up_to_date(&self) -> bool {
-        self.log
-            .consensus()
-            .read_index(clock::now() + READ_BARRIER_TIMEOUT)
-            .await
-            .is_ok()
+        let deadline = clock::now() + READ_BARRIER_TIMEOUT;
+        let is_confirmed = self.log.consensus().read_index(deadline).await.is_ok();
+        is_confirmed && !self.readiness.split.blocks_applications()
     }
 
     /// Maximum size of a backup, in bytes.

@@ -99,6 +99,9 @@ impl DnsResolver {
         if self.serves_no_namespace() {
             return Lookup::Closed;
         }
+        if self.readiness.split.blocks_applications() {
+            return Lookup::Absent;
+        }
         // Check before and after the lookup: the registry may finish loading, or be reset, in between.
         let was_complete = self.is_registry_complete();
         let entry = self.with_name_index(|registry| registry.dns_entry(name));

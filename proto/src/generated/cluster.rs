@@ -462,6 +462,15 @@ pub struct Presence {
     /// The process has not been ready yet. Versions before 0.7 never set this.
     #[prost(bool, tag = "3")]
     pub starting: bool,
+    /// The process has found another cluster ready, and serves no applications.
+    #[prost(bool, tag = "4")]
+    pub yielded: bool,
+    /// The number of configs. Versions before 0.8 omit it.
+    #[prost(uint64, optional, tag = "5")]
+    pub configs: ::core::option::Option<u64>,
+    /// The time of the last change, as Unix time in milliseconds.
+    #[prost(int64, optional, tag = "6")]
+    pub last_change_ms: ::core::option::Option<i64>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CallRefused {

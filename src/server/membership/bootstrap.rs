@@ -8,17 +8,19 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use raft::{Boot, Change, Incarnation, Member, NodeId};
 use tokio::time::Instant;
 
 use super::formation::{BOOTSTRAP_PEER_WAIT, is_permanent_error};
 use super::peers::PeerHandler;
+use super::precedence;
 use crate::http::StartupState;
 use domain::model::address;
 use engine::clock;
 use engine::cluster::{
     Call, CallRejectionReason, CallReply, CallerKind, ClusterToken, Credentials, DialError, ExpectedPeer,
-    HandshakeError, HandshakeRejection, Identity, LocalIdentity, PeerClient, PeerServer,
+    HandshakeError, HandshakeRejection, Identity, LocalIdentity, NodeDescription, PeerClient, PeerServer,
 };
 use engine::error::with_causes;
 use engine::listener::{Listener, ListenerSettings, UnimplementedHandler};
@@ -33,6 +35,9 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// Delay between rounds of probing the configured nodes.
 const PROBE_ROUND_DELAY: Duration = Duration::from_millis(300);
+
+/// Interval at which a node that cannot join checks whether another cluster has appeared.
+const RESELECTION_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Interval between log lines about configured nodes that have not responded.
 const LOG_INTERVAL: Duration = Duration::from_secs(5);
@@ -50,7 +55,7 @@ pub(crate) enum BootstrapDecision {
 
 /// The probed state of a node in `RNACOS_RAFT_MEMBERS`.
 enum NodeState {
-    InCluster(ExpectedPeer),
+    InCluster(Box<NodeDescription>),
     NoCluster(NodeId),
     Unreachable(String),
     /// The address leads to a member of an unrelated cluster, which advertises this address.
@@ -112,11 +117,6 @@ pub(crate) async fn decide_bootstrap(
     may_found: bool,
     startup: &StartupState,
 ) -> anyhow::Result<BootstrapDecision> {
-    let others = settings
-        .members
-        .iter()
-        .filter(|one| **one != settings.node_address);
-    let others: Vec<&String> = others.collect();
     let is_first = settings.members.first() == Some(&settings.node_address);
     let mut conflicts = peers.watch_bootstrap_conflicts();
     let mut conflict_at = clock::now();
@@ -127,10 +127,17 @@ pub(crate) async fn decide_bootstrap(
     loop {
         let mut waits_for = Vec::new();
         let mut responded = vec![NodeId(settings.node_id)];
-        for address in &others {
-            match probe_node(address, settings, token).await? {
-                NodeState::InCluster(cluster) => {
-                    return Ok(BootstrapDecision::Member((*address).clone(), cluster));
+        let probed = probe_members(settings, token).await;
+        if let Some((address, winner)) = select_member(&probed).filter(|(_, winner)| !winner.has_yielded) {
+            return Ok(BootstrapDecision::Member(
+                address.to_owned(),
+                expected_cluster(winner),
+            ));
+        }
+        for (address, state) in probed {
+            match state? {
+                NodeState::InCluster(_) => {
+                    waits_for.push(format!("{address} (another cluster has precedence; see its log)"))
                 }
                 NodeState::NoCluster(id) if responded.contains(&id) => waits_for.push(format!(
                     "{address} (node {id} responds at two addresses; check DNS and RNACOS_RAFT_NODE_ID)"
@@ -149,8 +156,16 @@ pub(crate) async fn decide_bootstrap(
         if let Some(conflict) = conflict.filter(|_| conflict_at.elapsed() < CONFLICT_RETENTION) {
             // The caller may have meant a node of another cluster, which had this address before.
             match probe_node(&conflict.address, settings, token).await? {
-                NodeState::InCluster(cluster) => {
-                    return Ok(BootstrapDecision::Member(conflict.address, cluster));
+                NodeState::InCluster(member)
+                    if settings.members.contains(&conflict.address) || member.has_yielded =>
+                {
+                    waits_for.push(format!("{} (it lists this node as a member)", conflict.address));
+                }
+                NodeState::InCluster(member) => {
+                    return Ok(BootstrapDecision::Member(
+                        conflict.address,
+                        expected_cluster(&member),
+                    ));
                 }
                 NodeState::Unreachable(reason) => waits_for.push(format!("{} ({reason})", conflict.address)),
                 NodeState::Unlisted(_) | NodeState::NoCluster(_) => {}
@@ -174,6 +189,52 @@ pub(crate) async fn decide_bootstrap(
         log_bootstrap_progress(&mut next_log, &waits_for, is_first, may_found);
         tokio::time::sleep(PROBE_ROUND_DELAY).await;
     }
+}
+
+/// Completes when a cluster other than `selected` is ready and has precedence. Returns a member of that cluster.
+pub(crate) async fn wait_for_other_winner(
+    selected: ExpectedPeer,
+    settings: &settings::Cluster,
+    token: &ClusterToken,
+) -> (String, ExpectedPeer) {
+    loop {
+        tokio::time::sleep(RESELECTION_INTERVAL).await;
+        let probed = probe_members(settings, token).await;
+        if let Some((address, winner)) = select_member(&probed)
+            && winner.has_been_ready
+            && winner.identity.cluster_id != selected.cluster_id
+        {
+            return (address.to_owned(), expected_cluster(winner));
+        }
+    }
+}
+
+type ProbedMember<'a> = (&'a str, anyhow::Result<NodeState>);
+
+/// Probes the other listed nodes concurrently.
+async fn probe_members<'a>(settings: &'a settings::Cluster, token: &ClusterToken) -> Vec<ProbedMember<'a>> {
+    let mut probes = Vec::new();
+    for address in &settings.members {
+        if *address != settings.node_address {
+            probes.push(async move { (address.as_str(), probe_node(address, settings, token).await) });
+        }
+    }
+    join_all(probes).await
+}
+
+/// A member of the cluster that has precedence.
+fn select_member<'a>(probed: &'a [ProbedMember<'_>]) -> Option<(&'a str, &'a NodeDescription)> {
+    let members = probed.iter().filter_map(|(address, state)| match state {
+        Ok(NodeState::InCluster(member)) => Some((*address, &**member)),
+        _ => None,
+    });
+    let (addresses, nodes): (Vec<&str>, Vec<&NodeDescription>) = members.unzip();
+    let position = precedence::winner(&nodes, probed.len() + 1)?;
+    Some((addresses[position], nodes[position]))
+}
+
+fn expected_cluster(member: &NodeDescription) -> ExpectedPeer {
+    ExpectedPeer::in_cluster(member.identity.cluster_id)
 }
 
 fn log_bootstrap_progress(next_log: &mut Instant, waits_for: &[String], is_first: bool, may_found: bool) {
@@ -220,25 +281,23 @@ async fn probe_node(
 /// Checks that a node belongs to the listed cluster. Clusters can share a token, and DNS can be outdated.
 async fn identify_cluster(mut client: PeerClient, settings: &settings::Cluster) -> NodeState {
     let server = client.server_identity().clone();
-    let cluster = NodeState::InCluster(ExpectedPeer::in_cluster(server.identity.cluster_id));
     let is_listed = |address: &str| {
         settings
             .members
             .iter()
             .any(|listed| address::same_host_and_port(listed, address))
     };
-    if is_listed(&server.identity.address) || is_listed(&server.remote.to_string()) {
-        return cluster;
-    }
+    let is_server_listed = is_listed(&server.identity.address) || is_listed(&server.remote.to_string());
+    let has_listed_member = |found: &NodeDescription| {
+        found
+            .configuration
+            .members
+            .values()
+            .any(|it| is_listed(&it.address))
+    };
     match client.call(&Call::Identify, RESPONSE_TIMEOUT).await {
-        Ok(CallReply::Presence(found))
-            if found
-                .configuration
-                .members
-                .values()
-                .any(|it| is_listed(&it.address)) =>
-        {
-            cluster
+        Ok(CallReply::Presence(found)) if is_server_listed || has_listed_member(&found) => {
+            NodeState::InCluster(Box::new(found))
         }
         Ok(CallReply::Presence(_)) => NodeState::Unlisted(server.identity.address),
         Ok(other) => NodeState::Unreachable(format!("unexpected response: {other:?}")),

@@ -1,9 +1,10 @@
 //! Keeps nodes that list each other as members from becoming ready as separate clusters.
 //!
 //! This happens if a backup is restored on several nodes, or if a node has bootstrapped before it got its member list.
-//! [`precedence`] selects the cluster that may become ready. A node that is already ready stays so, and only warns.
+//! [`precedence`] selects the cluster that may become ready, and the others serve no applications. A node that is
+//! already ready stays so, and only warns.
 
-mod precedence;
+mod messages;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,9 +12,9 @@ use std::time::Duration;
 
 use storage::ClusterId;
 
-use self::precedence::Claim;
 use super::peer_connections::PeerConnections;
 use super::peers::PeerHandler;
+use super::precedence::{self, Verdict};
 use domain::model::address;
 use engine::clock;
 use engine::cluster::{Call, CallReply, DialError, HandshakeError, HandshakeRejection, NodeDescription};
@@ -22,16 +23,18 @@ use engine::consensus::Handle;
 use engine::settings::Cluster;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use rnacos_service::base::readiness::Readiness;
+use rnacos_service::base::readiness::split::Obstacle;
 use tokio::time::{Instant, sleep};
 
 /// How long a member that does not respond can delay readiness.
 const SILENCE_WAIT: Duration = Duration::from_secs(4);
+/// How long a restored node without a member list waits for calls from its former members, which retry every second.
+const CALLER_WAIT: Duration = Duration::from_millis(2_500);
 /// How long a node with precedence waits, so that the other cluster has either seen it or has reported being ready.
 const CONFLICT_WAIT: Duration = Duration::from_secs(1);
 const STARTING_INTERVAL: Duration = Duration::from_millis(250);
 const READY_INTERVAL: Duration = Duration::from_secs(5);
 const QUERY_TIMEOUT: Duration = Duration::from_secs(2);
-const CHECKING_STATUS: &str = "this node is checking that its members belong to the same cluster";
 
 struct MemberWatch {
     handle: Handle,
@@ -44,7 +47,8 @@ struct MemberWatch {
     started: Instant,
     /// When a member of another cluster was first seen.
     split_since: Option<Instant>,
-    logged: Option<String>,
+    /// The other cluster in the last log line, and whether it had precedence.
+    logged: Option<(Option<ClusterId>, bool)>,
 }
 
 /// Keeps the node from becoming ready until the returned future has checked its members. That future never completes.
@@ -54,7 +58,6 @@ pub(crate) fn start_watching(
     settings: &Cluster,
     readiness: Arc<Readiness>,
 ) -> impl Future<Output = ()> + use<> {
-    let own = connections.credentials.identity.clone();
     let mut watch = MemberWatch {
         handle,
         credentials: Credentials::new(
@@ -70,13 +73,13 @@ pub(crate) fn start_watching(
         split_since: None,
         logged: None,
     };
-    watch.evaluate(&own);
-    watch.run(own)
+    watch.evaluate();
+    watch.run()
 }
 
 impl MemberWatch {
     /// Queries each address independently, so that a silent member does not make the other responses outdated.
-    async fn run(mut self, own: Identity) {
+    async fn run(mut self) {
         let mut queries = FuturesUnordered::new();
         let mut queried = BTreeSet::new();
         let mut delay = Duration::ZERO;
@@ -108,7 +111,7 @@ impl MemberWatch {
                 }
                 () = sleep(delay) => {}
             }
-            self.evaluate(&own);
+            self.evaluate();
         }
     }
 
@@ -116,6 +119,7 @@ impl MemberWatch {
     fn record(&mut self, address: String, response: Response) {
         match response {
             Response::Member(description) => {
+                self.peers.record_if_former_member(&description.identity);
                 self.responses.insert(address, *description);
             }
             Response::Silent if !self.readiness.has_been_ready() => {}
@@ -125,7 +129,8 @@ impl MemberWatch {
         }
     }
 
-    /// The listed members in their order, then the other Raft members. Includes this node.
+    /// The listed members in their order, then the other Raft members. Includes this node, and without a list also the
+    /// members of its former cluster.
     fn members(&self) -> Vec<String> {
         let status = self.handle.status();
         let others = status
@@ -137,6 +142,10 @@ impl MemberWatch {
         let mut unlisted = BTreeSet::from_iter(others.map(|member| &member.address));
         unlisted.insert(&self.settings.node_address);
         let listed = &self.settings.members;
+        let former_members = self.peers.former_members();
+        if listed.is_empty() {
+            unlisted.extend(&former_members);
+        }
         unlisted.retain(|address| {
             !listed
                 .iter()
@@ -145,71 +154,98 @@ impl MemberWatch {
         listed.iter().chain(unlisted).cloned().collect()
     }
 
-    fn evaluate(&mut self, own: &Identity) {
-        let is_ready = self.readiness.has_been_ready();
-        let members = self.members();
-        let claims = Vec::from_iter(members.iter().filter_map(|address| {
-            if *address == self.settings.node_address {
-                return Claim::new(own, is_ready);
+    /// This node and the members that have responded, in the order of `members`.
+    fn descriptions<'a>(&'a self, own: &'a NodeDescription, members: &[String]) -> Vec<&'a NodeDescription> {
+        let describe = |address: &String| {
+            if address::same_host_and_port(address, &self.settings.node_address) {
+                return Some(own);
             }
             let response = self.responses.get(address)?;
             // Outdated DNS can lead to a node of an unrelated cluster.
-            Claim::new(&response.identity, response.has_been_ready)
-                .filter(|claim| address::same_host_and_port(&claim.address, address))
-        }));
-        let is_own = |claim: &Claim| Some(claim.cluster) == own.cluster_id;
-        let foreign = claims.iter().find(|claim| !is_own(claim));
-        let foreign_winner = precedence::winner(&claims, members.len()).filter(|claim| !is_own(claim));
-        self.split_since = foreign.map(|_| self.split_since.unwrap_or_else(clock::now));
+            address::same_host_and_port(&response.identity.address, address).then_some(response)
+        };
+        members.iter().filter_map(describe).collect()
+    }
 
-        let warning = match (foreign_winner, foreign) {
-            (Some(winner), _) => Some(give_way_message(
-                "the members are split",
-                &winner.address,
-                winner.cluster,
-            )),
-            (None, Some(loser)) => Some(format!(
-                "the members are split: {} belongs to cluster {}. Keep the data of this node, and \
-                 follow the advice in the log of that node",
-                loser.address, loser.cluster
-            )),
-            (None, None) => self.join_address_warning(own),
+    fn evaluate(&mut self) {
+        let Some(own) = self.peers.describe() else {
+            return;
         };
-        let warning = match precedence::mistaken_restore_warning(&claims, members.len()) {
-            Some(caution) => warning.map(|advice| format!("{caution}: {advice}")),
-            None => warning,
+        let members = self.members();
+        let nodes = self.descriptions(&own, &members);
+        let verdict = precedence::decide(&own, &nodes, members.len());
+        let is_foreign = |node: &&NodeDescription| node.identity.cluster_id != own.identity.cluster_id;
+        let foreign = nodes.iter().copied().find(is_foreign);
+        let split_since = foreign.map(|_| self.split_since.unwrap_or_else(clock::now));
+        let awaits_other_cluster = split_since.is_some_and(|since| since.elapsed() < CONFLICT_WAIT);
+
+        let obstacle = match verdict {
+            Verdict::Established => None,
+            Verdict::First => self.pending_check(&own, nodes.len() < members.len(), awaits_other_cluster),
+            Verdict::Lost { winner, .. } => Some(Obstacle {
+                message: messages::lost(&own, winner),
+                blocks_applications: true,
+            }),
         };
-        let awaits_members = claims.len() < members.len() && self.started.elapsed() < SILENCE_WAIT;
-        let awaits_other_cluster = self
-            .split_since
-            .is_some_and(|since| since.elapsed() < CONFLICT_WAIT);
-        let obstacle = if claims.iter().any(|claim| is_own(claim) && claim.is_ready) {
-            None
-        } else if foreign_winner.is_some() {
-            warning.clone()
-        } else {
-            (awaits_members || awaits_other_cluster).then(|| CHECKING_STATUS.to_owned())
-        };
-        self.readiness.split.set_obstacle(obstacle);
+        self.readiness.set_split_obstacle(obstacle);
+        self.readiness.split.set_yielded(matches!(
+            verdict,
+            Verdict::Lost {
+                has_yielded: true,
+                ..
+            }
+        ));
         self.readiness.split.set_split(foreign.is_some());
 
-        if let Some(message) = &warning
-            && warning != self.logged
+        let warning = match (&verdict, foreign) {
+            (Verdict::Lost { winner, .. }, _) => Some((*winner, messages::lost(&own, winner))),
+            (_, Some(other)) => Some((other, messages::split(&own, other))),
+            (_, None) => self
+                .unrelated_join_target(&own)
+                .map(|other| (other, messages::unused_join_address(&own, other))),
+        };
+        let (other, message) = warning.unzip();
+        let situation =
+            other.map(|other| (other.identity.cluster_id, matches!(verdict, Verdict::Lost { .. })));
+        if let Some(message) = &message
+            && situation != self.logged
             && !awaits_other_cluster
         {
             tracing::warn!("{message}");
-            self.logged.clone_from(&warning);
+            self.logged = situation;
         }
-        self.peers.warnings.set_cluster_mismatch(warning);
+        self.peers.warnings.set_cluster_mismatch(message);
+        self.split_since = split_since;
     }
 
-    /// The join address matters only for an empty data directory, so it does not affect readiness.
-    fn join_address_warning(&self, own: &Identity) -> Option<String> {
+    /// The obstacle while a cluster with precedence may still appear.
+    fn pending_check(
+        &self,
+        own: &NodeDescription,
+        has_silent_members: bool,
+        awaits_other_cluster: bool,
+    ) -> Option<Obstacle> {
+        // Such a node needs no election, so it would serve its data before any member has responded.
+        let is_restored_alone =
+            own.identity.former_cluster_id.is_some() && own.configuration.members.len() == 1;
+        // Without a token, no other machine can call.
+        let may_be_called =
+            is_restored_alone && self.settings.members.is_empty() && self.credentials.token.is_set();
+        let awaits_callers = may_be_called && self.started.elapsed() < CALLER_WAIT;
+        let awaits_members = has_silent_members && self.started.elapsed() < SILENCE_WAIT;
+        (awaits_callers || awaits_members || awaits_other_cluster).then(|| Obstacle {
+            message: messages::CHECKING.to_owned(),
+            blocks_applications: is_restored_alone || awaits_other_cluster,
+        })
+    }
+
+    /// The join address matters only for an empty data directory, so an unrelated cluster there does not affect readiness.
+    fn unrelated_join_target(&self, own: &NodeDescription) -> Option<&NodeDescription> {
         let address = self.settings.join_address.as_ref()?;
-        let other = self.responses.get(address)?.identity.cluster_id?;
-        let is_unrelated = Some(other) != own.cluster_id && Some(other) != own.former_cluster_id;
-        (is_unrelated && !self.members().contains(address))
-            .then(|| give_way_message("RNACOS_RAFT_JOIN_ADDR has no effect", address, other))
+        let other = self.responses.get(address)?;
+        let related = [own.identity.cluster_id, own.identity.former_cluster_id];
+        let is_unrelated = !related.contains(&other.identity.cluster_id);
+        (is_unrelated && !self.members().contains(address)).then_some(other)
     }
 }
 
@@ -232,13 +268,4 @@ async fn identify(address: &str, credentials: &Credentials) -> Response {
         }) => Response::Empty,
         Err(_) => Response::Silent,
     }
-}
-
-fn give_way_message(problem: &str, address: &str, other: ClusterId) -> String {
-    format!(
-        "{problem}: {address} belongs to cluster {other}, but this data directory belongs to a different cluster. To \
-         join that cluster, stop this node, move its data directory aside, and start it again. First copy any configs \
-         that exist only in this data directory (rnacos config pull). Applications that reach this node get its data \
-         until you stop it"
-    )
 }

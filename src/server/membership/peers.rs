@@ -2,10 +2,11 @@
 //! an existing cluster lists this node, which must then not bootstrap another one. This detection has no effect once
 //! the node is part of a cluster.
 
+mod description;
 mod membership;
 mod warnings;
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, OnceLock, Weak};
 
 use bytes::Bytes;
@@ -23,8 +24,7 @@ use crate::service::cluster::notices::Notice;
 use domain::state::Reader;
 use engine::cluster::{
     BoxFuture, Call, CallRejectionReason, CallReply, CallerKind, ExpectedPeer, HandshakeRejection, Identity,
-    LocalIdentity, NodeDescription, PeerIdentity, PeerService, ReplicaState, StatusReport,
-    boot_conflict_warning,
+    LocalIdentity, PeerIdentity, PeerService, ReplicaState, StatusReport, boot_conflict_warning,
 };
 use engine::consensus::{Handle, Inbox};
 use engine::settings::ClientAuthentication;
@@ -64,6 +64,8 @@ pub(crate) struct PeerHandler {
     stale_data_dir: watch::Sender<Option<Boot>>,
     /// Warning that a peer has left this cluster through disaster recovery and now has a cluster of its own.
     recovered_peer_warning: OnceLock<String>,
+    /// Addresses of the nodes that still run the cluster from which this one was restored or recovered.
+    former_members: Mutex<BTreeSet<String>>,
     /// The quarantined Raft logs in `aside/`. They only change at startup.
     quarantined_logs: OnceLock<Vec<QuarantinedLog>>,
     /// Warnings about other nodes for the operator.
@@ -92,6 +94,7 @@ impl PeerHandler {
             conflict,
             stale_data_dir: watch::channel(None).0,
             recovered_peer_warning: OnceLock::new(),
+            former_members: Mutex::default(),
             quarantined_logs: OnceLock::new(),
             warnings: PeerWarnings::default(),
         })
@@ -160,7 +163,8 @@ impl PeerHandler {
         }
     }
 
-    /// A node that joined during the initial import would serve incomplete data.
+    /// A node that joined during the initial import would serve incomplete data. One that joined a cluster without
+    /// precedence could become ready.
     fn is_premature_join(&self, call: &Call) -> bool {
         matches!(call, Call::Join(_))
             && self
@@ -186,15 +190,7 @@ impl PeerHandler {
         let AttachedRaftCore { handle, reader, .. } = running;
         match call {
             Call::Status => self.status(handle),
-            Call::Identify => CallReply::Presence(NodeDescription {
-                has_been_ready: self
-                    .services
-                    .get()
-                    .and_then(Weak::upgrade)
-                    .is_some_and(|services| services.cluster.readiness.has_been_ready()),
-                identity: (*self.local.get()).clone(),
-                configuration: handle.status().raft.configuration.clone(),
-            }),
+            Call::Identify => CallReply::Presence(self.describe_running(running)),
             Call::Join(_) if !engine::platform::IS_PRODUCTION_PLATFORM => CallReply::rejection(
                 CallRejectionReason::NotAllowed,
                 super::formation::CLUSTER_REQUIRES_LINUX_MESSAGE,
@@ -336,6 +332,9 @@ impl PeerService for PeerHandler {
 
     fn on_caller_rejected(&self, caller: &PeerIdentity, _target: &ExpectedPeer, reason: &HandshakeRejection) {
         self.record_bootstrap_conflict(caller);
+        if caller.kind == CallerKind::Member {
+            self.record_if_former_member(&caller.identity);
+        }
         if let Some(sentence) = boot_conflict_warning(caller, reason) {
             self.warnings.add(caller.identity.node_id, sentence, reason);
         }

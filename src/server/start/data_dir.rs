@@ -91,12 +91,32 @@ pub(crate) async fn bootstrap_or_join(
                 }
                 BootstrapDecision::Member(address, cluster_id) => {
                     let joining = joining_node(incarnation, is_resumed, Some((address, cluster_id)));
-                    formation::join(dir, cluster, token, joining, startup).await?;
+                    join_winner(dir, settings, token, joining, startup).await?;
                 }
             }
         }
     }
     Ok((directory, grpc))
+}
+
+/// Joins the selected cluster. That one may be abandoned and admit nobody, so the node switches if another becomes ready.
+async fn join_winner(
+    dir: &mut DataDir,
+    settings: &Settings,
+    token: &ClusterToken,
+    mut joining: formation::JoiningNode,
+    startup: &StartupState,
+) -> anyhow::Result<()> {
+    loop {
+        let selected = joining.member_address.as_ref().map(|(_, cluster)| *cluster);
+        let winner = tokio::select! {
+            biased;
+            joined = formation::join(dir, &settings.cluster, token, joining.clone(), startup) => return joined,
+            winner = bootstrap::wait_for_other_winner(selected.unwrap_or_default(), &settings.cluster, token) => winner,
+        };
+        joining.member_address = Some(winner);
+        joining.is_resumed = true;
+    }
 }
 
 /// Listens for members of an existing cluster that list this node, in which case it must not bootstrap a new cluster.

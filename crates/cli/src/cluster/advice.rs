@@ -33,7 +33,7 @@ pub(super) fn no_leader_advice(base: &StatusReport, reports: &MemberReports) -> 
     };
     let heard = || reports.iter().filter_map(|(_, report)| report.as_ref().ok());
     if let Some(reason) = heard().find_map(|report| report.recovered_peer_warning.as_ref()) {
-        return vec![format!("this cluster was abandoned: {reason}")];
+        return vec![format!("the members are split: {reason}")];
     }
     if let Some(follower) = heard().find(|report| report.status.leader.is_some()) {
         return vec![unreachable_leader_advice(follower, reports)];

@@ -124,7 +124,7 @@ fn lost_majority_prints_recovery_steps() {
     base.recovered_peer_warning = Some("node 3 has left".to_owned());
     *reports.first_mut().expect("node 1") = (member(1), Ok(base.clone()));
     let text = build_cluster_view(&base, &base, &reports).to_string();
-    assert!(text.contains("abandoned: node 3 has left"), "{text}");
+    assert!(text.contains("split: node 3 has left"), "{text}");
     assert!(!text.contains("force-single"), "{text}");
 }
 

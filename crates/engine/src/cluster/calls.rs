@@ -81,6 +81,12 @@ pub struct MembershipChange {
 pub struct NodeDescription {
     /// Whether the process has been ready since its start.
     pub has_been_ready: bool,
+    /// Whether the process has found another cluster ready, and serves no applications.
+    pub has_yielded: bool,
+    /// The number of configs. `None` before 0.8.
+    pub config_count: Option<u64>,
+    /// The time of the last change, if known, as Unix time in milliseconds.
+    pub last_change_ms: Option<i64>,
     /// The responding node.
     pub identity: Identity,
     /// The current membership according to this node.
@@ -209,6 +215,9 @@ impl CallReply {
                 identity: Some(presence.identity.to_proto()),
                 configuration: Some(configuration_to_proto(&presence.configuration)),
                 starting: !presence.has_been_ready,
+                yielded: presence.has_yielded,
+                configs: presence.config_count,
+                last_change_ms: presence.last_change_ms,
             }),
             CallReply::Answer(response) => pb::call_reply::Body::Told(response.clone()),
             CallReply::Refused(rejected) => pb::call_reply::Body::Refused(rejection_to_proto(rejected)),
@@ -230,6 +239,9 @@ impl CallReply {
                 identity: identity_from_proto(presence.identity)?,
                 configuration: membership_from_proto(presence.configuration)?,
                 has_been_ready: !presence.starting,
+                has_yielded: presence.yielded,
+                config_count: presence.configs,
+                last_change_ms: presence.last_change_ms,
             }),
             pb::call_reply::Body::Told(response) => CallReply::Answer(response),
             pb::call_reply::Body::Refused(rejected) => CallReply::Refused(rejection_from_proto(rejected)?),

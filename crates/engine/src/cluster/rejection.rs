@@ -80,9 +80,7 @@ pub enum HandshakeRejection {
     /// one.
     #[error(
         "node {node} has left cluster {}: the node was restored or recovered as cluster {}. \
-         If that was a mistake, stop node {node} and move its data directory aside, because the calling node may have \
-         newer data. Otherwise stop the calling node, move its data directory aside, then start it with \
-         RNACOS_RAFT_JOIN_ADDR={address} and RNACOS_RAFT_AUTO_INIT=false",
+         It runs at {address}. Stop the cluster that you do not want (docs/operations/cluster.md#split-clusters)",
         format_cluster_id(.ours), format_cluster_id(.theirs)
     )]
     LeftBehind {

@@ -9,7 +9,7 @@ use engine::error::Result;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/serverlist" Classic Open Nothing Plain list;
+    Get "/serverlist" Classic Open Nothing Plain list [BindsClient];
 };
 
 /// One `host:port` per line. SDKs send no credentials to this route.

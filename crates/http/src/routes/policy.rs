@@ -58,6 +58,8 @@ pub(crate) enum Policy {
     Unblockable,
     /// The handler checks whether the requested service is loaded.
     OwnReadiness,
+    /// An open route whose response ties an application to this cluster, such as a login token.
+    BindsClient,
 }
 
 impl Policy {

@@ -291,6 +291,11 @@ async fn admit_and_handle(
     {
         return error_reply(route.dialect, &not_yet);
     }
+    if let Err(blocked) = services.cluster.readiness.check_not_blocked()
+        && !consistency::is_for_operators(route, request.header("user-agent"))
+    {
+        return error_reply(route.dialect, &blocked);
+    }
     let params = match parse_params(route, &request) {
         Ok(params) => params,
         Err(error) => return error_reply(route.dialect, &error),

@@ -90,7 +90,27 @@ impl Readiness {
 
     /// True while clients may not connect yet.
     pub fn is_loading(&self) -> bool {
-        self.stage() == STAGE_LOADING
+        self.stage() == STAGE_LOADING || self.split.blocks_applications()
+    }
+
+    /// Sets or clears the reason why another cluster keeps this node from becoming ready.
+    pub fn set_split_obstacle(&self, obstacle: Option<split::Obstacle>) {
+        self.split.set_obstacle(obstacle);
+        self.stage_changed.notify_waiters();
+    }
+
+    /// Checks that no other cluster keeps this node from serving applications.
+    ///
+    /// # Errors
+    /// Another cluster has precedence, or may have it.
+    pub fn check_not_blocked(&self) -> Result<()> {
+        if self.split.blocks_applications() {
+            return Err(Error::Unavailable(
+                "server is STARTING now, its members may belong to another cluster, please try again later!"
+                    .to_owned(),
+            ));
+        }
+        Ok(())
     }
 
     /// Returns the replica state that is reported to operators and peers.
@@ -205,7 +225,7 @@ impl Readiness {
     /// This node is still starting.
     pub fn check_state_readable(&self) -> Result<()> {
         if self.stage() >= STAGE_LEADERLESS {
-            return Ok(());
+            return self.check_not_blocked();
         }
         Err(starting_error())
     }

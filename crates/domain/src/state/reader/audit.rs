@@ -82,6 +82,19 @@ impl Reader {
         }
         self.check_not_reloading(Some(read_audit_record(&tables, head.oldest)?.at_ms))
     }
+
+    /// Time of the newest change in the audit log.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub fn newest_audit_time_ms(&self) -> Result<Option<i64>, ReadError> {
+        let tables = self.tables()?;
+        let head = read_audit_row_range(&tables)?;
+        if head.oldest == head.next {
+            return self.check_not_reloading(None);
+        }
+        self.check_not_reloading(Some(read_audit_record(&tables, head.next - 1)?.at_ms))
+    }
 }
 
 fn read_audit_row_range(tables: &TablesView) -> Result<AuditRowRange, ReadError> {

@@ -112,6 +112,9 @@ fn sample_replies() -> Vec<CallReply> {
         }),
         CallReply::Presence(NodeDescription {
             has_been_ready: false,
+            has_yielded: true,
+            config_count: Some(0),
+            last_change_ms: Some(7),
             identity: sample_identity(),
             configuration: sample_configuration(),
         }),

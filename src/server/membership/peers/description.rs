@@ -1,0 +1,49 @@
+//! What this node knows for the check that its members belong to one cluster.
+
+use std::collections::BTreeSet;
+use std::sync::Weak;
+
+use super::{AttachedRaftCore, PeerHandler};
+use engine::cluster::{Identity, NodeDescription};
+
+/// A cluster has at most 64 members.
+const FORMER_MEMBERS_MAX: usize = 64;
+
+impl PeerHandler {
+    /// What this node tells its members. `None` before the Raft core is attached.
+    pub(crate) fn describe(&self) -> Option<NodeDescription> {
+        self.running.get().map(|running| self.describe_running(running))
+    }
+
+    pub(super) fn describe_running(&self, running: &AttachedRaftCore) -> NodeDescription {
+        let services = self.services.get().and_then(Weak::upgrade);
+        let readiness = services.as_ref().map(|services| &services.cluster.readiness);
+        NodeDescription {
+            has_been_ready: readiness.is_some_and(|readiness| readiness.has_been_ready()),
+            has_yielded: readiness.is_some_and(|readiness| readiness.split.has_yielded()),
+            config_count: Some(running.reader.config_count() as u64),
+            // The check must also work while the tables are unreadable. Messages then show the time as unknown.
+            last_change_ms: running.reader.newest_audit_time_ms().unwrap_or_default(),
+            identity: (*self.local.get()).clone(),
+            configuration: running.handle.status().raft.configuration.clone(),
+        }
+    }
+
+    /// Remembers a node of the cluster from which this one was restored or recovered, or of another of its successors.
+    pub(crate) fn record_if_former_member(&self, node: &Identity) {
+        let own = self.local.get();
+        let is_related = [node.cluster_id, node.former_cluster_id].contains(&own.former_cluster_id);
+        if own.former_cluster_id.is_none() || node.cluster_id == own.cluster_id || !is_related {
+            return;
+        }
+        let mut addresses = self.former_members.lock();
+        if addresses.len() < FORMER_MEMBERS_MAX {
+            addresses.insert(node.address.clone());
+        }
+    }
+
+    /// The addresses that [`PeerHandler::record_if_former_member`] has remembered.
+    pub(crate) fn former_members(&self) -> BTreeSet<String> {
+        self.former_members.lock().clone()
+    }
+}
