@@ -13,6 +13,7 @@ use client::{Client, StreamedResponse};
 use domain::model::{ConfigKey, NamespaceId, format_date_time};
 use engine::backup::{
     Backup, BackupError, BackupItemCounts, BackupSecrets, EntryWithAuthor, Manifest, PartialBackup,
+    VerifiedBackup,
 };
 use engine::settings::{ClientAuthentication, Settings};
 use engine::terminal::print_error;
@@ -20,8 +21,7 @@ use engine::terminal::print_error;
 /// Path at which administrators can download a backup.
 const BACKUP_API_PATH: &str = "/v3/console/rnacos/backup";
 
-const STALE_BACKUP_WARNING: &str =
-    "The node had no quorum when the backup was created; other nodes may have had newer data.";
+const STALE_BACKUP_WARNING: &str = "The node had no quorum or was not ready when the backup was created; other nodes may have had newer data.";
 
 /// Warnings about the secrets that a backup contains.
 const ALL_SECRETS_WARNING: &str = "The backup contains password hashes and the token signing key; store it securely. It also contains any webhooks \
@@ -72,6 +72,11 @@ async fn create_backup(command: &BackupCommand, file: &Path, settings: &Settings
         ("secrets", is_included(is_for_others)),
     ];
     if file.as_os_str() == "-" {
+        if command.require_current {
+            return Err(Failure::Failed(
+                "--require-current requires an output file instead of `-`".to_owned(),
+            ));
+        }
         let streamed = context.client.request_streamed(BACKUP_API_PATH, &params).await?;
         let mut out = io::stdout().lock();
         copy_response_body(streamed, &mut out).await?;
@@ -85,8 +90,58 @@ async fn create_backup(command: &BackupCommand, file: &Path, settings: &Settings
     let mut unfinished = file.as_os_str().to_owned();
     unfinished.push(".unfinished");
     let unfinished = download(&mut context.client, &params, unfinished.into()).await?;
-    let (manifest, counts, _) = unfinished.verify_and_persist(|_| file.to_owned())?;
-    Ok(backup_summary(command.server.json, &manifest, &counts))
+    let VerifiedBackup { manifest, counts, .. } = unfinished.verify()?;
+    if command.require_current && !manifest.is_current {
+        return Err(Failure::Failed(format!(
+            "no file was written. {STALE_BACKUP_WARNING}"
+        )));
+    }
+    keep_backup_of_other_cluster(file, &manifest)?;
+    unfinished.persist(file)?;
+    Ok(match counts {
+        Some(counts) => backup_summary(command.server.json, &manifest, &counts),
+        None => newer_backup_summary(command.server.json, &manifest),
+    })
+}
+
+/// Renames `file` if it is the backup of another cluster. After a data loss, it may be the only copy of the data.
+fn keep_backup_of_other_cluster(file: &Path, new: &Manifest) -> Result<(), Failure> {
+    if !file.is_file() {
+        return Ok(());
+    }
+    // A file that is not a backup is replaced.
+    let Some(old) = Manifest::read(file).ok().filter(|old| old.cluster != new.cluster) else {
+        return Ok(());
+    };
+    let id: String = old.cluster.chars().filter(char::is_ascii_hexdigit).collect();
+    let mut kept = file.as_os_str().to_owned();
+    kept.push(format!(".cluster-{id}"));
+    std::fs::rename(file, &kept).map_err(Failure::file_error_mapper(file))?;
+    warn(format!(
+        "{} was a backup of another cluster, and is kept as {}",
+        file.display(),
+        kept.display()
+    ));
+    Ok(())
+}
+
+/// Describes a backup whose rows this version cannot decode.
+fn newer_backup_summary(json: bool, manifest: &Manifest) -> Output {
+    warn(format!(
+        "only the checksums were verified, because the backup has feature level {}: run `rnacos backup verify` of \
+         version {} or newer",
+        manifest.feature_level, manifest.version
+    ));
+    if !manifest.is_current {
+        print_error(STALE_BACKUP_WARNING);
+    }
+    if json {
+        return Output::json(&serde_json::json!({"manifest": manifest}));
+    }
+    Output::text(format!(
+        "saved the backup of {} UTC\n",
+        format_date_time(manifest.made_ms)
+    ))
 }
 
 /// Downloads a backup to a temporary file, which is deleted when the returned value is dropped.

@@ -1,9 +1,10 @@
 //! Backup files: reading the manifest, verifying a file, listing its contents, and restoring it into a data directory.
 //! `storage::backup` defines the file format.
 
+mod partial;
+
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::io::{self, Write};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -11,8 +12,9 @@ use std::sync::atomic::AtomicU64;
 use raft::{Incarnation, NodeId};
 use serde::{Deserialize, Serialize};
 use storage::backup::{BackupFile, NewNode};
-use storage::{ClusterId, IncrementalSyncFile, OpenError};
+use storage::{ClusterId, OpenError};
 
+pub use self::partial::{PartialBackup, VerifiedBackup};
 use crate::clock;
 use domain::access::DirectoryChange;
 pub use domain::config::{
@@ -58,6 +60,14 @@ pub struct Manifest {
 }
 
 impl Manifest {
+    /// Reads the manifest of a backup, also at a feature level that this version does not support.
+    ///
+    /// # Errors
+    /// The file is not a backup, or cannot be read.
+    pub fn read(path: &Path) -> Result<Manifest, BackupError> {
+        Ok(Backup::open_any_level(path)?.manifest)
+    }
+
     /// A timestamp above those of the instance lists that the backed-up cluster has served until `now_ms`.
     fn restored_list_timestamp(&self, now_ms: u64) -> u64 {
         let clock = BackupClock {
@@ -156,8 +166,7 @@ impl Backup {
     /// # Errors
     /// The file is not a backup, or was created by an incompatible version.
     pub fn open(path: &Path) -> Result<Backup, BackupError> {
-        let file = BackupFile::open(path)?;
-        let manifest: Manifest = serde_json::from_slice(file.manifest())?;
+        let Backup { manifest, file } = Backup::open_any_level(path)?;
         if manifest.feature_level > FEATURE_LEVEL_MAX {
             return Err(BackupError::FeatureLevel {
                 found: manifest.feature_level,
@@ -165,6 +174,25 @@ impl Backup {
             });
         }
         Ok(Backup { manifest, file })
+    }
+
+    fn open_any_level(path: &Path) -> Result<Backup, BackupError> {
+        let file = BackupFile::open(path)?;
+        let manifest = serde_json::from_slice(file.manifest())?;
+        Ok(Backup { manifest, file })
+    }
+
+    /// Whether the backup has a config. Reads the file only up to the first one.
+    ///
+    /// # Errors
+    /// The file is corrupt or incomplete.
+    pub fn has_config(&self) -> Result<bool, BackupError> {
+        for row in self.rows()? {
+            if let BackupRow::Config(_) = row? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Number of bytes read so far while the file is verified, searched or restored.
@@ -280,74 +308,5 @@ impl Backup {
             backup_row_to_stored_row(row, start, now_ms)
         })?;
         Ok(new.cluster_id)
-    }
-}
-
-/// A backup that is being written. The file is renamed to its final name once it has been read back and verified, and
-/// is deleted otherwise.
-#[derive(Debug)]
-pub struct PartialBackup {
-    path: PathBuf,
-    file: IncrementalSyncFile,
-}
-
-impl PartialBackup {
-    /// Creates a file that only its owner can read, since configs may contain passwords.
-    ///
-    /// # Errors
-    /// The file cannot be written.
-    pub fn create(path: PathBuf) -> Result<PartialBackup, BackupError> {
-        let mut options = storage::platform::private_file_options();
-        let options = options.write(true).create(true).truncate(true);
-        match options.open(&path) {
-            Ok(file) => Ok(PartialBackup {
-                path,
-                file: IncrementalSyncFile::new(file),
-            }),
-            Err(source) => Err(BackupError::Store { path, source }),
-        }
-    }
-
-    /// Verifies the file and renames it to the name that `name` derives from the manifest. Returns the manifest, the
-    /// item counts and the size in bytes.
-    ///
-    /// # Errors
-    /// The file is incomplete, or an I/O error occurred.
-    pub fn verify_and_persist(
-        self,
-        name: impl FnOnce(&Manifest) -> PathBuf,
-    ) -> Result<(Manifest, BackupItemCounts, u64), BackupError> {
-        let at = |path: &Path| {
-            let path = path.to_owned();
-            move |source| BackupError::Store { path, source }
-        };
-        self.file.sync_all().map_err(at(&self.path))?;
-        let backup = Backup::open(&self.path)?;
-        let counts = backup.verify()?;
-        let path = name(&backup.manifest);
-        fs::rename(&self.path, &path).map_err(at(&path))?;
-        let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty());
-        let dir = dir.unwrap_or(Path::new("."));
-        storage::platform::sync_directory(dir).map_err(at(dir))?;
-        let bytes = backup.size_bytes();
-        Ok((backup.manifest, counts, bytes))
-    }
-}
-
-impl Write for PartialBackup {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.file.write(bytes)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        self.file.flush()
-    }
-}
-
-impl Drop for PartialBackup {
-    fn drop(&mut self) {
-        // After `verify_and_persist` the file has been renamed, so this is a no-op. If a partial file cannot be
-        // deleted, its name shows that it is incomplete.
-        drop(fs::remove_file(&self.path));
     }
 }

@@ -129,6 +129,11 @@ impl Backups {
         tokens.any(|token| token.len() >= settings::BACKUP_TOKEN_BYTES_MIN && constant_time_eq(token, given))
     }
 
+    /// True once this node has caught up, and no other cluster takes precedence.
+    pub fn has_node_been_ready(&self) -> bool {
+        self.readiness.has_been_ready()
+    }
+
     /// True if this node has applied every write that was acknowledged before the call.
     pub async fn is_node_up_to_date(&self) -> bool {
         let deadline = clock::now() + READ_BARRIER_TIMEOUT;

@@ -14,7 +14,7 @@ use std::time::Duration;
 use crate::service::backup::Backups;
 use crate::service::base::wall_clock::WallClock;
 use domain::model::format_date_time;
-use engine::backup::{Backup, BackupScope, Manifest, PartialBackup};
+use engine::backup::{Backup, BackupScope, Manifest, PartialBackup, VerifiedBackup};
 use engine::clock;
 use engine::settings::Backups as Plan;
 
@@ -23,6 +23,9 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Retry delay after a failed backup.
 const RETRY_DELAY: Duration = Duration::from_secs(60);
+
+/// How long a node may take to become ready before a due backup counts as failed.
+const STARTUP_WAIT: Duration = Duration::from_secs(60);
 
 /// A backup whose timestamp is more than this far in the future counts as future-dated. Smaller clock corrections are
 /// normal.
@@ -39,6 +42,9 @@ pub(crate) async fn run_backup_schedule(backups: Arc<Backups>, plan: Plan, wall_
     let mut last = clock::now();
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
+        if !backups.has_node_been_ready() && last.elapsed() < STARTUP_WAIT {
+            continue;
+        }
         let age_ms = wall_clock
             .trusted_now_ms()
             .map(|now_ms| now_ms.saturating_sub(backups.results().good_ms));
@@ -53,19 +59,12 @@ pub(crate) async fn run_backup_schedule(backups: Arc<Backups>, plan: Plan, wall_
             continue;
         }
         let started = clock::now();
-        let is_current = backups.is_node_up_to_date().await;
-        let made_by = Arc::clone(&backups);
-        let into = plan.clone();
-        let created = tokio::task::spawn_blocking(move || create_backup(&made_by, &into, is_current)).await;
-        let created = created.unwrap_or_else(|error| Err(error.to_string()));
+        let created = create_current_backup(&backups, &plan).await;
         backups.record_result(created.clone());
         match created {
             Ok((_, bytes)) => {
                 last = started;
                 tracing::info!(dir = %plan.dir.display(), bytes, "created backup");
-                if !is_current {
-                    tracing::warn!("this node has no quorum, so its backup may be missing recent changes");
-                }
             }
             Err(error) => {
                 tracing::error!(dir = %plan.dir.display(), "failed to create backup, will retry: {error}");
@@ -75,18 +74,25 @@ pub(crate) async fn run_backup_schedule(backups: Arc<Backups>, plan: Plan, wall_
     }
 }
 
-/// Continues the schedule from the newest backup of this node. Warns if there are only backups of another cluster.
+/// Fails on a node that may lack data, because its backup would displace a better one.
+async fn create_current_backup(backups: &Arc<Backups>, plan: &Plan) -> Result<(i64, u64), String> {
+    if !backups.has_node_been_ready() {
+        return Err("this node is not ready".to_owned());
+    }
+    if !backups.is_node_up_to_date().await {
+        return Err("no quorum has confirmed that this node has all changes".to_owned());
+    }
+    let backups = Arc::clone(backups);
+    let plan = plan.clone();
+    let created = tokio::task::spawn_blocking(move || create_backup(&backups, &plan)).await;
+    created.unwrap_or_else(|error| Err(error.to_string()))
+}
+
+/// Continues the schedule from the newest backup of this node. Versions before 0.8 also created stale ones.
 fn resume_schedule(backups: &Backups, dir: &Path) {
-    let (own, foreign) = list_backups(backups, dir);
-    match (own.last(), foreign.last()) {
-        (Some(newest), _) => backups.record_result(Ok((newest.manifest.made_ms, newest.bytes))),
-        (None, Some(other)) => tracing::warn!(
-            cluster = backups.cluster_id(),
-            other_cluster = other.manifest.cluster,
-            "the backup directory contains backups of another cluster, such as {}. They are never deleted. If this node has lost its data directory, stop it and restore that backup",
-            other.path.display()
-        ),
-        (None, None) => {}
+    let files = list_backups(backups, dir);
+    if let Some(newest) = files.iter().rfind(|file| file.manifest.is_current) {
+        backups.record_result(Ok((newest.manifest.made_ms, newest.bytes)));
     }
 }
 
@@ -97,14 +103,14 @@ struct BackupFileEntry {
     bytes: u64,
 }
 
-/// The readable backups with this node's ID, oldest first: those of this cluster, and those of other clusters.
-fn list_backups(backups: &Backups, dir: &Path) -> (Vec<BackupFileEntry>, Vec<BackupFileEntry>) {
-    let prefix = format!("rnacos-node{}-", backups.node_id());
+/// The scheduled backups with this node ID, of any cluster.
+pub(crate) fn backup_paths(dir: &Path, node: u64) -> Vec<PathBuf> {
+    let prefix = format!("rnacos-node{node}-");
     let entries = match fs::read_dir(dir) {
         Ok(entries) => entries,
         Err(error) => {
             if error.kind() != io::ErrorKind::NotFound {
-                tracing::warn!(%error, dir = %dir.display(), "failed to list backups; old backups were not deleted");
+                tracing::warn!(%error, dir = %dir.display(), "failed to list backups");
             }
             return Default::default();
         }
@@ -113,6 +119,12 @@ fn list_backups(backups: &Backups, dir: &Path) -> (Vec<BackupFileEntry>, Vec<Bac
     let paths = entries
         .flatten()
         .filter(|entry| entry.file_name().to_str().is_some_and(is_named));
+    paths.map(|entry| entry.path()).collect()
+}
+
+/// The readable backups of this node and cluster, oldest first.
+fn list_backups(backups: &Backups, dir: &Path) -> Vec<BackupFileEntry> {
+    let paths = backup_paths(dir, backups.node_id());
     let open = |path: PathBuf| match Backup::open(&path) {
         Ok(backup) => Some(BackupFileEntry {
             path,
@@ -124,7 +136,8 @@ fn list_backups(backups: &Backups, dir: &Path) -> (Vec<BackupFileEntry>, Vec<Bac
             None
         }
     };
-    let mut found: Vec<BackupFileEntry> = paths.map(|entry| entry.path()).filter_map(open).collect();
+    let mut found: Vec<BackupFileEntry> = paths.into_iter().filter_map(open).collect();
+    found.retain(|file| file.manifest.cluster == backups.cluster_id());
     // Backups at the same Raft log position have the same content. Among them, backups with a timestamp in the future
     // are deleted first.
     let future_ms = clock::wall_ms().saturating_add(CLOCK_TOLERANCE_MS);
@@ -136,11 +149,7 @@ fn list_backups(backups: &Backups, dir: &Path) -> (Vec<BackupFileEntry>, Vec<Bac
             manifest.made_ms,
         )
     });
-    let (own, mut foreign): (Vec<_>, Vec<_>) = found
-        .into_iter()
-        .partition(|file| file.manifest.cluster == backups.cluster_id());
-    foreign.sort_by_key(|file| file.manifest.made_ms);
-    (own, foreign)
+    found
 }
 
 /// An unused path for a new backup. The default path may be taken after a clock jump, or if another cluster shares the
@@ -157,7 +166,7 @@ fn unused_backup_path(dir: &Path, node: u64, made_ms: i64) -> PathBuf {
 }
 
 /// Creates a backup. Returns its start time and its size in bytes.
-fn create_backup(backups: &Backups, plan: &Plan, is_current: bool) -> Result<(i64, u64), String> {
+fn create_backup(backups: &Backups, plan: &Plan) -> Result<(i64, u64), String> {
     let node = backups.node_id();
     let at = |path: &Path| {
         let path = path.display().to_string();
@@ -182,12 +191,14 @@ fn create_backup(backups: &Backups, plan: &Plan, is_current: bool) -> Result<(i6
         users: true,
         secrets: true,
     };
-    let written = backups.write(is_current, scope, &mut unfinished);
+    let written = backups.write(true, scope, &mut unfinished);
     written.map_err(at(&path))?;
-    let kept =
-        unfinished.verify_and_persist(|manifest| unused_backup_path(&plan.dir, node, manifest.made_ms));
-    let (manifest, _, bytes) = kept.map_err(|error| error.to_string())?;
-    let (mut older, _) = list_backups(backups, &plan.dir);
+    let VerifiedBackup { manifest, bytes, .. } = unfinished.verify().map_err(|error| error.to_string())?;
+    let final_path = unused_backup_path(&plan.dir, node, manifest.made_ms);
+    unfinished
+        .persist(&final_path)
+        .map_err(|error| error.to_string())?;
+    let mut older = list_backups(backups, &plan.dir);
     older.retain(|file| file.manifest != manifest);
     for old in older.iter().take((older.len() + 1).saturating_sub(plan.keep)) {
         fs::remove_file(&old.path).map_err(at(&old.path))?;

@@ -13,7 +13,8 @@ use super::server::ConnectionArgs;
 pub(crate) struct BackupCommand {
     #[command(subcommand)]
     pub(crate) query: Option<BackupFileCommand>,
-    /// Output file; `-` for standard output. An existing file is replaced once the backup is complete.
+    /// Output file; `-` for standard output. An existing file is replaced once the backup is complete. A backup of
+    /// another cluster is kept, as FILE.cluster-ID.
     #[arg(value_hint = ValueHint::FilePath, required = true)]
     pub(crate) file: Option<PathBuf>,
     /// Exclude users, roles, permissions, the audit log, and everything that --without-secrets excludes.
@@ -23,6 +24,9 @@ pub(crate) struct BackupCommand {
     /// the remote registry used by `follow`. After a restore, each user needs a new password.
     #[arg(long)]
     pub(crate) without_secrets: bool,
+    /// Fail, and write no file, unless a quorum confirms that the node has all changes. Requires an output file.
+    #[arg(long)]
+    pub(crate) require_current: bool,
     #[command(flatten)]
     pub(crate) server: ConnectionArgs,
 }
