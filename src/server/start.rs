@@ -7,6 +7,7 @@ pub(super) mod data_dir;
 pub(super) mod discovery;
 pub(super) mod external_auth;
 pub(super) mod initial_data;
+mod lost_data;
 pub(super) mod observers;
 pub(super) mod ports;
 pub(super) mod service_manager;

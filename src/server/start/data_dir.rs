@@ -55,7 +55,11 @@ pub(crate) async fn bootstrap_or_join(
         member_address,
         feature_level,
     };
-    let prepare = || super::initial_data::mark_pending(&settings.storage);
+    let bootstrap = |dir: &mut DataDir, incarnation, cluster_id, is_resumed| {
+        super::lost_data::check_no_backups(settings)?;
+        let prepare = || super::initial_data::mark_pending(&settings.storage);
+        formation::bootstrap_cluster(dir, cluster, incarnation, cluster_id, is_resumed, prepare)
+    };
     match plan {
         ClusterInitPlan::Open => {}
         ClusterInitPlan::Bootstrap {
@@ -67,7 +71,7 @@ pub(crate) async fn bootstrap_or_join(
                 startup.set_status(CHECKING_STATUS);
                 grpc = listen_before_bootstrap(settings, token, grpc, feature_level).await?;
             }
-            formation::bootstrap_cluster(dir, cluster, incarnation, cluster_id, is_resumed, prepare)?;
+            bootstrap(dir, incarnation, cluster_id, is_resumed)?;
         }
         ClusterInitPlan::Join {
             incarnation,
@@ -87,7 +91,7 @@ pub(crate) async fn bootstrap_or_join(
             match gathered? {
                 BootstrapDecision::Founder => {
                     let cluster_id = formation::new_cluster_id();
-                    formation::bootstrap_cluster(dir, cluster, incarnation, cluster_id, false, prepare)?;
+                    bootstrap(dir, incarnation, cluster_id, false)?;
                 }
                 BootstrapDecision::Member(address, cluster_id) => {
                     let joining = joining_node(incarnation, is_resumed, Some((address, cluster_id)));
