@@ -274,6 +274,15 @@ impl DataDir {
     /// # Errors
     /// See [`OpenError`]; each message says what to do.
     pub fn start(self, options: Options) -> Result<OpenedStorage, OpenError> {
+        let paths = &self.paths;
+        for path in [
+            paths.wal(),
+            paths.state_dir(),
+            paths.snapshots(),
+            paths.quarantine_dir(),
+        ] {
+            dir::make_private(&path);
+        }
         open::open(self, options, OpenMode::Normal)
     }
 

@@ -250,6 +250,10 @@ pub(crate) fn dispose_of_orphans(paths: &Paths, are_needless: bool) -> Result<()
 /// intact journals. There is at most one worker, because flushes are short and a machine may have only two cores.
 /// Without a worker, the caller must flush and compact.
 pub(crate) fn open(dir: &Path, cache_bytes: u64, has_worker: bool) -> fjall::Result<fjall::Database> {
+    if !dir.is_dir() {
+        std::fs::create_dir_all(dir)?;
+        crate::dir::make_private(dir);
+    }
     let open = AssertUnwindSafe(|| {
         fjall_internals::builder(dir, has_worker)
             .journal_compression(CompressionType::None)

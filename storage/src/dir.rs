@@ -398,6 +398,19 @@ pub(crate) fn create_directory_durably(dir: &Path) -> Result<(), StorageError> {
     sync_directory(parent)
 }
 
+/// Hides a file or directory with user data from other users of the machine, if it exists.
+///
+/// The group keeps its access, because a volume can be shared through it. The data directory itself keeps its mode,
+/// because it can be a mount point.
+pub(crate) fn make_private(path: &Path) {
+    // Some file systems have no modes, and a member of the group cannot change them. Neither must prevent a start.
+    if let Err(error) = platform::deny_other_users(path)
+        && error.kind() != io::ErrorKind::NotFound
+    {
+        tracing::warn!(%error, path = %path.display(), "failed to remove the permissions of other users");
+    }
+}
+
 /// An unused path in `aside/`, of the form `<number>-<name>`.
 pub(crate) fn quarantine_path(paths: &Paths, name: &str) -> Result<PathBuf, StorageError> {
     let dir = paths.quarantine_dir();

@@ -18,8 +18,8 @@ pub use self::system::{
     FileExt, exhausted_file_limit, private_dir_builder, private_file_options, sync_directory,
 };
 pub(crate) use self::system::{
-    allocate, allocated_bytes, check_writable, evict_from_page_cache, is_open_file_limit_reached,
-    is_same_file, next_data_offset, space_probe,
+    allocate, allocated_bytes, check_writable, deny_other_users, evict_from_page_cache,
+    is_open_file_limit_reached, is_same_file, next_data_offset, space_probe,
 };
 
 /// A limit on the number of open files.

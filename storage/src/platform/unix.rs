@@ -3,7 +3,7 @@
 use std::fs::{DirBuilder, File, Metadata, OpenOptions};
 use std::io;
 pub use std::os::unix::fs::FileExt;
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -33,6 +33,17 @@ pub fn private_file_options() -> OpenOptions {
     let mut options = OpenOptions::new();
     options.mode(0o600);
     options
+}
+
+/// Removes the permissions of users who are neither the owner nor in the group.
+pub(crate) fn deny_other_users(path: &Path) -> io::Result<()> {
+    const OTHER_USERS: u32 = 0o007;
+    let mut permissions = path.metadata()?.permissions();
+    if permissions.mode() & OTHER_USERS == 0 {
+        return Ok(());
+    }
+    permissions.set_mode(permissions.mode() & !OTHER_USERS);
+    std::fs::set_permissions(path, permissions)
 }
 
 /// The open file limit that caused this error, if any.

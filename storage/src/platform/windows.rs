@@ -63,6 +63,11 @@ pub fn private_dir_builder() -> DirBuilder {
     DirBuilder::new()
 }
 
+/// Only checks that the file exists, because files inherit their permissions.
+pub(crate) fn deny_other_users(path: &Path) -> io::Result<()> {
+    path.metadata().map(drop)
+}
+
 /// Options for creating files, which inherit their permissions.
 pub fn private_file_options() -> OpenOptions {
     OpenOptions::new()
