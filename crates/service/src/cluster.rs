@@ -9,6 +9,7 @@ pub mod load_history;
 pub mod members;
 pub mod nodes;
 pub mod notices;
+pub mod operation_notices;
 pub mod outages;
 mod replica;
 pub mod server_list;

@@ -155,6 +155,18 @@ impl Webhooks {
         Ok(self.statuses(end).collect())
     }
 
+    /// A message for each webhook that sends nothing until an operator acts.
+    pub(crate) fn describe_inactive(&self) -> impl Iterator<Item = String> {
+        let inactive = self.statuses(0).filter(|hook| !hook.is_on || hook.is_stopped);
+        inactive.map(|hook| {
+            let state = if hook.is_on { "has stopped" } else { "is disabled" };
+            format!(
+                "webhook {} {state}, and sends nothing (docs/guides/webhooks.md)",
+                hook.number
+            )
+        })
+    }
+
     fn statuses(&self, end: u64) -> impl Iterator<Item = HookStatus> {
         (1..=HOOKS_MAX).filter_map(move |number| {
             let hook = self.find_webhook(number).transpose()?;

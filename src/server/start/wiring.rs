@@ -28,6 +28,7 @@ use crate::service::cluster::Cluster;
 use crate::service::cluster::access_notices::AccessNotices;
 use crate::service::cluster::capacity::CapacityGauges;
 use crate::service::cluster::notices::Notices;
+use crate::service::cluster::operation_notices::OperationNotices;
 use crate::service::cluster::server_list::ServerList;
 use crate::service::config::Configs;
 use crate::service::dns::DnsResolver;
@@ -89,12 +90,13 @@ pub(crate) fn build_services(
         resources: Arc::clone(&ai.resources),
     };
     let migration = build_migration_services(&shared, &access, follower);
+    let operation = build_operational_services(from, &shared, &configs.releases.resolver);
     Arc::new(Services {
         ai,
         cluster: Arc::new(Cluster::new(
             &shared,
             Arc::clone(&clients),
-            build_operator_notices(from, &shared, &access, &configs.releases.resolver),
+            build_operator_notices(from, &shared, &access, &configs.releases.resolver, &operation),
             ServerList::new(settings.cluster.client_address.clone()),
         )),
         locks: Locks::new(&shared, Arc::clone(&observers.locks)),
@@ -107,7 +109,7 @@ pub(crate) fn build_services(
             subscribers: build_subscriber_service(from, &shared, &registry),
             registry,
         },
-        operation: build_operational_services(from, &shared, &configs.releases.resolver),
+        operation,
         proposals,
         configs,
         clients,
@@ -221,6 +223,7 @@ fn build_operator_notices(
     shared: &SharedDependencies,
     access: &Arc<Access>,
     resolver: &Arc<SecretResolver>,
+    operation: &OperationalServices,
 ) -> Notices {
     Notices::new(
         AccessNotices::new(Arc::clone(access), from.settings),
@@ -228,7 +231,13 @@ fn build_operator_notices(
         from.connections.transport.clone(),
         from.connections.credentials.token.clone(),
         from.ports.certificates.tls_configs(),
-        from.settings.carried.clone(),
+        OperationNotices {
+            backups: Arc::clone(&operation.backups),
+            webhooks: Arc::clone(&operation.webhooks),
+            consensus: from.handle.clone(),
+            listed_members: from.settings.cluster.members.clone(),
+            legacy_settings: from.settings.carried.clone(),
+        },
         CapacityGauges {
             capacity: Arc::clone(&from.ports.capacity),
             discovery: Arc::clone(&from.observers.discovery),

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use super::access_notices::AccessNotices;
 use super::capacity::CapacityGauges;
+use super::operation_notices::OperationNotices;
 use crate::access::api_tokens::ListedApiToken;
 use crate::secret_resolver::SecretResolver;
 use domain::model::format_date_time;
@@ -57,22 +58,20 @@ pub struct Notices {
     token: ClusterToken,
     /// TLS configuration of each port that has a certificate.
     tls: Vec<Arc<Tls>>,
-    /// Messages about settings carried over from Nacos or an earlier version.
-    legacy_settings: Vec<String>,
+    operation: OperationNotices,
     /// The usage of each capacity limit.
     pub gauges: CapacityGauges,
 }
 
 impl Notices {
-    /// Creates the notice collector. `tls` lists the ports that have a certificate. `legacy_settings` contains
-    /// messages about settings carried over from Nacos or an earlier version.
+    /// Creates the notice collector. `tls` lists the ports that have a certificate.
     pub fn new(
         access: AccessNotices,
         resolver: Arc<SecretResolver>,
         transport: Transport,
         token: ClusterToken,
         tls: Vec<Arc<Tls>>,
-        legacy_settings: Vec<String>,
+        operation: OperationNotices,
         gauges: CapacityGauges,
     ) -> Notices {
         Notices {
@@ -81,7 +80,7 @@ impl Notices {
             transport,
             token,
             tls,
-            legacy_settings,
+            operation,
             gauges,
         }
     }
@@ -92,6 +91,7 @@ impl Notices {
         let mut notices = self.certificate_notices(now_ms);
         notices.extend(self.api_token_notices(now_ms));
         notices.extend(self.access.all());
+        notices.extend(self.operation.all());
         notices.extend(self.peer_notices());
         notices.extend(self.resolver.problems().into_iter().map(|message| Notice {
             message,
@@ -105,11 +105,7 @@ impl Notices {
         }));
         notices.extend(self.gauges.oversized_services());
         let shares = self.gauges.usage();
-        let sentences = self
-            .legacy_settings
-            .iter()
-            .cloned()
-            .chain(shares.iter().filter_map(LimitUsage::near_limit_notice));
+        let sentences = shares.iter().filter_map(LimitUsage::near_limit_notice);
         notices.extend(sentences.map(|message| Notice {
             message,
             is_problem: false,
