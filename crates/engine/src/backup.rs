@@ -25,7 +25,9 @@ use domain::naming::BackupClock;
 use domain::secret::SecretId;
 pub use domain::state::backup::BackupRow;
 pub use domain::state::backup::BackupScope;
-use domain::state::backup::{backup_row_to_stored_row, decode_backup_row, has_secret};
+use domain::state::backup::{
+    Activity, backup_row_to_stored_row, decode_backup_row, has_secret, turn_off_for_restore,
+};
 use domain::state::{FEATURE_LEVEL_MAX, RowError};
 
 /// Manifest of a backup.
@@ -105,6 +107,9 @@ pub struct BackupItemCounts {
     /// Whether the cluster-wide switch for client authentication is on.
     #[serde(skip)]
     pub is_authentication_switched_on: bool,
+    /// The number of activities of each kind that a restore turns off.
+    #[serde(skip)]
+    pub activities: BTreeMap<Activity, u64>,
 }
 
 /// The secrets that the configs in a backup refer to.
@@ -215,6 +220,9 @@ impl Backup {
         for row in self.file.rows()? {
             let row = row?;
             counts.secrets += u64::from(has_secret(&row)?);
+            if let Some((activity, _)) = turn_off_for_restore(&row) {
+                *counts.activities.entry(activity).or_default() += 1;
+            }
             let mut add_pins = |key: &ConfigKey, attributes: &Attributes| {
                 for (name, version) in attributes.secret_versions.iter() {
                     pinned

@@ -2,10 +2,12 @@
 //!
 //! Changes that the server would reject are detected before anything is written, including in a dry run.
 
+mod copies;
 mod release;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+pub(crate) use self::copies::publish_copies;
 use crate::arguments::config::ExcludePatterns;
 use crate::config::dubbo;
 use crate::config::tree::is_valid_file_name;

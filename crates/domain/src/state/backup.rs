@@ -199,14 +199,33 @@ pub fn backup_row_to_stored_row(
             Err(_) => row.clone(),
         },
         (row_codec::MEMBERSHIP, ..) => row_codec::encode_membership(point.id.index, configuration),
-        (follow::SYNC_TASK, _, row) => follow::pause_sync_for_restore(row),
-        (naming::SWITCHES, key, row)
-            if StoredKind::for_row(naming::SWITCHES, key) == Some(StoredKind::Webhook) =>
-        {
-            naming::disable_webhook_for_restore(key, row)
+        (_, _, value) => turn_off_for_restore(row).map_or_else(|| value.clone(), |(_, changed)| changed),
+    }
+}
+
+/// An activity that a restore turns off, because the original cluster may still run it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Activity {
+    /// An enabled webhook.
+    Webhook,
+    /// The schedule of a release.
+    Schedule,
+    /// The sync with another registry.
+    Sync,
+}
+
+/// The activity in a backup row, if it has one, and the value of the row with that activity turned off.
+pub fn turn_off_for_restore((table, key, value): &Row) -> Option<(Activity, Bytes)> {
+    match *table {
+        follow::SYNC_TASK => Some((Activity::Sync, follow::pause_sync_for_restore(value)?)),
+        naming::SWITCHES if StoredKind::for_row(naming::SWITCHES, key) == Some(StoredKind::Webhook) => {
+            Some((
+                Activity::Webhook,
+                naming::disable_webhook_for_restore(key, value)?,
+            ))
         }
-        (proposal::PROPOSALS, _, row) => proposal::cancel_schedule_for_restore(row),
-        (_, _, value) => value.clone(),
+        proposal::PROPOSALS => Some((Activity::Schedule, proposal::cancel_schedule_for_restore(value)?)),
+        _ => None,
     }
 }
 

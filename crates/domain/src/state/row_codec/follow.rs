@@ -60,15 +60,15 @@ pub(in crate::state) fn strip_password(row: Bytes) -> Result<Bytes, RowError> {
 
 /// Returns the registry sync task row for a restored cluster. The sync is paused until an operator resumes
 /// it, because the original cluster may still be syncing.
-pub(in crate::state) fn pause_sync_for_restore(row: &Bytes) -> Bytes {
-    match read_sync_task(row.clone()) {
-        Ok((mut followed, report)) => {
-            followed.phase = SyncPhase::Paused;
-            encode_sync_task(&followed, &report)
-        }
-        // A backup is read completely before it is restored, so this row is known to be valid.
-        Err(_) => row.clone(),
+/// `None` if it is already paused.
+pub(in crate::state) fn pause_sync_for_restore(row: &Bytes) -> Option<Bytes> {
+    // A backup is read completely before it is restored, so this row is known to be valid.
+    let (mut followed, report) = read_sync_task(row.clone()).ok()?;
+    if followed.phase == SyncPhase::Paused {
+        return None;
     }
+    followed.phase = SyncPhase::Paused;
+    Some(encode_sync_task(&followed, &report))
 }
 
 pub(in crate::state) fn sync_record_key(about: &SyncKey) -> Vec<u8> {

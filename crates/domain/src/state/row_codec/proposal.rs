@@ -78,13 +78,10 @@ pub(in crate::state) fn read_credential_change_index(row: Bytes) -> u64 {
 }
 
 /// Cancels the schedule in a proposal row, so that a restored cluster publishes nothing automatically.
-pub(in crate::state) fn cancel_schedule_for_restore(row: &Bytes) -> Bytes {
-    match read_proposal(row.clone()) {
-        Ok(mut stored) if stored.schedule.is_some() => {
-            stored.schedule = None;
-            "the cluster was restored from a backup: set the time again".clone_into(&mut stored.error);
-            encode_proposal(&stored)
-        }
-        _ => row.clone(),
-    }
+/// `None` if there is no schedule.
+pub(in crate::state) fn cancel_schedule_for_restore(row: &Bytes) -> Option<Bytes> {
+    let mut stored = read_proposal(row.clone()).ok()?;
+    stored.schedule.take()?;
+    "the cluster was restored from a backup: set the time again".clone_into(&mut stored.error);
+    Some(encode_proposal(&stored))
 }

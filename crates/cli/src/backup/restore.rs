@@ -1,0 +1,184 @@
+//! `rnacos restore`.
+
+use super::{STALE_BACKUP_WARNING, backup_summary, config_secrets_hint, for_each_config, read_with_progress};
+use crate::arguments::backup::RestoreCommand;
+use crate::config::keep_dubbo_providers;
+use crate::config::plan::{DesiredConfig, PlanOptions, publish, publish_copies};
+use crate::output::{format_count, warn};
+use crate::{CommandResult, Context, Failure, Output};
+use domain::model::{NamespaceId, format_date_time};
+use domain::state::backup::Activity;
+use engine::backup::{Backup, BackupItemCounts};
+use engine::settings::{ClientAuthentication, Settings};
+use engine::terminal::print_error;
+
+pub(crate) async fn restore(command: &RestoreCommand, settings: &Settings) -> CommandResult {
+    let backup = Backup::open(&command.file)?;
+    if !backup.manifest.is_current {
+        print_error(STALE_BACKUP_WARNING);
+    }
+    if let Some(namespace) = &command.configs_of {
+        return restore_configs(command, &backup, namespace, settings).await;
+    }
+    if command.approval.release_mode(false).needs_login() {
+        return Err(Failure::Failed(
+            "nothing was changed: --propose, --at and --emergency require --configs-of".to_owned(),
+        ));
+    }
+    let dir = &settings.storage.dir;
+    let counts = read_with_progress(&backup, Backup::verify)?;
+    if counts.configs == 0 {
+        print_error("warning: this backup has no configs; check that it is from before the data was lost");
+    }
+    if let Some(warning) = authentication_warning(settings.access.client_authentication(), &counts) {
+        warn(warning);
+    }
+    if command.dry_run {
+        backup.check_restore_directory(dir)?;
+        return Ok(backup_summary(command.server.json, &backup.manifest, &counts));
+    }
+    let cluster = &settings.cluster;
+    let id = read_with_progress(&backup, |backup| {
+        backup.restore(dir, cluster.node_id, &cluster.node_address)
+    })?;
+    let mut report = format!(
+        "restored the backup of {} UTC to {} ({} and all other data) as node {} of new cluster {id}. Start the node \
+         with the same settings; other nodes must join with empty data directories",
+        format_date_time(backup.manifest.made_ms),
+        dir.display(),
+        format_count(counts.configs, "config"),
+        cluster.node_id
+    );
+    let manifest = &backup.manifest;
+    if counts.users > 0 || manifest.with_users && manifest.with_secrets.is_none() {
+        let has_own_secret = settings.access.token_keys.is_some();
+        report.push_str(credentials_hint(manifest.with_secrets, has_own_secret));
+    }
+    report.push_str(&config_secrets_hint(&counts.config_secrets));
+    for (activity, count) in &counts.activities {
+        report.push('\n');
+        report.push_str(&turned_off_hint(*activity, *count));
+    }
+    Ok(Output::success(command.server.json, report))
+}
+
+fn turned_off_hint(activity: Activity, count: u64) -> String {
+    match activity {
+        Activity::Webhook => format!(
+            "Disabled {}: see `rnacos webhook ls`",
+            format_count(count, "webhook")
+        ),
+        Activity::Schedule => format!(
+            "Cleared the time of {}: see `rnacos config proposals`",
+            format_count(count, "scheduled release")
+        ),
+        Activity::Sync => "Paused the sync: see `rnacos follow status`".to_owned(),
+    }
+}
+
+/// A warning if the restored node will serve applications without a login. The original cluster may have required one:
+/// a backup has no node settings, and it has the cluster-wide switch only if it has users.
+fn authentication_warning(setting: ClientAuthentication, counts: &BackupItemCounts) -> Option<String> {
+    let cause = match setting {
+        _ if setting.is_required(counts.is_authentication_switched_on) => return None,
+        ClientAuthentication::Disabled => "RNACOS_ENABLE_OPEN_API_AUTH disables it",
+        _ => "neither the backup nor the settings enable it",
+    };
+    Some(format!(
+        "client authentication is off after this restore, because {cause}: anyone who can reach the node can read and \
+         change configs. To require a login, start every node with RNACOS_ENABLE_OPEN_API_AUTH=true"
+    ))
+}
+
+/// Returns a hint about what users and applications must do after a restore.
+fn credentials_hint(with_secrets: Option<bool>, has_own_secret: bool) -> &'static str {
+    match (with_secrets, has_own_secret) {
+        (Some(true) | None, true) => "",
+        (Some(true), false) => {
+            ".\nIf the cluster has been restored or recovered since this backup, applications have tokens that it \
+             cannot verify, and must be restarted. To avoid that next time, create a new backup after the start"
+        }
+        (None, false) => {
+            ".\nThe backup does not contain the token signing key. Restart running applications that use \
+             authentication so that they log in again. This is not necessary if the original cluster had \
+             RNACOS_TOKEN_SECRET_KEY set and all nodes use the same value"
+        }
+        (Some(false), _) => {
+            ".\nThe backup was created without secrets, so no user can log in. Start the node, then reset each \
+             user's password on its host: rnacos user reset-password NAME"
+        }
+    }
+}
+
+/// Restores individual configs into a running cluster, using ordinary writes.
+async fn restore_configs(
+    command: &RestoreCommand,
+    backup: &Backup,
+    namespace: &str,
+    settings: &Settings,
+) -> CommandResult {
+    let id = NamespaceId::from(Some(namespace));
+    let mut wanted = Vec::new();
+    let mut broken = None;
+    for_each_config(backup, |config| {
+        let key = &config.entry.key;
+        let is_wanted = NamespaceId::from(Some(key.public_namespace())) == id
+            && command.group.as_ref().is_none_or(|group| group == key.group())
+            && command
+                .data_id
+                .as_ref()
+                .is_none_or(|data_id| data_id == key.data_id());
+        if !is_wanted {
+            return;
+        }
+        match String::from_utf8(config.entry.content.to_vec()) {
+            Ok(content) => wanted.push(DesiredConfig {
+                group: key.group().to_owned(),
+                data_id: key.data_id().to_owned(),
+                content,
+                attributes: (&*config.entry.attributes).into(),
+                file_md5: None,
+            }),
+            Err(_) => broken = Some(format!("{}/{} is not valid UTF-8", key.group(), key.data_id())),
+        }
+    })?;
+    if let Some(broken) = broken {
+        return Err(Failure::Failed(broken));
+    }
+    if wanted.is_empty() {
+        return Err(Failure::Failed(
+            "no matching config found in the backup".to_owned(),
+        ));
+    }
+    let target = command.into.as_deref().unwrap_or(namespace);
+    let mut context = Context::open(&command.server, settings)?
+        .check_namespaces(&[target])
+        .await?;
+    // A restore of one named config is exact.
+    if command.data_id.is_none() {
+        for config in &mut wanted {
+            let key = (target, config.group.as_str(), config.data_id.as_str());
+            config.content =
+                keep_dubbo_providers(&mut context, key, std::mem::take(&mut config.content)).await?;
+        }
+    }
+    print_error(
+        "gray versions, secrets, prompts and skills are not restored; only a full restore includes them",
+    );
+    let message = format!(
+        "from the backup of {} UTC",
+        format_date_time(backup.manifest.made_ms)
+    );
+    let how = PlanOptions {
+        message: &message,
+        prune: None,
+        release_options: &command.approval.release_mode(command.dry_run),
+        yes: command.yes,
+    };
+    print_error(format!("restoring {message}"));
+    if NamespaceId::from(Some(target)) == id {
+        publish(context, target, wanted, how).await
+    } else {
+        publish_copies(context, target, wanted, how).await
+    }
+}
