@@ -14,8 +14,9 @@ pub use self::report::{ClusterView, MemberView};
 use self::rpc::ClusterAdminClient;
 pub use crate::arguments::cluster::{ClusterAction, ClusterCommand};
 use crate::{CommandResult, Exit, Output};
+use domain::model::address;
 use engine::cluster::ClusterToken;
-use engine::settings::Cluster;
+use engine::settings::{Cluster, Settings};
 
 /// Result of a successful command.
 #[derive(Debug)]
@@ -38,8 +39,12 @@ pub enum Failure {
 }
 
 /// Runs `rnacos cluster …`.
-pub(crate) async fn run(command: &ClusterCommand, settings: &Cluster) -> CommandResult {
-    let response = execute(command, settings).await;
+pub(crate) async fn run(command: &ClusterCommand, settings: &Settings) -> CommandResult {
+    let mut cluster = settings.cluster.clone();
+    if let (ClusterAction::Status, Some(address)) = (&command.action, loopback_address(settings)) {
+        cluster.node_address = address;
+    }
+    let response = execute(command, &cluster).await;
     let exit = outcome_exit_code(&response);
     let text = match response {
         response if command.json => to_json(&response) + "\n",
@@ -52,6 +57,20 @@ pub(crate) async fn run(command: &ClusterCommand, settings: &Cluster) -> Command
         exit,
         ..Output::text(text)
     })
+}
+
+/// The address to use instead of the advertised one, because a node without a cluster token accepts only loopback.
+fn loopback_address(settings: &Settings) -> Option<String> {
+    let host = settings.network.host;
+    let has_loopback = host.is_unspecified() || host.is_loopback();
+    if settings.cluster.token.is_some()
+        || address::is_loopback(&settings.cluster.node_address)
+        || !has_loopback
+    {
+        return None;
+    }
+    let loopback = if host.is_ipv6() { "::1" } else { "127.0.0.1" };
+    Some(address::join_host_port(loopback, settings.network.grpc_port))
 }
 
 /// Executes the command and returns its result.

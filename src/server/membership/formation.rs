@@ -189,7 +189,7 @@ pub(crate) fn bootstrap_cluster(
     prepare()?;
     dir.finish_init(cluster_id, Some(&configuration))?;
     tracing::info!(cluster = %cluster_id, node = id.0, "bootstrapped a single-node cluster");
-    let has_peers = settings.token.is_some() || !super::peers::is_loopback(&settings.node_address);
+    let has_peers = settings.token.is_some() || !domain::model::address::is_loopback(&settings.node_address);
     // The hint is not needed with a member list, because the node then queries the other members before it bootstraps a
     // cluster.
     if has_peers && settings.members.is_empty() {

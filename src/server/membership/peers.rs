@@ -17,7 +17,6 @@ use storage::recover::QuarantinedLog;
 use tokio::sync::watch;
 
 use self::membership::feature_level_rejection;
-pub(crate) use self::membership::is_loopback;
 use self::warnings::PeerWarnings;
 use crate::service::Services;
 use crate::service::cluster::notices::Notice;

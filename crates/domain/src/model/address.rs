@@ -84,6 +84,12 @@ pub fn split_host_port(text: &str) -> (&str, Option<u16>) {
     }
 }
 
+/// Whether `host:port` is only reachable on this machine.
+pub fn is_loopback(address: &str) -> bool {
+    let (host, _) = split_host_port(address);
+    host.eq_ignore_ascii_case("localhost") || parse_ip(host).is_some_and(|ip| ip.to_canonical().is_loopback())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -134,5 +140,21 @@ mod tests {
         assert_eq!(split_host_port("fd00::8:80"), ("fd00::8:80", None));
         assert_eq!(split_host_port("[fd00::8]"), ("fd00::8", None));
         assert_eq!(split_host_port("shop:80"), ("shop", Some(80)));
+    }
+
+    #[test]
+    fn loopback_addresses_are_detected() {
+        for address in [
+            "127.0.0.1:9848",
+            "localhost:9848",
+            "[::1]:9848",
+            "127.8.8.8:1",
+            "LOCALHOST:1",
+        ] {
+            assert!(is_loopback(address), "{address}");
+        }
+        for address in ["10.0.0.1:9848", "node-1.example:9848", "[fe80::1]:9848"] {
+            assert!(!is_loopback(address), "{address}");
+        }
     }
 }

@@ -1,11 +1,11 @@
 //! Handles membership changes requested by other nodes and by commands: joins, removals and leadership transfers.
 
-use std::net::IpAddr;
 use std::time::Duration;
 
 use raft::{Change, EntryId, Member, NodeId, RejectionReason};
 
 use super::{AttachedRaftCore, PeerHandler};
+use domain::model::address::is_loopback;
 use engine::clock;
 use engine::cluster::{CallRejectionReason, CallReply, MembershipChange, PeerIdentity};
 use engine::consensus::{Handle, NodeStatus};
@@ -39,6 +39,13 @@ impl PeerHandler {
             return not_leader_reply(&status);
         }
         if let Some(sentence) = self.loopback_address_rejection(&status, from, &member) {
+            let own = status.raft.configuration.members.get(&status.identity.id);
+            if own.is_some_and(|own| own.address != self.local.get().address) {
+                return CallReply::rejection(
+                    CallRejectionReason::Unavailable,
+                    "the leader is changing its address: try again",
+                );
+            }
             return CallReply::rejection(CallRejectionReason::NotAllowed, sentence);
         }
         let change = match status.raft.configuration.members.get(&member.id) {
@@ -274,35 +281,4 @@ fn not_leader_reply(status: &NodeStatus) -> CallReply {
         None => "no leader is known: try again".to_owned(),
     };
     CallReply::rejection(CallRejectionReason::NotLeader(leader), sentence)
-}
-
-/// Returns whether `host:port` is only reachable on this machine.
-pub(crate) fn is_loopback(address: &str) -> bool {
-    let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
-    let host = host.trim_start_matches('[').trim_end_matches(']');
-    host.eq_ignore_ascii_case("localhost")
-        || host
-            .parse::<IpAddr>()
-            .is_ok_and(|ip| ip.to_canonical().is_loopback())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::is_loopback;
-
-    #[test]
-    fn loopback_addresses_are_detected() {
-        for address in [
-            "127.0.0.1:9848",
-            "localhost:9848",
-            "[::1]:9848",
-            "127.8.8.8:1",
-            "LOCALHOST:1",
-        ] {
-            assert!(is_loopback(address), "{address}");
-        }
-        for address in ["10.0.0.1:9848", "node-1.example:9848", "[fe80::1]:9848"] {
-            assert!(!is_loopback(address), "{address}");
-        }
-    }
 }
