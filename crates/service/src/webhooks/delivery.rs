@@ -210,6 +210,10 @@ impl WebhookDeliveryState {
         let has_troubles = !self.batch.alerts.waiting.is_empty();
         if self.batch.changes.is_empty() && self.progress.missed == 0 && !has_troubles {
             self.progress.next = self.read;
+            // A new filter or a new leader can drop the message that failed.
+            self.progress.failing_since_ms = None;
+            self.progress.error.clear();
+            self.attempts = 0;
         } else if (is_quiet || is_late || has_troubles) && webhooks.rate_limiter.try_acquire(&self.hook, now)
         {
             self.send(webhooks).await;
