@@ -282,6 +282,8 @@ pub struct Operation {
     pub metrics: bool,
     /// Networks that webhooks may reach although they are local or link-local.
     pub webhook_networks: Vec<Subnet>,
+    /// The URL at which users open the console, without a trailing slash.
+    pub console_url: Option<String>,
     /// URL of the proxy for webhooks and for requests to the identity provider.
     pub http_proxy: Option<Secret>,
     /// Hosts that bypass the proxy.

@@ -1248,6 +1248,16 @@ pub const SETTINGS: &[Setting] = &[
         "Additional CIDR ranges that webhooks may connect to, such as `127.0.0.0/8`. By default, loopback, \
          link-local, multicast and cloud metadata addresses are blocked.",
     ),
+    define_setting(
+        OPERATION_HELP_GROUP,
+        "0.8",
+        "RNACOS_CONSOLE_URL",
+        "console-url",
+        "URL",
+        "none",
+        "Public URL of the console, such as `https://nacos.example.com/nacos`, for links in webhook messages. By \
+         default, links use the host of the node's address, and chat messages omit links to a loopback address.",
+    ),
     Setting {
         secret: true,
         ..define_setting(

@@ -95,6 +95,18 @@ pub(super) fn parse_proxy_url(value: &str) -> ParseResult<Secret> {
     }
 }
 
+/// Parses a URL to which the path of a console page can be appended.
+pub(super) fn parse_console_url(value: &str) -> ParseResult<String> {
+    let is_http = |uri: http::Uri| {
+        let has_host = uri.host().is_some_and(|host| !host.is_empty());
+        has_host && matches!(uri.scheme_str(), Some("http" | "https"))
+    };
+    if !value.parse().is_ok_and(is_http) || value.contains(['?', '#', '@']) {
+        return Err("expected a URL such as https://nacos.example.com/nacos".to_owned());
+    }
+    Ok(value.trim_end_matches('/').to_owned())
+}
+
 pub(super) fn parse_port(value: &str) -> ParseResult<u16> {
     value
         .parse()

@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use storage::WriterMetrics;
 use tokio::time::Instant;
 
-use domain::model::Subnet;
+use domain::model::{Subnet, address};
 use engine::clock;
 use engine::cluster::Identity;
 use engine::settings::Settings;
@@ -26,6 +26,8 @@ pub struct ThisNode {
     http_port: u16,
     /// `https` if the HTTP port rejects plaintext, otherwise `http`.
     scheme: &'static str,
+    /// The configured public URL of the console.
+    console_url: Option<String>,
     /// Fingerprint of the settings for looking up external accounts and mapping their roles.
     external_auth_fingerprint: u64,
     /// Highest feature level that this version supports.
@@ -95,6 +97,7 @@ impl ThisNode {
             } else {
                 "http"
             },
+            console_url: settings.operation.console_url.clone(),
             external_auth_fingerprint: settings.access.company.fingerprint(),
             feature_level,
             data_dir: settings.storage.dir.clone(),
@@ -157,6 +160,19 @@ impl ThisNode {
     /// Address of the web console for a browser.
     pub fn url(&self) -> String {
         format!("{}://{}", self.scheme, self.address)
+    }
+
+    /// The URL of a console page.
+    pub(crate) fn console_link(&self, page: &str) -> String {
+        match &self.console_url {
+            Some(url) => format!("{url}/#/{page}"),
+            None => format!("{}/nacos/#/{page}", self.url()),
+        }
+    }
+
+    /// Whether a [`ThisNode::console_link`] can lead to this cluster from another machine.
+    pub(crate) fn has_public_links(&self) -> bool {
+        self.console_url.is_some() || !address::is_loopback(&self.address)
     }
 
     /// The HTTP port.

@@ -63,6 +63,9 @@ struct ReportedChange {
     /// Link to the config history or proposal in the console, which shows the diff.
     #[serde(skip_serializing_if = "Option::is_none")]
     link: Option<String>,
+    /// Whether the readers of a chat can open the link.
+    #[serde(skip)]
+    is_link_public: bool,
 }
 
 /// Builds a test message, which contains no changes.
@@ -111,6 +114,7 @@ pub(super) fn changes_message(
                 new_md5: record.new_md5.map(|md5| md5.to_string()),
                 release: Some(record.release).filter(|id| *id != 0),
                 link: console_link(node, record),
+                is_link_public: node.has_public_links(),
             })
             .collect(),
     }
@@ -127,7 +131,7 @@ fn console_link(node: &ThisNode, record: &Record) -> Option<String> {
         }
         _ => return None,
     };
-    Some(format!("{}/nacos/#/{page}", node.url()))
+    Some(node.console_link(&page))
 }
 
 impl Message {
@@ -168,7 +172,9 @@ impl Message {
             ["More changes in the audit log: {0}.", "另有 {0} 项，见审计日志。"],
             beyond(self.changes.len()),
         ));
-        if let [only] = &self.changes[..] {
+        if let [only] = &self.changes[..]
+            && only.is_link_public
+        {
             lines.extend(only.link.clone());
         }
         let mut text = lines.join("\n");
