@@ -87,7 +87,7 @@ impl Registry {
         let position = self.tombstone_position(now_ms, entry, owner, reason);
         let leaves_tombstone = position.is_some();
 
-        // IMPORTANT: the tombstone comes first, so that no node lists a placeholder between the two changes.
+        // IMPORTANT: the tombstone comes first, so that this node lists no placeholder between the two changes.
         if let Some(position) = position {
             let tombstone = RecordBody::Tombstone {
                 keep_ms: self.tombstone_retention_ms(entry),
@@ -103,10 +103,28 @@ impl Registry {
         // A tombstone takes the place of the HTTP record.
         if has_record && !(is_http && leaves_tombstone) {
             self.remove_local_record(now_ms, service, endpoint, owner);
+            if leaves_tombstone && is_shared && !is_deregistration {
+                self.resend_tombstone(now_ms, service, endpoint);
+            }
         }
         // An earlier connection of the same client may be half-open.
         if is_shared && (leaves_tombstone || (is_deregistration && !is_http)) {
             self.probe_connections(service, endpoint, Timestamp(u64::MAX));
+        }
+    }
+
+    /// Sends this node's tombstone after the removal of a newer record. Version 0.7 probes the connections that a
+    /// tombstone hides only if it is the newest record when it arrives.
+    fn resend_tombstone(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) {
+        if let Some(tombstone) = self.local_record(service, endpoint, &Owner::Heartbeats).cloned() {
+            self.write_local_record(
+                now_ms,
+                service,
+                endpoint,
+                &tombstone.owner,
+                tombstone.stamp,
+                tombstone.body,
+            );
         }
     }
 
@@ -203,8 +221,15 @@ impl Registry {
         let Some(entry) = self.instance_entry(service, endpoint) else {
             return;
         };
+        // The records below a disabled one are not listed. They may be those of its own half-open connection.
+        let is_disabled = |record: &&Record| record.settings().is_some_and(|(instance, _)| !instance.enabled);
+        let disabled_at = entry
+            .winning_record()
+            .filter(is_disabled)
+            .map(|record| record.stamp);
         let exempt: Vec<(Origin, Owner)> = entry
             .unhidden_records()
+            .filter(|record| record.owner == Owner::Heartbeats || disabled_at <= Some(record.stamp))
             .filter(|record| record.stamp <= stamp && !self.is_placeholder(record))
             .filter(|record| !(ends_heartbeats && record.owner == Owner::Heartbeats))
             .map(|record| (record.origin, record.owner.clone()))

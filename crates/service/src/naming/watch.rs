@@ -33,7 +33,7 @@ pub trait NamingPusher: Sized {
         service: SharedJson,
     ) -> impl Future<Output = bool> + Send + 'static + use<Self>;
 
-    /// Sends a liveness probe. Completes with true once the client has responded; otherwise the connection is closed.
+    /// Sends a liveness probe. Completes with true once the client has responded, and with false after a few seconds.
     fn probe_liveness(&self) -> impl Future<Output = bool> + Send + 'static + use<Self>;
 }
 

@@ -126,12 +126,8 @@ impl NamingPusher for NamingStreamPusher {
             match asked.await {
                 // An error sent by the client also proves that it is alive.
                 Ok(()) | Err(PushError::Refused { .. }) => true,
-                Err(PushError::Busy | PushError::Disconnected) => false,
-                Err(PushError::TimedOut) => {
-                    tracing::info!(id = %client.id, "closed the connection of an unresponsive client that another node reported as disconnected");
-                    client.close();
-                    false
-                }
+                // The client may only be busy. The keepalive closes its connection if it stays silent.
+                Err(PushError::Busy | PushError::Disconnected | PushError::TimedOut) => false,
             }
         }
     }
