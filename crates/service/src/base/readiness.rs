@@ -44,6 +44,9 @@ const NO_PROGRESS_TIMEOUT: Duration = Duration::from_secs(15);
 /// Timeout for applying the entries that were known to be committed at startup. They are on the local disk, and there
 /// are few.
 const APPLY_COMMITTED_TIMEOUT: Duration = Duration::from_secs(30);
+/// Time after which a starting node serves its own instance lists although it knows a current peer. Consumers that are
+/// still connected then have no other node.
+const BETTER_NODE_WAIT: Duration = Duration::from_secs(30);
 /// Delay between attempts to catch up. An attempt fails only once it is certain that there is no leader.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Time for which requests for replicated data wait for this node to catch up. SDKs wait 3 s for a response.
@@ -74,6 +77,8 @@ pub struct Readiness {
     stage_changed: Notify,
     /// Whether this node is behind, and knows a current peer through which it can read.
     pub(crate) has_current_peer: AtomicBool,
+    /// Whether this node has not caught up within [`BETTER_NODE_WAIT`].
+    is_start_overdue: AtomicBool,
     /// Whether a recent write of the log took seconds.
     pub(crate) has_slow_disk: AtomicBool,
 }
@@ -236,12 +241,12 @@ impl Readiness {
     }
 
     /// Checks that consumers may get instances from the local state, which says who is offline. A starting node serves
-    /// an old state only if it knows no better node.
+    /// an old state only if it knows no better node, or its consumers have had time to move there.
     ///
     /// # Errors
     /// This node is still starting.
     pub fn check_instances_readable(&self) -> Result<()> {
-        if self.is_starting_behind_peer() {
+        if self.is_starting_behind_peer() && !self.is_start_overdue.load(Ordering::Relaxed) {
             return Err(starting_error());
         }
         self.check_state_readable()
@@ -308,6 +313,8 @@ impl Readiness {
                 applied = consensus.applied();
                 moved = clock::now();
             }
+            self.is_start_overdue
+                .store(started.elapsed() >= BETTER_NODE_WAIT, Ordering::Relaxed);
             let leader = consensus.status().raft.leader;
             let until = match leader {
                 None => started + LEADER_WAIT_TIMEOUT,
