@@ -296,12 +296,15 @@ impl Client {
         self.change_instance(Method::DELETE, &params).await
     }
 
-    /// Whether an application may be keeping an instance healthy with heartbeats. Only rnacos reports that it is not.
+    /// Whether an application may be keeping an instance healthy with heartbeats.
     ///
     /// # Errors
-    /// The server does not respond.
+    /// The server rejects the request or does not respond.
     pub async fn may_have_heartbeats(&mut self, key: ResourceKey<'_>, instance: &Instance) -> Result<bool> {
         const PAGE_SIZE: &str = "500";
+        if instance.healthy == "false" {
+            return Ok(false);
+        }
         for page_number in 1..=u64::from(u16::MAX) {
             let page_text = page_number.to_string();
             let mut params = service_params(key);
@@ -310,21 +313,18 @@ impl Client {
                 ("pageNo", &*page_text),
                 ("pageSize", PAGE_SIZE),
             ]);
-            let page = match self
-                .request_extension(Method::GET, "/v3/console/ns/instance/list", &params)
-                .await
-            {
-                Ok(page) => page,
-                Err(error @ ClientError::Unreachable(_)) => return Err(error),
-                Err(_) => break,
+            let Some(page) = self
+                .request_extension_if_supported(Method::GET, "/v3/console/ns/instance/list", &params)
+                .await?
+            else {
+                break;
             };
             let mut rows = page["pageItems"].as_array().into_iter().flatten();
             let is_wanted = |row: &&Value| {
                 row["ip"] == instance.ip && first_field_as_string(row, &["port"]) == instance.port
             };
             if let Some(row) = rows.find(is_wanted) {
-                let has_heartbeats = row["healthy"] == true && row["health"]["lastBeatMs"].is_number();
-                return Ok(has_heartbeats || !row["health"].is_object());
+                return Ok(has_recent_heartbeat(row));
             }
             if page["pagesAvailable"]
                 .as_u64()
@@ -439,4 +439,16 @@ fn parse_instance(row: &Value) -> Instance {
         metadata: row.get("metadata").cloned().unwrap_or_default(),
         site: first_field_as_string(row, &["site"]),
     }
+}
+
+/// Whether an instance in the console's list has missed fewer than three heartbeats. Its timeout can be much longer.
+fn has_recent_heartbeat(instance: &Value) -> bool {
+    const DEFAULT_INTERVAL_MS: u64 = 5_000;
+    let Some(last_ms) = instance["lastBeatMs"].as_u64() else {
+        return false;
+    };
+    let interval_ms = instance["instanceHeartBeatInterval"].as_u64().unwrap_or_default();
+    let silence_max_ms = interval_ms.max(DEFAULT_INTERVAL_MS).saturating_mul(3);
+    let now = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
+    now.as_millis() < u128::from(last_ms.saturating_add(silence_max_ms))
 }

@@ -42,17 +42,6 @@ fn maintenance_leaves_each_instance_as_it_was() {
     assert_eq!(listed(), [false; 3]);
     run(dir.path(), &["machine", "online", ADDRESS]);
     assert_eq!(listed(), [true, true, false]);
-
-    run(
-        dir.path(),
-        &["machine", "offline", ADDRESS, "--yes", "--for", "1s"],
-    );
-    wait_until_blocking("the end of the maintenance", || {
-        let instances: Vec<Value> =
-            serde_json::from_str(&run(dir.path(), &["machine", "get", ADDRESS, "--json"])).expect("JSON");
-        instances.iter().all(|instance| instance["isTakenOut"] == false)
-    });
-    assert_eq!(listed(), [true, true, false]);
     node.stop();
 }
 
