@@ -9,6 +9,7 @@ mod contract;
 mod dev;
 mod kinds;
 mod logins;
+mod lost_disks;
 mod mcp_atomicity;
 mod pauses;
 mod process;
@@ -17,6 +18,7 @@ mod released;
 mod releases;
 mod repairs;
 mod secrets;
+mod split_clusters;
 mod upgrades;
 
 use watchdog as _;

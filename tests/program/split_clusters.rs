@@ -1,0 +1,239 @@
+//! Three nodes that list each other start with data directories of different clusters. Only one serves applications.
+
+use std::fs;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use tempfile::TempDir;
+
+use self::Data::{Abandoned, Current, Empty, Recovered, Restored};
+use crate::bootstrap::write_node_settings;
+use support::http::request;
+use support::process::{Node, operator_command, run_successfully};
+use support::wait::wait_until_blocking;
+
+const CONFIG: &str = "/nacos/v1/cs/configs?dataId=a&group=g";
+const LOST: &str = "This node serves no applications";
+
+#[derive(Clone, Copy, PartialEq)]
+enum Data {
+    Current,
+    Empty,
+    /// Restored from an earlier backup of the current cluster.
+    Restored,
+    /// Made the only member of a new cluster after it belonged to the abandoned one.
+    Recovered,
+    Abandoned,
+}
+
+struct Machines {
+    nodes: [Option<Node>; 3],
+    http: [u16; 3],
+    dir: TempDir,
+}
+
+impl Machines {
+    fn new(data: [Data; 3]) -> Machines {
+        let dir = TempDir::new().expect("a directory");
+        let http = write_node_settings(dir.path(), "");
+        let mut machines = Machines {
+            nodes: [None, None, None],
+            http,
+            dir,
+        };
+        if data.contains(&Abandoned) || data.contains(&Recovered) {
+            machines.record_cluster("abandoned");
+        }
+        if data.contains(&Current) || data.contains(&Restored) {
+            machines.record_cluster("current");
+        }
+        for (number, data) in data.into_iter().enumerate() {
+            match data {
+                Empty => {}
+                Current => machines.rename(number, "current", "db"),
+                Abandoned => machines.rename(number, "abandoned", "db"),
+                Restored => machines.run(number, "restore ../current.backup"),
+                Recovered => {
+                    machines.rename(number, "abandoned", "db");
+                    machines.run(number, "recover force-single --yes");
+                }
+            }
+        }
+        machines
+    }
+
+    /// Creates a cluster whose config is `name`, and a backup in which it is `restored`.
+    fn record_cluster(&mut self, name: &str) {
+        self.start(&[0, 1, 2]);
+        self.node(0).wait_until_ready();
+        wait_until_blocking("three voters", || {
+            let metrics = self.node(0).send_request("GET", "/nacos/v1/raft/metrics");
+            metrics
+                .body
+                .contains(r#""members":[1,2,3],"members_after_consensus":null"#)
+        });
+        self.publish("restored");
+        self.run(0, &format!("backup ../{name}.backup"));
+        self.publish(name);
+        self.expect_serving(&[0, 1, 2], name);
+        self.kill(&[0, 1, 2]);
+        for number in 0..3 {
+            self.rename(number, "db", name);
+        }
+    }
+
+    fn publish(&self, content: &str) {
+        let target = format!("{CONFIG}&content={content}");
+        wait_until_blocking("a publish", || {
+            self.node(0).send_request("POST", &target).body == "true"
+        });
+    }
+
+    fn place(&self, number: usize) -> PathBuf {
+        self.dir.path().join(format!("node-{number}"))
+    }
+
+    fn rename(&self, number: usize, from: &str, to: &str) {
+        fs::rename(self.place(number).join(from), self.place(number).join(to)).expect("a data directory");
+    }
+
+    fn run(&self, number: usize, line: &str) {
+        run_successfully(operator_command(&self.place(number)).args(line.split(' ')));
+    }
+
+    fn node(&self, number: usize) -> &Node {
+        self.nodes[number].as_ref().expect("a running node")
+    }
+
+    fn start(&mut self, numbers: &[usize]) {
+        for &number in numbers {
+            self.nodes[number] = Some(Node::start(&self.place(number), "env", self.http[number]));
+        }
+    }
+
+    fn kill(&mut self, numbers: &[usize]) {
+        for &number in numbers {
+            self.nodes[number] = None;
+        }
+    }
+
+    fn expect_serving(&self, numbers: &[usize], content: &str) {
+        for &number in numbers {
+            let node = self.node(number);
+            node.wait_until_ready();
+            wait_until_blocking(content, || node.send_request("GET", CONFIG).body == content);
+        }
+    }
+
+    fn expect_lost(&self, numbers: &[usize]) {
+        for &number in numbers {
+            let node = self.node(number);
+            node.wait_for_log(0, LOST);
+            let health = node.send_request("GET", "/health").body;
+            assert!(
+                health.contains("restart") && health.contains("configs: 1, last change: 2"),
+                "{health}"
+            );
+            let login = request(node.http, "POST", "/nacos/v1/auth/login?username=a&password=b");
+            assert_eq!(login.header("user-agent", "Java/17").send_blocking().status, 503);
+            for (method, target) in [
+                ("GET", CONFIG),
+                ("POST", &format!("{CONFIG}&content=lost")),
+                ("POST", "/nacos/v1/ns/instance?serviceName=s&ip=10.0.0.1&port=1"),
+                ("GET", "/nacos/v1/ns/instance/list?serviceName=s"),
+            ] {
+                assert_eq!(node.send_request(method, target).status, 503, "{method} {target}");
+            }
+        }
+    }
+}
+
+/// Starts `before`, then `winners`, and then the remaining nodes. Empty nodes must join the winners.
+fn check(data: [Data; 3], before: &[usize], winners: &[usize], content: &str) -> Machines {
+    let mut machines = Machines::new(data);
+    for &number in before {
+        machines.start(&[number]);
+        let sign = if data[number] == Empty {
+            "has lost its data"
+        } else {
+            "serving"
+        };
+        machines.node(number).wait_for_log(0, sign);
+    }
+    machines.start(winners);
+    machines.expect_serving(winners, content);
+    let others = Vec::from_iter((0..3).filter(|number| !winners.contains(number)));
+    for &number in others.iter().filter(|number| !before.contains(number)) {
+        machines.start(&[number]);
+    }
+    for number in others {
+        match data[number] {
+            Empty => machines.expect_serving(&[number], content),
+            _ => machines.expect_lost(&[number]),
+        }
+    }
+    machines.expect_serving(winners, content);
+    machines
+}
+
+#[test]
+fn restored_node_waits_for_its_restart_after_the_majority_has_stopped() {
+    let mut machines = check([Restored, Current, Current], &[], &[1, 2], "current");
+    machines.run(0, "backup ../lost.backup");
+    machines.kill(&[1, 2]);
+    // This is longer than a starting node waits for silent members.
+    std::thread::sleep(Duration::from_secs(5));
+    machines.expect_lost(&[0]);
+    machines.kill(&[0]);
+    machines.start(&[0]);
+    machines.expect_serving(&[0], "restored");
+}
+
+#[test]
+fn majority_restarts_beside_a_restored_node() {
+    let mut machines = check([Current, Current, Restored], &[], &[0, 1], "current");
+    machines.kill(&[0, 1]);
+    machines.start(&[0, 1]);
+    machines.expect_serving(&[0, 1], "current");
+    machines.expect_lost(&[2]);
+}
+
+#[test]
+fn majority_does_not_displace_a_ready_restored_node() {
+    check([Current, Restored, Current], &[], &[1], "restored");
+}
+
+#[test]
+fn recovered_node_does_not_displace_a_ready_majority() {
+    check([Recovered, Abandoned, Abandoned], &[], &[1, 2], "abandoned");
+}
+
+#[test]
+fn abandoned_majority_does_not_displace_a_recovered_node() {
+    check([Abandoned, Abandoned, Recovered], &[0], &[2], "abandoned");
+}
+
+#[test]
+fn empty_node_joins_the_recovered_node() {
+    check([Abandoned, Empty, Recovered], &[], &[2], "abandoned");
+}
+
+#[test]
+fn empty_node_stops_waiting_for_an_abandoned_node() {
+    check([Abandoned, Empty, Recovered], &[0, 1], &[2], "abandoned");
+}
+
+#[test]
+fn second_restored_node_does_not_serve() {
+    check([Empty, Restored, Restored], &[], &[2], "restored");
+}
+
+#[test]
+fn majority_displaces_an_abandoned_node_that_is_not_ready() {
+    check([Abandoned, Current, Current], &[0], &[1, 2], "current");
+}
+
+#[test]
+fn one_of_three_clusters_serves() {
+    check([Recovered, Current, Restored], &[], &[2], "restored");
+}
