@@ -104,6 +104,41 @@ repairs() {
   leave
 }
 
+refuses_to_bootstrap() { kubectl logs rnacos-0 2>&1 | grep 'this node has backups'; }
+
+lose_all_volumes() {
+  kubectl delete pvc -l app=rnacos --wait=false
+  kubectl delete pod -l app=rnacos
+  eventually refuses_to_bootstrap
+  runbook 'All volumes are lost'
+  runbook 'Access the files of a pod'
+}
+
+# Loses all data volumes beside scheduled backups, twice: first it restores a backup, and then it starts afresh.
+volumes() {
+  enter volumes
+  secret
+  backup_claim
+  values 'backup: { existingClaim: backups, every: 1m }'
+  helm install nacos packaging/helm -f values.yaml
+  ready
+  first_requests
+  has_second_backup() { [ "$(kubectl logs rnacos-0 | grep -c 'created backup')" -ge 2 ]; }
+  eventually has_second_backup
+
+  lose_all_volumes
+  runbook 'Access the files of a pod' 2
+  runbook 'Restore a backup' 3
+  has_members 3
+
+  lose_all_volumes
+  runbook 'All volumes are lost' 2
+  eventually answers 'config data not exist' "$nacos/cs/configs?dataId=first&group=g"
+  first_requests
+  has_members 3
+  leave
+}
+
 start_object_storage() {
   mkdir objects
   echo '{"identities": [{"name": "backup", "actions": ["Admin", "Read", "Write", "List"],
