@@ -221,15 +221,12 @@ impl Registry {
         let Some(entry) = self.instance_entry(service, endpoint) else {
             return;
         };
-        // The records below a disabled one are not listed. They may be those of its own half-open connection.
-        let is_disabled = |record: &&Record| record.settings().is_some_and(|(instance, _)| !instance.enabled);
-        let disabled_at = entry
-            .winning_record()
-            .filter(is_disabled)
-            .map(|record| record.stamp);
+        // A provider that has disabled itself must not be enabled by the record of its own half-open connection.
+        let is_enabled = |record: &Record| record.settings().is_some_and(|(instance, _)| instance.enabled);
+        let is_listed = entry.winning_record().is_some_and(is_enabled);
         let exempt: Vec<(Origin, Owner)> = entry
             .unhidden_records()
-            .filter(|record| record.owner == Owner::Heartbeats || disabled_at <= Some(record.stamp))
+            .filter(|record| is_listed || !is_enabled(record) || record.owner == Owner::Heartbeats)
             .filter(|record| record.stamp <= stamp && !self.is_placeholder(record))
             .filter(|record| !(ends_heartbeats && record.owner == Owner::Heartbeats))
             .map(|record| (record.origin, record.owner.clone()))
