@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use cli::{DevServer, StartupAction, report_failure};
 use engine::error::with_causes;
 use engine::platform::{self, StopSignals};
-use engine::settings::{LoadedSettings, Settings};
+use engine::settings::{LoadedSettings, ProgramSettings, Settings};
 use engine::telemetry;
 use rnacos::server::Server;
 
@@ -35,16 +35,24 @@ fn main() -> ExitCode {
     match cli::start() {
         StartupAction::Server(loaded) => serve(*loaded, run),
         StartupAction::Dev(loaded, dev) => {
-            let code = serve(*loaded, async |_| run_dev(&dev).await.map(|()| ExitCode::SUCCESS));
+            let code = serve(*loaded, async |_, program| {
+                run_dev(&dev, program).await.map(|()| ExitCode::SUCCESS)
+            });
             dev.delete_data_dir().map_or_else(report_failure, |()| code)
         }
         StartupAction::Exit(code) => code,
     }
 }
 
-fn serve(loaded: LoadedSettings, run: impl AsyncFnOnce(Settings) -> Result<ExitCode, String>) -> ExitCode {
+fn serve(
+    loaded: LoadedSettings,
+    run: impl AsyncFnOnce(Settings, ProgramSettings) -> Result<ExitCode, String>,
+) -> ExitCode {
     let LoadedSettings {
-        settings, warnings, ..
+        settings,
+        program,
+        warnings,
+        ..
     } = loaded;
     // Dropping this guard flushes the queued log lines.
     let logs = match telemetry::start(&settings.operation.log_filter, settings.operation.log_format) {
@@ -60,7 +68,7 @@ fn serve(loaded: LoadedSettings, run: impl AsyncFnOnce(Settings) -> Result<ExitC
         .enable_all()
         .build();
     let outcome = match &runtime {
-        Ok(runtime) => runtime.block_on(run(settings)),
+        Ok(runtime) => runtime.block_on(run(settings, program)),
         Err(error) => Err(error.to_string()),
     };
     match outcome {
@@ -73,13 +81,13 @@ fn serve(loaded: LoadedSettings, run: impl AsyncFnOnce(Settings) -> Result<ExitC
     }
 }
 
-async fn run(settings: Settings) -> Result<ExitCode, String> {
+async fn run(settings: Settings, program: ProgramSettings) -> Result<ExitCode, String> {
     let Ok(mut signals) = StopSignals::listen() else {
         return Err("failed to install signal handlers".to_owned());
     };
     loop {
         let started = tokio::select! {
-            started = Server::start(settings.clone()) => started,
+            started = Server::start_program(settings.clone(), program.clone()) => started,
             () = signals.next() => return Ok(ExitCode::SUCCESS),
         };
         let server = started.map_err(|error| with_causes(error.as_ref()))?;
@@ -118,12 +126,13 @@ async fn run(settings: Settings) -> Result<ExitCode, String> {
 }
 
 /// Runs the server of `rnacos dev`. Corrupt tables are never repaired, because the data is discarded on exit.
-async fn run_dev(dev: &DevServer) -> Result<(), String> {
+async fn run_dev(dev: &DevServer, program: ProgramSettings) -> Result<(), String> {
     let endings = dev.shutdown_triggers();
     let mut endings = endings.map_err(|error| format!("failed to install signal handlers: {error}"))?;
     // Startup is not cancelled on a signal: a startup thread could recreate the data directory after it was
     // deleted.
-    let (server, settings) = dev.start(Server::start).await?;
+    let start = async |settings| Server::start_program(settings, program.clone()).await;
+    let (server, settings) = dev.start(start).await?;
     let ready = async {
         let prepared = server.prepared().await;
         prepared.map_err(|error| error.to_string())?;

@@ -36,7 +36,7 @@ use engine::cluster::{ClusterToken, PeerServer};
 use engine::consensus::{Handle, Node, NodeParams};
 use engine::discovery::Discovery;
 use engine::listener::Listener;
-use engine::settings::{ClientAuthentication, Settings};
+use engine::settings::{ClientAuthentication, ProgramSettings, Settings};
 use engine::shutdown::Shutdown;
 
 /// How long a stopping leader waits for the new leader to be elected after a leadership transfer.
@@ -80,7 +80,7 @@ impl Server {
     /// # Cancel safety
     /// If the future is dropped, the next start finishes initializing the data directory.
     pub async fn start(settings: Settings) -> anyhow::Result<Server> {
-        Server::start_boxed(settings, Tuning::default()).await
+        Server::start_boxed(settings, ProgramSettings::default(), Tuning::default()).await
     }
 
     /// Like [`Server::start`], with custom internal limits.
@@ -88,21 +88,38 @@ impl Server {
     /// # Errors
     /// The same as [`Server::start`]; also fails if the limits contradict each other.
     pub async fn start_tuned(settings: Settings, tuning: Tuning) -> anyhow::Result<Server> {
-        Server::start_boxed(settings, tuning).await
+        Server::start_boxed(settings, ProgramSettings::default(), tuning).await
+    }
+
+    /// Like [`Server::start`], with the additional settings of the `rnacos` program.
+    ///
+    /// # Errors
+    /// The same as [`Server::start`].
+    #[doc(hidden)]
+    pub async fn start_program(settings: Settings, program: ProgramSettings) -> anyhow::Result<Server> {
+        Server::start_boxed(settings, program, Tuning::default()).await
     }
 
     /// The body of an `async fn` is compiled in every crate that awaits it. A trait object is compiled only here.
-    fn start_boxed(settings: Settings, tuning: Tuning) -> BoxFuture<'static, anyhow::Result<Server>> {
+    fn start_boxed(
+        settings: Settings,
+        program: ProgramSettings,
+        tuning: Tuning,
+    ) -> BoxFuture<'static, anyhow::Result<Server>> {
         let assets = Assets {
             console: assets::CONSOLE,
             console_hash: assets::CONSOLE_HASH,
             openapi: assets::OPENAPI,
         };
         assets.install();
-        Box::pin(Server::start_components(settings, tuning))
+        Box::pin(Server::start_components(settings, program, tuning))
     }
 
-    async fn start_components(mut settings: Settings, tuning: Tuning) -> anyhow::Result<Server> {
+    async fn start_components(
+        mut settings: Settings,
+        program: ProgramSettings,
+        tuning: Tuning,
+    ) -> anyhow::Result<Server> {
         if !settings.network.param_check {
             domain::model::validate::allow_any_characters();
         }
@@ -145,6 +162,7 @@ impl Server {
 
         let foundation = ServiceBuildContext {
             settings: &settings,
+            program: &program,
             tuning: &tuning,
             ports: &ports,
             connections: &connections,

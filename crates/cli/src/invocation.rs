@@ -62,6 +62,7 @@ fn to_invocation(parsed: arguments::ParsedCommandLine) -> Invocation {
         settings,
         warnings,
         printed,
+        ..
     } = parsed.loaded;
     let action = match parsed.action {
         arguments::Action::Serve => Action::Serve,

@@ -282,8 +282,6 @@ pub struct Operation {
     pub metrics: bool,
     /// Networks that webhooks may reach although they are local or link-local.
     pub webhook_networks: Vec<Subnet>,
-    /// The URL at which users open the console, without a trailing slash.
-    pub console_url: Option<String>,
     /// URL of the proxy for webhooks and for requests to the identity provider.
     pub http_proxy: Option<Secret>,
     /// Hosts that bypass the proxy.
@@ -342,11 +340,21 @@ pub enum LogFormat {
     Json,
 }
 
+/// Settings that are not part of the library API, because a new field in [`Settings`] would break struct literals.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ProgramSettings {
+    /// The URL at which users open the console, without a trailing slash.
+    pub console_url: Option<String>,
+}
+
 /// The settings of a node, with the warnings for its operator.
 #[derive(Clone, Debug)]
 pub struct LoadedSettings {
     /// The validated server settings.
     pub settings: Settings,
+    /// The settings that only the `rnacos` program has.
+    pub program: ProgramSettings,
     /// Warnings about unknown setting names and settings without effect, logged once logging has started. Excludes
     /// those in [`Settings::carried`], which the running server repeats.
     pub warnings: Vec<String>,
@@ -404,6 +412,9 @@ pub fn read(
     {
         sources.warn_once(nacos::compat::EMPTY_START_WARNING.to_owned());
     }
+    let program = ProgramSettings {
+        console_url: sources.read_optional("RNACOS_CONSOLE_URL", value::parse_console_url),
+    };
     let warnings = sources.warnings();
     let mut printed = sources.render_effective_settings();
     let open_access = settings.open_access_warning_for_print();
@@ -419,6 +430,7 @@ pub fn read(
     sources.finish()?;
     Ok(LoadedSettings {
         settings,
+        program,
         warnings,
         printed,
     })

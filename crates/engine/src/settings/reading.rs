@@ -422,7 +422,6 @@ fn read_operational_settings(sources: &mut Sources, memory_bytes: usize) -> Oper
         webhook_networks: sources
             .read_optional("RNACOS_WEBHOOK_NETWORKS", value::parse_networks)
             .unwrap_or_default(),
-        console_url: sources.read_optional("RNACOS_CONSOLE_URL", value::parse_console_url),
         http_proxy: sources.read_secret("RNACOS_HTTP_PROXY", value::parse_proxy_url),
         no_proxy: sources.read_optional("RNACOS_NO_PROXY", super::proxy::parse_no_proxy),
         log_filter: sources.read_or_default("RUST_LOG", value::parse_string, || "info".to_owned()),

@@ -1250,7 +1250,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     define_setting(
         OPERATION_HELP_GROUP,
-        "0.8",
+        "0.8.0",
         "RNACOS_CONSOLE_URL",
         "console-url",
         "URL",
