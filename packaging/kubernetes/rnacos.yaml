@@ -1,6 +1,6 @@
 # A cluster of three nodes. docs/operations/kubernetes.md, "Without Helm", tells how to use this file.
 # It is made from the chart in packaging/helm: REWRITE=1 cargo test --workspace --test project chart
-# Checksum of the chart and of the text below: 3d2a488b
+# Checksum of the chart and of the text below: b73cffed
 ---
 # Source: rnacos/templates/disruption-budget.yaml
 # When machines are drained, one node stops at a time.

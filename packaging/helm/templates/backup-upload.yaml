@@ -43,7 +43,7 @@ spec:
             - name: backup
               image: {{ include "rnacos.image" . }}
               imagePullPolicy: {{ .Values.image.pullPolicy }}
-              command: [rnacos, backup, /backup/$(POD_NAME).backup, --url, {{ quote $url }}{{ if $hasFlag }}, --require-current{{ end }}]
+              command: [rnacos, backup, /backup/$(POD_NAME).backup, {{ if $hasFlag }}--require-current, {{ end }}--url, {{ quote $url }}]
               env:
                 - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
               {{- $container | nindent 14 }}

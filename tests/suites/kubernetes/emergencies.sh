@@ -110,7 +110,7 @@ lose_all_volumes() {
   kubectl delete pvc -l app=rnacos --wait=false
   kubectl delete pod -l app=rnacos
   eventually refuses_to_bootstrap
-  runbook 'All volumes are lost'
+  guide=runbooks/kubernetes-volumes-lost follow 'All volumes are lost'
   runbook 'Access the files of a pod'
 }
 
@@ -132,7 +132,7 @@ volumes() {
   has_members 3
 
   lose_all_volumes
-  runbook 'All volumes are lost' 2
+  guide=runbooks/kubernetes-volumes-lost follow 'All volumes are lost' 2
   eventually answers 'config data not exist' "$nacos/cs/configs?dataId=first&group=g"
   first_requests
   has_members 3
