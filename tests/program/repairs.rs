@@ -99,6 +99,11 @@ fn new_cluster_keeps_backups_of_lost_cluster() {
     back_up();
     let good = list_backups(directory).pop().unwrap();
     fs::remove_dir_all(directory.join("db")).unwrap();
+    // The backup volume is missing at the first start, so the node bootstraps a new cluster.
+    fs::rename(directory.join("backups"), directory.join("unmounted")).unwrap();
+    back_up();
+    fs::remove_dir_all(directory.join("backups")).unwrap();
+    fs::rename(directory.join("unmounted"), directory.join("backups")).unwrap();
     back_up();
     assert_eq!(list_backups(directory).len(), 2);
     let printed = run(directory, &["backup", "cat", good.to_str().unwrap(), "a"]);

@@ -200,7 +200,31 @@ fn majority_restarts_beside_a_restored_node() {
 
 #[test]
 fn majority_does_not_displace_a_ready_restored_node() {
-    check([Current, Restored, Current], &[], &[1], "restored");
+    let mut machines = check([Current, Restored, Current], &[], &[1], "restored");
+    // Nor does it when the restored node starts without its volume.
+    machines.kill(&[1]);
+    machines.rename(1, "db", "unmounted");
+    machines.start(&[1]);
+    machines.node(1).wait_for_log(0, "another cluster has precedence");
+    std::thread::sleep(Duration::from_secs(5));
+    machines.expect_lost(&[0, 2]);
+}
+
+#[test]
+fn removed_node_without_a_member_list_finds_the_members_of_its_backup() {
+    let mut machines = Machines::new([Restored, Current, Current]);
+    let file = machines.place(0).join("env");
+    let settings = fs::read_to_string(&file).expect("settings");
+    fs::write(
+        &file,
+        settings.replace("RNACOS_RAFT_MEMBERS", "# RNACOS_RAFT_MEMBERS"),
+    )
+    .expect("settings");
+    machines.start(&[1, 2]);
+    machines.expect_serving(&[1, 2], "current");
+    machines.run(1, "cluster remove 1");
+    machines.start(&[0]);
+    machines.expect_lost(&[0]);
 }
 
 #[test]

@@ -46,6 +46,14 @@ fn error_format(path: &str) -> ErrorFormat {
     }
 }
 
+/// The timestamp of an instance list advances without a change.
+fn without_list_timestamp(body: &str) -> String {
+    match body.split_once("\"lastRefTime\":") {
+        Some((before, after)) => [before, after.trim_start_matches(|it: char| it.is_ascii_digit())].concat(),
+        None => body.to_owned(),
+    }
+}
+
 /// Returns the stored state as clients see it, such as configs, namespaces and services.
 async fn visible_state(server: &TestServer) -> Vec<String> {
     let kept = "dataId=kept&group=g";
@@ -66,7 +74,7 @@ async fn visible_state(server: &TestServer) -> Vec<String> {
     ] {
         let response = server.get(&target).await;
         assert_eq!(response.status, 200, "{target}: {response:?}");
-        seen.push(response.body);
+        seen.push(without_list_timestamp(&response.body));
     }
     seen
 }

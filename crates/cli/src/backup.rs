@@ -97,7 +97,7 @@ async fn create_backup(command: &BackupCommand, file: &Path, settings: &Settings
             "no file was written. {STALE_BACKUP_WARNING}"
         )));
     }
-    keep_backup_of_other_cluster(file, &manifest)?;
+    keep_irreplaceable_backup(file, &manifest)?;
     unfinished.persist(file)?;
     Ok(match counts {
         Some(counts) => backup_summary(command.server.json, &manifest, &counts),
@@ -105,21 +105,28 @@ async fn create_backup(command: &BackupCommand, file: &Path, settings: &Settings
     })
 }
 
-/// Renames `file` if it is the backup of another cluster. After a data loss, it may be the only copy of the data.
-fn keep_backup_of_other_cluster(file: &Path, new: &Manifest) -> Result<(), Failure> {
+/// Renames `file` if it is the backup of another cluster, or has later changes. After a data loss, it may be the only copy of the data.
+fn keep_irreplaceable_backup(file: &Path, new: &Manifest) -> Result<(), Failure> {
     if !file.is_file() {
         return Ok(());
     }
     // A file that is not a backup is replaced.
-    let Some(old) = Manifest::read(file).ok().filter(|old| old.cluster != new.cluster) else {
+    let Ok(old) = Manifest::read(file) else {
         return Ok(());
     };
-    let id: String = old.cluster.chars().filter(char::is_ascii_hexdigit).collect();
+    let (suffix, reason) = if old.cluster != new.cluster {
+        let id: String = old.cluster.chars().filter(char::is_ascii_hexdigit).collect();
+        (format!(".cluster-{id}"), "was a backup of another cluster")
+    } else if old.index > new.index {
+        (format!(".index-{}", old.index), "had later changes")
+    } else {
+        return Ok(());
+    };
     let mut kept = file.as_os_str().to_owned();
-    kept.push(format!(".cluster-{id}"));
+    kept.push(suffix);
     std::fs::rename(file, &kept).map_err(Failure::file_error_mapper(file))?;
     warn(format!(
-        "{} was a backup of another cluster, and is kept as {}",
+        "{} {reason}, and is kept as {}",
         file.display(),
         kept.display()
     ));

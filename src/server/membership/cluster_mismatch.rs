@@ -10,17 +10,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use storage::ClusterId;
+use storage::{ClusterId, SplitFiles, StorageError};
 
 use super::peer_connections::PeerConnections;
 use super::peers::PeerHandler;
 use super::precedence::{self, Verdict};
+use crate::server::run_blocking;
 use domain::model::address;
 use engine::clock;
 use engine::cluster::{Call, CallReply, DialError, HandshakeError, HandshakeRejection, NodeDescription};
 use engine::cluster::{CallerKind, Credentials, ExpectedPeer, Identity, PeerClient};
 use engine::consensus::Handle;
-use engine::settings::Cluster;
+use engine::settings::{Cluster, Settings};
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use rnacos_service::base::readiness::Readiness;
 use rnacos_service::base::readiness::split::Obstacle;
@@ -49,15 +50,37 @@ struct MemberWatch {
     split_since: Option<Instant>,
     /// The other cluster in the last log line, and whether it had precedence.
     logged: Option<(Option<ClusterId>, bool)>,
+    files: SplitFiles,
+    stored: Stored,
+}
+
+/// What the [`SplitFiles`] contain.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stored {
+    Nothing,
+    FormerMembers,
+    Yielded,
 }
 
 /// Keeps the node from becoming ready until the returned future has checked its members. That future never completes.
 pub(crate) fn start_watching(
     handle: Handle,
     connections: &PeerConnections,
-    settings: &Cluster,
+    settings: &Settings,
     readiness: Arc<Readiness>,
-) -> impl Future<Output = ()> + use<> {
+) -> Result<impl Future<Output = ()> + use<>, StorageError> {
+    let files = SplitFiles::in_directory(&settings.storage.dir);
+    let former_members = files.former_members()?;
+    let has_yielded = files.has_yielded()?;
+    let stored = match (has_yielded, former_members.is_empty()) {
+        (true, _) => Stored::Yielded,
+        (false, false) => Stored::FormerMembers,
+        (false, true) => Stored::Nothing,
+    };
+    readiness.split.set_yielded(has_yielded);
+    for address in former_members {
+        connections.peers.record_former_member(address);
+    }
     let mut watch = MemberWatch {
         handle,
         credentials: Credentials::new(
@@ -65,16 +88,18 @@ pub(crate) fn start_watching(
             CallerKind::Operator,
             Identity::for_cli_command(),
         ),
-        settings: settings.clone(),
+        settings: settings.cluster.clone(),
         peers: Arc::clone(&connections.peers),
         readiness,
         responses: BTreeMap::new(),
         started: clock::now(),
         split_since: None,
         logged: None,
+        files,
+        stored,
     };
     watch.evaluate();
-    watch.run()
+    Ok(watch.run())
 }
 
 impl MemberWatch {
@@ -112,6 +137,25 @@ impl MemberWatch {
                 () = sleep(delay) => {}
             }
             self.evaluate();
+            self.update_files().await;
+        }
+    }
+
+    /// A node that has yielded must not win when all nodes restart together.
+    async fn update_files(&mut self) {
+        let files = self.files.clone();
+        let is_ready = self.readiness.has_been_ready();
+        let updated = if is_ready && self.stored != Stored::Nothing {
+            self.stored = Stored::Nothing;
+            run_blocking(move || files.clear()).await
+        } else if self.readiness.split.has_yielded() && self.stored != Stored::Yielded {
+            self.stored = Stored::Yielded;
+            run_blocking(move || files.store_yielded()).await
+        } else {
+            return;
+        };
+        if let Err(error) = updated.and_then(|result| Ok(result?)) {
+            tracing::warn!(%error, "failed to record which cluster has precedence");
         }
     }
 
@@ -123,6 +167,8 @@ impl MemberWatch {
                 self.responses.insert(address, *description);
             }
             Response::Silent if !self.readiness.has_been_ready() => {}
+            // The winner may only be missing its volume.
+            Response::Empty if self.readiness.split.has_yielded() => {}
             Response::Silent | Response::Empty => {
                 self.responses.remove(&address);
             }
@@ -187,14 +233,12 @@ impl MemberWatch {
                 blocks_applications: true,
             }),
         };
+        let has_yielded = match verdict {
+            Verdict::Lost { has_yielded, .. } => has_yielded,
+            _ => own.has_yielded && obstacle.is_some(),
+        };
+        self.readiness.split.set_yielded(has_yielded);
         self.readiness.set_split_obstacle(obstacle);
-        self.readiness.split.set_yielded(matches!(
-            verdict,
-            Verdict::Lost {
-                has_yielded: true,
-                ..
-            }
-        ));
         self.readiness.split.set_split(foreign.is_some());
 
         let warning = match (&verdict, foreign) {
@@ -235,7 +279,7 @@ impl MemberWatch {
         let awaits_members = has_silent_members && self.started.elapsed() < SILENCE_WAIT;
         (awaits_callers || awaits_members || awaits_other_cluster).then(|| Obstacle {
             message: messages::CHECKING.to_owned(),
-            blocks_applications: is_restored_alone || awaits_other_cluster,
+            blocks_applications: is_restored_alone || own.has_yielded || awaits_other_cluster,
         })
     }
 

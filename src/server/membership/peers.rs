@@ -332,7 +332,7 @@ impl PeerService for PeerHandler {
     fn on_caller_rejected(&self, caller: &PeerIdentity, _target: &ExpectedPeer, reason: &HandshakeRejection) {
         self.record_bootstrap_conflict(caller);
         if caller.kind == CallerKind::Member {
-            self.record_if_former_member(&caller.identity);
+            self.record_if_foreign(&caller.identity);
         }
         if let Some(sentence) = boot_conflict_warning(caller, reason) {
             self.warnings.add(caller.identity.node_id, sentence, reason);

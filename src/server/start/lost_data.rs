@@ -2,7 +2,9 @@
 //!
 //! That cluster would tell applications that their configs are deleted. While the server is down, they keep them.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
+
+use anyhow::Context as _;
 
 use crate::server::tasks::backups::backup_paths;
 use engine::backup::{Backup, Manifest};
@@ -14,11 +16,18 @@ pub(super) fn check_no_backups(settings: &Settings) -> anyhow::Result<()> {
         return Ok(());
     };
     let node = settings.cluster.node_id;
-    let Some(backup) = newest_backup_with_data(&plan.dir, node) else {
+    let paths = backup_paths(&plan.dir, node).with_context(|| {
+        format!(
+            "the data directory is empty, and {} cannot be checked for backups",
+            plan.dir.display()
+        )
+    })?;
+    let Some(backup) = newest_backup_with_data(paths) else {
         return Ok(());
     };
     anyhow::bail!(
-        "the data directory {data} is empty, but this node has backups, so it does not bootstrap a new cluster. If the \
+        "the data directory {data} is empty, but this node has backups, so it does not bootstrap a new cluster. If \
+         other members still have the data, join them instead (docs/operations/cluster.md#replace-a-node). If the \
          data is lost, run `rnacos restore {backup}` with the settings of this node (docs/operations/restore.md). To \
          start afresh, move the files rnacos-node{node}-*.backup into a subdirectory of {dir}",
         data = settings.storage.dir.display(),
@@ -28,8 +37,7 @@ pub(super) fn check_no_backups(settings: &Settings) -> anyhow::Result<()> {
 }
 
 /// A file that this version cannot read may have configs too, so it counts if there is no better one.
-fn newest_backup_with_data(dir: &Path, node: u64) -> Option<PathBuf> {
-    let mut paths = backup_paths(dir, node);
+fn newest_backup_with_data(mut paths: Vec<PathBuf>) -> Option<PathBuf> {
     paths.sort_by_cached_key(|path| Manifest::read(path).ok().map(|manifest| manifest.made_ms));
     let mut unreadable = None;
     for path in paths.into_iter().rev() {

@@ -345,9 +345,9 @@ pub(crate) async fn start_service_tasks(
     stopping.spawn_until_shutdown(cluster_mismatch::start_watching(
         from.handle.clone(),
         from.connections,
-        &settings.cluster,
+        settings,
         Arc::clone(&services.cluster.readiness),
-    ));
+    )?);
     let cluster = Arc::clone(&services.cluster);
     stopping.spawn_until_shutdown(async move { cluster.notices.log_periodically().await });
     let checked = Arc::clone(&services.access);

@@ -104,27 +104,33 @@ struct BackupFileEntry {
 }
 
 /// The scheduled backups with this node ID, of any cluster.
-pub(crate) fn backup_paths(dir: &Path, node: u64) -> Vec<PathBuf> {
+pub(crate) fn backup_paths(dir: &Path, node: u64) -> io::Result<Vec<PathBuf>> {
     let prefix = format!("rnacos-node{node}-");
     let entries = match fs::read_dir(dir) {
         Ok(entries) => entries,
-        Err(error) => {
-            if error.kind() != io::ErrorKind::NotFound {
-                tracing::warn!(%error, dir = %dir.display(), "failed to list backups");
-            }
-            return Default::default();
+        Err(error)
+            if matches!(
+                error.kind(),
+                io::ErrorKind::NotFound | io::ErrorKind::NotADirectory
+            ) =>
+        {
+            return Ok(Vec::new());
         }
+        Err(error) => return Err(error),
     };
     let is_named = |name: &str| name.starts_with(&prefix) && name.ends_with(".backup");
     let paths = entries
         .flatten()
         .filter(|entry| entry.file_name().to_str().is_some_and(is_named));
-    paths.map(|entry| entry.path()).collect()
+    Ok(paths.map(|entry| entry.path()).collect())
 }
 
 /// The readable backups of this node and cluster, oldest first.
 fn list_backups(backups: &Backups, dir: &Path) -> Vec<BackupFileEntry> {
-    let paths = backup_paths(dir, backups.node_id());
+    let paths = backup_paths(dir, backups.node_id()).unwrap_or_else(|error| {
+        tracing::warn!(%error, dir = %dir.display(), "failed to list backups; old backups were not deleted");
+        Vec::new()
+    });
     let open = |path: PathBuf| match Backup::open(&path) {
         Ok(backup) => Some(BackupFileEntry {
             path,

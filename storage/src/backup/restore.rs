@@ -15,6 +15,7 @@ use crate::error::{OpenError, StorageError};
 use crate::fault::Faults;
 use crate::hard_state::CompactionRecord;
 use crate::space::{DiskBudget, statvfs};
+use crate::split_files::SplitFiles;
 use crate::{ClusterId, Table, Watermark, WatermarkFile};
 
 /// The node that will own the new data directory.
@@ -96,6 +97,7 @@ pub fn restore(
     dir::write_file_atomically(&paths.restore_marker_file(), b"")?;
     directory.begin_init(node.id, node.incarnation, Some(node.cluster_id))?;
     directory.set_former_cluster_id(node.former_cluster_id);
+    remember_former_members(&paths, stream.configuration(), node)?;
     let beginning = InitialContents {
         first: None,
         base: CompactionRecord {
@@ -137,6 +139,21 @@ fn initial_watermark(reserved: u64) -> Watermark {
         reserved,
         in_use: true,
         ahead_ms: 0,
+    }
+}
+
+/// A node at the address of a former member must query the others. At any other address, it is a separate copy.
+fn remember_former_members(
+    paths: &Paths,
+    former: &Configuration,
+    node: &NewNode,
+) -> Result<(), StorageError> {
+    let files = SplitFiles::in_directory(&paths.root);
+    let addresses = Vec::from_iter(former.members.values().map(|member| member.address.clone()));
+    if addresses.len() > 1 && addresses.contains(&node.address) {
+        files.store_former_members(&addresses)
+    } else {
+        files.clear()
     }
 }
 

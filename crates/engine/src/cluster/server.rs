@@ -437,7 +437,7 @@ impl InboundConnection {
                     ?kind,
                     %remote,
                     silent,
-                    "rejected peer connection; this node continues to serve. Response sent to the peer: {rejected}"
+                    "rejected peer connection. Response sent to the peer: {rejected}"
                 );
             } else {
                 info!(

@@ -111,7 +111,7 @@ impl Readiness {
     pub fn check_not_blocked(&self) -> Result<()> {
         if self.split.blocks_applications() {
             return Err(Error::Unavailable(
-                "server is STARTING now, its members may belong to another cluster, please try again later!"
+                "server is STARTING now, its members may belong to another cluster; see `rnacos health`"
                     .to_owned(),
             ));
         }
@@ -122,7 +122,7 @@ impl Readiness {
     pub fn state(&self) -> ReplicaState {
         if self.is_lagging() {
             ReplicaState::Lagging
-        } else if !self.has_caught_up() {
+        } else if !self.has_caught_up() || self.split.blocks_applications() {
             ReplicaState::Starting
         } else if self.has_staleness(Staleness::None) {
             ReplicaState::Current

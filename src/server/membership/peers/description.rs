@@ -33,16 +33,28 @@ impl PeerHandler {
     pub(crate) fn record_if_former_member(&self, node: &Identity) {
         let own = self.local.get();
         let is_related = [node.cluster_id, node.former_cluster_id].contains(&own.former_cluster_id);
-        if own.former_cluster_id.is_none() || node.cluster_id == own.cluster_id || !is_related {
-            return;
-        }
-        let mut addresses = self.former_members.lock();
-        if addresses.len() < FORMER_MEMBERS_MAX {
-            addresses.insert(node.address.clone());
+        if is_related {
+            self.record_if_foreign(node);
         }
     }
 
-    /// The addresses that [`PeerHandler::record_if_former_member`] has remembered.
+    /// On a restored or recovered node, remembers a member of any other cluster. The backup can be several restores old.
+    pub(super) fn record_if_foreign(&self, node: &Identity) {
+        let own = self.local.get();
+        if own.former_cluster_id.is_some() && node.cluster_id != own.cluster_id {
+            self.record_former_member(node.address.clone());
+        }
+    }
+
+    /// Remembers an address at which the former cluster may still run.
+    pub(crate) fn record_former_member(&self, address: String) {
+        let mut addresses = self.former_members.lock();
+        if addresses.len() < FORMER_MEMBERS_MAX {
+            addresses.insert(address);
+        }
+    }
+
+    /// The addresses that [`PeerHandler::record_former_member`] has remembered.
     pub(crate) fn former_members(&self) -> BTreeSet<String> {
         self.former_members.lock().clone()
     }

@@ -68,7 +68,6 @@ impl Node {
 
     fn stop(&mut self) {
         self.description.has_been_ready = false;
-        self.description.has_yielded = false;
         self.responses = Default::default();
         self.is_running = false;
         self.serves = false;
@@ -217,7 +216,7 @@ fn loser_serves_after_a_restart_while_the_winner_is_down() {
             continue;
         };
         let positions = members.of_cluster(loser);
-        members.stop(&positions);
+        members.stop(&[0, 1, 2]);
         members.start(&positions);
         assert!(members.0[positions[0]].serves, "{members:?}");
         assert_eq!(
@@ -225,6 +224,16 @@ fn loser_serves_after_a_restart_while_the_winner_is_down() {
             members.has_quorum(loser),
             "{members:?}"
         );
+    }
+}
+
+#[test]
+fn winner_keeps_its_precedence_when_all_nodes_restart() {
+    for mut members in cases_with_ready_cluster() {
+        let winner = members.ready_cluster();
+        members.stop(&[0, 1, 2]);
+        members.start(&[0, 1, 2]);
+        assert_eq!(members.ready_cluster(), winner, "{members:?}");
     }
 }
 

@@ -26,7 +26,7 @@ pub(crate) async fn publish_copies(
             let missing = names.into_iter().find(is_missing).map(str::to_owned);
             match missing {
                 Some(secret) => plan.skipped.push(format!(
-                    "{}: the secret {secret} was not found in {namespace}",
+                    "{}: secret {secret} does not exist in namespace {namespace}",
                     config.name()
                 )),
                 None => plan.new.push(config),
