@@ -186,12 +186,21 @@ impl Registry {
                 if let Some(replaced) = replaced {
                     return Some(TombstonePosition::At(below_ending.max(Timestamp(replaced.0 + 1))));
                 }
-                // An unreachable member may keep a placeholder for the client's earlier connection.
-                let may_have_replaced =
-                    *owner != Owner::Heartbeats && self.has_missed_member_within(now_ms, RECOVERY_RESYNC_MS);
-                (may_have_replaced && has_capacity).then_some(TombstonePosition::At(below_ending))
+                let is_due = has_capacity && self.may_peer_have_placeholder(now_ms, owner);
+                is_due.then_some(TombstonePosition::At(below_ending))
             }
         }
+    }
+
+    /// Whether a peer may have an earlier record of this owner's client, although this node has none.
+    fn may_peer_have_placeholder(&self, now_ms: u64, owner: &Owner) -> bool {
+        // The grace period of a lost run does not end at the same moment on all nodes.
+        let has_just_dropped = self
+            .dropped_run_ms
+            .is_some_and(|at_ms| now_ms < at_ms + RECOVERY_RESYNC_MS);
+        // An unreachable member may keep the client's earlier connection.
+        let has_missed_member = self.has_missed_member_within(now_ms, RECOVERY_RESYNC_MS);
+        (has_just_dropped && !self.is_single_node) || (has_missed_member && *owner != Owner::Heartbeats)
     }
 
     fn tombstone_retention_ms(&self, entry: &InstanceEntry) -> u64 {
@@ -279,6 +288,7 @@ impl Registry {
         for record in &entry.records {
             if record.origin == self.local_origin
                 && record.stamp <= until
+                && !self.is_placeholder(record)
                 && let Owner::Connection(id) = &record.owner
             {
                 self.events.push(RegistryEvent::ProbeConnection(Arc::clone(id)));

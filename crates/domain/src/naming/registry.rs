@@ -145,6 +145,8 @@ pub struct Registry {
     pub(super) extended_ms: u64,
     /// The last time at which this node was not connected to every member.
     pub(crate) missed_member_ms: Option<u64>,
+    /// Monotonic time at which this node last dropped the records of a lost run, in milliseconds.
+    pub(super) dropped_run_ms: Option<u64>,
     /// The runs of other nodes that this node can reach. The records of all other runs are placeholders.
     pub(super) reachable_origins: BTreeSet<Origin>,
     /// The instances that may have an [exempt](Record::is_exempt) record.
@@ -208,6 +210,7 @@ impl Registry {
             renewed_ms: 0,
             extended_ms: 0,
             missed_member_ms: None,
+            dropped_run_ms: None,
             reachable_origins: BTreeSet::new(),
             exempt_instances: BTreeSet::new(),
             is_isolated: false,

@@ -323,6 +323,7 @@ impl Registry {
         let count = keys.len();
         for key in keys {
             if !self.tombstone_hides_live_record(origin, &key) {
+                self.dropped_run_ms = Some(now_ms);
                 self.remove_replica(now_ms, origin, &key);
             }
         }
