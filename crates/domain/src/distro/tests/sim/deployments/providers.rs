@@ -23,6 +23,7 @@ pub(super) struct Provider {
     overrides: Option<InstanceOverride>,
     workers: Vec<Worker>,
     changed_ms: u64,
+    worker_ended_ms: Option<u64>,
     /// Since when the provider has been registered without interruption.
     registered_ms: Option<u64>,
     /// Whether the provider has ended without a node noticing it.
@@ -59,6 +60,7 @@ impl Provider {
             }),
             workers: Vec::new(),
             changed_ms: 0,
+            worker_ended_ms: None,
             registered_ms: None,
             has_died_silently: false,
         }
@@ -217,6 +219,7 @@ impl Deployment {
         let worker = provider
             .workers
             .remove(self.cluster.random.random_range(0..provider.workers.len()));
+        provider.worker_ended_ms = Some(self.cluster.now_ms);
         if provider.workers.is_empty() {
             provider.registered_ms = None;
         }
@@ -302,6 +305,7 @@ impl Deployment {
             .registered_ms
             .is_some_and(|since_ms| now_ms >= since_ms + PROPAGATION_MS)
             && !is_healthy
+            && !self.may_await_probe(provider)
         {
             return Some("is running, but not listed as healthy");
         }
@@ -314,6 +318,15 @@ impl Deployment {
                 .then_some("has outlasted its timeout");
         }
         provider.workers.is_empty().then_some("has left, but is listed")
+    }
+
+    /// A node that starts just as a worker ends loads the tombstone, and lists the other workers only after their probe.
+    fn may_await_probe(&self, provider: &Provider) -> bool {
+        let is_during_start = |at_ms: u64| at_ms.abs_diff(self.disturbed_ms) < PROPAGATION_MS;
+        let is_recent = |at_ms: u64| self.cluster.now_ms < at_ms + PROPAGATION_MS;
+        provider
+            .worker_ended_ms
+            .is_some_and(|at_ms| is_during_start(at_ms) && is_recent(at_ms))
     }
 
     /// The time by which a dead HTTP provider must be unhealthy. A change of the members doubles its timeout.
