@@ -314,15 +314,22 @@ fn registration_to_check<'r>(
     })
 }
 
-/// Returns the first time at or after `from` at which the client tried to remove the instance; `MAX` if there is none.
+/// Returns the first time at or after `from` at which the client tried to remove the instance, or closed a later
+/// connection. The record of the dead node must not return then. `MAX` if there is no such time.
 fn next_removal_attempt(record: &RunRecord, life: &Registration, from: Micros) -> Micros {
     let of_it = record
         .lives
         .values()
         .filter(|other| other.instance == life.instance);
     of_it
-        .filter_map(|other| other.end)
-        .filter(|other| matches!(other.how, EndReason::Deregistered | EndReason::Died) && other.asked >= from)
+        .filter_map(|other| {
+            other.end.filter(|end| match end.how {
+                EndReason::Deregistered | EndReason::Died => true,
+                EndReason::Moved | EndReason::Broken => other.keeper > life.keeper,
+                _ => false,
+            })
+        })
+        .filter(|other| other.asked >= from)
         .map(|other| other.asked)
         .min()
         .unwrap_or(Micros::MAX)
