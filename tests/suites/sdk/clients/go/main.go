@@ -112,12 +112,8 @@ func run(c *command) (any, error) {
 	}
 	switch c.Op {
 	case "get":
+		waitForReadTurn(c.Group + "/" + c.DataID)
 		content, err := client.GetConfig(param)
-		for err != nil && strings.Contains(err.Error(), "ConfigQueryRequest is limited") {
-			// The SDK itself refuses more than a few reads of the same config per second.
-			time.Sleep(200 * time.Millisecond)
-			content, err = client.GetConfig(param)
-		}
 		if err != nil && strings.Contains(err.Error(), "config data not exist") {
 			return nil, nil
 		}
@@ -208,4 +204,23 @@ func say(line map[string]any) {
 	// This fails if the driver has already ended, which does not matter.
 	_, _ = out.Write(append(text, '\n'))
 	_ = out.Flush()
+}
+
+// The SDK allows five reads of a config per second, including those of listeners. Beyond that, it returns its snapshot.
+const readInterval = 300 * time.Millisecond
+
+var (
+	nextReads     = map[string]time.Time{}
+	nextReadsLock sync.Mutex
+)
+
+func waitForReadTurn(config string) {
+	nextReadsLock.Lock()
+	turn := time.Now()
+	if next := nextReads[config]; next.After(turn) {
+		turn = next
+	}
+	nextReads[config] = turn.Add(readInterval)
+	nextReadsLock.Unlock()
+	time.Sleep(time.Until(turn))
 }
