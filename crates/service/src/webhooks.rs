@@ -159,11 +159,12 @@ impl Webhooks {
     pub(crate) fn describe_inactive(&self) -> impl Iterator<Item = String> {
         let inactive = self.statuses(0).filter(|hook| !hook.is_on || hook.is_stopped);
         inactive.map(|hook| {
-            let state = if hook.is_on { "has stopped" } else { "is disabled" };
-            format!(
-                "webhook {} {state}, and sends nothing (docs/guides/webhooks.md)",
-                hook.number
-            )
+            let number = hook.number;
+            if hook.is_on {
+                format!("webhook {number} has stopped, and sends nothing (docs/guides/webhooks.md)")
+            } else {
+                format!("webhook {number} is disabled, and sends nothing (docs/guides/webhooks.md)")
+            }
         })
     }
 
