@@ -254,7 +254,7 @@ async fn execute(command: Command, settings: &Settings, selection: &ServerSelect
         Command::User(command) => Box::pin(users::run_user_command(command, settings)).await,
         Command::Role(command) => Box::pin(users::run_role_command(command, settings)).await,
         Command::Permission(command) => Box::pin(users::run_permission_command(command, settings)).await,
-        Command::Cluster(command) => cluster::run(&command, &settings).await,
+        Command::Cluster(command) => cluster::run(&command, settings).await,
         Command::Recover(local) => recover::run(local.command, &settings.storage.dir, local.json),
         Command::Completions { shell } => Ok(manual::completions(shell)),
         Command::Dev(_) => unreachable!("`rnacos dev` is dispatched before the other commands"),

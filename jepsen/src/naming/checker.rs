@@ -326,7 +326,7 @@ fn next_removal_attempt(record: &RunRecord, life: &Registration, from: Micros) -
             other.end.filter(|end| match end.how {
                 EndReason::Deregistered | EndReason::Died => true,
                 EndReason::Moved | EndReason::Broken => other.keeper > life.keeper,
-                _ => false,
+                EndReason::Forgotten => false,
             })
         })
         .filter(|other| other.asked >= from)
