@@ -1,12 +1,14 @@
 //! What protects applications and backups when a node loses its data, or cannot confirm that it is current.
 
 use std::fs;
+use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
 
 use crate::bootstrap::write_node_settings;
+use engine::backup::{Manifest, PartialBackup};
 use support::process::{
     Node, combined_output, operator_command, run_and_capture_output, run_successfully, write_file,
 };
@@ -95,6 +97,29 @@ fn manual_backup_keeps_the_file_of_another_cluster() {
     let kept = files(&dir.join("nightly"));
     assert_eq!(kept.len(), 2);
     assert_eq!(run(dir, &format!("backup cat {} a", kept[1].display())), "kept");
+}
+
+#[test]
+fn backup_of_a_later_feature_level_is_verified_by_its_checksums() {
+    let temporary = TempDir::new().expect("a directory");
+    let dir = temporary.path();
+    let _node = start_with_config(dir);
+    run(dir, "backup file");
+    let original = fs::read(dir.join("file")).expect("a backup");
+    let mut manifest = Manifest::read(&dir.join("file")).expect("a manifest");
+    let rows = &original[20 + serde_json::to_vec(&manifest).expect("JSON").len()..];
+    manifest.feature_level = 1_000;
+    let json = serde_json::to_vec(&manifest).expect("JSON");
+    let length = u32::try_from(json.len()).expect("a short manifest");
+    let head = [&original[..12], &length.to_le_bytes(), &json].concat();
+    let later = [&head[..], &crc32fast::hash(&head).to_le_bytes(), rows].concat();
+    let verify = |bytes: &[u8]| {
+        let mut download = PartialBackup::create(dir.join("download")).expect("a file");
+        download.write_all(bytes).expect("space");
+        download.verify()
+    };
+    assert_eq!(verify(&later).expect("an intact file").counts, None);
+    verify(&later[..later.len() - 9]).expect_err("a truncated file");
 }
 
 #[test]

@@ -20,5 +20,6 @@ mod repairs;
 mod secrets;
 mod split_clusters;
 mod upgrades;
+mod webhook_links;
 
 use watchdog as _;
