@@ -17,7 +17,7 @@ pub(super) const MOVE_DURATION: Duration = Duration::from_secs(6);
 const MOVE_DEADLINE: Duration = Duration::from_secs(45);
 /// A later return explains nothing. Clients are asked to move after about 20, 47 and 74 s.
 const RETURN_DEADLINE: Duration = Duration::from_secs(80);
-/// The Python SDK registers again within this time after a move.
+/// The Python SDK registers and subscribes again within this time after a move.
 const REREGISTRATION: Duration = Duration::from_secs(30);
 
 #[derive(Debug, PartialEq, Eq)]
@@ -75,9 +75,12 @@ impl ReturnedClients {
     ) -> Option<Instant> {
         let late = self.late_connections();
         let last_return = late.iter().map(|connection| connection.start).max()?;
+        let mut earliest_move = gone - MOVE_DURATION;
+        if consumer.starts_with("python") {
+            earliest_move -= REREGISTRATION;
+        }
         let kept_consumer = |connection: &Range<Instant>| {
-            late.contains(connection)
-                && (gone - MOVE_DURATION..gone + MOVE_DURATION).contains(&connection.end)
+            late.contains(connection) && (earliest_move..gone + MOVE_DURATION).contains(&connection.end)
         };
         if let Some(connection) = self.attribute(Client::Consumer(consumer.to_owned()), kept_consumer) {
             return Some(connection.start);
@@ -127,5 +130,9 @@ mod tests {
         assert_eq!(returned.explain_delay("returned", &offline, at(75)), Some(at(47)));
         assert_eq!(returned.explain_delay("another", &offline, at(75)), None);
         assert_eq!(returned.explain_delay("stuck", &offline, at(128)), None);
+
+        let mut returned = ReturnedClients::new(start..at(130), vec![at(36)..at(66)]);
+        assert_eq!(returned.explain_delay("python3", &offline, at(110)), None);
+        assert_eq!(returned.explain_delay("python3", &offline, at(85)), Some(at(36)));
     }
 }
