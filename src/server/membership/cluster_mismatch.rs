@@ -54,7 +54,7 @@ struct MemberWatch {
     stored: Stored,
 }
 
-/// What the [`SplitFiles`] contain.
+/// The contents of the [`SplitFiles`].
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Stored {
     Nothing,
@@ -269,7 +269,7 @@ impl MemberWatch {
         has_silent_members: bool,
         awaits_other_cluster: bool,
     ) -> Option<Obstacle> {
-        // Such a node needs no election, so it would serve its data before any member has responded.
+        // A restored sole member needs no election, so it would serve its data before any member has responded.
         let is_restored_alone =
             own.identity.former_cluster_id.is_some() && own.configuration.members.len() == 1;
         // Without a token, no other machine can call.

@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 
 use engine::cluster::NodeDescription;
 
-/// What a node that belongs to a cluster may do.
+/// The decision for a node that belongs to a cluster.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Verdict<'a> {
     /// Its cluster already has a ready member.

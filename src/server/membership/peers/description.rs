@@ -1,4 +1,4 @@
-//! What this node knows for the check that its members belong to one cluster.
+//! The inputs of the check that all members belong to one cluster.
 
 use std::collections::BTreeSet;
 use std::sync::Weak;
@@ -10,7 +10,7 @@ use engine::cluster::{Identity, NodeDescription};
 const FORMER_MEMBERS_MAX: usize = 64;
 
 impl PeerHandler {
-    /// What this node tells its members. `None` before the Raft core is attached.
+    /// Describes this node to its members. `None` before the Raft core is attached.
     pub(crate) fn describe(&self) -> Option<NodeDescription> {
         self.running.get().map(|running| self.describe_running(running))
     }
