@@ -290,6 +290,8 @@ export interface HistoryRow extends ConfigName {
   content?: string;
   /** Attributes of the version. */
   attributes?: Attributes;
+  /** Only for the version from before the oldest change, which has no row: the row that stores its content. */
+  storedIn?: string;
 }
 
 export interface ServiceHit {

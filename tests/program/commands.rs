@@ -20,6 +20,7 @@ mod outdated_changes;
 mod pipes;
 mod removals;
 mod results;
+mod rollback;
 mod run;
 mod tls;
 

@@ -24,7 +24,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use tokio::task::{JoinHandle, LocalSet, spawn_local};
 use tokio::time::sleep;
 
-use self::items::{CHANGING, pick};
+use self::items::{CHANGING, Key, pick};
 use self::world::{Address, World, world};
 use crate::harness::{Verdict, data_directory, in_virtual_time, run_seeds, settings, start_node};
 
@@ -54,31 +54,63 @@ fn migration_keeps_what_users_did() {
     });
 }
 
-/// With this seed, an instance moves to rnacos after an import has read it from Nacos, and before the import writes it.
+/// An instance moves to rnacos at each moment of an import, also between its read from Nacos and its write.
 #[test]
 fn instance_that_moves_during_an_import_is_kept() {
     crate::harness::use_network(network::send);
-    let verdict = in_virtual_time(LocalSet::new().run_until(simulate(1_802_847_987)));
-    let trace = verdict.trace.join("\n");
-    assert!(
-        trace.contains("writes to rnacos: Instance(2) = Some"),
-        "the workload has changed:\n{trace}"
-    );
-    assert_eq!(verdict.violation, None, "{trace}");
+    let mut has_hit_window = false;
+    for delay_ms in (0..80).step_by(4) {
+        let verdict = in_virtual_time(LocalSet::new().run_until(move_instance_during_import(delay_ms)));
+        let trace = verdict.trace.join("\n");
+        assert_eq!(verdict.violation, None, "{trace}");
+        let (_, after_move) = trace
+            .rsplit_once("user: rnacos Instance(2)")
+            .expect("a registration");
+        has_hit_window |= after_move.contains("writes to rnacos: Instance(2) = Some");
+    }
+    assert!(has_hit_window, "no import has merged the instance that moved");
 }
 
-async fn simulate(seed: u64) -> Verdict {
-    let (directory, mut random) = (data_directory(), StdRng::seed_from_u64(seed));
+async fn move_instance_during_import(delay_ms: u64) -> Verdict {
+    let instance = Key::Instance(2);
+    let mut random = StdRng::seed_from_u64(delay_ms);
+    let (_directory, _leader) = start_world(delay_ms, &mut random).await;
+    let mut edit_in_nacos_until = |exists: bool| {
+        while world(|w| w.exists_in_nacos(instance)) != exists {
+            world(|w| w.edit_remotely(Address::Nacos, instance, &mut random));
+        }
+    };
+    edit_in_nacos_until(true);
+    sleep(Duration::from_secs(1)).await;
+
+    let import = spawn_local(operator::import_with_overwrite());
+    sleep(Duration::from_millis(delay_ms)).await;
+    edit_in_nacos_until(false);
+    world(|w| w.edit_locally(instance, &mut random));
+    join(import).await;
+    operator::converge(&mut random).await;
+    World::finish()
+}
+
+/// Returns the data directory, and the task of the leader.
+async fn start_world(seed: u64, random: &mut StdRng) -> (tempfile::TempDir, JoinHandle<()>) {
+    let directory = data_directory();
     let open = [
         ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
         ("RNACOS_ENABLE_ADMIN_AUTH", "false"),
     ];
     let settings = settings(directory.path(), &open);
     let (node, requests) = start_node(settings.clone(), domain::state::FEATURE_LEVEL_MAX).await;
-    World::create(seed, node, settings, &mut random);
+    World::create(seed, node, settings, random);
     spawn_local(network::serve_log(requests));
-    let mut leader = start_leader();
+    let leader = start_leader();
     sleep(Duration::from_secs(5)).await;
+    (directory, leader)
+}
+
+async fn simulate(seed: u64) -> Verdict {
+    let mut random = StdRng::seed_from_u64(seed);
+    let (_directory, mut leader) = start_world(seed, &mut random).await;
     operator::begin(&mut random).await;
     world(|w| w.network.start_faults(&mut random));
     let mut command = spawn_local(async {});

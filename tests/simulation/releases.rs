@@ -23,7 +23,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use serde_json::json;
 use tokio::task::LocalSet;
 
-use self::cluster::{ADMIN, Cluster};
+use self::cluster::{ADMIN, Cluster, node};
 use self::model::{CONFIGS, Model, NAMESPACES, SECRET, USERS, User};
 use crate::harness::{Verdict, in_virtual_time, pick, run_seeds, use_network};
 
@@ -66,6 +66,8 @@ fn release_changes_only_what_it_names() {
         "approvals",
         "restores",
         "commands",
+        "cancelled schedules",
+        "expired histories",
     ];
     run_seeds(20, &required, |seed| async move {
         LocalSet::new().run_until(simulate(seed)).await
@@ -106,7 +108,8 @@ impl Run {
                 100..122 => self.undo(user).await?,
                 122..132 => self.run_command(user).await?,
                 132..166 => self.act_on_proposal(user).await?,
-                166..182 => self.pass_time().await?,
+                166..180 => self.pass_time().await?,
+                180..182 => self.expire_history(),
                 182..186 => self.delete_secret(user).await?,
                 186..193 => self.change_rule().await,
                 193..196 => self.toggle_permission(user, name).await,
@@ -115,8 +118,30 @@ impl Run {
             }
             tokio::time::sleep(std::time::Duration::from_millis(1)).await;
             self.model.compare(&self.cluster.read_all().await)?;
+            // A rotation can also lose approvals through users and rules, which only the periodic check notices.
+            let outdated =
+                node(|it| it.state.outdated_schedules(engine::clock::wall_ms())).expect("proposals");
+            check(
+                outdated.iter().all(|proposal| proposal.rotation.is_some()),
+                "C3: an outdated proposal has kept its schedule",
+            )?;
         }
         Ok(())
+    }
+
+    /// Removes all history rows, as after a quiet month.
+    fn expire_history(&mut self) {
+        self.cluster.verdict.trace.push("the history expires".to_owned());
+        let trim = domain::state::Command::TrimHistory {
+            before_ms: engine::clock::wall_ms() + 2 * 86_400_000,
+            rows_max: 10_000,
+            retained: None,
+        };
+        let _outcome = node(|it| it.log.execute(&trim)).expect("applied");
+        self.model.previous.clear();
+        self.model.latest_changes.clear();
+        self.done.clear();
+        self.cluster.verdict.count("expired histories");
     }
 
     async fn toggle_permission(&mut self, user: User, name: &'static str) {

@@ -1,82 +1,54 @@
-// Rolling back a config change: finds the version to publish instead.
+// Loads the server's plan for the rollback of a config change, and turns it into a change for the release dialog.
 
-import { type Config, type ConfigName, type HistoryRow, type Page, get } from '../api';
+import { type Config, type ConfigName, type HistoryRow, get } from '../api';
 import { historicalAttributes } from './attributes';
-import { type ConfigRights, grayVersionsOf, nameOf, rightsTo } from './published';
-import { changedPins } from './references';
+import { type ConfigRights, nameOf, rightsTo } from './published';
 import { type Change, changeOf, changedAttributes } from './release';
-import { replaced } from './rolled';
-import { version } from './versions';
 
-/** Rows of the history that are searched; the server returns no more in one page. */
-const ROWS_MAX = 500;
+export interface PreviousVersion {
+  /** The history row that stores the content. */
+  historyId: string;
+  /** The number of the version in the history list. */
+  version: string;
+  /** `null` if the row of its publish has expired. */
+  atMs: number | null;
+  user: string;
+  message: string;
+}
 
 export interface RollbackPlan {
-  kind: 'content';
-  /** Restores the previous content, or deletes the config if there was none. */
-  change: Change;
+  outcome: 'noHistory' | 'restore' | 'created' | 'unchanged' | 'gray' | 'rotation';
+  /** The stable version that the plan applies to. */
+  md5: string | null;
+  previous: PreviousVersion | null;
   /** The number of later changes, which are reverted too. */
-  later: number;
-  /** The row with which that content was published, if the history has it. */
-  target: HistoryRow | undefined;
+  laterChanges: number;
+  /** The release of the secret rotation that is skipped or selected. */
+  rotation: number | null;
+  isRecreated: boolean;
+  isGrayRunning: boolean;
+}
+
+export interface Rollback extends RollbackPlan {
+  /** Restores the previous content, or deletes a config that the selected change has created. */
+  change: Change | null;
   rights: ConfigRights;
 }
 
-/** A change that publishing earlier stable content would not revert. */
-export type OtherChange = { kind: 'gray' } | { kind: 'rotation'; release: number };
+/** `changedAtMs`: the audit timestamp of the change; defaults to the latest change. */
+export const fetchRollbackPlan = (config: ConfigName, changedAtMs?: number): Promise<RollbackPlan> => get('v3/console/rnacos/releases/rollback', { ...nameOf(config), changedAtMs });
 
 /** Whether the config already matches the rollback target. */
-export const matchesRollback = ({ change }: RollbackPlan): boolean => change.before?.content === change.after?.content && changedAttributes(change).length === 0;
+export const matchesRollback = (change: Change): boolean => change.before?.content === change.after?.content && changedAttributes(change).length === 0;
 
-/** The version before the published one. After a roll-back, that is the one before the content that was published again. */
-function before(formal: HistoryRow[], publishedMd5: string): HistoryRow | undefined {
-  const mistakes = replaced(formal, publishedMd5);
-  const [next, other] = formal.slice(1).filter(one => !mistakes.has(one.id));
-  return mistakes.size > 0 ? (other ?? next) : next;
-}
-
-/** Whether any of these changes belongs to a gray release that is still running. */
-async function hasRunningGrayRelease(name: ConfigName, rows: HistoryRow[]): Promise<boolean> {
-  const grayRows = rows.filter(one => one.publishType === 'gray');
-  if (grayRows.length === 0) return false;
-  const running = await grayVersionsOf(name);
-  return running.some(gray => grayRows.some(one => one.grayName === gray.grayName));
-}
-
-/** Whether an update has changed only the versions of secrets. */
-async function isRotation(name: ConfigName, row: HistoryRow): Promise<boolean> {
-  if (row.opType.trim() !== 'U' || !row.attributes?.['secretVersions']) return false;
-  const after = await version(name, row.id);
-  return after.content === row.content && changedPins(row.attributes, after.attributes).length > 0;
-}
-
-/** The rollback of the last change, or of the change at the time of an audit row. `null`: there is none. */
-export async function planRollback(config: ConfigName, atMs?: number): Promise<RollbackPlan | OtherChange | null> {
+export async function prepareRollback(config: ConfigName, changedAtMs?: number): Promise<Rollback> {
   const name = nameOf(config);
-  const [now, { pageItems }, rights] = await Promise.all([
-    get<Config | null>('v3/console/cs/config', { ...name }),
-    get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: ROWS_MAX, withMd5: true }),
-    rightsTo(name),
-  ]);
-  const formal = pageItems.filter(one => one.publishType !== 'gray');
-  if (atMs === undefined && now) {
-    const sinceStableChange = pageItems.filter(one => one.modifyTime >= (formal[0]?.modifyTime ?? 0));
-    if (await hasRunningGrayRelease(name, sinceStableChange)) return { kind: 'gray' };
-    const target = before(formal, now.md5);
-    if (!target) return null;
-    const found = await version(name, target.id);
-    return { kind: 'content', change: changeOf(name, now, found.content ?? '', historicalAttributes(found, now)), later: 0, target, rights };
-  }
-  const at = atMs === undefined ? 0 : formal.findIndex(one => one.modifyTime === atMs);
-  const row = formal[at];
-  if (!row) {
-    const selected = pageItems.filter(one => one.modifyTime === atMs);
-    return (await hasRunningGrayRelease(name, selected)) ? { kind: 'gray' } : null;
-  }
-  const isNew = row.opType.trim() === 'I';
-  // The history row of an update or deletion contains the previous content.
-  const found = isNew ? row : await get<HistoryRow>('v3/console/cs/history', { ...name, nid: row.id });
-  if (row.release && (await isRotation(name, found))) return { kind: 'rotation', release: row.release };
-  const change = changeOf(name, now, isNew ? null : (found.content ?? ''), historicalAttributes(found, now));
-  return { kind: 'content', change, later: at, target: isNew ? undefined : formal[at + 1], rights };
+  // The config is read first: if it changes before the plan is made, the server rejects the rollback as a conflict.
+  const [current, rights] = await Promise.all([get<Config | null>('v3/console/cs/config', { ...name }), rightsTo(name)]);
+  const plan = await fetchRollbackPlan(name, changedAtMs);
+  if (plan.outcome === 'created' && changedAtMs !== undefined) return { ...plan, rights, change: changeOf(name, current, null, {}) };
+  if (plan.outcome !== 'restore' || !plan.previous) return { ...plan, rights, change: null };
+
+  const row = await get<HistoryRow>('v3/console/cs/history', { ...name, nid: plan.previous.historyId });
+  return { ...plan, rights, change: changeOf(name, current, row.content ?? '', historicalAttributes(row, current)) };
 }

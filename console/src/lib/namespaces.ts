@@ -1,10 +1,9 @@
 // Namespace settings: colour, approval rules, syntax check and environment-specific keys.
 
 import { useQuery } from '@tanstack/react-query';
-import { type ConfigName, get, put } from '../api';
+import { get, put } from '../api';
 import { pathOf } from './paths';
 import type { Rule } from './proposals';
-import { matches } from './rights';
 
 export const SETTINGS = 'v3/console/rnacos/namespaces';
 
@@ -38,18 +37,6 @@ export const settingsIn = (all: NamespaceSettings[] | undefined, namespaceId: st
 export function useNamespaceSettings(): (namespaceId: string) => NamespaceSettings {
   const { data } = useSettingsQuery();
   return namespaceId => settingsIn(data, namespaceId);
-}
-
-/** The first pattern that matches counts. */
-export const syntaxModeOf = ({ syntax }: NamespaceSettings, dataId: string): SyntaxMode => syntax.patterns.find(one => matches(one.dataId, dataId))?.mode ?? syntax.mode;
-
-/** While the content has a syntax error, the settings are polled at this interval, ms. */
-const REFUSAL_MS = 10_000;
-
-/** Whether the namespace rejects the content because of its syntax error. */
-export function useIsRefused({ namespaceId, dataId }: ConfigName, hasSyntaxError: boolean): boolean {
-  const { data } = useQuery({ queryKey: ['namespace settings'], queryFn: readSettings, staleTime: 0, enabled: hasSyntaxError, refetchInterval: REFUSAL_MS });
-  return hasSyntaxError && syntaxModeOf(settingsIn(data, namespaceId), dataId) === 'refuse';
 }
 
 /** Marks keys as environment-specific, or unmarks them. Concurrent changes of other keys are kept. */

@@ -88,12 +88,3 @@ test('a marked key that the target does not have is reported as missing', () => 
   expect(promotedContent(version('sms:\n  on: true\n  host: test\n'), version('a: 1\n'), ['*.host'])).toMatchObject({ kept: [], missing: ['sms.host'] });
 });
 
-test.each([
-  ['mapping', 'com.shop.Orders', 'b, c', 'a,b,c'],
-  ['DEFAULT_GROUP', 'com.shop.Orders', 'b, c', 'a,b'],
-  ['mapping', 'hosts.txt', 'b, c', 'a,b'],
-  ['mapping', 'com.shop.Orders', 'key: value', 'a,b'],
-])('only a Dubbo mapping keeps the applications of the target: %s/%s with %s', (groupName, dataId, content, expected) => {
-  const name = { groupName, dataId, type: 'text' };
-  expect(promotedContent({ ...name, content: 'a,b' }, { ...name, content }, []).text).toBe(expected);
-});

@@ -3,11 +3,9 @@
 import { entriesOf, formatOf, unescapeProperty } from './keys';
 import { isMarked } from './marks';
 import { type Entries, Uncertain, translator, withWholeLists } from './promoted/align';
-import { mergedMapping } from './promoted/dubbo';
 import { type Parsed, type Part, hasSpan, inserted, parse, removed, replaced } from './promoted/splice';
 
 export interface Text {
-  groupName?: string;
   dataId: string;
   type: string | null;
   content: string;
@@ -54,8 +52,6 @@ export function marksIn(text: Text, marks: readonly string[]): string[] {
 export function promotedContent(source: Text, target: Text | null, mayDiffer: readonly string[]): Promoted {
   const whole = { text: source.content, kept: [], copied: [] };
   if (source.content === target?.content) return whole;
-  const mapping = target && mergedMapping(source.groupName, source.dataId, [source.content, target.content]);
-  if (mapping) return { ...whole, text: mapping };
   if (mayDiffer.length === 0) return whole;
   const [type, ofSource, ofTarget] = [formatOf(source.type, source.dataId), entriesIn(source, mayDiffer), target && entriesIn(target, mayDiffer)];
   if (!target) return { ...whole, copied: ofSource ? [...ofSource.keys()].filter(key => isMarkedInAnySpelling(mayDiffer, key)) : marksIn(source, mayDiffer) };

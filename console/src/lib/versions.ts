@@ -25,6 +25,19 @@ export async function version(name: ConfigName, id: string): Promise<HistoryRow>
   return { ...row, content: current?.content, attributes: attributesOf(current), grayRule };
 }
 
+/** The entry for the content from before the oldest change, if that is an update. `rows` must end with the oldest row. */
+export function initialVersionOf(rows: readonly HistoryRow[]): HistoryRow | undefined {
+  const oldestStable = rows.findLast(one => one.publishType !== 'gray');
+  if (oldestStable?.opType.trim() !== 'U') return undefined;
+  // The server and the command line use the same number.
+  return asInitialVersion(oldestStable, String(BigInt(rows.at(-1)!.id) - 1n));
+}
+
+const asInitialVersion = (row: HistoryRow, id: string): HistoryRow => ({ ...row, id, storedIn: row.id, srcUser: null, srcIp: null, changeMessage: '', release: undefined });
+
+/** Loads the version from before the oldest change. `storedIn` is the ID of that change. */
+export const initialVersion = async (name: ConfigName, id: string, storedIn: string): Promise<HistoryRow> => asInitialVersion(await whole(name, storedIn), id);
+
 const whole = (name: ConfigName, id: string): Promise<HistoryRow> => get('v3/console/cs/history', { ...name, nid: id });
 
 async function currentVersion(name: ConfigName, grayName: string | undefined): Promise<Config | GrayVersion | null | undefined> {

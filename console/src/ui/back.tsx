@@ -4,7 +4,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import type { ConfigName } from '../api';
-import { matchesRollback, planRollback } from '../lib/back';
+import { matchesRollback, prepareRollback } from '../lib/back';
 import { exact } from '../lib/format';
 import { configPath } from '../lib/paths';
 import { punct } from '../lib/punctuation';
@@ -20,21 +20,27 @@ export function RollBackDialog({ name, atMs, onClose }: { name: ConfigName; atMs
   const { t, i18n } = useTranslation();
   const place = useNamespaceName()(name.namespaceId);
   // Refetch only after the server rejects the rollback.
-  const query = useQuery({ queryKey: ['way back', name, atMs], queryFn: () => planRollback(name, atMs), staleTime: 'static', gcTime: 0 });
-  const way = query.data;
+  const query = useQuery({ queryKey: ['way back', name, atMs], queryFn: () => prepareRollback(name, atMs), staleTime: 'static', gcTime: 0 });
+  const rollback = query.data;
   const facts = { name: name.dataId, place };
-  if (way?.kind === 'rotation') return <Undoing made={{ release: way.release }} asks onClose={onClose} />;
-  if (way?.kind !== 'content' || matchesRollback(way)) {
-    const reasons = {
-      gray: t('That change is a gray release. To revert it, stop the gray release'),
-      content: t('The config already has the content from before that change'),
-      none: t('The history has no earlier version'),
+  if (rollback?.outcome === 'rotation' && rollback.rotation) return <Undoing made={{ release: rollback.rotation }} asks onClose={onClose} />;
+  if (!rollback?.change || matchesRollback(rollback.change)) {
+    const reason = (): string => {
+      if (rollback?.change) return t('The config already has the content from before that change');
+      if (rollback?.outcome === 'unchanged') return t('That publish changed nothing, so there is nothing to roll back');
+      if (rollback?.outcome !== 'gray') return t('The history has no earlier version');
+      return rollback.isGrayRunning ? t('That change is a gray release. To revert it, stop the gray release') : t('That change belongs to a gray release that has been stopped');
     };
     return (
       <Dialog title={t('Roll back {{name}} in {{place}}', facts)} open onClose={onClose} wide>
-        <Loaded query={query}>{() => <Empty title={reasons[way?.kind ?? 'none']} />}</Loaded>
+        <Loaded query={query}>{() => <Empty title={reason()} />}</Loaded>
         <div className="row end">
-          {way?.kind === 'gray' && (
+          {rollback?.previous && (
+            <Link className="button" to={`${configPath(name)}/history`} onClick={onClose}>
+              {t('Open history')}
+            </Link>
+          )}
+          {rollback?.isGrayRunning && (
             <Link className="button main" to={`${configPath(name)}/readers`} onClick={onClose}>
               {t('View gray release')}
             </Link>
@@ -46,9 +52,9 @@ export function RollBackDialog({ name, atMs, onClose }: { name: ConfigName; atMs
       </Dialog>
     );
   }
-  const { change, target, later, rights } = way;
-  const goal = target
-    ? t('Restores the version from {{time}} by {{user}}', { time: exact(target.modifyTime, i18n.language), user: target.srcUser ?? target.srcIp ?? t('another user') })
+  const { change, previous, laterChanges, rights } = rollback;
+  const goal = previous?.atMs
+    ? t('Restores the version from {{time}} by {{user}}', { time: exact(previous.atMs, i18n.language), user: previous.user || t('another user') })
     : t('Restores the oldest version in the history');
   return (
     <Release
@@ -62,8 +68,10 @@ export function RollBackDialog({ name, atMs, onClose }: { name: ConfigName; atMs
       onConflict={() => query.refetch()}
       onClose={onClose}
     >
-      <p>{change.after ? [goal, reasonInWords(target?.changeMessage)].filter(Boolean).join(punct(': ')) : t('That change created this config, so rolling back deletes it.')}</p>
-      {later > 0 && <p className="warn">{t('The {{count}} later changes are also reverted.', { count: later })}</p>}
+      <p>{change.after ? [goal, reasonInWords(previous?.message)].filter(Boolean).join(punct(': ')) : t('That change created this config, so rolling back deletes it.')}</p>
+      {laterChanges > 0 && <p className="warn">{t('The {{count}} later changes are also reverted.', { count: laterChanges })}</p>}
+      {rollback.rotation !== null && <p className="warn">{t('A secret was rotated after that change. The rollback keeps its new value.')}</p>}
+      {rollback.isRecreated && <p className="warn">{t('The config was deleted and created again, so this restores the content from before the deletion.')}</p>}
     </Release>
   );
 }

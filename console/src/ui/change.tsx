@@ -7,7 +7,7 @@ import { Link } from 'react-router';
 import { type AuditRow, type ConfigName, type HistoryRow, type Page, get } from '../api';
 import { actionLabelOf, targetOf } from '../lib/acts';
 import { punct } from '../lib/punctuation';
-import { PAGE_SIZE, version } from '../lib/versions';
+import { PAGE_SIZE, initialVersionOf, version } from '../lib/versions';
 import { part } from '../lib/part';
 import { reasonInWords } from '../lib/reasons';
 import { changedPins } from '../lib/references';
@@ -37,7 +37,7 @@ interface Change {
 /** The page of a row, and what is compared there: a change with the version before it, if there is one. */
 function searchFor(rows: HistoryRow[], at: number): string {
   const { id, opType } = rows[at]!;
-  const before = opType.trim() === 'U' ? rows.slice(at + 1).find(one => one.publishType !== 'gray') : undefined;
+  const before = opType.trim() === 'U' ? (rows.slice(at + 1).find(one => one.publishType !== 'gray') ?? initialVersionOf(rows)) : undefined;
   return new URLSearchParams({ ...(at >= PAGE_SIZE && { page: String(Math.floor(at / PAGE_SIZE) + 1) }), ...(before ? { one: before.id, other: id } : { one: id }) }).toString();
 }
 

@@ -1,7 +1,7 @@
 // Writing a config: both halves of a difference can be read, nothing typed is lost, and nothing is published by accident.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PASSWORD, configPage, confirm, go, goOn, isAccessible, login, makeNode, openPage, published, releaseAtOnce, releasing, setUp, shoot, typeAtEnd, until, visit } from './server.mjs';
+import { PASSWORD, configPage, confirm, go, goOn, isAccessible, login, makeNode, openPage, published, releaseAtOnce, releasing, review, setUp, shoot, typeAtEnd, until, visit } from './server.mjs';
 import { areHalves } from './sight.mjs';
 
 const at = setUp();
@@ -84,10 +84,8 @@ test('an enforced syntax check offers no way to publish invalid content', async 
   for (const [name, type] of [['strict.yaml', 'yaml'], ['strict.properties', 'properties']]) await at.server.publish(name, 'pool: 1', { type });
   const { page, wrong } = await visit(at, configPage('strict.yaml'));
   await typeAtEnd(page, 'strict.yaml', '\npool: 2');
-  await page.getByText('public rejects configs with syntax errors. Fix the error first.').waitFor();
-  assert.equal(await page.locator('.aside button:enabled').count(), 0);
-  // The keys lead no further.
-  for (let press = 0; press < 2; press += 1) await page.keyboard.press('Control+Enter');
+  await review(page);
+  await page.getByRole('button', { name: 'Publish anyway…' }).click();
   await page.getByRole('dialog').getByText(/^.*no valid YAML.*\.$/i).waitFor();
   assert.deepEqual(await page.getByRole('dialog').locator('.row.end button:enabled').allInnerTexts(), ['Cancel']);
   await confirm(page, 'Cancel');
@@ -96,6 +94,18 @@ test('an enforced syntax check offers no way to publish invalid content', async 
   await typeAtEnd(page, 'strict.properties', '\\u12');
   await goOn(page);
   await page.getByText(/^Not published: [^`]*\. Your draft is kept\.$/).waitFor();
+  assert.deepEqual(wrong, []);
+});
+
+test('content that only the browser finds invalid can be published under an enforced syntax check', async () => {
+  await at.server.ask('PUT', '/v3/console/rnacos/syntax', { namespaceId: 'public', mode: 'off', patterns: JSON.stringify([{ dataId: 'ids.*', mode: 'refuse' }]) });
+  await at.server.publish('ids.yaml', '1734567890123456781: a', { type: 'yaml' });
+  const { page, wrong } = await visit(at, configPage('ids.yaml'));
+  await typeAtEnd(page, 'ids.yaml', '\n1734567890123456782: b');
+  await review(page);
+  await page.getByRole('button', { name: 'Publish anyway…' }).click();
+  await confirm(page, 'Publish anyway');
+  assert.equal(await at.server.read('ids.yaml'), '1734567890123456781: a\n1734567890123456782: b');
   assert.deepEqual(wrong, []);
 });
 
@@ -112,7 +122,7 @@ test('a reason alone is no change, also for Ctrl+Enter', async () => {
   assert.deepEqual(wrong, []);
 });
 
-test('a syntax check enforced during editing is reported in the dialog and beside the editor', async () => {
+test('a syntax check enforced during editing is reported in the dialog', async () => {
   await at.server.publish('later.yaml', 'pool: 1', { type: 'yaml' });
   const { page, wrong } = await visit(at, configPage('later.yaml'));
   await typeAtEnd(page, 'later.yaml', '\npool: 2');
@@ -121,9 +131,9 @@ test('a syntax check enforced during editing is reported in the dialog and besid
   await anyway.waitFor();
   await at.server.ask('PUT', '/v3/console/rnacos/syntax', { namespaceId: 'public', mode: 'off', patterns: JSON.stringify([{ dataId: 'later.*', mode: 'refuse' }]) });
   await page.keyboard.press('Control+Enter');
-  await page.getByRole('dialog').getByText('public rejects configs with syntax errors.').waitFor();
+  await page.getByRole('dialog').getByText(/^.*no valid YAML.*\.$/i).waitFor();
   await confirm(page, 'Cancel');
-  assert.equal(await anyway.count(), 0);
+  assert.equal(await at.server.read('later.yaml'), 'pool: 1');
   assert.deepEqual(wrong, []);
 });
 

@@ -7,7 +7,9 @@ mod dubbo;
 mod edit;
 mod gray;
 pub(crate) mod plan;
+mod promote;
 pub(crate) mod proposals;
+mod rollback;
 pub(crate) mod text_file;
 mod tree;
 mod undo;
@@ -18,13 +20,12 @@ use std::path::Path;
 use serde::Deserialize;
 
 pub(crate) use self::directory::load;
-pub(crate) use self::dubbo::keep_dubbo_providers;
 use self::edit::edit;
-use self::plan::{DesiredConfig, PlanOptions, namespace_exists, publish_with_notes};
+use self::promote::promote;
+use self::rollback::rollback;
 use self::text_file::read_text;
-use self::write::{ChangeOptions, put_file, remove, rollback};
-use crate::ai::promotion::{Promotion, adapt_content_to_target};
-use crate::arguments::config::{ConfigCommand, ConfigName, PromoteCommand};
+use self::write::{ChangeOptions, put_file, remove};
+use crate::arguments::config::{ConfigCommand, ConfigName};
 use crate::arguments::gray::GrayTarget;
 use crate::arguments::server::ConnectionArgs;
 use crate::output::{format_table, parse_response, warn};
@@ -34,7 +35,6 @@ use crate::{CommandResult, Context, Failure, Output};
 use client::{Config, ReleaseOptions};
 use domain::model::format_date_time;
 use engine::settings::Settings;
-use engine::terminal::print_error;
 
 pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> CommandResult {
     let namespaces = command.namespaces();
@@ -206,91 +206,6 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
     }
 }
 
-async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResult {
-    let from = &command.from;
-    let pattern = &command.pattern;
-    let source_configs = context.client.configs(from, "", pattern).await?;
-    let ai_promotion = Promotion::plan(&mut context, from, &command.to, pattern).await?;
-    if source_configs.is_empty() && !ai_promotion.has_matches() {
-        if !namespace_exists(&mut context, from).await? {
-            return Err(Failure::Failed(format!("namespace {from} not found")));
-        }
-        if !pattern.is_empty() {
-            return Err(Failure::Failed(format!(
-                "no config in namespace {from} matches {pattern}"
-            )));
-        }
-    }
-    let mut desired_configs = Vec::new();
-    for source in source_configs {
-        // A config that was deleted after the listing is skipped.
-        if let Some(config) = context
-            .client
-            .get_config((from, &source.group, &source.data_id))
-            .await?
-        {
-            let target_key = (
-                command.to.as_str(),
-                source.group.as_str(),
-                source.data_id.as_str(),
-            );
-            let content = adapt_content_to_target(&mut context, from, target_key, config.content).await?;
-            let content = keep_dubbo_providers(&mut context, target_key, content).await?;
-            desired_configs.push(DesiredConfig {
-                group: source.group.to_string(),
-                data_id: source.data_id.into(),
-                content,
-                attributes: config.attributes,
-                file_md5: None,
-            });
-        }
-    }
-    let message = command.message.clone().unwrap_or_else(|| format!("from {from}"));
-    let options = PlanOptions {
-        message: &message,
-        prune: None,
-        release_options: &command.route.release_mode(),
-        yes: command.yes,
-    };
-    ai_promotion
-        .validate_with_server(&mut context, &message, options.release_options)
-        .await?;
-    let has_ai_changes = !ai_promotion.is_empty() && !options.release_options.is_dry_run;
-    if has_ai_changes {
-        context.confirm_changes(&ai_promotion.describe(), options.yes)?;
-    }
-    let mut ai_context = Context {
-        client: context.client.clone(),
-        ..context
-    };
-    let output = publish_with_notes(
-        context,
-        &command.to,
-        desired_configs,
-        options,
-        &ai_promotion.describe(),
-    )
-    .await?;
-    if has_ai_changes {
-        if !namespace_exists(&mut ai_context, &command.to).await? {
-            ai_context
-                .client
-                .create_namespace(&command.to, &command.to, "")
-                .await?;
-        }
-        let release_options = client::ReleaseOptions {
-            part_of: output.release,
-            ..options.release_options.clone()
-        };
-        ai_promotion
-            .execute(&mut ai_context, &message, &release_options)
-            .await?
-            .into_iter()
-            .for_each(print_error);
-    }
-    Ok(output)
-}
-
 async fn diff(
     mut context: Context,
     name: &ConfigName,
@@ -427,7 +342,7 @@ async fn history(
             Output::text(content)
         });
     }
-    let versions = context.client.fetch_config_history(config_key(name)).await?;
+    let versions = context.client.list_config_versions(config_key(name)).await?;
     if versions.is_empty() && context.client.get_config(config_key(name)).await?.is_none() {
         let reason = missing_config_message(&mut context.client, config_key(name)).await;
         if must_exist {

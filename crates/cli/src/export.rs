@@ -17,7 +17,7 @@ use std::path::Path;
 use tokio::sync::mpsc::{self, Receiver};
 
 use self::base::ExportBase;
-use self::remote_only::{LocalItems, RemoteOnlyScan};
+use self::remote_only::{LocalItems, Pruning, RemoteOnlyScan};
 use self::secrets::SecretFilter;
 use self::synced::{Clients, SyncedExport};
 use self::target::TargetRegistry;
@@ -89,9 +89,25 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
         ExportCommand::Nacos {
             remote,
             prune,
+            yes,
             secrets,
             how: options,
-        } => export_to_registry(&remote, &options, SourceProduct::Nacos, prune, secrets, settings).await,
+        } => {
+            let pruning = match (prune, yes) {
+                (false, _) => Pruning::Off,
+                (true, false) => Pruning::ExceptRunning,
+                (true, true) => Pruning::IncludingRunning,
+            };
+            export_to_registry(
+                &remote,
+                &options,
+                SourceProduct::Nacos,
+                pruning,
+                secrets,
+                settings,
+            )
+            .await
+        }
         ExportCommand::RNacos {
             remote,
             secrets,
@@ -103,7 +119,17 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
             remote,
             secrets,
             how: options,
-        } => export_to_registry(&remote, &options, SourceProduct::RNacos, false, secrets, settings).await,
+        } => {
+            export_to_registry(
+                &remote,
+                &options,
+                SourceProduct::RNacos,
+                Pruning::Off,
+                secrets,
+                settings,
+            )
+            .await
+        }
     }
 }
 
@@ -162,7 +188,7 @@ async fn export_to_registry(
     remote: &RemoteRegistryArgs,
     options: &MigrationOptions,
     kind: SourceProduct,
-    prunes: bool,
+    pruning: Pruning,
     secrets: ExportSecretsArgs,
     settings: &Settings,
 ) -> CommandResult {
@@ -187,14 +213,15 @@ async fn export_to_registry(
     )
     .await?;
     if options.policy == ConflictPolicyArg::Abort {
-        let dry_run_report = copy_items_to_target(&base, &mut target, options, prunes, secrets, true).await?;
+        let dry_run_report =
+            copy_items_to_target(&base, &mut target, options, pruning, secrets, true).await?;
         if options.dry_run || dry_run_report.has_conflicts_or_rejections() || dry_run_report.is_incomplete() {
             let has_failed = dry_run_report.has_conflicts_or_rejections() || dry_run_report.is_incomplete();
             return Ok(output(&dry_run_report, context.json, true).with_failure_exit_code(has_failed));
         }
     }
     let mut report =
-        copy_items_to_target(&base, &mut target, options, prunes, secrets, options.dry_run).await?;
+        copy_items_to_target(&base, &mut target, options, pruning, secrets, options.dry_run).await?;
     if !options.dry_run {
         if let Some(error) = base.failure.get() {
             let why = format!("the export recorded no base for some or all items: {error}");
@@ -236,7 +263,7 @@ async fn copy_items_to_target(
     base: &ExportBase,
     target: &mut TargetRegistry,
     options: &MigrationOptions,
-    prunes: bool,
+    pruning: Pruning,
     secrets: ExportSecretsArgs,
     dry_run: bool,
 ) -> Result<Report, Failure> {
@@ -268,7 +295,7 @@ async fn copy_items_to_target(
     let (read_result, mut write_result) = tokio::join!(Box::pin(reading), Box::pin(writing));
     if read_result.is_ok() && write_result.is_ok() {
         let mut clients = target.clients.clone();
-        if prunes {
+        if pruning.is_on() {
             // With a stale read, an item that the source node has not received yet would be deleted in the target.
             clients
                 .source
@@ -279,7 +306,7 @@ async fn copy_items_to_target(
                 clients,
                 pass,
                 kind: target.kind,
-                prunes,
+                pruning,
             }
             .run(&local_items, &filter, &mut report),
         )
@@ -306,6 +333,8 @@ async fn write_items(
                 report.add_skipped(skipped);
             }
             SourceEvent::Configs(_) | SourceEvent::Notice(..) => continue,
+            // An import by 0.7 can have copied the marker.
+            SourceEvent::Item(item) if item.is_sync_marker() => continue,
             SourceEvent::Item(item) => {
                 local_items.add(&item);
                 if let Some(reason) = target.unsupported_reason(&item) {

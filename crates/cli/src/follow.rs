@@ -194,6 +194,7 @@ async fn start_sync(
 struct FinishResult {
     remaining: Vec<FinishBlocker>,
     conflicts: Vec<String>,
+    warnings: Vec<String>,
 }
 
 /// A reason why the sync cannot finish: a client still uses the remote registry, or the two sides differ.
@@ -212,7 +213,12 @@ async fn finish_sync(context: &mut Context, force: bool) -> CommandResult {
         .client
         .request_extension(Method::DELETE, SYNC_API_PATH, &[("force", force)])
         .await?;
-    let FinishResult { remaining, conflicts } = parse_response(&response)?;
+    let FinishResult {
+        remaining,
+        conflicts,
+        warnings,
+    } = parse_response(&response)?;
+    warnings.iter().for_each(warn);
     if remaining.is_empty() {
         // Print the conflicts now, because `rnacos follow status` cannot show them after the sync ends.
         for item in &conflicts {

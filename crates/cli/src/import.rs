@@ -87,10 +87,34 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
         }
         if is_whole {
             report.add_target_only_configs(here.into_keys());
+            let instances = persistent_instance_labels(&mut import.client, &report).await;
+            let instances = instances.inspect_err(|_| print_conflicts(&report))?;
+            report.add_target_only_instances(instances);
         }
     }
     let is_incomplete = report.is_incomplete();
     Ok(output(&report, context.json, how.dry_run).with_failure_exit_code(is_incomplete))
+}
+
+/// The server's persistent instances in the namespaces that were read from the source.
+async fn persistent_instance_labels(client: &mut Client, report: &Report) -> Result<Vec<String>, Failure> {
+    let mut labels = Vec::new();
+    for namespace in &report.namespaces {
+        let listed = client
+            .all_services(namespace_or_public(namespace), client::Product::Own)
+            .await?;
+        for instance in listed.instances {
+            if instance.ephemeral == Some(false) {
+                let service = ItemName::new(namespace, &instance.group, &instance.service);
+                labels.push(migration::item::instance_label(
+                    &service,
+                    &instance.ip,
+                    instance.port,
+                ));
+            }
+        }
+    }
+    Ok(labels)
 }
 
 /// Extracts the source, the options and the item filter from the command.

@@ -9,15 +9,19 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::configs::{v1_config_params, v3_config_params};
+use super::releases::parse_response;
 use super::{
     Attributes, Client, ClientError, ResourceKey, Result, first_field_as_string, page_rows_and_total,
 };
+use domain::config::rollback::{RollbackPlan, initial_version_number};
 
 /// Number of rows per page.
 const HISTORY_PAGE_SIZE: usize = 100;
+/// Number of rows that are read to find the latest change of the stable version.
+const NEWEST_CHANGES_PAGE_SIZE: usize = 20;
 
 /// A change of a config.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Version {
     /// ID of the config history entry.
@@ -38,16 +42,17 @@ pub struct Version {
 }
 
 impl Client {
-    /// The name of the gray version that a history entry has changed; empty if the server does not report it.
+    /// The server's plan for the rollback of a config. `None` if the server is Nacos, or older than rnacos 0.8.
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn gray_name_of_change(&mut self, key: ResourceKey<'_>, change: &Version) -> Result<String> {
-        let Ok(id) = change.id.parse() else {
-            return Ok(String::new());
-        };
-        let row = self.fetch_history_row(key, id).await?;
-        Ok(first_field_as_string(&row, &["grayName"]))
+    pub async fn plan_rollback(&mut self, key: ResourceKey<'_>) -> Result<Option<RollbackPlan>> {
+        let path = "/v3/admin/rnacos/releases/rollback";
+        let params = v3_config_params(key);
+        let plan = self
+            .request_extension_if_supported(Method::GET, path, &params)
+            .await?;
+        plan.map(parse_response).transpose()
     }
 
     /// The latest 100 versions of a config, newest first.
@@ -58,9 +63,49 @@ impl Client {
         Ok(self.history_page(key, 1).await?.0)
     }
 
+    /// Like [`Client::fetch_config_history`], followed by an entry for the content from before the oldest change, if
+    /// the list reaches that far.
+    ///
+    /// # Errors
+    /// The server rejects the request or does not respond.
+    pub async fn list_config_versions(&mut self, key: ResourceKey<'_>) -> Result<Vec<Version>> {
+        let (mut versions, total) = self.history_page(key, 1).await?;
+        if versions.len() as u64 >= total
+            && let Some((number, _)) = initial_version(&versions)
+        {
+            versions.push(Version {
+                id: number.to_string(),
+                operation: "U".to_owned(),
+                message: "the content before the oldest change in the history".to_owned(),
+                ..Version::default()
+            });
+        }
+        Ok(versions)
+    }
+
+    /// The latest change of the stable version, if it is among the newest few changes.
+    ///
+    /// # Errors
+    /// The server rejects the request or does not respond.
+    pub async fn newest_stable_change(&mut self, key: ResourceKey<'_>) -> Result<Option<Version>> {
+        let (versions, _) = self
+            .history_page_of_size(key, 1, NEWEST_CHANGES_PAGE_SIZE)
+            .await?;
+        Ok(versions.into_iter().find(|version| !version.is_variant))
+    }
+
     async fn history_page(&mut self, key: ResourceKey<'_>, number: usize) -> Result<(Vec<Version>, u64)> {
+        self.history_page_of_size(key, number, HISTORY_PAGE_SIZE).await
+    }
+
+    async fn history_page_of_size(
+        &mut self,
+        key: ResourceKey<'_>,
+        number: usize,
+        size: usize,
+    ) -> Result<(Vec<Version>, u64)> {
         let number = number.to_string();
-        let size = HISTORY_PAGE_SIZE.to_string();
+        let size = size.to_string();
         let page = [("pageNo", number.as_str()), ("pageSize", &size)];
         let params = [v3_config_params(key), page.to_vec()].concat();
         let response = match self
@@ -96,7 +141,14 @@ impl Client {
         key: ResourceKey<'_>,
         number: u64,
     ) -> Result<(String, Attributes)> {
-        let row = self.fetch_history_row(key, number).await?;
+        let row = match self.fetch_history_row(key, number).await {
+            Err(
+                error @ (ClientError::NotFound(_) | ClientError::Refused(_) | ClientError::NotAllowed(_)),
+            ) => {
+                return self.fetch_initial_version(key, number).await?.ok_or(error);
+            }
+            row => row?,
+        };
         if first_field_as_string(&row, &["publishType"]) == "gray" {
             let reason = format!("version {number} belongs to a gray release; view it in the console");
             return Err(ClientError::Refused(reason.into()));
@@ -114,6 +166,29 @@ impl Client {
         current.ok_or_else(|| ClientError::NotFound("the config was deleted concurrently".into()))
     }
 
+    /// The content from before the oldest change in the history, if `number` names it.
+    async fn fetch_initial_version(
+        &mut self,
+        key: ResourceKey<'_>,
+        number: u64,
+    ) -> Result<Option<(String, Attributes)>> {
+        let mut history = Vec::new();
+        for page in 1.. {
+            let (versions, total) = self.history_page(key, page).await?;
+            let is_empty = versions.is_empty();
+            history.extend(versions);
+            if is_empty || history.len() as u64 >= total {
+                break;
+            }
+        }
+        match initial_version(&history) {
+            Some((initial, oldest)) if initial == number => {
+                self.fetch_stored_content(key, &oldest.id).await.map(Some)
+            }
+            _ => Ok(None),
+        }
+    }
+
     /// Content and attributes that a config history entry replaced; `None` if the config did not exist
     /// before.
     ///
@@ -127,12 +202,22 @@ impl Client {
         if change.operation == "I" {
             return Ok(None);
         }
-        let number = change.id.parse();
-        let number =
-            number.map_err(|_| ClientError::NotFound(format!("invalid version {}", change.id).into()))?;
-        Ok(Some(parse_history_content(
-            &self.fetch_history_row(key, number).await?,
-        )))
+        self.fetch_stored_content(key, &change.id).await.map(Some)
+    }
+
+    /// Content and attributes that a history row stores. For an update or a deletion, they are those from before it.
+    ///
+    /// # Errors
+    /// There is no such row; otherwise as [`Client::fetch_config_history`].
+    pub async fn fetch_stored_content(
+        &mut self,
+        key: ResourceKey<'_>,
+        id: &str,
+    ) -> Result<(String, Attributes)> {
+        let number = id
+            .parse()
+            .map_err(|_| ClientError::NotFound(format!("invalid version {id}").into()))?;
+        Ok(parse_history_content(&self.fetch_history_row(key, number).await?))
     }
 
     /// ID of the next entry in the config's history, skipping changes to gray versions.
@@ -192,4 +277,11 @@ fn parse_history_content(row: &Value) -> (String, Attributes) {
         first_field_as_string(row, &["content"]),
         Attributes::from_history_row(row),
     )
+}
+
+/// If a complete history begins with an update: the number of the version before it, and that update.
+fn initial_version(history: &[Version]) -> Option<(u64, &Version)> {
+    let oldest_stable = history.iter().rfind(|version| !version.is_variant)?;
+    let oldest_id = history.last()?.id.parse().ok()?;
+    (oldest_stable.operation == "U").then_some((initial_version_number(oldest_id), oldest_stable))
 }

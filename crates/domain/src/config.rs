@@ -22,6 +22,7 @@ mod history;
 mod index;
 pub mod label_expression;
 pub mod percent_rule;
+pub mod rollback;
 mod rotation;
 mod search;
 mod store;

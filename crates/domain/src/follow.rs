@@ -53,7 +53,8 @@ pub use base::{
 };
 pub use consistency::{DifferenceTracker, describe_difference};
 pub use dubbo_mapping::{
-    DUBBO_MAPPING_GROUP as MAPPING_GROUP, application_names, is_application_list, merge_application_lists,
+    DUBBO_MAPPING_GROUP as MAPPING_GROUP, application_names, is_application_list, is_mapping_name,
+    keep_providers, merge_application_lists,
 };
 pub use fingerprint::{Field, Fingerprint};
 pub use instance_merge::diff_as_patches;

@@ -132,7 +132,7 @@ pub struct Proposal {
     pub ended_by: String,
     /// When the proposal finished, as Unix time in milliseconds.
     pub ended_ms: i64,
-    /// Why the scheduled publish failed, or why the server closed the proposal.
+    /// Why the scheduled publish failed, or why the server cancelled the schedule or closed the proposal.
     pub error: String,
     /// The account ID of each user who has edited the proposal. This and the following fields require feature level 4.
     #[serde(skip_serializing_if = "is_default")]
@@ -245,6 +245,15 @@ pub enum Edit {
         /// The error message of the failed publish.
         why: String,
     },
+    /// Cancels the schedule of a proposal, on the condition that it is outdated. Requires feature level 8.
+    CancelOutdated {
+        /// ID of the scheduled proposal.
+        id: u64,
+        /// The expected revision of the proposal.
+        revision: u64,
+        /// The explanation for its author.
+        why: String,
+    },
     /// Closes a proposal that has stayed outdated. Requires feature level 4.
     Close {
         /// ID of the proposal to close.
@@ -274,6 +283,7 @@ impl Edit {
             | Edit::Schedule { id, revision, .. }
             | Edit::Approve { id, revision }
             | Edit::Close { id, revision }
+            | Edit::CancelOutdated { id, revision, .. }
             | Edit::Publish { id, revision, .. }
             | Edit::Fail { id, revision, .. } => (Some(id), Some(revision)),
         }

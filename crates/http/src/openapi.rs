@@ -184,3 +184,10 @@ pub(super) const NAMESPACE_PARAMETERS: &[Parameter] = parameters! {
     Hidden "groupName": String, "Only validated.";
     Hidden "dataId": String, "Only validated.";
 };
+
+#[rustfmt::skip]
+pub(super) const CONFIG_KEY_PARAMETERS: &[Parameter] = parameters! {
+    Optional "namespaceId": String, "The namespace. The default is `public`.";
+    Required "groupName": String, "The group.";
+    Required "dataId": String, "The Data ID.";
+};

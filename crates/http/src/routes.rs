@@ -222,6 +222,18 @@ impl Call<'_> {
         ))
     }
 
+    /// Like [`Call::await_and_reply_success`], for a change that returns warnings. They are sent in a header.
+    pub(super) fn await_and_reply_with_warnings(
+        &self,
+        change: impl Future<Output = Result<Vec<String>>> + Send + 'static,
+        value: impl Serialize + Send + 'static,
+    ) -> Result<HandlerOutput> {
+        let dialect = self.route.dialect;
+        let to_reply =
+            move |warnings: Vec<String>| crate::reply::with_warnings(dialect.success_reply(value), &warnings);
+        Ok(HandlerOutput::deferred(change.map_ok(to_reply)))
+    }
+
     /// True for a web console route. Some console routes return an empty response where the admin API returns
     /// an error.
     pub(super) fn is_for_console(&self) -> bool {

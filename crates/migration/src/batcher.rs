@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use domain::model::Md5;
 
-use crate::item::{Config, Item, Namespace, SkippedItem, SourceEvent, namespace_or_empty};
+use crate::item::{Config, Item, Namespace, SkippedItem, SourceEvent, instance_label, namespace_or_empty};
 use crate::notice::Topic;
 use crate::report::{ItemImportResult, Report};
 
@@ -72,6 +72,7 @@ impl ImportFilter {
         match item {
             Item::User(_) | Item::Role(_) | Item::Permission(_) => self.includes_users(),
             Item::Namespace(it) => self.includes_namespace(&it.id),
+            item if item.is_sync_marker() => false,
             item => item_namespace(item).is_none_or(|id| self.includes_namespace(id)),
         }
     }
@@ -139,6 +140,11 @@ impl ImportBatcher {
         match &mut item {
             Item::Namespace(it) => drop(self.declared_namespaces.insert(it.id.clone())),
             Item::Config(it) => self.prepare_config(it),
+            Item::Instance(it) => drop(
+                self.report
+                    .instances
+                    .insert(instance_label(&it.name, &it.ip, it.port)),
+            ),
             _ => {}
         }
         if let Some(id) = item_namespace(&item).filter(|id| !self.used_namespaces.contains(*id)) {
@@ -173,6 +179,9 @@ impl ImportBatcher {
             .difference(&self.declared_namespaces)
             .filter(|id| !id.is_empty());
         let undeclared: Vec<_> = undeclared.cloned().collect();
+        let default_namespace = self.filter.includes_namespace("").then(String::new);
+        let namespaces = self.declared_namespaces.union(&self.used_namespaces).cloned();
+        self.report.namespaces = namespaces.chain(default_namespace).collect();
         let mut batches = Vec::new();
         for id in undeclared {
             batches.extend(self.add(Item::Namespace(Namespace {

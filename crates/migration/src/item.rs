@@ -406,7 +406,21 @@ impl Instance {
     }
 }
 
+/// The name of an instance in reports.
+pub fn instance_label(service: &ItemName, ip: &str, port: u16) -> String {
+    format!("instance {} of {service}", address::join_host_port(ip, port))
+}
+
+/// Namespace, group and Data ID of the marker config in the remote registry, which identifies the cluster that syncs
+/// with it.
+pub const MARKER_CONFIG: (&str, &str, &str) = ("public", "DEFAULT_GROUP", "rnacos.follow");
+
 impl Item {
+    /// Whether this is the marker of a sync. It describes the registry that has it, so it is never copied.
+    pub fn is_sync_marker(&self) -> bool {
+        matches!(self, Item::Config(config) if config.name.key() == MARKER_CONFIG)
+    }
+
     /// The key of a config and the MD5 of its content; `None` for other items.
     pub fn config_md5(&self) -> Option<(ConfigKey, Md5)> {
         let Item::Config(it) = self else { return None };
@@ -423,11 +437,7 @@ impl Item {
             Item::Role(it) => format!("role {} of {}", it.role, it.user),
             Item::Permission(it) => format!("permission {} {} {}", it.role, it.resource, it.action),
             Item::Service(it) => format!("service {}", it.name),
-            Item::Instance(it) => format!(
-                "instance {} of {}",
-                address::join_host_port(&it.ip, it.port),
-                it.name
-            ),
+            Item::Instance(it) => instance_label(&it.name, &it.ip, it.port),
             Item::Resource(it) => it.to_string(),
         }
     }

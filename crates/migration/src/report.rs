@@ -97,6 +97,10 @@ pub struct Report {
     pub notices: Notices,
     /// MD5s of the source's configs.
     pub md5s: BTreeMap<ItemName, String>,
+    /// Labels of the source's persistent instances.
+    pub(crate) instances: BTreeSet<String>,
+    /// The namespaces that were read from the source, with an empty ID for the default one.
+    pub namespaces: BTreeSet<String>,
     /// Labels of the items that were changed more recently in the import target than in the source.
     newer_in_target: BTreeSet<String>,
     /// The reason why the import was aborted.
@@ -195,6 +199,21 @@ impl Report {
             let what = format!("config {name}");
             if !self.md5s.contains_key(&name) && !unread.contains(&what) {
                 self.add_target_only_item(what, "the config exists only on this server");
+            }
+        }
+    }
+
+    /// Adds the target's persistent instances, given by their labels, that the source does not have.
+    pub fn add_target_only_instances(&mut self, of_target: impl IntoIterator<Item = String>) {
+        let is_unread = |left: &SkippedItem| left.is_failure && left.what.contains("service");
+        let reason = if self.skipped.iter().any(is_unread) {
+            "the instance was not found in the source"
+        } else {
+            "the instance exists only on this server; if it was retired, run `rnacos service deregister`"
+        };
+        for label in of_target {
+            if !self.instances.contains(&label) {
+                self.add_target_only_item(label, reason);
             }
         }
     }

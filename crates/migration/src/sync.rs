@@ -17,6 +17,7 @@ mod snapshot;
 
 pub use self::base_store::BaseStore;
 pub use self::comparison::{CHANGED_CONCURRENTLY, Comparison, UNDECIDED};
+pub use self::instance_writes::InstanceAuthor;
 pub use self::remote::RemoteRegistry;
 pub use self::remote_write::WriteOutcome;
 pub use self::snapshot::{ReadResult, Snapshot, group_by_address, item_name, sync_key};

@@ -12,6 +12,7 @@ mod listeners;
 pub mod preview;
 pub mod rejected_polls;
 mod request;
+mod rollback;
 pub mod secrets;
 mod selection;
 pub mod transfer;
@@ -447,14 +448,19 @@ impl Configs {
         Ok(served)
     }
 
-    /// Removes a config or one of its gray versions. Succeeds if it does not exist.
+    /// Removes a config or one of its gray versions. Succeeds if it does not exist. Returns any warnings.
     ///
     /// # Errors
     /// See [`Error`]. All errors except `Indeterminate` mean that nothing was done.
-    pub async fn remove(&self, mut key: ConfigKey, variant: VersionSelector, caller: &Caller) -> Result<()> {
+    pub async fn remove(
+        &self,
+        mut key: ConfigKey,
+        variant: VersionSelector,
+        caller: &Caller,
+    ) -> Result<Vec<String>> {
         bugs::inject_removal_bug(&mut key);
         let removal = self.removal_step(key, &variant, caller);
-        self.releases.execute(caller, removal.into()).await.map(drop)
+        Ok(self.releases.execute(caller, removal.into()).await?.warnings)
     }
 
     /// Builds the release step that removes a config or one of its gray versions.
@@ -472,11 +478,11 @@ impl Configs {
         entries.map(|entry| entry.key.clone()).collect()
     }
 
-    /// Removes configs by ID. Unknown IDs are ignored.
+    /// Removes configs by ID. Unknown IDs are ignored. Returns any warnings.
     ///
     /// # Errors
     /// There are too many IDs; for other errors, see [`Configs::remove`].
-    pub async fn remove_by_ids(&self, ids: &[ConfigId], caller: &Caller) -> Result<()> {
+    pub async fn remove_by_ids(&self, ids: &[ConfigId], caller: &Caller) -> Result<Vec<String>> {
         if ids.len() > REMOVE_BATCH_MAX {
             return Err(Error::Invalid(format!(
                 "at most {REMOVE_BATCH_MAX} configs can be deleted per request"
@@ -489,10 +495,8 @@ impl Configs {
                 entry.id,
             )
         });
-        self.releases
-            .execute(caller, Release::from_selected_removals(chosen))
-            .await
-            .map(drop)
+        let release = Release::from_selected_removals(chosen);
+        Ok(self.releases.execute(caller, release).await?.warnings)
     }
 
     /// All gray versions of a config, in the order in which they are matched.

@@ -47,6 +47,7 @@ mod plan_execution;
 mod pool;
 pub mod preview;
 mod progress;
+mod read_back;
 mod registries;
 mod remote_configs;
 mod report;
@@ -194,8 +195,13 @@ impl RegistrySync {
     /// backup.
     ///
     /// # Errors
-    /// There is no registry sync task, or the Raft write fails.
+    /// There is no registry sync task, it is finishing, or the Raft write fails.
     pub async fn set_phase(&self, phase: SyncPhase, caller: &Caller) -> Result<()> {
+        // The state checks this too, but only from feature level 8 on, and after the steps below.
+        if let Some(task) = self.state.sync_task() {
+            let transition = task.phase.check_transition(phase);
+            transition.map_err(|rejection| Error::Invalid(rejection.to_string()))?;
+        }
         let is_restored = |(_, report): (SyncTask, SyncReport)| report.kept.restored.is_some();
         if phase == SyncPhase::Running && self.task_and_report()?.is_some_and(is_restored) {
             self.confirm_removals(caller).await?;

@@ -1,9 +1,11 @@
 //! Proposals: changes that are reviewed before they are published (`domain::proposal`). This module checks permissions
 //! and validates edits before they reach the log.
 
+mod outdated;
 mod scheduled;
 mod views;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tokio::sync::Semaphore;
@@ -56,6 +58,15 @@ pub struct Proposals {
     review_permits: Arc<Semaphore>,
 }
 
+/// The result of an edit of a proposal.
+#[derive(Debug)]
+pub struct EditedProposal {
+    /// ID of the proposal.
+    pub id: u64,
+    /// One warning for each schedule that has lapsed because of the edit, by proposal ID.
+    pub warnings: BTreeMap<u64, String>,
+}
+
 impl Proposals {
     /// Creates the proposal service.
     pub fn new(
@@ -75,15 +86,33 @@ impl Proposals {
         }
     }
 
-    /// Applies an edit to a proposal, and returns the proposal ID. Users who may read a config may propose changes to
+    /// Applies an edit to a proposal. Users who may read a config may propose changes to
     /// it, comment, and revise or withdraw their own proposals. Everything else requires write permission, and changing
     /// approval rules requires an administrator. [`ScheduledTime::is_guarded`] is set here.
     ///
     /// # Errors
     /// The edit is rejected, some nodes do not support it yet, or the Raft write fails.
-    pub async fn edit(&self, caller: &Caller, mut edit: ProposalEdit) -> Result<u64> {
+    pub async fn edit(&self, caller: &Caller, mut edit: ProposalEdit) -> Result<EditedProposal> {
         self.prepare_edit(caller, &mut edit).await?;
-        self.commit(caller, edit).await
+        let mut watched = self.state.proposal_index().schedule_ids();
+        let is_scheduling = matches!(
+            edit.edit,
+            Edit::Open { time: Some(_), .. }
+                | Edit::Revise { time: Some(_), .. }
+                | Edit::Schedule { time: Some(_), .. }
+        );
+        if watched.is_empty() && !is_scheduling {
+            let id = self.commit(caller, edit).await?;
+            return Ok(EditedProposal {
+                id,
+                warnings: BTreeMap::new(),
+            });
+        }
+        watched.retain(|id| Some(*id) != edit.edit.target_id_and_revision().0);
+        let (id, warnings) = self
+            .watch_schedules(caller, &watched, self.commit(caller, edit))
+            .await?;
+        Ok(EditedProposal { id, warnings })
     }
 
     /// Dry run of [`Proposals::edit`] for opening or revising a proposal. Returns the warnings that the proposal would
@@ -135,6 +164,7 @@ impl Proposals {
         let proposed_changes = change.proposed_changes();
         self.check_edit_permission(caller, &change.edit, &proposed_changes, existing.as_ref())?;
         self.check_namespaces_writable(caller, &proposed_changes)?;
+        self.check_no_undo_behind_gray_step(change).await?;
         let Some(existing) = existing else {
             return self
                 .prepare_new_proposal(caller, &mut change.edit, proposed_changes)
@@ -340,6 +370,35 @@ self.check_predecessors_approved(existing.clone()).await?;
                 "multiple scheduled changes to one config",
             ),
             None => Ok(()),
+        }
+    }
+
+    async fn check_no_undo_behind_gray_step(&self, change: &ProposalEdit) -> Result<()> {
+        let (id, at_ms) = match change.edit {
+            Edit::Open { time: Some(time), .. } => (0, time.at_ms),
+            Edit::Revise {
+                id, time: Some(time), ..
+            }
+            | Edit::Schedule {
+                id, time: Some(time), ..
+            } => (id, time.at_ms),
+            _ => return Ok(()),
+        };
+        let new_steps = change.steps.clone();
+        let find_conflict = move |state: &Reader| {
+            let steps = if new_steps.is_empty() {
+                state.proposal_contents(id)?
+            } else {
+                new_steps
+            };
+            state.schedule_conflicting_with_undo(id, &steps, at_ms)
+        };
+        match self.read_storage(find_conflict).await? {
+            None => Ok(()),
+            Some(other) => Err(Error::Invalid(format!(
+                "proposal {other} is scheduled for the same gray release, and an undo behind a gray step cannot lower \
+                 the percentage: withdraw that proposal first"
+            ))),
         }
     }
 

@@ -8,6 +8,7 @@
 //! | check | validates the size, the owner of the namespace, the references to secrets, and the syntax |
 //! | route | immediate, emergency, proposal, or scheduled; see [`ReleaseOptions`](super::base::release_options::ReleaseOptions) |
 //! | commit | one log entry. The state machine checks preconditions and rules when it applies the entry |
+//! | report | cancels the schedules of the proposals that the release has made outdated, and names them |
 //!
 //! A dry run takes the same path, but instead of committing it asks the state machine what the outcome would be.
 
@@ -39,7 +40,7 @@ use domain::access::{Action, Resource};
 use domain::config::GrayError;
 use domain::config::batch::{BatchStepError, BatchStepOperation};
 use domain::model::ConfigKey;
-use domain::proposal::{Edit, ScheduledTime};
+use domain::proposal::{Edit, ProposedChange, ScheduledTime};
 use domain::state::{BATCH_STEPS_MAX, Command, Feature, Outcome, ProposalEdit, Reader};
 use engine::error::{Error, Result};
 
@@ -78,7 +79,8 @@ pub struct ReleaseResult {
     pub more_proposals: Vec<u64>,
     /// True if this was a dry run, so nothing was changed.
     pub is_dry_run: bool,
-    /// Syntax errors that did not block the release, and problems that would block its proposal.
+    /// Syntax errors that did not block the release, schedules that it cancels, and problems that would block its
+    /// proposal.
     pub warnings: Vec<String>,
 }
 
@@ -146,15 +148,14 @@ impl Releases {
         self.validate_release(caller, &mut release, &mut result.warnings)
             .await?;
         match caller.release_options.proposal {
-            None => {
-                result.release = self
-                    .commit(
-                        caller,
-                        RejectionContext::from_release(&release),
-                        release.into_command(),
-                    )
-                    .await?
-            }
+            None => match self.schedules_affected_by(&release) {
+                watched if watched.is_empty() => {
+                    result.release = self.commit_release(caller, release).await?
+                }
+                watched => {
+                    Box::pin(self.commit_beside_schedules(caller, release, &watched, &mut result)).await?
+                }
+            },
             Some(proposal_options) => {
                 if !self.state.has_feature(Feature::AiProposals) {
                     // Older nodes check permissions only per config, not per AI registry entry.
@@ -302,6 +303,54 @@ impl Releases {
         Ok(())
     }
 
+    /// IDs of the scheduled proposals for the configs of a release, or for its prompt or skill.
+    fn schedules_affected_by(&self, release: &Release) -> Vec<u64> {
+        let index = self.state.proposal_index();
+        if !index.has_schedules() {
+            return Vec::new();
+        }
+        let keys = match &release.entry_kind {
+            ReleaseEntryKind::Resource(write) => vec![ProposedChange::from_ai_resource_write(write).key()],
+            _ => release.steps.iter().map(|step| step.key().clone()).collect(),
+        };
+        index.schedules_changing(&keys)
+    }
+
+    /// Commits a release, and warns about the scheduled proposals that it makes outdated.
+    async fn commit_beside_schedules(
+        &self,
+        caller: &Caller,
+        release: Release,
+        watched: &[u64],
+        result: &mut ReleaseResult,
+    ) -> Result<()> {
+        let warnings = if caller.release_options.is_dry_run {
+            let is_resource = matches!(release.entry_kind, ReleaseEntryKind::Resource(_));
+            let steps = release.steps.clone();
+            self.commit_release(caller, release).await?;
+            if is_resource {
+                self.proposals.predict_lapse_of(watched.to_vec()).await?
+            } else {
+                self.proposals.predict_lapsed_schedules(steps).await?
+            }
+        } else {
+            let commit = self.commit_release(caller, release);
+            let (id, warnings) = self.proposals.watch_schedules(caller, watched, commit).await?;
+            result.release = id;
+            warnings.into_values().collect()
+        };
+        result.warnings.extend(warnings);
+        Ok(())
+    }
+
+    fn commit_release(&self, caller: &Caller, release: Release) -> impl Future<Output = Result<Option<u64>>> {
+        self.commit(
+            caller,
+            RejectionContext::from_release(&release),
+            release.into_command(),
+        )
+    }
+
     /// Commits a release to the Raft log. Returns its ID, if the caller requested it.
     async fn commit(
         &self,
@@ -367,9 +416,12 @@ impl Releases {
                 .extend(self.proposals.dry_run_edit(caller, edit).await?);
             return Ok(());
         }
-        let id = self.proposals.edit(caller, edit).await?;
-        result.proposal = Some(id);
-        result.warnings.extend(self.proposals.warnings(id).await);
+        let mut edited = self.proposals.edit(caller, edit).await?;
+        result.proposal = Some(edited.id);
+        result.warnings.extend(self.proposals.warnings(edited.id).await);
+        // The warnings above already say whether the new proposal is outdated.
+        edited.warnings.remove(&edited.id);
+        result.warnings.extend(edited.warnings.into_values());
         Ok(())
     }
 }

@@ -273,6 +273,9 @@ pub struct NamingOverrideRow {
     /// `enabled` was true before the maintenance, and is restored after it. From feature level 8 on.
     #[prost(bool, tag = "8")]
     pub was_enabled: bool,
+    /// A sync has copied these values, and no operator has changed them since. From feature level 8 on.
+    #[prost(bool, tag = "9")]
+    pub inherited: bool,
 }
 /// The newest session of a node.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

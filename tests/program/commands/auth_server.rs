@@ -34,10 +34,15 @@ impl CommandOutcome {
 
 impl TestServer {
     pub(super) fn start() -> TestServer {
+        TestServer::start_with("")
+    }
+
+    /// `settings` are additional lines of the settings file.
+    pub(super) fn start_with(settings: &str) -> TestServer {
         let directory = TempDir::new().expect("a directory");
         let node = Node::start_with_settings(
             directory.path(),
-            &format!("RNACOS_INIT_ADMIN_PASSWORD={PASSWORD}\n"),
+            &format!("RNACOS_INIT_ADMIN_PASSWORD={PASSWORD}\n{settings}"),
         );
         node.wait_until_ready();
         node.wait_for_feature_level();

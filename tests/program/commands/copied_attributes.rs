@@ -116,7 +116,7 @@ fn attributes_come_from_metadata_file_or_stay_unchanged() {
 
     // Edits of the metadata file are pushed, and attribute changes on the server are pulled.
     fs::write(&list, text.replace("it''s: about", "Prices")).expect("a file");
-    assert!(push("from").contains("~ g/cipher-aes-db (description)"));
+    assert!(push("from").contains("~ g/cipher-aes-db (description; last changed "));
     publish(&node, "from", "AAAA", "KEY1");
     let reported = run(dir, &["config", "pull", "tree", "-n", "from"]);
     assert!(reported.contains("~ g/cipher-aes-db (description)"), "{reported}");
@@ -137,7 +137,7 @@ fn attributes_come_from_metadata_file_or_stay_unchanged() {
     // A metadata file formatted as Nacos exports it or as users edit it by hand.
     fs::write(&list, "\u{feff}metadata:\r\n- dataId: plain.yaml\r\n  group: DEFAULT_GROUP\r\n  desc: Prices\r\n  type: yml\r\n")
         .expect("a file");
-    assert!(push("from").contains("~ DEFAULT_GROUP/plain.yaml (description)"));
+    assert!(push("from").contains("~ DEFAULT_GROUP/plain.yaml (description; last changed "));
     fs::write(&list, "metadata: [").expect("a file");
     let reported = super::run::run_expecting_failure(dir, &["config", "push", "tree", "-n", "from", "--yes"]);
     assert!(

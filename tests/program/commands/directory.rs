@@ -192,7 +192,7 @@ fn common_encodings_and_line_endings_are_accepted() {
     write_file(dir, "tree/g/crlf.yaml", "a: 1\nb: 2\n");
     let reported = run(dir, &["config", "push", "tree", "--dry-run"]);
     assert!(
-        reported.contains("~ g/crlf.yaml (only the line endings differ)"),
+        reported.contains("~ g/crlf.yaml (only the line endings differ; last changed "),
         "{reported}"
     );
     run(dir, &["config", "pull", "tree"]);

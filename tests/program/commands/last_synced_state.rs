@@ -132,7 +132,7 @@ fn sync_reports_its_writes_and_keeps_local_and_remote_changes() {
 }
 
 #[test]
-fn export_warns_before_it_prunes_a_healthy_instance() {
+fn export_prunes_a_healthy_instance_only_with_yes() {
     let sides = ImportedCluster::start();
     sides.target.run_ok("service deregister db 10.0.0.1:80");
     let export = format!("export nacos {} --policy overwrite --without-users", sides.remote);
@@ -142,6 +142,8 @@ fn export_warns_before_it_prunes_a_healthy_instance() {
         let text = output.stdout + &output.stderr;
         assert!(text.contains("healthy in the target"), "{flags}: {text}");
     }
+    assert!(registry_state(&sides.source).ends_with("[1, 1]"));
+    sides.target.run_ok(&format!("{export} --prune --yes"));
     assert!(registry_state(&sides.source).ends_with("[0, 1]"));
 }
 
@@ -155,7 +157,7 @@ fn export_and_import_keep_target_only_changes() {
     } = &sides;
     sides.make_diverging_changes();
     let exported = target.run_ok(&format!(
-        "export nacos {remote} --policy overwrite --prune --without-users"
+        "export nacos {remote} --policy overwrite --prune --yes --without-users"
     ));
     assert_eq!(registry_state(source), "here there - - here old [0, 0]");
     assert_eq!(exported.matches("conflict").count(), 1, "{exported}");
@@ -275,4 +277,106 @@ fn local_gray_version_makes_remote_deletion_a_conflict() {
         target.send_admin_request("GET", "/v1/cs/configs?group=DEFAULT_GROUP&dataId=a&tag=t"),
         "gray"
     );
+}
+
+fn instance_request(server: &TestServer, method: &str, parameters: &str) {
+    let target = format!("/v1/ns/instance?serviceName=pay&ip=127.0.0.1&ephemeral=false&{parameters}");
+    server.send_admin_request(method, &target);
+}
+
+/// The enabled instances of `pay`, as PORT=WEIGHT.
+fn weights(server: &TestServer) -> Vec<String> {
+    let body = server
+        .node
+        .send_request("GET", "/nacos/v1/ns/instance/list?serviceName=pay")
+        .body;
+    let list: serde_json::Value = serde_json::from_str(&body).expect("JSON");
+    let hosts = list["hosts"].as_array().expect("hosts").iter();
+    let mut weights = Vec::from_iter(hosts.map(|host| format!("{}={}", host["port"], host["weight"])));
+    weights.sort();
+    weights
+}
+
+#[test]
+fn moved_provider_keeps_only_the_edits_of_operators() {
+    let ImportedCluster {
+        target,
+        source,
+        remote,
+    } = ImportedCluster::start();
+    for port in 1..=8 {
+        instance_request(&source, "POST", &format!("port={port}"));
+    }
+    instance_request(&source, "PUT", "port=1&weight=5");
+    instance_request(&source, "POST", "port=2&enabled=false");
+    instance_request(&source, "PUT", "port=3&enabled=false");
+    target.run_ok(&format!("follow nacos {remote}"));
+    wait_until_blocking("the instances are copied", || weights(&target).len() == 6);
+
+    for port in 1..=3 {
+        instance_request(&source, "DELETE", &format!("port={port}"));
+        instance_request(&target, "POST", &format!("port={port}"));
+    }
+    let expected = ["1=5.0", "2=1.0", "4=1.0", "5=1.0", "6=1.0", "7=1.0", "8=1.0"];
+    wait_until_blocking("the state is read back", || {
+        weights(&target) == expected && weights(&source) == expected
+    });
+
+    target.run_ok("follow finish --force");
+    instance_request(&target, "POST", "port=1");
+    assert_eq!(weights(&target), expected);
+}
+
+#[test]
+fn prune_deletes_a_healthy_instance_only_with_yes() {
+    let ImportedCluster {
+        target,
+        source,
+        remote,
+    } = ImportedCluster::start();
+    target.run_ok("service deregister db 10.0.0.1:80");
+    let export = format!("export nacos {remote} --policy overwrite --prune --without-users");
+    assert!(target.run_ok(&export).contains("--prune --yes"));
+    assert!(source.run_ok("service get db").contains("10.0.0.1:80"));
+    assert!(target.run_ok(&format!("{export} --yes")).contains("1 deleted"));
+}
+
+#[test]
+fn import_names_retired_instances_and_skips_the_marker() {
+    let ImportedCluster {
+        target,
+        source,
+        remote,
+    } = ImportedCluster::start();
+    source.run_ok("service deregister db 10.0.0.1:80");
+    put_config(&source, "rnacos.follow", "marker");
+    let report = target.run_ok(&format!(
+        "import nacos {remote} --without-users --policy overwrite"
+    ));
+    let named = Vec::from_iter(report.lines().filter(|line| line.starts_with('?')));
+    assert_eq!(named.len(), 1, "{report}");
+    assert!(
+        named[0].contains("10.0.0.1:80 of public/DEFAULT_GROUP/db"),
+        "{report}"
+    );
+    assert!(!target.run_ok("config ls").contains("rnacos.follow"));
+}
+
+#[test]
+fn imported_gray_version_is_promoted_only_after_a_merge() {
+    let ImportedCluster {
+        target,
+        source,
+        remote,
+    } = ImportedCluster::start();
+    source.write("gray", "gray");
+    source.run_ok("config put a gray --ips 10.0.0.1");
+    put_config(&source, "a", "hotfix");
+    target.run_ok(&format!(
+        "import nacos {remote} --without-users --policy overwrite"
+    ));
+    target
+        .run("config gray promote a")
+        .assert_exit(1, "it is unknown which stable version");
+    assert_eq!(target.run_ok("config get a"), "hotfix");
 }

@@ -2,6 +2,8 @@
 
 use super::auth_server::TestServer;
 
+const JANUARY_2099_MS: i64 = 4_070_908_800_000;
+
 #[test]
 fn scheduled_edit_starts_from_the_earlier_scheduled_content() {
     let server = TestServer::start();
@@ -16,17 +18,11 @@ fn scheduled_edit_starts_from_the_earlier_scheduled_content() {
 }
 
 #[test]
-fn rollback_skips_a_repeated_publish() {
+fn empty_md5_matches_no_config() {
     let server = TestServer::start();
-    for content in ["good", "bad", "bad"] {
-        server.send_admin_request(
-            "POST",
-            &format!("/v1/cs/configs?dataId=a&group=DEFAULT_GROUP&content={content}"),
-        );
-    }
-    server.run_ok("config rollback a");
-    assert_eq!(server.run_ok("config get a"), "good");
+    server.write("one", "one");
     server.write("other", "other");
+    server.run_ok("config put a one");
     server
         .run("config put a other --if-md5=")
         .assert_exit(1, "MD5 mismatch");
@@ -60,15 +56,16 @@ fn postponed_release_outdates_the_one_that_builds_on_it() {
     let show = |put: &serde_json::Value| {
         server.run_json(&format!("config proposals {}", put["proposal"]))["proposal"].take()
     };
-    for (put, days, is_outdated) in [(&first, 1, false), (&first, 2, true), (&second, 3, false)] {
+    for (put, days, is_outdated) in [(&first, 2, false), (&first, 4, true), (&second, 6, false)] {
         let proposal = show(put);
-        let at_ms = proposal["schedule"]["atMs"].as_i64().expect("a time") + days * 86_400_000;
+        let at_ms = JANUARY_2099_MS + (days - 1) * 86_400_000;
         let query = format!(
             "id={}&revision={}&action=schedule&atMs={at_ms}",
             proposal["id"], proposal["revision"]
         );
         server.send_admin_request("PUT", &format!("/v3/console/rnacos/proposals?{query}"));
         assert_eq!(show(&second)["isOutdated"], is_outdated, "{days}");
+        assert_eq!(show(&second)["schedule"].is_null(), is_outdated, "{days}");
     }
 }
 
@@ -88,35 +85,129 @@ fn promotion_keeps_the_dubbo_providers_of_the_target() {
 }
 
 #[test]
-fn push_warns_before_it_removes_a_dubbo_provider() {
+fn push_keeps_dubbo_providers() {
     let server = TestServer::start();
     server.write("both", "pay,shop");
     server.run_ok("config put com.example.Api both -g mapping");
-    for (applications, removes_one) in [("pay", true), ("pay,cart", true), ("shop,pay,cart", false)] {
+    for (applications, expected) in [("pay", "pay,shop"), ("pay,cart", "cart,pay,shop")] {
         server.write("tree/mapping/com.example.Api", applications);
-        let plan = server.run_ok("config push tree --dry-run");
-        assert_eq!(plan.contains("hides a Dubbo provider"), removes_one, "{plan}");
+        assert!(
+            server
+                .run_ok("config push tree -y")
+                .contains("keeps its providers")
+        );
+        assert_eq!(server.run_ok("config get com.example.Api -g mapping"), expected);
     }
     server.write("other/DEFAULT_GROUP/app", "text");
-    for (flags, removes_one) in [("--prune", true), ("--prune --exclude mapping/*", false)] {
-        let plan = server.run_ok(&format!("config push other --dry-run {flags}"));
-        assert_eq!(plan.contains("hides a Dubbo provider"), removes_one, "{plan}");
+    assert!(
+        server
+            .run_ok("config push other -y --prune")
+            .contains("mapping is kept")
+    );
+    assert_eq!(
+        server.run_ok("config get com.example.Api -g mapping"),
+        "cart,pay,shop"
+    );
+}
+
+#[test]
+fn push_names_the_changes_that_it_overwrites() {
+    let server = TestServer::start();
+    server.write("hotfix", "hotfix");
+    server.run_ok("config put a hotfix -m incident");
+    server.run_ok("config put b hotfix -m created");
+    server.write("tree/DEFAULT_GROUP/a", "old");
+    let plan = server.run_ok("config push tree --prune --dry-run");
+    for (start, end) in [
+        ("~ DEFAULT_GROUP/a (", "by command line: incident)"),
+        ("- DEFAULT_GROUP/b (", "by command line: created)"),
+    ] {
+        assert!(
+            plan.lines()
+                .any(|line| line.starts_with(start) && line.ends_with(end)),
+            "{plan}"
+        );
     }
 }
 
 #[test]
-fn replacement_of_an_outdated_schedule_requires_its_withdrawal() {
+fn every_change_reports_and_cancels_the_schedule_that_it_outdates() {
+    let server = TestServer::start();
+    for content in ["old", "new", "hotfix"] {
+        server.write(content, content);
+    }
+    server.write("tree/DEFAULT_GROUP/a", "hotfix");
+    for change in [
+        "config put a hotfix",
+        "config rm a",
+        "config push tree -y",
+        "config publish {}",
+    ] {
+        server.run_ok("config put a old");
+        let proposed = server.run_json("config propose a hotfix -m fix");
+        let scheduled = server.run_json("config put a new --at 2099-01-01T00:00:00Z");
+        let id = &scheduled["proposal"];
+        let result = server.run_json(&change.replace("{}", &proposed["proposal"].to_string()));
+        assert!(
+            result["warnings"]
+                .to_string()
+                .contains(&format!("proposal {id} ")),
+            "{change}: {result}"
+        );
+
+        server.run_ok("config rollback a");
+        let shown = server.run_json(&format!("config proposals {id}"));
+        assert!(shown["proposal"]["schedule"].is_null(), "{change}: {shown}");
+        assert!(
+            shown["proposal"]["error"]
+                .to_string()
+                .contains("a change by command line"),
+            "{change}: {shown}"
+        );
+    }
+    let audit = server.send_admin_request("GET", "/v3/console/rnacos/audit?pageSize=100");
+    assert_eq!(
+        format!("{audit:?}").matches("proposal.fail").count(),
+        4,
+        "{audit:?}"
+    );
+}
+
+#[test]
+fn dry_run_predicts_an_outdated_schedule() {
+    let server = TestServer::start();
+    for content in ["old", "new", "hotfix"] {
+        server.write(content, content);
+    }
+    server.run_ok("config put a old");
+    let id = server.run_json("config put a new --at 2099-01-01T00:00:00Z")["proposal"].take();
+    server
+        .run("config put a hotfix --dry-run")
+        .assert_exit(0, &format!("proposal {id} (scheduled"));
+    let shown = server.run_json(&format!("config proposals {id}"));
+    assert!(shown["proposal"]["schedule"].is_object(), "{shown}");
+}
+
+#[test]
+fn chains_with_a_wrong_result_are_refused() {
     let server = TestServer::start();
     server.write("old", "old");
-    for name in ["a", "b"] {
-        server.run_ok(&format!("config put {name} old"));
-        server.write(&format!("tree/DEFAULT_GROUP/{name}"), "new");
-    }
-    let push = "config push tree -y --at 2099-01-01T00:00:00Z";
-    let first = server.run_json(push);
-    server.write("hotfix", "hotfix");
-    server.run_ok("config put a hotfix");
-    server.run(push).assert_exit(1, "withdraw it first");
-    server.run_ok(&format!("config withdraw {}", first["proposal"]));
-    server.run_ok(push);
+    server.write("new", "new");
+    server.run_ok("config put a old");
+    server.run_ok("config put a new --percent 10");
+    let release = server.run_json("config gray expand a --percent 20")["release"].take();
+    server.run_ok("config gray expand a --percent 50 --at 2099-01-02T00:00:00Z");
+    server
+        .run(&format!(
+            "config undo --release {release} -y --at 2099-01-03T00:00:00Z"
+        ))
+        .assert_exit(1, "cannot lower the percentage");
+
+    server.run_ok("config put created new --at 2099-01-02T00:00:00Z");
+    server.write("tree/DEFAULT_GROUP/a", "old");
+    let push = "config push tree -y --prune --at 2099-01-03T00:00:00Z";
+    server
+        .run(push)
+        .assert_exit(1, "creates DEFAULT_GROUP/created first");
+    server.run_ok(&format!("{push} --exclude created"));
 }

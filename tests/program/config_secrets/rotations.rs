@@ -54,7 +54,7 @@ fn outdated_scheduled_rotation_raises_an_alert_until_it_is_withdrawn() {
 
     assert!(
         site.admin("secret set db -n prod", "new")
-            .contains(&format!("proposal {id} is now outdated"))
+            .contains(&format!("proposal {id} (scheduled"))
     );
     assert!(has_blocked(1));
 

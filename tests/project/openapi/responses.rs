@@ -211,6 +211,16 @@ async fn check_proposal_routes(api: &mut ValidatingClient) {
         .await;
     let id = format!("id={}", saved["id"]);
     api.call("getProposalContents", &id).await;
+    api.call("planRollback", CONFIG_KEY_QUERY).await;
+    api.call("planAdminRollback", CONFIG_KEY_QUERY).await;
+    let mapping = json!([{"groupName": "mapping", "dataId": "com.example.Api", "content": "shop"}]);
+    api.call_with_body("createRelease", "", json!({"changes": mapping}))
+        .await;
+    api.call(
+        "getPromotedMapping",
+        "groupName=mapping&dataId=com.example.Api&content=pay",
+    )
+    .await;
     api.call("updateProposal", &format!("{id}&action=comment&text=ready"))
         .await;
     let proposal = format!(

@@ -347,6 +347,21 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
         case("namespaceId=nosuch&mode=off", 404, "not exist"),
     ];
     row("PUT", syntax, modes);
+    for rollback in [
+        "/v3/admin/rnacos/releases/rollback",
+        "/v3/console/rnacos/releases/rollback",
+    ] {
+        let cases = vec![
+            case("dataId=a", 400, "groupName"),
+            case("groupName=g&dataId=a&changedAtMs=x", 400, "changedAtMs"),
+        ];
+        row("GET", rollback, cases);
+    }
+    row(
+        "GET",
+        "/v3/console/rnacos/configs/mapping",
+        vec![case("groupName=g&dataId=a", 400, "content")],
+    );
     for releases in ["/v3/admin/rnacos/releases", "/v3/console/rnacos/releases"] {
         row(
             "POST",

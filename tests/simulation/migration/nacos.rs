@@ -13,7 +13,7 @@ use super::items::{Fields, GROUP, IP, Key, Value, WITH_BETA, all_keys};
 pub(super) const LIST_DELAY_MS: u64 = 500;
 /// How long the console edit of a deregistered instance is kept.
 const OVERRIDE_EXPIRY_MS: u64 = 60_000;
-const MARKER: Key = Key::Config("", "rnacos.follow");
+pub(super) const MARKER: Key = Key::Config("", "rnacos.follow");
 
 #[derive(Clone, Default)]
 pub(super) struct Nacos {

@@ -32,6 +32,11 @@ pub(super) async fn begin(random: &mut StdRng) {
     }
 }
 
+pub(super) async fn import_with_overwrite() {
+    CAPTURED_OUTPUT.set(Some(String::new()));
+    copy("import", Address::Nacos, "--policy overwrite").await;
+}
+
 pub(super) async fn run_any(mut random: StdRng) {
     wait_for_earlier_requests().await;
     let address = world(|w| pick(&mut random, &[Address::Nacos, Address::Nacos, w.other]));
@@ -45,7 +50,8 @@ pub(super) async fn run_any(mut random: StdRng) {
     match random.random_range(0..if followed.is_some() { 24 } else { 8 }) {
         0..2 => copy("import", source, policy).await,
         2 => copy("export", address, policy).await,
-        3..5 => copy("export", address, &format!("{policy} --prune")).await,
+        3 => copy("export", address, &format!("{policy} --prune")).await,
+        4 => copy("export", address, &format!("{policy} --prune --yes")).await,
         5..7 => follow(source, pick(&mut random, &["--configs ours", "--configs theirs"])).await,
         7 => resolve(&mut random).await,
         8 => drop(run("follow pause").await),
@@ -64,14 +70,8 @@ pub(super) async fn converge(random: &mut StdRng) {
             follow(Address::Nacos, "").await;
         }
         sleep(Duration::from_secs(3 * round)).await;
-        if world(|w| w.has_cancelled_finish)
-            && let Some(address) = followed()
-            && run("follow status").await.1.contains("--take-over")
-        {
-            // A takeover recreates the namespaces that are missing on either side.
-            world(|w| w.user_chose(LOCAL, Key::Namespace));
-            world(|w| w.user_chose(REMOTE, Key::Namespace));
-            follow(address, "--take-over").await;
+        if round == 1 && random.random_bool(0.1) {
+            take_over_without_marker().await;
         }
         resolve(random).await;
         confirm_deletions().await;
@@ -82,6 +82,28 @@ pub(super) async fn converge(random: &mut StdRng) {
     let output = run("follow finish").await.1;
     let keys = Vec::from_iter(all_keys().filter(|key| output.contains(&key.label())));
     world(|w| w.fail(format!("the sync cannot be finished: {keys:?}: {output}")));
+}
+
+/// Nacos loses the marker, as in a restore, and the operator follows the advice of the status.
+async fn take_over_without_marker() {
+    let Some(address) = followed().filter(|_| !is_ending()) else {
+        return;
+    };
+    world(|w| {
+        w.remove_marker(address);
+        // docs/reference/known-issues.md: "A takeover after a restore recreates namespaces that only one side has".
+        let exists = |side| {
+            w.values_since(side, Key::Namespace, u64::MAX - 1)
+                .iter()
+                .any(|it| it.is_some())
+        };
+        if exists(None) != exists(Some(address)) {
+            w.verdict.count("known issue: a takeover recreates namespaces");
+            w.user_chose(LOCAL, Key::Namespace);
+            w.user_chose(REMOTE, Key::Namespace);
+        }
+    });
+    follow(address, "--take-over").await;
 }
 
 async fn wait_for_earlier_requests() {
@@ -102,9 +124,6 @@ fn is_ending() -> bool {
 /// Runs a command. Returns whether it succeeded, and its output.
 async fn run(line: &str) -> (bool, String) {
     world(|w| w.note(format!("$ rnacos {line}")));
-    if is_ending() && (line == "follow pause" || line.starts_with("follow resume")) {
-        world(|w| w.has_cancelled_finish = true);
-    }
     let words = format!("rnacos {line} --url http://rnacos.test");
     let (succeeded, output) = cli::run_in_process(
         &Vec::from_iter(words.split_whitespace()),

@@ -17,7 +17,7 @@ use tokio::time::Instant;
 
 use super::checker::{Checker, LOCAL, REMOTE, field};
 use super::items::{CHANGING, CONSTANT, Key, Value, all_keys, pick};
-use super::nacos::{Call, LIST_DELAY_MS, Nacos};
+use super::nacos::{Call, LIST_DELAY_MS, MARKER, Nacos};
 use super::network::Network;
 use crate::harness::Verdict;
 
@@ -101,8 +101,6 @@ pub(super) struct World {
     pub(super) has_confirmed_deletions: bool,
     /// When the last `follow finish` began, if its outcome is unknown.
     pub(super) unconfirmed_finish: Option<u64>,
-    /// Whether a pause or resume has cancelled `follow finish`, which may have removed the marker by then.
-    pub(super) has_cancelled_finish: bool,
     pub(super) checkers: [Checker; 2],
     /// The registry through which a command last wrote each item.
     pub(super) last_written: BTreeMap<Key, usize>,
@@ -116,6 +114,12 @@ pub(super) struct World {
     registrations: BTreeMap<Key, u64>,
     /// The instances that a client has registered in rnacos while Nacos did not have them. No command may delete them.
     unmatched_registrations: BTreeSet<(usize, Key)>,
+    /// What the application has sent for each instance in rnacos. An override can hide these values.
+    registered_values: BTreeMap<Key, Value>,
+    /// The instances that an operator has edited in rnacos.
+    edited_instances: BTreeSet<Key>,
+    /// What Nacos lists for the instances whose copied registration its operators' edits have hidden.
+    overridden_registrations: BTreeMap<(usize, Key), Value>,
 }
 
 impl World {
@@ -134,7 +138,6 @@ impl World {
             cancel: None,
             has_confirmed_deletions: false,
             unconfirmed_finish: None,
-            has_cancelled_finish: false,
             checkers: [Checker::new(), Checker::new()],
             last_written: BTreeMap::new(),
             servers: Default::default(),
@@ -145,6 +148,9 @@ impl World {
             reads: HashMap::new(),
             registrations: BTreeMap::new(),
             unmatched_registrations: BTreeSet::new(),
+            registered_values: BTreeMap::new(),
+            edited_instances: BTreeSet::new(),
+            overridden_registrations: BTreeMap::new(),
         };
         world.network.seed = seed;
         for key in CHANGING
@@ -194,6 +200,16 @@ impl World {
             .get_or_insert_with(|| violation.to_string());
     }
 
+    pub(super) fn exists_in_nacos(&self, key: Key) -> bool {
+        self.servers[Address::Nacos.server()].get(key).is_some()
+    }
+
+    pub(super) fn remove_marker(&mut self, address: Address) {
+        self.note("the marker is lost");
+        let now = self.now();
+        self.servers[address.server()].put(now, MARKER, None, false);
+    }
+
     pub(super) fn cancel_command(&mut self) {
         if let Some(command) = self.cancel.take().filter(|it| !it.is_finished()) {
             self.note("the command is cancelled");
@@ -231,7 +247,13 @@ impl World {
             outcome.expect("applied")
         ));
         self.record(RNACOS, key, &value, None);
+        if value.is_none() {
+            self.registered_values.remove(&key);
+        } else if updates {
+            self.edited_instances.insert(key);
+        }
         if is_registration && value.is_some() {
+            self.registered_values.insert(key, wanted);
             self.checkers
                 .iter_mut()
                 .chain(self.without_export.as_mut().map(|(_, checker)| checker))
@@ -359,7 +381,14 @@ impl World {
         let (before, is_update) = (server.get(key), call.method == Method::PUT);
         server.put(now, key, call.value(key), is_update);
         let after = server.get(key);
-        if all_keys().any(|known| known == key) {
+        if call.method == Method::POST && self.is_hidden_registration(key, &call.value(key)) {
+            self.note(format!(
+                "the sync repeats a hidden registration: {key:?} = {after:?}"
+            ));
+            self.verdict.count("hidden registrations");
+            self.checkers[address.registry()].user_wrote(REMOTE, key, &before);
+            self.record(address.server(), key, &after, None);
+        } else if all_keys().any(|known| known == key) {
             // An override can hide a registration. That is not a change by a user, so the checker does not see it.
             let written = if is_update { after.clone() } else { call.value(key) };
             if is_update && matches!(key, Key::Instance(_)) {
@@ -371,6 +400,11 @@ impl World {
             self.check_write(address, REMOTE, key, &written, |name| {
                 is_raced && !(has_cas && name == "content")
             });
+            self.overridden_registrations.remove(&(address.registry(), key));
+            if written != after && !self.edited_instances.contains(&key) {
+                self.overridden_registrations
+                    .insert((address.registry(), key), after.clone());
+            }
             if is_raced {
                 // A concurrent override hides the write, exactly as if the user had set it afterwards.
                 self.checkers[address.registry()].user_wrote(REMOTE, key, &after);
@@ -383,6 +417,17 @@ impl World {
             _ => "true",
         };
         (200, body.to_owned())
+    }
+
+    /// Whether a request has the weight and the state that the application has sent to rnacos, where an override hides
+    /// them. Nacos must then answer as if the application had registered there.
+    fn is_hidden_registration(&self, key: Key, sent: &Value) -> bool {
+        let has_values_of = |other: &Value| {
+            ["weight", "enabled"]
+                .iter()
+                .all(|name| field(sent, name) == field(other, name))
+        };
+        self.registered_values.get(&key).is_some_and(has_values_of) && !has_values_of(&key.read(&self.node))
     }
 
     /// With `TRACE_BASES`, adds the sync bases that the last log entry has written to the trace.
@@ -436,6 +481,10 @@ impl World {
                 self.fail(format!(
                     "S1: reverted {key:?} to {value:?}, which was synced through an alias"
                 ));
+            }
+            // An edit by an operator of Nacos wins over the registration of an application, as it does in Nacos.
+            if let Some(listed) = self.overridden_registrations.remove(&(address.registry(), key)) {
+                self.checkers[address.registry()].user_wrote(REMOTE, key, &listed);
             }
             self.check_write(address, LOCAL, key, &value, |_| false);
             self.record(RNACOS, key, &value, Some(address.registry()));

@@ -62,6 +62,7 @@ impl Run {
         mode: Mode,
     ) -> Checked<Option<Value>> {
         let at = if let Mode::At(at) = mode { Some(at) } else { None };
+        let scheduled_before = node(|it| it.state.proposal_index().schedule_ids());
         let mut results = Vec::new();
         for is_dry in [true, false] {
             let mut line = line.to_owned();
@@ -95,6 +96,16 @@ impl Run {
             self.cluster.close_outdated_proposal(id).await;
             self.open.retain(|proposal| proposal.id != id);
             return Box::pin(self.submit(user, line, body, mode)).await;
+        }
+        let scheduled_after = node(|it| it.state.proposal_index().schedule_ids());
+        if let Ok(response) = &results[1] {
+            for id in scheduled_before.iter().filter(|id| !scheduled_after.contains(id)) {
+                let is_named = response["warnings"]
+                    .to_string()
+                    .contains(&format!("proposal {id} "));
+                check(is_named, "C3: a change has cancelled a schedule silently")?;
+                self.cluster.verdict.count("cancelled schedules");
+            }
         }
         Ok(results.remove(1).ok())
     }
@@ -316,7 +327,7 @@ impl Run {
             _ => (
                 format!("config rollback {name} -n {namespace}"),
                 (config, ""),
-                self.model.previous.get(&(config, "")),
+                self.model.rollback_target(config),
             ),
         };
         let (succeeded, output) = self.cluster.command(user, &line).await;
@@ -325,6 +336,19 @@ impl Run {
             succeeded == (result["done"] == true),
             "R5: the exit code contradicts `done`",
         )?;
+        if line.starts_with("config rollback") {
+            check(
+                !succeeded || new.is_some(),
+                "C2: a rollback has reverted an older change",
+            )?;
+            let is_possible = new.is_some_and(|new| !new.content.contains(REFERENCE))
+                && self.model.may(user, name)
+                && self.model.protected != Some(config);
+            check(
+                succeeded || !is_possible,
+                "C1: the previous version cannot be restored",
+            )?;
+        }
         if !succeeded || new == self.model.versions.get(&slot) {
             return Ok(());
         }

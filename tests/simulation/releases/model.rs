@@ -44,11 +44,24 @@ pub(super) enum Intent {
     },
 }
 
+/// Decides what a rollback does.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum LatestChange {
+    /// A rollback restores the previous version.
+    Stable,
+    /// A publish that changed nothing, so a rollback changes nothing either.
+    Repetition,
+    /// A rollback is refused.
+    Gray,
+}
+
 #[derive(Clone, Default)]
 pub(super) struct Model {
     pub(super) versions: Versions,
-    /// What a rollback restores.
+    /// The versions from before the last change of each, as long as the history has that change.
     pub(super) previous: Versions,
+    /// The latest change of each config in the history, other than a rotation of its stable version.
+    pub(super) latest_changes: BTreeMap<Config, LatestChange>,
     /// Number of writes of each config.
     pub(super) writes: BTreeMap<Config, u32>,
     /// The current password of each namespace, and the newest that has taken effect.
@@ -113,6 +126,7 @@ impl Model {
         check(is_approved, "R4: a config was changed without its approval")?;
         match intent {
             Intent::Write(all) => {
+                self.record_latest_changes(all);
                 for (slot, new) in all {
                     *self.writes.entry(slot.0).or_default() += 1;
                     let old = self.versions.remove(slot);
@@ -120,7 +134,6 @@ impl Model {
                         let gray = (slot.0, GRAY);
                         self.previous.extend(self.versions.remove_entry(&gray));
                     }
-                    // A rollback skips a publish that changed nothing.
                     let is_changed = old != *new;
                     if is_changed && let Some(replaced) = old {
                         self.previous.insert(*slot, replaced);
@@ -133,6 +146,11 @@ impl Model {
                 password,
                 undone,
             } => {
+                for config in self.changed_configs(intent) {
+                    if !self.uses_secret((config, "")) {
+                        self.latest_changes.insert(config, LatestChange::Gray);
+                    }
+                }
                 let (current, newest) = self.secrets.entry(namespace).or_default();
                 check(
                     undone.map_or(*password > *newest, |it| it == *current),
@@ -142,6 +160,40 @@ impl Model {
             }
         }
         Ok(())
+    }
+
+    fn record_latest_changes(&mut self, writes: &[(Slot, Option<Version>)]) {
+        for config in CONFIGS {
+            // The deletion of a version that does not exist is not recorded.
+            let write = |name| {
+                let slot = (config, name);
+                let mut recorded = writes
+                    .iter()
+                    .filter(|(_, new)| new.is_some() || self.versions.contains_key(&slot));
+                recorded
+                    .find(|(written, _)| *written == slot)
+                    .map(|(_, new)| new.as_ref())
+            };
+            let deletes_only_gray =
+                writes.contains(&((config, ""), None)) && self.versions.contains_key(&(config, GRAY));
+            let change = match (write(""), write(GRAY)) {
+                (_, Some(Some(_))) | (None, Some(None)) => LatestChange::Gray,
+                (Some(new), _) if new == self.versions.get(&(config, "")) => LatestChange::Repetition,
+                (Some(_), _) => LatestChange::Stable,
+                (None, None) if deletes_only_gray => LatestChange::Gray,
+                (None, None) => continue,
+            };
+            self.latest_changes.insert(config, change);
+        }
+    }
+
+    /// The stable version after a rollback; `None` if the rollback must fail.
+    pub(super) fn rollback_target(&self, config: Config) -> Option<&Version> {
+        match self.latest_changes.get(&config)? {
+            LatestChange::Stable => self.previous.get(&(config, "")),
+            LatestChange::Repetition => self.versions.get(&(config, "")),
+            LatestChange::Gray => None,
+        }
     }
 
     /// Compares with the stored versions, and with what an application has read from each.

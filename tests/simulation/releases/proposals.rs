@@ -203,13 +203,13 @@ impl Run {
             model.permits(user, &it.intent) || model.may_write_configs(user, &it.intent),
             "R4: published without permission",
         )?;
-        // A delayed step keeps the clients that an earlier one has added. Otherwise, an undo removes clients.
+        // A delayed step keeps the clients that an earlier one has added, unless it undoes an expansion.
         if let Intent::Write(changes) = &mut it.intent {
             for (slot, new) in changes {
-                let follows_other_step = it.seen[0].get(slot) != before.get(slot);
+                let seen_percent = it.seen[0].get(slot).map_or(0, |seen| seen.percent);
                 if let (Some(new), Some(running)) = (new, before.get(slot))
                     && new.percent > 0
-                    && (follows_other_step || !it.is_undo)
+                    && !(it.is_undo && new.percent < seen_percent)
                 {
                     new.percent = new.percent.max(running.percent);
                 }

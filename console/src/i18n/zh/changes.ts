@@ -169,7 +169,6 @@ export const changes: Record<string, string> = {
   'Its clients return to the stable version.': '灰度客户端将恢复使用正式版本。',
   'There is no stable version, so its clients can no longer fetch this config.': '没有正式版本，灰度客户端将读不到此配置。',
   'Publish {{name}} in {{place}}': '发布 {{place}} 中的 {{name}}',
-  '{{place}} rejects configs with syntax errors. Fix the error first.': '{{place}} 不接受有语法错误的内容，请先改正。',
   'A gray release for these clients already exists.': '这些客户端已有灰度版本。',
   '{{user}} proposed a change:': '{{user}} 提交了变更申请：',
   new: '新建',

@@ -25,6 +25,7 @@ export const migration: Record<string, string> = {
   'Configs in sync': '相同的配置',
   Finish: '完成',
   'Finish anyway': '仍然完成',
+  'The sync is finishing.': '同步正在结束。',
   'Finish sync?': '完成同步？',
   'Finish…': '完成…',
   'Sync with another registry': '与其他注册中心同步',

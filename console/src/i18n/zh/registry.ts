@@ -125,6 +125,11 @@ export const registry: Record<string, string> = {
   'skipped the config history: importing it requires feature level 3': '不含历史，历史需要功能级别 3',
   'skipped the oldest history versions ({}): the history is too large': '不含最早的 {1} 个版本，它们过大',
   'kept the existing password because you are logged in as this user': '你自己的密码保持不变',
-  'kept the existing password of the local user': '此处的密码保持不变',
+  'the local user has a different password; --policy overwrite replaces it': '此处的用户密码不同；选择覆盖会替换该密码',
+  'the password of the source replaces the local one': '来源的密码会替换此处的密码',
+  'the instance was not found in the source': '来源中未找到该实例',
+  'the instance exists only on this server; if it was retired, run `rnacos service deregister`': '该实例仅存在于本服务器；如果它已下线，请运行 `rnacos service deregister`',
+  '{}; check whether it was changed in the remote registry': '{1}；请检查它在远端注册中心是否有改动',
+  'the sync is finishing, so it cannot be paused or resumed; if it does not end, run `rnacos follow finish --force`': '同步正在结束，不能暂停或恢复；如果一直未结束，请运行 `rnacos follow finish --force`',
   'the password is managed by LDAP: Nacos stores the same placeholder password for all LDAP users': '密码由 LDAP 保存：Nacos 为这些用户保存了相同的密码',
 };

@@ -48,7 +48,6 @@ export const secretMessages: Record<string, string> = {
   'it uses secrets, which a live migration does not sync': '它使用了密钥，在线迁移不会同步',
   'the content or the versions of its secrets differ': '内容或其密钥的版本不同',
   'the rotation scheduled as proposal {} is outdated or has failed': '变更申请 {1} 中的定时轮换已过期或失败',
-  'the rotation scheduled as proposal {} is now outdated; withdraw it': '变更申请 {1} 中的定时轮换已过期，请撤回',
   'no responding node can decrypt version {} of secret {}: add key {} to RNACOS_SECRETS_KEY_FILE, or set the secret again': '有响应的节点都无法解密密钥 {2} 的版本 {1}：请将加密密钥 {3} 加入 RNACOS_SECRETS_KEY_FILE，或重新设置该密钥',
   'one release can change at most {} stable and gray versions': '一次发布最多更改 {1} 个正式版本和灰度版本',
   'proposal {} is scheduled to change the same config later, and will replace this change': '变更申请 {1} 定时在此之后更改同一配置，届时会覆盖本次更改',

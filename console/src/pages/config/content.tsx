@@ -10,7 +10,6 @@ import { Superseded, TYPES, canCheck, canFormat, format } from '../../lib/checke
 import { type DraftName, FLUSH_DRAFTS, discardDraftContent, loadDraft } from '../../lib/drafts';
 import { normalizeLineEndings } from '../../lib/ends';
 import { resolveConflicts, hasConflictMarkers } from '../../lib/merge';
-import { useIsRefused } from '../../lib/namespaces';
 import { FOUND, configPath } from '../../lib/paths';
 import { part } from '../../lib/part';
 import { audienceOf, listenersOf } from '../../lib/published';
@@ -381,17 +380,14 @@ function Side({ name, published, gray, writing, publishing, checked, isFormattin
   // Conflict markers are not reported as syntax errors.
   const issue = publishing.isMarked ? null : checked.issue;
   const isChecked = !isEmpty && !publishing.isMarked;
-  // The server accepts unchanged content without a check.
-  const isRefused = useIsRefused(name, issue !== null && text !== writing.original);
   const reasons: [boolean, string][] = [
     [isEmpty, t('A config cannot be empty.')],
     [theirs !== null && hasConflictMarkers(text), t('Resolve all conflicts first.')],
     [!writing.isChanged && !isNew, t('No changes.')],
-    [isRefused, t('{{place}} rejects configs with syntax errors. Fix the error first.', { place })],
   ];
   const reason = reasons.find(([holds]) => holds)?.[1] ?? '';
   const isBarred = busy || isFormatting || reason !== '';
-  const isRisky = issue !== null && isReviewed && !isRefused;
+  const isRisky = issue !== null && isReviewed;
   return (
     <form
       className="aside"
@@ -460,7 +456,7 @@ function Side({ name, published, gray, writing, publishing, checked, isFormattin
           </p>
         )}
         {!gray && published.config && published.grayVersions.length === 0 && writing.isChanged && (
-          <StartGrayRelease name={name} isDisabled={isBarred || issue !== null || text === writing.original} onBegin={() => void publishing.ask({ startsGray: true })} />
+          <StartGrayRelease name={name} isDisabled={isBarred || text === writing.original} onBegin={() => void publishing.ask({ startsGray: true })} />
         )}
         {gray && published.canWrite && <GrayActions name={name} published={published} gray={gray} isChanged={writing.isChanged} />}
         <p className="help no-phone">

@@ -30,7 +30,7 @@ export async function grayStateOf(name: ConfigName, grayName: string): Promise<G
 
 export function MissingChangeText({ state: { config, base } }: { state: GrayState }) {
   const { t } = useTranslation();
-  if (base.md5 === null) return t('The history no longer shows which stable version this gray version is based on.');
+  if (base.md5 === null) return t('It is unknown which stable version this gray version is based on.');
   return t('After this gray release started, {{user}} published a new stable version.', { user: config?.createUser ?? t('another user') });
 }
 

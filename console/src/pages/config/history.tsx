@@ -5,10 +5,11 @@ import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { type ConfigName, type HistoryRow, type Page, get } from '../../api';
 import { attributesOf, historicalAttributes } from '../../lib/attributes';
+import { type RollbackPlan, fetchRollbackPlan } from '../../lib/back';
 import { normalizeLineEndings } from '../../lib/ends';
 import { exact } from '../../lib/format';
 import { replaced, sameBefore } from '../../lib/rolled';
-import { PAGE_SIZE, version } from '../../lib/versions';
+import { PAGE_SIZE, initialVersion, initialVersionOf, version } from '../../lib/versions';
 import { part } from '../../lib/part';
 import type { GrayKey } from '../../lib/published';
 import { reasonInWords } from '../../lib/reasons';
@@ -42,10 +43,10 @@ export function History({ name, published }: { name: ConfigName; published: Publ
   const query = useQuery({
     queryKey: ['history', name, pageNo],
     queryFn: async () => {
-      const found = await get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo, pageSize: PAGE_SIZE, withMd5: true });
+      const [found, plan] = await Promise.all([get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo, pageSize: PAGE_SIZE, withMd5: true }), fetchRollbackPlan(name)]);
       // The newest row represents the published content, so that content must not be older than the rows.
       await client.refetchQueries({ queryKey: ['config', name] }, { cancelRefetch: false });
-      return found;
+      return { ...found, plan };
     },
   });
   return (
@@ -56,20 +57,28 @@ export function History({ name, published }: { name: ConfigName; published: Publ
         const now = pageNo === 1 && published.config && formal[0]?.opType.trim() !== 'D' ? formal[0] : undefined;
         const mistakes = now ? replaced(formal, published.config?.md5) : new Set<string>();
         const same = now && formal[sameBefore(formal, published.config?.md5)];
-        const previous = (now && formal[1]) ?? rows[0];
-        const chosen = one ?? previous?.id ?? '';
+        const { plan } = found;
+        const initial = pageNo >= found.pagesAvailable ? initialVersionOf(rows) : undefined;
+        const previous = (now && (formal[1] ?? initial)) ?? rows[0];
+        const planned = pageNo === 1 && plan.outcome === 'restore' ? plan.previous : null;
+        const chosen = one ?? (published.config ? planned?.version : planned?.historyId) ?? previous?.id ?? '';
+        const storedIn = (id: string): string | undefined => {
+          if (id === initial?.id) return initial.storedIn;
+          const isOnOtherPage = id === plan.previous?.version && plan.previous.atMs === null && id !== plan.previous.historyId;
+          return isOnOtherPage ? plan.previous?.historyId : undefined;
+        };
         const compared = other ?? now?.id ?? NOW;
         /** A version is compared with the published content, and that one with the version before it. */
         const choose = (id: string): void => {
           setOne(id);
-          setOther(id === now?.id ? (formal[1]?.id ?? null) : null);
+          setOther(id === now?.id ? ((formal[1] ?? initial)?.id ?? null) : null);
         };
         // The current stable version sorts as the newest, even after later gray versions.
         const order = (id: string): bigint => (id === NOW || id === now?.id ? NEWEST : BigInt(id));
         const [older, newer] = order(chosen) > order(compared) ? [compared, chosen] : [chosen, compared];
         return (
           <div className="split list">
-            <Versions found={found} published={published} now={now} same={same} pair={[chosen, compared]} older={older} newer={newer} onChoose={choose} onCompare={setOther} />
+            <Versions found={found} initial={initial} published={published} now={now} same={same} pair={[chosen, compared]} older={older} newer={newer} onChoose={choose} onCompare={setOther} />
             {chosen && (
               <div className="fill">
                 <Compared
@@ -79,6 +88,8 @@ export function History({ name, published }: { name: ConfigName; published: Publ
                   newer={newer === now?.id ? NOW : newer}
                   isAlone={older === newer}
                   isOnly={found.totalCount === 1}
+                  plan={plan}
+                  storedIn={storedIn}
                   isOfMistake={mistakes.has(older)}
                   isOneChange={older === linked[0] && newer === linked[1]}
                   onBack={setBack}
@@ -108,13 +119,22 @@ export function History({ name, published }: { name: ConfigName; published: Publ
 /** The gray key of a history row, if it has one. */
 const grayKeyOf = ({ grayName, grayRule }: HistoryRow): GrayKey | undefined => (grayName && grayRule ? { grayName, grayRule } : undefined);
 
-const useVersion = (name: ConfigName, id: string) =>
+const useVersion = (name: ConfigName, id: string, storedIn: string | undefined) =>
   useQuery({
     queryKey: ['version', name, id],
     enabled: id !== NOW && id !== '',
     staleTime: Infinity,
-    queryFn: () => version(name, id),
+    queryFn: () => (storedIn ? initialVersion(name, id, storedIn) : version(name, id)),
   });
+
+/** Returns a function that formats when a version was published. */
+function useVersionTime(): (row: HistoryRow) => string {
+  const { t, i18n } = useTranslation();
+  return row => {
+    const time = exact(row.modifyTime, i18n.language);
+    return row.storedIn ? t('before {{time}}', { time }) : time;
+  };
+}
 
 interface ComparedProps {
   name: ConfigName;
@@ -125,6 +145,9 @@ interface ComparedProps {
   isAlone: boolean;
   /** The history has one row. */
   isOnly: boolean;
+  plan: RollbackPlan;
+  /** For the version from before the oldest change: the row that stores it. */
+  storedIn: (id: string) => string | undefined;
   /** Earlier content has replaced the older one: going to it is possible, but not what the page proposes. */
   isOfMistake: boolean;
   /** The user is viewing a single change, and may want to revert it. */
@@ -132,13 +155,14 @@ interface ComparedProps {
   onBack: (row: HistoryRow) => void;
 }
 
-function Compared({ name, published, older, newer, isAlone, isOnly, isOfMistake, isOneChange, onBack }: ComparedProps) {
-  const { t, i18n } = useTranslation();
+function Compared({ name, published, older, newer, isAlone, isOnly, plan, storedIn, isOfMistake, isOneChange, onBack }: ComparedProps) {
+  const { t } = useTranslation();
+  const timeOf = useVersionTime();
   const who = useGrayScope();
-  const [before, after] = [useVersion(name, older), useVersion(name, newer)];
+  const [before, after] = [useVersion(name, older, storedIn(older)), useVersion(name, newer, storedIn(newer))];
   const second = newer === NOW ? (published.config?.content ?? '') : after.data?.content;
   const label = (row: HistoryRow, isOlder: boolean): string => {
-    const facts = { time: exact(row.modifyTime, i18n.language), user: row.srcUser ?? row.srcIp ?? '–' };
+    const facts = { time: timeOf(row), user: row.srcUser ?? row.srcIp ?? '–' };
     const gray = grayKeyOf(row);
     if (gray) return t('Gray version for {{who}}: {{time}}, {{user}}', { who: who(gray), ...facts });
     return isOlder ? t('Older: {{time}}, {{user}}', facts) : t('Newer: {{time}}, {{user}}', facts);
@@ -153,9 +177,10 @@ function Compared({ name, published, older, newer, isAlone, isOnly, isOfMistake,
   const pins = before.data && second !== undefined ? changedPins(before.data.attributes, newer === NOW ? attributesOf(published.config) : after.data?.attributes) : [];
   // Each version that is not the published one can be published again.
   const versions = isEqual && newer === NOW ? [] : [before.data, newer === NOW ? undefined : after.data].filter(one => one !== undefined);
-  const isProposed = (row: HistoryRow): boolean => (isOneChange ? row === before.data : versions.length === 1 && !isOfMistake);
+  const isAfterGray = plan.outcome === 'gray' && !before.data?.grayName;
+  const isProposed = (row: HistoryRow): boolean => (isOneChange ? row === before.data : versions.length === 1 && !isOfMistake && !isAfterGray);
   const actionOf = (row: HistoryRow): string => {
-    const time = `#${row.id} (${exact(row.modifyTime, i18n.language)})`;
+    const time = `#${row.id} (${timeOf(row)})`;
     if (!published.config) return t('Restore version from {{time}}…', { time });
     if (!isOneChange || row !== before.data) return t('Roll back to {{time}}…', { time });
     return newer === NOW ? t('Revert this change: roll back to {{time}}…', { time }) : t('Revert this and all later changes: roll back to {{time}}…', { time });
@@ -165,7 +190,9 @@ function Compared({ name, published, older, newer, isAlone, isOnly, isOfMistake,
       <div className="bar row between">
         <span className="second">
           {isAlone ? isOnly && t('This is the only version.') : isEqual && (pins.length > 0 ? t('The content is unchanged.') : t('The versions are identical.'))}{' '}
-          {isOfMistake && t('The older version was rolled back.')}
+          {isOfMistake && t('The older version was rolled back.')}{' '}
+          {isAfterGray && versions.length > 0 && t('The newest change belongs to a gray release. A rollback reverts an older change of the stable version.')}
+          {plan.outcome === 'restore' && plan.rotation !== null && older === plan.previous?.version && t('A secret was rotated after that change. The rollback keeps its new value.')}
         </span>
         {published.canWrite && (
           <span className="row">
@@ -206,13 +233,14 @@ interface RollBackProps {
 }
 
 function RollBack({ name, published, row, onClose, onDone }: RollBackProps) {
-  const { t, i18n } = useTranslation();
+  const { t } = useTranslation();
+  const timeOf = useVersionTime();
   const who = useGrayScope();
   const gray = grayKeyOf(row);
   const current = gray ? published.grayVersions.find(one => one.grayName === row.grayName) : published.config;
   const place = useNamespaceName()(name.namespaceId);
   const user = row.srcUser ?? row.srcIp ?? t('another user');
-  const facts = { name: name.dataId, place, time: `#${row.id} (${exact(row.modifyTime, i18n.language)})` };
+  const facts = { name: name.dataId, place, time: `#${row.id} (${timeOf(row)})` };
   return (
     <Release
       title={current ? t('Roll back {{name}} in {{place}} to {{time}}?', facts) : gray ? t('Restart the gray release for {{who}}?', { who: who(gray) }) : t('Restore {{name}}?', facts)}
@@ -224,7 +252,7 @@ function RollBack({ name, published, row, onClose, onDone }: RollBackProps) {
       onDone={onDone}
       onClose={onClose}
     >
-      <p>{[row.opType.trim() === 'D' ? t('Deleted by {{user}}', { user }) : t('Version by {{user}}', { user }), reasonInWords(row.changeMessage)].filter(Boolean).join(': ')}</p>
+      <p>{row.storedIn ? t('Restores the oldest version in the history') : [row.opType.trim() === 'D' ? t('Deleted by {{user}}', { user }) : t('Version by {{user}}', { user }), reasonInWords(row.changeMessage)].filter(Boolean).join(': ')}</p>
     </Release>
   );
 }

@@ -15,6 +15,8 @@ export const NOW = 'now';
 
 interface Props {
   found: Page<HistoryRow>;
+  /** The version from before the oldest change, if this is the last page. */
+  initial: HistoryRow | undefined;
   published: Published;
   /** The row of the published content, if this page has it. */
   now: HistoryRow | undefined;
@@ -28,7 +30,7 @@ interface Props {
   onCompare: (id: string) => void;
 }
 
-export function Versions({ found, published, now, same, pair: [chosen, compared], older, newer, onChoose, onCompare }: Props) {
+export function Versions({ found, initial, published, now, same, pair: [chosen, compared], older, newer, onChoose, onCompare }: Props) {
   const { t, i18n } = useTranslation();
   const who = useGrayScope();
   const operations: Record<string, string> = { I: t('created'), U: t('changed'), D: t('deleted') };
@@ -97,6 +99,21 @@ export function Versions({ found, published, now, same, pair: [chosen, compared]
               </>,
             ),
           )}
+          {initial &&
+            row(
+              initial.id,
+              true,
+              <>
+                <th scope="row" style={{ fontWeight: 400 }}>
+                  {t('Oldest version')}
+                  <span className="under">{t('Its own history entry has expired.')}</span>
+                </th>
+                <td className="n">
+                  {t('before {{time}}', { time: exact(initial.modifyTime, i18n.language) })}
+                  <span className="under">#{initial.id}</span>
+                </td>
+              </>,
+            )}
         </tbody>
       </table>
       <Pager total={found.totalCount} size={PAGE_SIZE} what={t('{{count}} versions', { count: found.totalCount })} />

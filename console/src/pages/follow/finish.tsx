@@ -6,6 +6,7 @@ import { useRefresh } from '../../session';
 import { FormDialog, STAY } from '../../ui/parts';
 import { Reasons } from './reasons';
 import { Users } from './remaining';
+import { useNotify } from '../../ui/notice';
 import { FOLLOW } from './status';
 
 /** Finishes the sync. If applications still use the remote registry, the first attempt lists them and changes nothing. */
@@ -13,6 +14,7 @@ export function Finish({ onClose }: { onClose: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const [remaining, setRemaining] = useState<User[]>([]);
+  const notify = useNotify();
   const [force, setForce] = useState(false);
   const users = remaining.filter(one => one.kind !== 'difference');
   const differences = remaining.filter(one => one.kind === 'difference').map(one => `${one.service}: ${one.who}`);
@@ -24,8 +26,9 @@ export function Finish({ onClose }: { onClose: () => void }) {
       wide={remaining.length > 0}
       onClose={onClose}
       onDo={async () => {
-        const told = await remove<{ done: boolean; remaining: User[] }>(FOLLOW, { force: force || remaining.length > 0 });
+        const told = await remove<{ done: boolean; remaining: User[]; warnings?: string[] }>(FOLLOW, { force: force || remaining.length > 0 });
         setRemaining(told.remaining);
+        if (told.done && told.warnings?.length) notify({ text: t('The sync is finishing.'), warnings: told.warnings });
         await refresh();
         return told.done ? null : STAY;
       }}

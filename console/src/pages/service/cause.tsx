@@ -6,7 +6,7 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type AuditRow, type ConfigName, get } from '../../api';
 import { targetOf } from '../../lib/acts';
-import { matchesRollback, planRollback } from '../../lib/back';
+import { matchesRollback, prepareRollback } from '../../lib/back';
 import { findSuspect } from '../../lib/cause';
 import { ACTIVITY } from '../../lib/happened';
 import type { ServiceName } from '../../lib/instances';
@@ -59,7 +59,7 @@ export function Cause({ service, sinceMs, read: remembered, linksChanges }: Fail
   const canRollBack = useCanRollBack(config);
   const way = useQuery({
     queryKey: ['way back from the cause', config, row?.atMs],
-    queryFn: config ? () => planRollback(config, row?.atMs) : skipToken,
+    queryFn: config ? () => prepareRollback(config, row?.atMs) : skipToken,
     refetchInterval: 30_000,
     retry: false,
   });
@@ -76,7 +76,7 @@ export function Cause({ service, sinceMs, read: remembered, linksChanges }: Fail
     );
   }
   if (!row || !config) return null;
-  const isRolledBack = way.data?.kind === 'content' && way.data.later > 0 && matchesRollback(way.data);
+  const isRolledBack = way.data?.change && way.data.laterChanges > 0 && matchesRollback(way.data.change);
   const user = row.user || row.address;
   const minutes = Math.max(0, Math.round((sinceMs - row.atMs) / MINUTE_MS));
   const isGuess = suspect?.evidence === 'name';

@@ -17,11 +17,18 @@ import { useNamespaceName } from '../../ui/namespace';
 import { Dialog } from '../../ui/parts';
 import { Release } from '../../ui/release';
 
+/** Longer content would not fit in a URL, and is no list of applications. */
+const MAPPING_LENGTH_MAX = 8_000;
+
 /** A config in its own namespace and in another; `null` where it does not exist. */
 export async function bothOf({ namespaceId, groupName, dataId }: ConfigName, to: string): Promise<{ source: Config | null; target: Config | null }> {
   const read = (id: string) => get<Config | null>('v3/console/cs/config', { namespaceId: id, groupName, dataId });
   const [source, target] = await Promise.all([read(namespaceId), read(to)]);
-  return { source, target };
+  if (!source || !target || groupName !== 'mapping' || source.content.length > MAPPING_LENGTH_MAX) return { source, target };
+
+  // A Dubbo mapping keeps the applications of the target.
+  const merged = await get<string | null>('v3/console/rnacos/configs/mapping', { namespaceId: to, groupName, dataId, content: source.content });
+  return { source: { ...source, content: merged ?? source.content }, target };
 }
 
 interface Plan extends Promoted {

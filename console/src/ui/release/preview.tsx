@@ -9,13 +9,12 @@ import { type SyntaxIssue, check, syntaxOf } from '../../lib/checker';
 import { normalizeLineEndings } from '../../lib/ends';
 import { sentence, formatMessage } from '../../lib/format';
 import { revealed, withReturnsMarked } from '../../lib/hidden';
-import { useIsRefused } from '../../lib/namespaces';
 import { part } from '../../lib/part';
 import { isUsualPriority, ruleText, nameOf, newest, grayVersionsOf } from '../../lib/published';
 import { punct } from '../../lib/punctuation';
 import { type AttributeChange, type Change, changedAttributes, grayKeyOf } from '../../lib/release';
 import '../../styles/release.css';
-import { NamespaceName, useNamespaceName } from '../namespace';
+import { NamespaceName } from '../namespace';
 import { useGrayScope } from '../grayscope';
 
 const Diff = part(() => import('../editor'), 'Diff');
@@ -130,8 +129,6 @@ function One({ change, all, issue, isShown }: { change: Change; all: readonly Ch
   const { namespaceId, groupName, dataId, before, after } = change;
   const gray = grayKeyOf(change);
   const isSame = before?.content === after?.content;
-  const place = useNamespaceName()(namespaceId);
-  const isRefused = useIsRefused(change, Boolean(issue) && !isSame);
   const siblings = shows ? all.filter(one => one.namespaceId === namespaceId && one.groupName === groupName && one.dataId === dataId) : [];
   // The heading already shows the gray rule.
   const changed = changedAttributes(change).filter(one => one.live !== '' || !one.name.startsWith('gray'));
@@ -148,7 +145,7 @@ function One({ change, all, issue, isShown }: { change: Change; all: readonly Ch
       <Attributes changed={changed} />
       {issue && (
         <p className="bad" role="alert">
-          <SyntaxIssueText issue={issue} /> {isRefused ? t('{{place}} rejects configs with syntax errors. Fix the error first.', { place }) : t('Applications may fail to parse it.')}
+          <SyntaxIssueText issue={issue} /> {t('Applications may fail to parse it.')}
         </p>
       )}
       {shows && after && !gray && <UnaffectedClients name={change} ending={siblings.map(one => one.grayName)} />}

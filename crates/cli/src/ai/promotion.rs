@@ -25,9 +25,6 @@ pub(crate) struct Promotion {
     unchanged_count: usize,
     /// Prompts and skills that are not promoted, with the reasons.
     skipped: Vec<String>,
-    /// Environment-specific property keys in config contents. The console preserves their values in the target
-    /// namespace, but this command overwrites them.
-    replaced_keys: Vec<String>,
 }
 
 /// A prompt or skill version to publish in the target namespace.
@@ -84,7 +81,6 @@ impl Promotion {
                     .await?;
             plan.skipped.extend(left.iter().map(ToString::to_string));
         }
-        plan.replaced_keys = environment_specific_keys(context, [from, to]).await?;
         Ok(plan)
     }
 
@@ -167,12 +163,7 @@ impl Promotion {
             .skipped
             .iter()
             .map(|left| format!("not copied: {}\n", crate::output::sanitize_line(left)));
-        let keys = (!self.replaced_keys.is_empty()).then(|| {
-            let keys = crate::output::sanitize_line(&self.replaced_keys.join(", "));
-            format!("promotion overwrites each target config entirely; promote in the console instead to keep the \
-                 target values of these environment-specific keys: {keys}\n")
-        });
-        steps.chain(left).chain(keys).collect()
+        steps.chain(left).collect()
     }
 
     /// Checks with the server that no version would be rejected, so that a promotion does not fail halfway.
@@ -281,32 +272,4 @@ fn has_same_version_content(copy: &ExportedAiVersion, other: &[u8]) -> bool {
     copy.content == other
         || (copy.kind == Kind::Skill
             && skills().is_some_and(|(own, other)| own.has_same_contents_and_modes(&other)))
-}
-
-/// The keys that either namespace marks as environment-specific.
-async fn environment_specific_keys(context: &mut Context, ids: [&str; 2]) -> Result<Vec<String>, Failure> {
-    let all = match context
-        .client
-        .request_v3(http::Method::GET, "/v3/console/rnacos/namespaces", &[])
-        .await
-    {
-        Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
-        Err(ClientError::NotAllowed(_)) => {
-            return Ok(vec!["unknown, because you may not read them".to_owned()]);
-        }
-        // Other servers have no such keys.
-        all => all.ok().flatten().unwrap_or_default(),
-    };
-    let both = all.as_array().into_iter().flatten().filter(|it| {
-        ids.iter()
-            .any(|id| it["namespaceId"] == NamespaceId::new(id).as_public_str())
-    });
-    let keys = both
-        .filter_map(|it| it["mayDiffer"].as_array())
-        .flatten()
-        .filter_map(|it| it.as_str());
-    Ok(std::collections::BTreeSet::from_iter(keys)
-        .into_iter()
-        .map(str::to_owned)
-        .collect())
 }

@@ -124,6 +124,9 @@ pub(crate) enum ExportCommand {
         /// they are only reported.
         #[arg(long)]
         prune: bool,
+        /// With --prune, also delete persistent instances that are healthy in Nacos.
+        #[arg(long, requires = "prune")]
+        yes: bool,
         #[command(flatten)]
         secrets: ExportSecretsArgs,
         #[command(flatten)]

@@ -2,7 +2,6 @@
 
 use super::{STALE_BACKUP_WARNING, backup_summary, config_secrets_hint, for_each_config, read_with_progress};
 use crate::arguments::backup::RestoreCommand;
-use crate::config::keep_dubbo_providers;
 use crate::config::plan::{DesiredConfig, PlanOptions, publish, publish_copies};
 use crate::output::{format_count, warn};
 use crate::{CommandResult, Context, Failure, Output};
@@ -138,6 +137,7 @@ async fn restore_configs(
                 content,
                 attributes: (&*config.entry.attributes).into(),
                 file_md5: None,
+                is_exact: command.data_id.is_some(),
             }),
             Err(_) => broken = Some(format!("{}/{} is not valid UTF-8", key.group(), key.data_id())),
         }
@@ -151,17 +151,9 @@ async fn restore_configs(
         ));
     }
     let target = command.into.as_deref().unwrap_or(namespace);
-    let mut context = Context::open(&command.server, settings)?
+    let context = Context::open(&command.server, settings)?
         .check_namespaces(&[target])
         .await?;
-    // A restore of one named config is exact.
-    if command.data_id.is_none() {
-        for config in &mut wanted {
-            let key = (target, config.group.as_str(), config.data_id.as_str());
-            config.content =
-                keep_dubbo_providers(&mut context, key, std::mem::take(&mut config.content)).await?;
-        }
-    }
     print_error(
         "gray versions, secrets, prompts and skills are not restored; only a full restore includes them",
     );

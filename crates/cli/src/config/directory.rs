@@ -80,6 +80,7 @@ pub(super) async fn push(
             data_id,
             content: file.text,
             file_md5: Some(file.md5),
+            is_exact: false,
         });
     }
     if !read_errors.is_empty() {

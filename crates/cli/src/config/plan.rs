@@ -3,6 +3,7 @@
 //! Changes that the server would reject are detected before anything is written, including in a dry run.
 
 mod copies;
+mod overwritten;
 mod release;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -20,6 +21,7 @@ use client::{
 };
 use domain::ai::mcp;
 use domain::archive::infer_config_type_name;
+use domain::follow::{application_names, keep_providers};
 use domain::model::{ConfigKey, Md5, Md5Hex, NamespaceId, validate};
 
 /// The desired state of a config.
@@ -32,6 +34,8 @@ pub(crate) struct DesiredConfig {
     pub(crate) attributes: Attributes,
     /// MD5 of the file from which the content was read, if there is one.
     pub(crate) file_md5: Option<Md5>,
+    /// Whether the user has named this config, so that it may remove applications from a Dubbo mapping.
+    pub(crate) is_exact: bool,
 }
 
 impl DesiredConfig {
@@ -112,6 +116,10 @@ struct PublishPlan {
     unchanged_count: usize,
     /// Configs that the server cannot store, with the reason.
     skipped: Vec<String>,
+    /// Dubbo mappings that keep their providers, with the explanation. Unlike `skipped`, they are no failure.
+    kept: Vec<String>,
+    /// Who has published each version that the plan replaces or deletes, when and why. The key is GROUP/DATA_ID.
+    overwritten: BTreeMap<String, String>,
 }
 
 impl PublishPlan {
@@ -147,6 +155,9 @@ impl PublishPlan {
                     .map(|(group, data_id)| (&**group, &**data_id)),
             );
         }
+        if let Some(excluded) = prune {
+            check_no_scheduled_creation(namespace, &scheduled, &server_configs, &desired_configs, excluded)?;
+        }
         let mut plan = PublishPlan::default();
         let can_store_data_keys = !desired_configs
             .iter()
@@ -169,6 +180,8 @@ impl PublishPlan {
             match listed {
                 None => plan.new.push(desired),
                 Some(listed) => {
+                    plan.keep_dubbo_providers(context, namespace, &mut desired)
+                        .await?;
                     let key = ConfigKey::new(&target_namespace, &desired.group, &desired.data_id);
                     let earlier_proposal = scheduled.get(&key).map(|(id, _)| *id);
                     plan.plan_existing_config(context, namespace, desired, listed, earlier_proposal)
@@ -182,9 +195,56 @@ impl PublishPlan {
                     && is_valid_file_name(&config.data_id)
                     && !excluded.contains(&config.group, &config.data_id)
             };
-            plan.deleted = server_configs.into_values().filter(is_prunable).collect();
+            let prunable = server_configs.into_values().filter(is_prunable).collect();
+            plan.plan_deletions(context, namespace, prunable).await?;
         }
         Ok(plan)
+    }
+
+    /// Adds the applications of the server's Dubbo mapping to the desired one.
+    async fn keep_dubbo_providers(
+        &mut self,
+        context: &mut Context,
+        namespace: &str,
+        desired: &mut DesiredConfig,
+    ) -> Result<(), Failure> {
+        if !desired.is_exact
+            && let Some(existing) =
+                dubbo::read_mapping(context, (namespace, &desired.group, &desired.data_id)).await?
+            && let Some(merged) = keep_providers(&desired.content, &existing)
+        {
+            if application_names(&merged) != application_names(&desired.content) {
+                self.kept.push(format!(
+                    "{}: the Dubbo mapping keeps its providers; to remove one, use `rnacos config put`",
+                    desired.name()
+                ));
+            }
+            desired.content = merged;
+            desired.file_md5 = None;
+        }
+        Ok(())
+    }
+
+    async fn plan_deletions(
+        &mut self,
+        context: &mut Context,
+        namespace: &str,
+        configs: Vec<ListedConfig>,
+    ) -> Result<(), Failure> {
+        for config in configs {
+            let ListedConfig { group, data_id, .. } = &config;
+            if dubbo::read_mapping(context, (namespace, group, data_id))
+                .await?
+                .is_some()
+            {
+                self.kept.push(format!(
+                    "{group}/{data_id}: the Dubbo mapping is kept; to delete it, use `rnacos config rm`"
+                ));
+            } else {
+                self.deleted.push(config);
+            }
+        }
+        Ok(())
     }
 
     /// Adds a config to the plan according to how it differs from the server's version. `earlier_proposal` is scheduled to
@@ -258,36 +318,33 @@ impl PublishPlan {
             None => format!("+ {}\n", config.name()),
             Some(warning) => format!("+ {} ({warning})\n", config.name()),
         });
-        let changed = self.changed.iter().map(|change| match change.note.as_str() {
-            "" => format!("~ {}\n", change.desired.name()),
-            note => format!("~ {} ({note})\n", change.desired.name()),
-        });
-        let deleted = self
-            .deleted
-            .iter()
-            .map(|config| format!("- {}/{}\n", config.group, config.data_id));
-        let skipped = self.skipped.iter().map(|reason| format!("! {reason}\n"));
-        new.chain(changed).chain(deleted).chain(skipped).collect()
-    }
-
-    /// Returns one line of text for each Dubbo mapping that loses an application.
-    async fn dubbo_warnings(&self, context: &mut Context, namespace: &str) -> Result<String, Failure> {
+        let line = |sign: char, name: String, note: &str| {
+            let overwritten = self.overwritten.get(&name).map(String::as_str);
+            let notes = Vec::from_iter(
+                Some(note)
+                    .filter(|note| !note.is_empty())
+                    .into_iter()
+                    .chain(overwritten),
+            );
+            match notes.join("; ").as_str() {
+                "" => format!("{sign} {name}\n"),
+                notes => format!("{sign} {name} ({notes})\n"),
+            }
+        };
         let changed = self
             .changed
             .iter()
-            .map(|change| (&change.current, change.desired.content.as_str()));
-        let deleted = self.deleted.iter().map(|config| (config, ""));
-        let writes: Vec<_> = changed.chain(deleted).collect();
-        let mut warnings = String::new();
-        for (ListedConfig { group, data_id, .. }, content) in writes {
-            if dubbo::hides_provider(context, (namespace, group, data_id), content).await? {
-                warnings.push_str(&format!(
-                    "! {group}/{data_id}: this hides a Dubbo provider from consumers until it restarts; `config push` \
-                     keeps it with --exclude '{group}/*'\n"
-                ));
-            }
-        }
-        Ok(warnings)
+            .map(|change| line('~', change.desired.name(), &change.note));
+        let deleted = self
+            .deleted
+            .iter()
+            .map(|config| line('-', format!("{}/{}", config.group, config.data_id), ""));
+        let skipped = self
+            .skipped
+            .iter()
+            .chain(&self.kept)
+            .map(|reason| format!("! {reason}\n"));
+        new.chain(changed).chain(deleted).chain(skipped).collect()
     }
 
     fn format_counts(&self, namespace: &str) -> String {
@@ -401,6 +458,36 @@ impl PublishPlan {
     }
 }
 
+/// Fails if an earlier schedule creates a config that the plan would have to prune. A proposal cannot delete a config
+/// that does not exist yet.
+fn check_no_scheduled_creation(
+    namespace: &str,
+    scheduled: &HashMap<ConfigKey, (u64, usize)>,
+    server_configs: &BTreeMap<(String, String), ListedConfig>,
+    desired_configs: &[DesiredConfig],
+    excluded: &ExcludePatterns,
+) -> Result<(), Failure> {
+    let namespace = NamespaceId::new(namespace);
+    for (key, (id, _)) in scheduled
+        .iter()
+        .filter(|(key, _)| key.namespace_id() == namespace)
+    {
+        let group = key.group();
+        let data_id = key.data_id();
+        let exists = server_configs.contains_key(&(group.to_owned(), data_id.to_owned()));
+        let is_desired = desired_configs
+            .iter()
+            .any(|config| config.group == group && config.data_id == data_id);
+        if !exists && !is_desired && !excluded.contains(group, data_id) {
+            return Err(Failure::Failed(format!(
+                "nothing was changed: proposal {id} creates {group}/{data_id} first, and --prune cannot delete it in \
+                 advance; withdraw that proposal, or keep the config with --exclude"
+            )));
+        }
+    }
+    Ok(())
+}
+
 /// Publishes the changed configs of a namespace. A config that was modified concurrently is reported, not overwritten.
 pub(crate) async fn publish(
     context: Context,
@@ -449,7 +536,8 @@ pub(crate) async fn revert_release(
     options: PlanOptions<'_>,
 ) -> CommandResult {
     let mut plan = PublishPlan::build(&mut context, namespace, revert_plan.to_restore, None, None).await?;
-    plan.deleted = revert_plan.to_delete;
+    plan.plan_deletions(&mut context, namespace, revert_plan.to_delete)
+        .await?;
     plan.skipped.extend(revert_plan.skipped);
     if plan.write_count() == 0 && plan.skipped.is_empty() {
         return Err(Failure::Failed("nothing to revert: the last release with this message changed nothing; use `rnacos config rollback` to \
@@ -461,14 +549,14 @@ pub(crate) async fn revert_release(
 async fn execute_plan(
     mut context: Context,
     namespace: &str,
-    plan: PublishPlan,
+    mut plan: PublishPlan,
     options: PlanOptions<'_>,
     notes: &str,
 ) -> CommandResult {
+    plan.find_overwritten_changes(&mut context, namespace).await?;
     let write_count = plan.write_count();
     let mut counts = plan.format_counts(namespace);
-    let warnings = plan.dubbo_warnings(&mut context, namespace).await?;
-    let description = format!("{notes}{warnings}{}", plan.describe());
+    let description = format!("{notes}{}", plan.describe());
     // Servers accept configs in a nonexistent namespace, but do not show that namespace in the namespace list.
     let is_new_namespace = write_count > 0 && !namespace_exists(&mut context, namespace).await?;
     if is_new_namespace {

@@ -168,6 +168,7 @@ async fn undo_by_message(
                 content,
                 attributes,
                 file_md5: None,
+                is_exact: false,
             }),
         }
     }

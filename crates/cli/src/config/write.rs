@@ -1,4 +1,4 @@
-//! Commands that change one config: `put`, `propose`, `rollback` and `rm`.
+//! Commands that change one config: `put`, `propose` and `rm`.
 
 use std::path::Path;
 
@@ -124,16 +124,16 @@ impl<'a> ChangeOptions<'a> {
 
 /// Content to publish, with its attributes.
 #[derive(Default)]
-struct NewContent<'a> {
-    content: &'a str,
+pub(super) struct NewContent<'a> {
+    pub(super) content: &'a str,
     /// Unset attributes keep their current values.
-    attributes: Attributes,
+    pub(super) attributes: Attributes,
     /// Whether unset attributes are removed instead of keeping their current values.
-    replaces_all_attributes: bool,
+    pub(super) replaces_all_attributes: bool,
     /// The MD5 that the config must currently have, from `--if-md5`.
-    if_md5: Option<&'a str>,
+    pub(super) if_md5: Option<&'a str>,
     /// Describes the conversion applied to the file's bytes; empty if there was none.
-    conversion: &'a str,
+    pub(super) conversion: &'a str,
 }
 
 pub(super) async fn put_file(mut context: Context, command: &PutCommand) -> CommandResult {
@@ -184,128 +184,6 @@ pub(super) async fn propose_file(
     put(&mut context, name, &new, options).await
 }
 
-pub(super) async fn rollback(
-    mut context: Context,
-    name: &ConfigName,
-    version: Option<u64>,
-    options: ChangeOptions<'_>,
-) -> CommandResult {
-    if version.is_none()
-        && let Some(at_ms) = options.release_options.at_ms
-        && let Some((id, _)) = super::proposals::scheduled_content(&mut context, name, at_ms).await?
-    {
-        return Err(Failure::Failed(format!(
-            "proposal {id} changes this config first, so the previous version is ambiguous: specify a version"
-        )));
-    }
-    let (content, attributes) = match version {
-        Some(version) => {
-            context
-                .client
-                .fetch_history_version(config_key(name), version)
-                .await?
-        }
-        None => previous_version(&mut context, name).await?,
-    };
-    let new = NewContent {
-        content: &content,
-        // Nacos before 2.5 keeps neither the type nor the description in its history.
-        replaces_all_attributes: !attributes.kind.is_empty(),
-        attributes,
-        ..NewContent::default()
-    };
-    put(&mut context, name, &new, options).await
-}
-
-/// Returns the content and attributes that the stable version had before the latest change other than a rotation. For a
-/// deleted config, this is its last content.
-async fn previous_version(context: &mut Context, name: &ConfigName) -> Result<(String, Attributes), Failure> {
-    let history = context.client.fetch_config_history(config_key(name)).await?;
-    let mut after = context
-        .client
-        .get_config(config_key(name))
-        .await?
-        .map(|config| (config.content, config.attributes));
-    let mut newer_gray_changes = Vec::new();
-    for change in &history {
-        if change.is_variant {
-            newer_gray_changes.push(change);
-            continue;
-        }
-        // If a change has recreated the config, the previous content is stored with the preceding deletion.
-        let before = context
-            .client
-            .content_before_change(config_key(name), change)
-            .await?;
-        let is_rotation = before.as_ref().zip(after.as_ref()).is_some_and(|(old, new)| {
-            let (old_content, old_attributes) = old;
-            let (new_content, new_attributes) = new;
-            let old_pins = &old_attributes.secret_versions;
-            let new_pins = &new_attributes.secret_versions;
-            old_content == new_content && old_pins != new_pins && old_pins.names().eq(new_pins.names())
-        });
-        // Skip rotations, and publishes that changed nothing.
-        if is_rotation || (before.is_some() && before == after) {
-            newer_gray_changes.retain(|gray| gray.release != change.release);
-        } else if let Some(version) = before {
-            let gray_changes_in_same_release = history
-                .iter()
-                .filter(|gray| gray.is_variant && !gray.release.is_empty() && gray.release == change.release);
-            let follows_gray_release = newer_gray_changes
-                .iter()
-                .any(|gray| gray.release != change.release);
-            newer_gray_changes.extend(gray_changes_in_same_release);
-            check_no_running_gray_release(context, name, &newer_gray_changes).await?;
-            if follows_gray_release {
-                crate::output::warn(
-                    "the newest gray release has already been stopped, so this reverts the stable \
-                     change before it; a second rollback restores that change",
-                );
-            }
-            return Ok(version);
-        }
-        after = before;
-    }
-    check_no_running_gray_release(context, name, &newer_gray_changes).await?;
-    super::get_existing_config(context, name).await?;
-    Err(Failure::Failed(format!(
-        "{} has no previous version in its history",
-        full_name(name)
-    )))
-}
-
-/// Fails if one of these changes belongs to a running gray release. The user most likely wants to revert that, whereas
-/// a rollback would only move the other clients to older content.
-async fn check_no_running_gray_release(
-    context: &mut Context,
-    name: &ConfigName,
-    changes: &[&client::Version],
-) -> Result<(), Failure> {
-    if changes.is_empty() {
-        return Ok(());
-    }
-    let running = context.client.list_gray_versions(config_key(name)).await?;
-    for change in changes {
-        let gray_name = context
-            .client
-            .gray_name_of_change(config_key(name), change)
-            .await?;
-        if let Some(gray) = running
-            .iter()
-            .find(|gray| gray_name.is_empty() || gray.name == gray_name)
-        {
-            return Err(Failure::Failed(format!(
-                "nothing was changed: the newest change of {} is the gray release {}; to revert \
-                 that, run `rnacos config gray stop` instead of this command. To revert the stable \
-                 version, name one from `rnacos config history`",
-                full_name(name),
-                gray.name
-            )));
-        }
-    }
-    Ok(())
-}
-
 pub(super) async fn remove(
     mut context: Context,
     name: &ConfigName,
@@ -338,7 +216,7 @@ pub(super) async fn remove(
 
 /// Publishes the content, unless it is already current. Retries on a concurrent publish, because the request must
 /// include the other attributes of the newest version.
-async fn put(
+pub(super) async fn put(
     context: &mut Context,
     name: &ConfigName,
     new: &NewContent<'_>,
@@ -370,7 +248,8 @@ async fn put(
     .into())
 }
 
-async fn try_put(
+/// Publishes the content on the condition that the config is still `existing`.
+pub(super) async fn try_put(
     context: &mut Context,
     name: &ConfigName,
     new: &NewContent<'_>,

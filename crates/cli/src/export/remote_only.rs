@@ -2,13 +2,12 @@
 //! registry would see these items again.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, IsTerminal as _};
 
 use client::{Client, ClientError, Product, ServerInfo, Version};
 use domain::follow::{ItemWrite, SyncKey};
 use domain::seeded::{self, Bug};
 use migration::batcher::ImportFilter;
-use migration::item::{Item, SkippedItem, SourceEvent};
+use migration::item::{Item, MARKER_CONFIG, SkippedItem, SourceEvent};
 use migration::live_server::{self, SourceProduct};
 use migration::report::DELETED_REASON;
 use migration::report::{ItemImportResult, Report};
@@ -20,10 +19,9 @@ use super::accounts::normalize_default_namespace;
 use super::synced::{Clients, SyncedExport};
 use super::target::add_result;
 use crate::Failure;
-use crate::confirm::{ConfirmationSource, confirm};
 
 const ONLY_IN_TARGET: &str = "exists only in the target";
-const RUNNING_IN_TARGET: &str = "deleted in the source, but healthy in the target; use --prune only if its application has not moved there";
+const RUNNING_IN_TARGET: &str = "deleted in the source, but healthy in the target; if its application has not moved there, use --prune --yes to delete it";
 
 /// The configs, instances and other items that were read from the exporting cluster.
 #[derive(Default)]
@@ -37,13 +35,27 @@ pub(super) struct LocalItems {
 
 /// The two servers and the options for a scan for remote-only items.
 pub(super) struct RemoteOnlyScan<'a> {
-    /// The clients for the source cluster and the target registry. If `prunes` is set, the source client must use
+    /// The clients for the source cluster and the target registry. When pruning, the source client must use
     /// linearizable reads, because a stale read could cause a wrong deletion.
     pub(super) clients: Clients,
     pub(super) pass: &'a SyncedExport<'a>,
     pub(super) kind: SourceProduct,
-    /// Whether configs, betas and persistent instances that were deleted locally are also deleted remotely.
-    pub(super) prunes: bool,
+    pub(super) pruning: Pruning,
+}
+
+/// Which of the configs, betas and persistent instances that were deleted locally are also deleted remotely.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Pruning {
+    Off,
+    /// All except the instances that are healthy in the target.
+    ExceptRunning,
+    IncludingRunning,
+}
+
+impl Pruning {
+    pub(super) fn is_on(self) -> bool {
+        self != Pruning::Off
+    }
 }
 
 impl LocalItems {
@@ -94,7 +106,7 @@ impl RemoteOnlyScan<'_> {
             let mut unreadable = Vec::new();
             while let Some(event) = receiver.recv().await {
                 match event {
-                    SourceEvent::Item(item) if !local_items.contains(&item) => {
+                    SourceEvent::Item(item) if !local_items.contains(&item) && !item.is_sync_marker() => {
                         target_only.push((sync_key(&item), item.label()))
                     }
                     SourceEvent::Skipped(skipped)
@@ -115,13 +127,13 @@ impl RemoteOnlyScan<'_> {
             .err()
             .map(|error| error.to_string())
             .into_iter()
-            .chain((is_pruning_unsafe && self.prunes).then(|| not_pruned.to_owned()))
+            .chain((is_pruning_unsafe && self.pruning.is_on()).then(|| not_pruned.to_owned()))
         {
             let what = "scan for items that exist only in the target registry".to_owned();
             report.add_skipped(SkippedItem {
                 what,
                 why,
-                is_failure: self.prunes,
+                is_failure: self.pruning.is_on(),
             });
         }
         for skipped in unreadable {
@@ -164,7 +176,7 @@ impl RemoteOnlyScan<'_> {
                 Ok(PruneOutcome::Result(result)) => report.add(label, result),
                 // This cluster rejects some names that Nacos allows.
                 Err(ClientError::Refused(reason))
-                    if !self.prunes || !self.pass.base.items.contains_key(&key) =>
+                    if !self.pruning.is_on() || !self.pass.base.items.contains_key(&key) =>
                 {
                     report.add_target_only_item(label, &reason);
                 }
@@ -174,22 +186,7 @@ impl RemoteOnlyScan<'_> {
         Ok(())
     }
 
-    /// A provider that has moved back looks like one that was deleted, so a user at a terminal decides.
-    fn may_delete_running_instance(&self, key: &SyncKey) -> bool {
-        if !self.prunes {
-            return false;
-        }
-        let warning = format!(
-            "{key} is healthy in the target, and --prune deletes it even if its application has moved there"
-        );
-        if self.pass.dry_run || !io::stdin().is_terminal() {
-            crate::output::warn(warning);
-            return true;
-        }
-        confirm(&warning, ConfirmationSource::Terminal).is_ok()
-    }
-
-    /// Checks an item that the source did not list. With `prunes`, deletes it from the target if it was deleted in the
+    /// Checks an item that the source did not list. When pruning, deletes it from the target if it was deleted in the
     /// source, is still missing there, and is unchanged in the target.
     async fn prune(&mut self, key: &SyncKey) -> client::Result<PruneOutcome> {
         let Clients { source, target } = &mut self.clients;
@@ -217,11 +214,12 @@ impl RemoteOnlyScan<'_> {
             .remote
             .as_ref()
             .is_some_and(|remote| matches!(&remote.item, Item::Instance(instance) if instance.healthy));
-        if needs_remote_deletion && is_running && !self.may_delete_running_instance(key) {
+        // A provider that has moved back looks like one that was deleted, so only the user can decide.
+        if needs_remote_deletion && is_running && self.pruning != Pruning::IncludingRunning {
             pass.record_comparison(&comparison);
             return Ok(PruneOutcome::Kept(RUNNING_IN_TARGET));
         }
-        if comparison.decision.hold.is_some() || (needs_remote_deletion && self.prunes) {
+        if comparison.decision.hold.is_some() || (needs_remote_deletion && self.pruning.is_on()) {
             return pass
                 .apply(&mut self.clients, &comparison, DELETED_REASON, false)
                 .await
@@ -242,8 +240,11 @@ impl RemoteOnlyScan<'_> {
 }
 
 fn is_prunable(key: &SyncKey) -> bool {
-    matches!(key, SyncKey::Config(_) | SyncKey::Persistent(..))
-        || matches!(key, SyncKey::Gray(_, name) if **name == *"beta")
+    match key {
+        SyncKey::Config(_) => item_name(key).key() != MARKER_CONFIG,
+        SyncKey::Gray(_, name) => **name == *"beta",
+        _ => matches!(key, SyncKey::Persistent(..)),
+    }
 }
 
 /// The result of checking an item that the source did not list.

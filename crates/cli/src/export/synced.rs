@@ -189,10 +189,12 @@ impl SyncedExport<'_> {
                 base: Some(self.base).filter(|_| !uses_secrets),
                 source: &mut clients.source,
             };
-            match Box::pin(
-                self.remote
-                    .write(&mut clients.target, &mut recorder, comparison, false),
-            )
+            match Box::pin(self.remote.write(
+                &mut clients.target,
+                &mut recorder,
+                comparison,
+                migration::sync::InstanceAuthor::Unknown,
+            ))
             .await?
             {
                 WriteOutcome::Done(_) => {}

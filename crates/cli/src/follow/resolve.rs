@@ -1,11 +1,15 @@
 //! `rnacos follow resolve`
 
+use std::collections::BTreeSet;
+use std::io::IsTerminal as _;
+
 use http::Method;
 use serde::Deserialize;
 
 use crate::arguments::follow::{ConflictWinner, ResolveArgs};
-use crate::output::{format_count, parse_response, sanitize_line};
+use crate::output::{format_count, parse_response, sanitize_line, warn};
 use crate::{CommandResult, Context, Output};
+use domain::follow::SyncSide;
 use domain::model::without_credentials;
 use engine::settings::Settings;
 
@@ -72,6 +76,17 @@ pub(super) async fn run(arguments: &ResolveArgs, settings: &Settings) -> Command
             "import copies it (an import never deletes: delete the item here if it is missing there)",
         ),
     };
+    // A held deletion is a safeguard, so a script must accept it explicitly.
+    let accepts_held = !arguments.all || arguments.yes || std::io::stdin().is_terminal();
+    let (held, items): (Vec<_>, Vec<_>) = items
+        .into_iter()
+        .partition(|item| !accepts_held && item.is_held() && item.describe_deletion(winner).is_some());
+    for item in &held {
+        warn(format_args!(
+            "{}: {}; pass --yes to delete it",
+            item.item, item.reason
+        ));
+    }
     let deletions = String::from_iter(items.iter().filter_map(|item| item.describe_deletion(winner)));
     if arguments.all && !deletions.is_empty() {
         context.confirm_on_terminal(&deletions, arguments.yes)?;
@@ -79,13 +94,21 @@ pub(super) async fn run(arguments: &ResolveArgs, settings: &Settings) -> Command
         context.confirm_write(&format!("keep {version} of undecided items"))?;
     }
 
+    let mut selections = Vec::from_iter(arguments.items.iter().map(|item| ("item", item.as_str())));
+    if arguments.all && held.is_empty() {
+        selections.push(("all", "true"));
+    } else if arguments.all {
+        let names = BTreeSet::from_iter(items.iter().map(|item| item.item.as_str()));
+        let is_held = |name: &&str| held.iter().any(|item| item.item == *name);
+        selections.extend(
+            names
+                .into_iter()
+                .filter(|name| !is_held(name))
+                .map(|name| ("item", name)),
+        );
+    }
     let mut count = 0;
-    for selection in arguments
-        .items
-        .iter()
-        .map(|item| ("item", item.as_str()))
-        .chain(arguments.all.then_some(("all", "true")))
-    {
+    for selection in selections {
         let params = [registry, ("keep", winner.as_str()), selection];
         count += context
             .client
@@ -95,7 +118,8 @@ pub(super) async fn run(arguments: &ResolveArgs, settings: &Settings) -> Command
             .unwrap_or_default();
     }
     let message = match count {
-        0 => "no item is undecided".to_owned(),
+        0 if held.is_empty() => "no item is undecided".to_owned(),
+        0 => format!("{} stayed held", format_count(held.len(), "deletion")),
         _ => format!(
             "chose {version} of {}; a running sync or the next {command}",
             format_count(count, "item")
@@ -129,6 +153,12 @@ async fn show_versions(context: &mut Context, items: &[String]) -> CommandResult
 }
 
 impl UndecidedItem {
+    fn is_held(&self) -> bool {
+        [SyncSide::Local, SyncSide::Remote]
+            .iter()
+            .any(|side| self.reason == side.held_deletion_reason())
+    }
+
     fn to_row(&self) -> [String; 8] {
         let presence_label = |exists| if exists { "exists" } else { "missing" }.to_owned();
         let short_md5 = |md5: &Option<String>| md5.as_deref().unwrap_or("-").chars().take(8).collect();

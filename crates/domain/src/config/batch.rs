@@ -86,6 +86,17 @@ impl StoredConfigVersions {
             .chain(grays)
     }
 
+    /// Replaces the version that a change has published or removed.
+    pub(crate) fn apply(&mut self, after: &VersionsAfterChange) {
+        match after {
+            VersionsAfterChange::Formal(detail) => self.formal = Some(Arc::new(detail.entry.clone())),
+            VersionsAfterChange::NoFormal => self.formal = None,
+            VersionsAfterChange::Gray(_, all) | VersionsAfterChange::NoGray(_, all) => {
+                self.grays = all.clone()
+            }
+        }
+    }
+
     /// See [`gray_base::stable_md5`].
     pub fn stable_md5(&self) -> Md5 {
         gray_base::stable_md5(self.formal.as_deref())
@@ -343,13 +354,7 @@ pub fn evaluate_batch<'a>(
             .map_err(|rejection| (position, rejection))?;
         let Some(edit) = edit else { continue };
         let before = now.clone();
-        match &edit.after {
-            VersionsAfterChange::Formal(detail) => now.formal = Some(Arc::new(detail.entry.clone())),
-            VersionsAfterChange::NoFormal => now.formal = None,
-            VersionsAfterChange::Gray(_, all) | VersionsAfterChange::NoGray(_, all) => {
-                now.grays = all.clone()
-            }
-        }
+        now.apply(&edit.after);
         decided.push(ValidatedBatchStep {
             before,
             edit,

@@ -24,6 +24,15 @@ pub enum SyncSide {
 }
 
 impl SyncSide {
+    /// Why an item is undecided if its deletion on this side is held. The command line recognizes these texts, also from
+    /// 0.7 nodes, so they must not change.
+    pub fn held_deletion_reason(self) -> &'static str {
+        match self {
+            SyncSide::Local => "its deletion in this cluster is held",
+            SyncSide::Remote => "its deletion in the remote registry is held",
+        }
+    }
+
     /// The opposite side.
     #[must_use]
     pub fn other(self) -> SyncSide {

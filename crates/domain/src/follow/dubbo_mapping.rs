@@ -9,6 +9,29 @@ use std::collections::BTreeSet;
 /// The config group of Dubbo's mappings.
 pub const DUBBO_MAPPING_GROUP: &str = "mapping";
 
+/// Whether a config has the name of a mapping: that of a Java interface, in the group of mappings.
+pub fn is_mapping_name(group: &str, data_id: &str) -> bool {
+    let class_name = data_id.rsplit_once('.').map(|(_, name)| name);
+    group == DUBBO_MAPPING_GROUP && class_name.is_some_and(|name| name.starts_with(char::is_uppercase))
+}
+
+/// The content that a copy of a mapping gets in a target that has the mapping `existing`. It keeps every application
+/// of the target. `None` if either content is not a list of applications.
+pub fn keep_providers(copied: &str, existing: &str) -> Option<String> {
+    if !is_application_list(copied) || !is_application_list(existing) {
+        return None;
+    }
+    let copied_names = application_names(copied);
+    let existing_names = application_names(existing);
+    Some(if copied_names.is_subset(&existing_names) {
+        existing.to_owned()
+    } else if existing_names.is_subset(&copied_names) {
+        copied.to_owned()
+    } else {
+        merge_application_lists(copied, existing)
+    })
+}
+
 /// Whether the content is a list of application names. Users can have other configs in a group of the same name.
 pub fn is_application_list(content: &str) -> bool {
     let is_name_character = |character: char| character.is_alphanumeric() || "._-".contains(character);

@@ -139,6 +139,18 @@ pub enum SyncPhase {
 }
 
 impl SyncPhase {
+    /// Checks that a sync in this phase may enter the phase `next`.
+    ///
+    /// # Errors
+    /// The sync is finishing, and `next` would cancel that.
+    pub fn check_transition(self, next: SyncPhase) -> Result<(), SyncEditRejection> {
+        let is_final = |phase| matches!(phase, SyncPhase::Ending | SyncPhase::Dropping);
+        if is_final(self) && !is_final(next) {
+            return Err(SyncEditRejection::Finishing);
+        }
+        Ok(())
+    }
+
     /// Returns the name used in API responses.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -374,4 +386,9 @@ pub enum SyncEditRejection {
     /// Mirrored instances or sync state records remain.
     #[error("the registry sync cannot end until its mirrored instances and sync state are removed")]
     NotEmpty,
+    /// The sync is finishing, and may have removed its marker already.
+    #[error(
+        "the sync is finishing, so it cannot be paused or resumed; if it does not end, run `rnacos follow finish --force`"
+    )]
+    Finishing,
 }

@@ -4,6 +4,10 @@
 
 use super::{ConfigKey, validate::ValidationError};
 
+/// Name of the gray version through which remote content that lost a sync conflict is added to the history. It
+/// matches no client.
+pub const CONFLICT_GRAY_NAME: &str = "lost-by-follow";
+
 /// Returns whether a name is `.` or `..`.
 pub fn is_dot_segment(name: &str) -> bool {
     matches!(name, "." | "..")

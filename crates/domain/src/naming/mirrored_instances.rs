@@ -114,6 +114,34 @@ impl Registry {
             .get(service)
             .is_some_and(|service| service.overlay.instances.contains_key(endpoint))
     }
+
+    /// Whether an instance has an override that a sync has copied, rather than one that an operator has set here.
+    pub fn has_inherited_override(&self, service: &ServiceKey, endpoint: &Endpoint) -> bool {
+        let overrides = self
+            .services
+            .get(service)
+            .map(|service| &service.overlay.instances);
+        overrides
+            .and_then(|overrides| overrides.get(endpoint))
+            .is_some_and(|set| set.is_inherited)
+    }
+
+    /// The values that an application has registered for a persistent instance, if an inherited override hides them.
+    pub fn hidden_registration(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<Arc<Instance>> {
+        if !self.has_inherited_override(service, endpoint) {
+            return None;
+        }
+        let registered = &self
+            .services
+            .get(service)?
+            .entries
+            .get(endpoint)?
+            .persistent
+            .as_ref()?
+            .instance;
+        let effective = self.effective_persistent_instance(service, endpoint)?;
+        (*registered != effective).then(|| Arc::clone(registered))
+    }
 }
 
 #[cfg(test)]

@@ -58,6 +58,9 @@ pub struct InstanceOverride {
     /// Whether an override had enabled the instance before its maintenance, and does so again afterwards. Requires
     /// feature level 8.
     pub was_enabled: bool,
+    /// Whether a sync has copied these values from a remote list, which does not show whether an operator or the
+    /// application has set them. Any other change clears it. Requires feature level 8.
+    pub is_inherited: bool,
     /// Keys of the client's metadata that are hidden from consumers; see [`MetadataPatch::Remove`].
     pub hidden: BTreeSet<Box<str>>,
 }
@@ -126,6 +129,7 @@ impl InstanceOverride {
             is_maintenance: keeps_maintenance && (self.is_maintenance || patch.is_maintenance),
             weight: patch.weight.or(self.weight),
             was_enabled: self.was_enabled,
+            is_inherited: false,
             enabled: enabled.or(self.enabled),
             until_ms: if enabled.is_some() {
                 patch.until_ms

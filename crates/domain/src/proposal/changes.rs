@@ -207,6 +207,13 @@ impl ProposedChange {
         live.map(|live| live.md5) == Md5::from_hex(&self.old_md5) && self.base_attributes_match(live)
     }
 
+    /// Replaces an empty attributes digest, which would match any config that is created with the base content later.
+    pub fn exclude_unknown_attributes(&mut self) {
+        if self.old_attributes.is_empty() {
+            self.old_attributes = Md5([0; 16]).to_string();
+        }
+    }
+
     /// Whether the change deletes a stable version.
     pub fn deletes_config(&self) -> bool {
         self.new_md5.is_empty() && self.gray_name.is_empty() && self.resource_revision.is_none()

@@ -3,7 +3,7 @@
 //! Such a step contains a copy of the gray content. Earlier steps that keep this content are harmless. It is outdated
 //! once the gray content or the stable version has changed.
 
-use super::{Proposal, ProposedChange};
+use super::{Proposal, ProposalStatus, ProposedChange};
 use crate::config::batch::{BatchStep, StoredConfigVersions};
 use crate::model::Md5;
 
@@ -41,6 +41,35 @@ impl Proposal {
             return keeps_content || earlier.new_md5 == change.new_md5;
         }
         !self.promotes_gray_version_of(change) || (change.is_gray() && keeps_content)
+    }
+
+    /// Bases each change that depends on a change of `earlier` on the content of that change. `set_attributes` gets
+    /// each such pair. Returns whether there was one.
+    pub fn rebase_onto(
+        &mut self,
+        earlier: &Proposal,
+        has_gray_bases: bool,
+        mut set_attributes: impl FnMut(&mut ProposedChange, &ProposedChange),
+    ) -> bool {
+        let is_published = earlier.phase == ProposalStatus::Published;
+        if self.rotation.is_some() || (!is_published && self.revision < earlier.id) {
+            return false;
+        }
+        let original = self.clone();
+        let mut is_changed = false;
+        for earlier_change in &earlier.configs {
+            for change in &mut self.configs {
+                if change.depends_on_change(earlier_change)
+                    && (!has_gray_bases || original.may_rebase(change, earlier_change))
+                {
+                    change.old_md5.clone_from(&earlier_change.new_md5);
+                    set_attributes(change, earlier_change);
+                    change.after = earlier.id;
+                    is_changed = true;
+                }
+            }
+        }
+        is_changed
     }
 
     /// Whether publishing an earlier scheduled proposal makes a gray step of this one outdated.

@@ -3,10 +3,11 @@
 //! The limits are part of the Raft log format, as are those in `state.rs`. The per-author limits apply from
 //! feature level 4.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
-use super::{Proposal, ProposalError, ProposalStatus};
+use super::{Proposal, ProposalError, ProposalStatus, ProposedChange};
+use crate::model::ConfigKey;
 
 /// Maximum number of proposals that are not published, rejected or withdrawn.
 pub const OPEN_PROPOSALS_MAX: usize = 1_000;
@@ -35,7 +36,11 @@ struct ProposalSummary {
 
 /// All proposals by ID, without their details.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ProposalIndex(BTreeMap<u64, ProposalSummary>);
+pub struct ProposalIndex {
+    all: BTreeMap<u64, ProposalSummary>,
+    /// The configs that each scheduled proposal changes. Every publish looks them up.
+    scheduled_configs: BTreeMap<u64, Arc<HashSet<ConfigKey>>>,
+}
 
 impl ProposalIndex {
     /// Adds a proposal to the index, or updates its entry.
@@ -49,18 +54,42 @@ impl ProposalIndex {
             due_ms: proposal.scheduled_time_ms(),
             kept_bytes: proposal.kept_bytes,
         };
-        self.0.insert(proposal.id, summary);
+        self.all.insert(proposal.id, summary);
+        if proposal.schedule.is_some() {
+            let keys = proposal.configs.iter().map(ProposedChange::key).collect();
+            self.scheduled_configs.insert(proposal.id, Arc::new(keys));
+        } else {
+            self.scheduled_configs.remove(&proposal.id);
+        }
     }
 
     /// Removes a proposal.
     pub fn remove(&mut self, id: u64) {
-        self.0.remove(&id);
+        self.all.remove(&id);
+        self.scheduled_configs.remove(&id);
+    }
+
+    /// IDs of all scheduled proposals.
+    pub fn schedule_ids(&self) -> Vec<u64> {
+        self.scheduled_configs.keys().copied().collect()
+    }
+
+    /// IDs of the scheduled proposals that change any of these configs.
+    pub fn schedules_changing(&self, keys: &[ConfigKey]) -> Vec<u64> {
+        let scheduled = self.scheduled_configs.iter();
+        let affected = scheduled.filter(|(_, configs)| keys.iter().any(|key| configs.contains(key)));
+        affected.map(|(id, _)| *id).collect()
+    }
+
+    /// Whether any proposal is scheduled.
+    pub fn has_schedules(&self) -> bool {
+        !self.scheduled_configs.is_empty()
     }
 
     /// Scheduled times and IDs of the scheduled proposals, in publishing order.
     pub fn scheduled_proposals(&self) -> Vec<(i64, u64)> {
         let scheduled = self
-            .0
+            .all
             .iter()
             .filter_map(|(id, summary)| Some((summary.due_ms?, *id)));
         let mut scheduled: Vec<_> = scheduled.collect();
@@ -70,7 +99,7 @@ impl ProposalIndex {
 
     /// The open rotations that are scheduled, or have failed at their scheduled time.
     pub fn timed_rotations(&self) -> impl Iterator<Item = u64> {
-        self.0
+        self.all
             .iter()
             .filter(|(_, summary)| summary.is_open && summary.is_scheduled_rotation)
             .map(|(id, _)| *id)
@@ -104,7 +133,7 @@ impl ProposalIndex {
     /// taken from the author with the most finished proposals, so that no author can push out other authors' proposals.
     pub fn next_to_evict(&self, newest: u64, is_fair_by_author: bool) -> Option<u64> {
         let candidates = || {
-            self.0
+            self.all
                 .iter()
                 .filter(|(id, summary)| !summary.is_open && **id != newest)
         };
@@ -123,12 +152,12 @@ impl ProposalIndex {
     /// The next proposal whose content must be dropped, now that `newest` has finished. The content of `newest` is
     /// dropped last.
     pub fn next_content_to_drop(&self, newest: u64) -> Option<u64> {
-        let author = &self.0.get(&newest)?.author;
+        let author = &self.all.get(&newest)?.author;
         let oldest_if_over_limit = |bytes_max: u64, only_author: Option<&Author>| {
             let retains_content = |summary: &ProposalSummary| {
                 summary.kept_bytes > 0 && only_author.is_none_or(|only_author| *only_author == summary.author)
             };
-            let retained = || self.0.iter().filter(|(_, summary)| retains_content(summary));
+            let retained = || self.all.iter().filter(|(_, summary)| retains_content(summary));
             let bytes: u64 = retained().map(|(_, summary)| summary.kept_bytes).sum();
             let oldest = retained()
                 .map(|(id, _)| *id)
@@ -141,7 +170,7 @@ impl ProposalIndex {
 
     fn counts_by_author(&self, is_counted: impl Fn(&ProposalSummary) -> bool) -> BTreeMap<Author, usize> {
         let mut counts = BTreeMap::new();
-        for summary in self.0.values().filter(|summary| is_counted(summary)) {
+        for summary in self.all.values().filter(|summary| is_counted(summary)) {
             *counts.entry(summary.author.clone()).or_default() += 1;
         }
         counts

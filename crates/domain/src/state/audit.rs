@@ -409,7 +409,7 @@ fn describe_proposal(edit: &ProposalEdit) -> Option<(Action, String)> {
         ProposalEdit::Reject { id, .. } => (Action::ProposalReject, id),
         ProposalEdit::Withdraw { id } | ProposalEdit::Close { id, .. } => (Action::ProposalWithdraw, id),
         ProposalEdit::Publish { id, .. } => (Action::ProposalPublish, id),
-        ProposalEdit::Fail { id, .. } => (Action::ProposalFail, id),
+        ProposalEdit::Fail { id, .. } | ProposalEdit::CancelOutdated { id, .. } => (Action::ProposalFail, id),
     };
     Some((action, id.to_string()))
 }

@@ -349,6 +349,9 @@ impl Command {
             Command::Naming(NamingCommand::OverridePut { patch, .. }) => {
                 (patch.intent != EnableIntent::Explicit).then_some(Feature::ReversibleMaintenance)
             }
+            Command::Proposal(edit) if matches!(edit.edit, crate::proposal::Edit::CancelOutdated { .. }) => {
+                Some(Feature::OutdatedSchedules)
+            }
             _ => None,
         }
     }

@@ -80,6 +80,9 @@ features! {
     AssignedAdministrators = 8, "SSO and LDAP logins work if every administrator was imported or assigned the role";
     RepeatedPasswords = 8, "Setting the current password again ends only the logins of earlier passwords";
     ReversibleMaintenance = 8, "The end of maintenance returns each instance to its earlier state";
+    OutdatedSchedules = 8, "A scheduled proposal loses its schedule as soon as it becomes outdated";
+    InheritedOverrides = 8, "The remote registry decides whether a persistent instance that moves stays offline";
+    FinalSyncPhases = 8, "A sync that is finishing cannot be paused or resumed";
 }
 
 impl Feature {

@@ -261,10 +261,11 @@ const LOCK_REJECTIONS: [lock::LockRejection; 3] = [
     lock::LockRejection::NotHeld,
     lock::LockRejection::TooMany,
 ];
-const SYNC_REJECTIONS: [follow::SyncEditRejection; 3] = [
+const SYNC_REJECTIONS: [follow::SyncEditRejection; 4] = [
     follow::SyncEditRejection::Busy,
     follow::SyncEditRejection::NoTask,
     follow::SyncEditRejection::NotEmpty,
+    follow::SyncEditRejection::Finishing,
 ];
 const BATCH_STEP_REJECTIONS: [BatchStepError; 7] = [
     BatchStepError::PreconditionFailed,

@@ -8,6 +8,7 @@ mod object_counts;
 mod proposal;
 mod release;
 mod resource;
+mod schedules;
 mod secret;
 mod trim;
 

@@ -290,11 +290,15 @@ async fn remove<'a>(
     tag.map_or(Ok(()), validate::tag)
         .map_err(|invalid| Error::Invalid(invalid.to_string()))?;
     let variant = tag.map_or(VersionSelector::Formal, VersionSelector::tag);
-    call.services()
+    let warnings = call
+        .services()
         .configs
         .remove(key, variant, &call.caller())
         .await?;
-    Ok(ConfigRemoveResponse::ok())
+    Ok(ConfigRemoveResponse {
+        message: (!warnings.is_empty()).then(|| Text::from(warnings.join("; "))),
+        ..ConfigRemoveResponse::ok()
+    })
 }
 
 /// The config's namespace, group and Data ID as sent by the client. Over gRPC, missing and empty parts are

@@ -5,8 +5,10 @@ use super::proposals::{SaveProposalJson, SavedProposalJson};
 use super::releases::{ReleaseJson, ReleaseOutcomeJson};
 use super::secrets::SecretJson;
 use crate::openapi::{
-    JsonEncoded, NAMESPACE_PARAMETERS, Operation, Parameter, operations, parameters, v3_json,
+    CONFIG_KEY_PARAMETERS, JsonEncoded, NAMESPACE_PARAMETERS, Operation, Parameter, operations, parameters,
+    v3_json,
 };
+use domain::config::rollback::RollbackPlan;
 use domain::proposal::{self, review::ProposedContent};
 use domain::secret::listing::SecretList;
 use domain::syntax;
@@ -22,6 +24,12 @@ const RELEASE_OPTIONS: &[Parameter] = parameters! {
     Optional "emergencyReason": String, "Alternative to `emergencyReason` in the request body.";
     Optional "partOf": u64, "Alternative to `partOf` in the request body.";
     Optional "force": bool, "Alternative to `force` in the request body.";
+};
+
+#[rustfmt::skip]
+const ROLLBACK_PARAMETERS: &[Parameter] = parameters! {
+    Optional "changedAtMs": i64,
+        "Selects the change with this time in the audit log or the history. The default is the latest change.";
 };
 
 #[rustfmt::skip]
@@ -47,6 +55,17 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
 
     /// Like `createRelease`, in the admin API.
     Post "/v3/admin/rnacos/releases" createAdminRelease (ReleaseJson) [RELEASE_OPTIONS] => v3_json::<ReleaseOutcomeJson>();
+
+    /// Returns the version that a rollback of a config restores, or the reason why there is none.
+    Get "/v3/console/rnacos/releases/rollback" planRollback [CONFIG_KEY_PARAMETERS, ROLLBACK_PARAMETERS] => v3_json::<RollbackPlan>();
+
+    /// Like `planRollback`, in the admin API.
+    Get "/v3/admin/rnacos/releases/rollback" planAdminRollback [CONFIG_KEY_PARAMETERS, ROLLBACK_PARAMETERS] => v3_json::<RollbackPlan>();
+
+    /// Returns the content that a promotion gives to a Dubbo mapping, or null if the config is not one.
+    Get "/v3/console/rnacos/configs/mapping" getPromotedMapping [CONFIG_KEY_PARAMETERS] {
+        Required "content": String, "The applications in the source namespace, separated by commas.";
+    } => v3_json::<Option<String>>();
 
     /// Lists the change proposals that the user may read.
     Get "/v3/console/rnacos/proposals" listProposals {

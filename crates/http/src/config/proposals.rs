@@ -13,6 +13,7 @@ use domain::model::NamespaceId;
 use domain::proposal::{Edit, ProposedRules, ScheduledTime};
 use engine::error::{Error, Result};
 use rnacos_service::base::release_options::{ProposalOptions, ProposalRevision};
+use rnacos_service::proposals::EditedProposal;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
@@ -115,10 +116,11 @@ fn save_proposal(call: Call<'_>) -> Result<HandlerOutput> {
                 let warnings = services.proposals.dry_run_edit(&caller, edit).await?;
                 return Ok(SavedProposalJson { id: None, warnings });
             }
-            let id = services.proposals.edit(&caller, edit).await?;
+            let EditedProposal { id, warnings } = services.proposals.edit(&caller, edit).await?;
+            let warnings = Vec::from_iter(warnings.into_values());
             Ok(SavedProposalJson {
                 id: Some(id),
-                warnings: services.proposals.warnings(id).await,
+                warnings: [services.proposals.warnings(id).await, warnings].concat(),
             })
         });
     }
@@ -147,8 +149,16 @@ fn apply_proposal_action(call: Call<'_>) -> Result<HandlerOutput> {
 fn apply_proposal_edit(call: &Call<'_>, edit: Edit) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
     let caller = call.caller();
-    call.await_and_reply_success(
-        async move { services.proposals.edit(&caller, edit.into()).await.map(drop) },
+    call.await_and_reply_with_warnings(
+        async move {
+            Ok(services
+                .proposals
+                .edit(&caller, edit.into())
+                .await?
+                .warnings
+                .into_values()
+                .collect())
+        },
         true,
     )
 }

@@ -1,5 +1,5 @@
 //! The single route that releases config changes: immediately, as a dry run, as a proposal, at a scheduled time or as
-//! an emergency change.
+//! an emergency change. A second route plans the rollback of a config.
 
 use std::sync::Arc;
 
@@ -19,8 +19,10 @@ use rnacos_service::undo::{UndoResult, UndoTarget};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Post "/v3/admin/rnacos/releases"   Admin   Checked Leader V3 release;
-    Post "/v3/console/rnacos/releases" Console Checked Leader V3 release;
+    Post "/v3/admin/rnacos/releases"            Admin   Checked    Leader V3 release;
+    Post "/v3/console/rnacos/releases"          Console Checked    Leader V3 release;
+    Get  "/v3/admin/rnacos/releases/rollback"   Admin   ConfigRead Log    V3 plan_rollback;
+    Get  "/v3/console/rnacos/releases/rollback" Console ConfigRead Log    V3 plan_rollback;
 };
 
 /// A release request, with one of `changes`, `gray` and `undo`. Unknown fields are rejected, because a request with a misspelled
@@ -172,4 +174,13 @@ fn release(call: Call<'_>) -> Result<HandlerOutput> {
             "a release requires exactly one of the fields `changes`, `gray` and `undo`".to_owned(),
         )),
     }
+}
+
+fn plan_rollback(call: Call<'_>) -> Result<HandlerOutput> {
+    let key = call.config_key()?;
+    let at_ms = call
+        .params
+        .number("changedAtMs", "long")
+        .map_err(|_| Error::Invalid("changedAtMs must be a time in milliseconds".to_owned()))?;
+    call.reply_blocking(move |services| services.configs.history.plan_rollback(&key, at_ms))
 }

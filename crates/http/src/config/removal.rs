@@ -50,7 +50,7 @@ fn remove_v1(call: Call<'_>) -> Result<HandlerOutput> {
             .remove(key, VersionSelector::beta(""), &caller)
             .await
     };
-    call.await_and_reply_success(removed, stopped)
+    call.await_and_reply_with_warnings(removed, stopped)
 }
 
 /// DELETE: removes a config, or with `tag` only that gray version.
@@ -69,7 +69,7 @@ pub(super) fn remove_gray_version(call: &Call<'_>, variant: VersionSelector) -> 
     let key = call.config_key()?;
     let caller = call.caller_for_immediate_publish()?;
     let services = Arc::clone(call.services);
-    call.await_and_reply_success(
+    call.await_and_reply_with_warnings(
         async move { services.configs.remove(key, variant, &caller).await },
         true,
     )
@@ -89,7 +89,7 @@ fn remove_by_ids(call: &Call<'_>, done: impl Serialize + Send + 'static) -> Resu
     let ids = selected_ids(call, &ids, Action::Write)?;
     let caller = call.caller_for_immediate_publish()?;
     let services = Arc::clone(call.services);
-    call.await_and_reply_success(
+    call.await_and_reply_with_warnings(
         async move { services.configs.remove_by_ids(&ids, &caller).await },
         done,
     )

@@ -23,8 +23,8 @@ use super::session::SessionJson;
 use super::webhooks::CreatedWebhookJson;
 use crate::naming::InstanceWithHealthJson;
 use crate::openapi::{
-    JsonEncoded, NAMESPACE_PARAMETERS, Operation, PAGINATION_PARAMETERS, Parameter, Response, operations,
-    parameters, v3_json,
+    CONFIG_KEY_PARAMETERS, JsonEncoded, NAMESPACE_PARAMETERS, Operation, PAGINATION_PARAMETERS, Parameter,
+    Response, operations, parameters, v3_json,
 };
 use crate::pagination::PageJson;
 use domain::kinds::StoredKind;
@@ -47,13 +47,6 @@ use rnacos_service::webhooks::{
 };
 
 type Page<T> = PageJson<Vec<T>>;
-
-#[rustfmt::skip]
-const CONFIG_KEY_PARAMETERS: &[Parameter] = parameters! {
-    Optional "namespaceId": String, "The namespace. The default is `public`.";
-    Required "groupName": String, "The group.";
-    Required "dataId": String, "The Data ID.";
-};
 
 #[rustfmt::skip]
 const SERVICE_KEY_PARAMETERS: &[Parameter] = parameters! {

@@ -294,6 +294,8 @@ pub(super) struct FinishSyncResultJson {
     remaining: Vec<RemainingClient>,
     /// The items whose conflicts have not been dismissed.
     conflicts: Vec<String>,
+    /// The configs that were not synced or compared, each with the reason.
+    warnings: Vec<String>,
 }
 
 /// Ends the registry sync. With `force`, even if clients still use the remote registry, the two registries
@@ -313,6 +315,7 @@ fn finish_sync(call: Call<'_>) -> Result<HandlerOutput> {
                 .await?
         };
         let conflicts = services.migration.follow.conflicts().await?;
+        let warnings = services.migration.follow.uncompared_configs();
         if remaining.is_empty() {
             let phase = if force {
                 SyncPhase::Dropping
@@ -325,6 +328,7 @@ fn finish_sync(call: Call<'_>) -> Result<HandlerOutput> {
             done: remaining.is_empty(),
             remaining,
             conflicts,
+            warnings,
         })
     })
 }

@@ -2,7 +2,7 @@
 //!
 //! Nacos 2 and 3 store the operator overrides of an instance separately from its registration, and the overrides take
 //! precedence. They would also hide later registrations, so they are written only for an operator's edit, or if the
-//! registration has no effect.
+//! write has no effect. An application's registration leaves them in place, as it would in Nacos.
 
 use std::time::Duration;
 
@@ -23,6 +23,17 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Maximum gap between two reads of the instance list. During a longer gap, a user may have reverted the write
 /// unnoticed.
 const LISTING_GAP_MAX: Duration = Duration::from_millis(1_500);
+
+/// Who has set the values of an instance that is written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum InstanceAuthor {
+    /// An operator, so they are written as an override.
+    Operator,
+    /// Its application, so existing overrides stay in effect, unless they would enable a disabled instance.
+    Application,
+    /// Either of them, so overrides are replaced only if they hide the values.
+    Unknown,
+}
 
 /// The listed state of an instance after a write.
 enum ListedState {
@@ -51,7 +62,7 @@ impl RemoteRegistry {
         comparison: &Comparison,
         new_version: &Option<Snapshot>,
         write: &PendingWrite,
-        is_edit: bool,
+        author: InstanceAuthor,
     ) -> Result<()> {
         let old = &comparison.items.remote;
         let sent_at = Instant::now();
@@ -64,8 +75,10 @@ impl RemoteRegistry {
         };
         let namespace = instance.name.public_namespace();
         let mut request = to_request(instance);
-        let writes_override =
-            is_edit && new_version.is_some() && old.is_some() && self.product.has_operator_overrides();
+        let writes_override = author == InstanceAuthor::Operator
+            && new_version.is_some()
+            && old.is_some()
+            && self.product.has_operator_overrides();
         let keeps_metadata = write
             .fields
             .iter()
@@ -81,8 +94,26 @@ impl RemoteRegistry {
             request.metadata.clear();
             client.update_registered_instance(namespace, &request).await?;
         }
-        self.confirm_instance(client, comparison, new_version, write, sent_at)
+        let keeps_overrides = author == InstanceAuthor::Application && self.product.has_operator_overrides();
+        self.confirm_instance(client, comparison, new_version, write, sent_at, keeps_overrides)
             .await
+    }
+
+    /// Registers an instance that the registry already lists, and returns how it is listed afterwards.
+    ///
+    /// # Errors
+    /// The registry rejects a request or does not respond.
+    pub async fn register_and_read_back(
+        &self,
+        client: &mut Client,
+        key: &SyncKey,
+        instance: &Instance,
+    ) -> Result<Option<Snapshot>> {
+        client
+            .register_instance(instance.name.public_namespace(), &to_request(instance))
+            .await?;
+        sleep(self.list_delay(key)).await;
+        self.read_since(client, key, Instant::now()).await
     }
 
     /// Waits until an acknowledged write is listed, and replaces an override that hides it.
@@ -93,6 +124,7 @@ impl RemoteRegistry {
         new_version: &Option<Snapshot>,
         write: &PendingWrite,
         sent_at: Instant,
+        keeps_overrides: bool,
     ) -> Result<()> {
         let mut listed_state = self
             .wait_until_listed(
@@ -104,6 +136,20 @@ impl RemoteRegistry {
             )
             .await?;
         let old = &comparison.items.remote;
+        let is_enabled =
+            |version: &Snapshot| matches!(&version.item, Item::Instance(instance) if instance.enabled);
+        if let (
+            ListedState::Differs {
+                current: Some(current),
+                ..
+            },
+            Some(new),
+        ) = (&listed_state, new_version)
+            && keeps_overrides
+            && (is_enabled(new) || !is_enabled(current))
+        {
+            return Ok(());
+        }
         if let ListedState::Differs {
             current: Some(current),
             was_polled_without_gaps,

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 
 use super::base_store::BaseStore;
 use super::comparison::{Comparison, fingerprint_of};
+use super::instance_writes::InstanceAuthor;
 use super::remote::RemoteRegistry;
 use super::snapshot::{Snapshot, item_name};
 use crate::item::Item;
@@ -32,8 +33,7 @@ pub enum WriteOutcome {
 }
 
 impl RemoteRegistry {
-    /// Performs the remote write that `comparison` requires, and updates the base. `is_edit` is true if the item is an
-    /// instance whose values an operator has set.
+    /// Performs the remote write that `comparison` requires, and updates the base. `author` applies only to instances.
     ///
     /// # Errors
     /// The base cannot be stored, or overwritten content cannot be saved.
@@ -42,7 +42,7 @@ impl RemoteRegistry {
         client: &mut Client,
         store: &mut S,
         comparison: &Comparison,
-        is_edit: bool,
+        author: InstanceAuthor,
     ) -> Result<WriteOutcome, S::Error> {
         let mut new_version = comparison.value_for(SyncSide::Remote);
         if let Some(Snapshot {
@@ -100,7 +100,11 @@ impl RemoteRegistry {
                 comparison,
                 &new_version,
                 &write,
-                is_edit || base_before.is_chosen,
+                if base_before.is_chosen {
+                    InstanceAuthor::Operator
+                } else {
+                    author
+                },
             )
             .await;
         let base = match &outcome {
@@ -126,7 +130,7 @@ impl RemoteRegistry {
         comparison: &Comparison,
         new_version: &Option<Snapshot>,
         write: &PendingWrite,
-        is_edit: bool,
+        author: InstanceAuthor,
     ) -> WriteOutcome {
         let old = &comparison.items.remote;
         let is_unchanged = |current: &Option<Snapshot>| match (current, old) {
@@ -155,7 +159,7 @@ impl RemoteRegistry {
             }
         }
         client.take_write_status();
-        let send_result = Box::pin(self.send(client, comparison, new_version, write, is_edit)).await;
+        let send_result = Box::pin(self.send(client, comparison, new_version, write, author)).await;
         match (send_result, client.take_write_status()) {
             (Ok(()), _) => WriteOutcome::Done(fingerprint_of(new_version).cloned()),
             (Err(ClientError::Conflict(_)), WriteStatus::NotApplied | WriteStatus::ServerError) => {
@@ -180,7 +184,7 @@ impl RemoteRegistry {
         comparison: &Comparison,
         new_version: &Option<Snapshot>,
         write: &PendingWrite,
-        is_edit: bool,
+        author: InstanceAuthor,
     ) -> client::Result<()> {
         let name = item_name(&comparison.key);
         let old = comparison.items.remote.as_ref();
@@ -189,7 +193,7 @@ impl RemoteRegistry {
             &comparison.key,
         ) {
             (_, SyncKey::Persistent(..)) => {
-                self.write_instance(client, comparison, new_version, write, is_edit)
+                self.write_instance(client, comparison, new_version, write, author)
                     .await
             }
             (Some(Item::Config(config)), _) => {

@@ -260,6 +260,7 @@ impl SecretStore<'_> {
         };
         // The version of an unused secret is released when it is stored.
         if state.rotation_changes(&rotation).is_empty() && (number == 0 || self.get(id)?.released == number) {
+            nothing.warnings = Box::pin(self.0.releases.report_lapsed_schedules(caller)).await?;
             return Ok(nothing);
         }
         match Box::pin(self.0.releases.rotate(caller, &rotation, authorship)).await {

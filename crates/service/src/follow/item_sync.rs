@@ -17,10 +17,12 @@ use domain::follow::{
 };
 use engine::clock;
 use migration::item::Config;
-use migration::sync::{BaseStore, Comparison, RemoteRegistry, WriteOutcome, group_by_address};
+use migration::sync::{
+    BaseStore, Comparison, InstanceAuthor, RemoteRegistry, WriteOutcome, group_by_address,
+};
 
 /// Number of concurrent instance writes. Each waits about half a second until Nacos lists it.
-const INSTANCE_WRITE_CONCURRENCY: usize = 64;
+pub(super) const INSTANCE_WRITE_CONCURRENCY: usize = 64;
 /// Number of unchanged items whose bases are stored in one log entry.
 const BASES_PER_ENTRY: usize = 64;
 
@@ -95,7 +97,7 @@ impl SyncWorker {
         }
     }
 
-    fn has_override(&self, key: &SyncKey) -> bool {
+    pub(super) fn has_override(&self, key: &SyncKey) -> bool {
         let SyncKey::Persistent(service, endpoint) = key else {
             return false;
         };
@@ -249,14 +251,15 @@ impl SyncWorker {
                 ..attempt
             });
         };
+        let author = self.instance_author(&comparison);
         let is_written = match side {
             SyncSide::Local => self.copy_to_local(client, &mut comparison).await?,
-            SyncSide::Remote => match registry
-                .write(client, &mut &*self, &comparison, self.has_override(key))
-                .await?
-            {
+            SyncSide::Remote => match registry.write(client, &mut &*self, &comparison, author).await? {
                 WriteOutcome::Done(remote) => {
                     attempt.remote = remote;
+                    if author == InstanceAuthor::Application {
+                        self.adopt_remote_overrides(client, registry, &comparison).await?;
+                    }
                     true
                 }
                 WriteOutcome::Outdated => false,

@@ -3,10 +3,6 @@
 use domain::follow::SyncKey;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};
 
-/// Namespace, group and Data ID of the marker config in the remote registry, which identifies the cluster that syncs
-/// with it.
-pub(super) const MARKER_CONFIG: (&str, &str, &str) = ("public", "DEFAULT_GROUP", "rnacos.follow");
-
 /// Splits a config key into namespace, group and Data ID for requests to the remote registry.
 pub(super) fn config_name_parts(key: &ConfigKey) -> (&str, &str, &str) {
     let namespace = match key.namespace() {

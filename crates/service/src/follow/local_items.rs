@@ -15,14 +15,12 @@ use domain::follow::{
     CONFLICT_MESSAGE_PREFIX, Field, Fingerprint, ItemWrite, SYNCED_CONFIG_MESSAGE_PREFIX, SyncGuard,
     diff_as_patches,
 };
+use domain::model::reserved_names::CONFLICT_GRAY_NAME;
 use domain::model::{self, ConfigKey, Md5};
 use domain::seeded::{self, Bug};
 use engine::error::Error;
 use migration::item::{Config, GrayVersionItem, Instance, Item, Namespace, ReportedAttributes, Rule};
 use migration::sync::{Comparison, Snapshot, item_name};
-
-/// Name of the gray version that is used to add content to the history without publishing it.
-const OVERWRITTEN_GRAY_NAME: &str = "lost-by-follow";
 
 impl SyncDependencies {
     /// Reads the local version of an item. Returns `None` if it does not exist, and always for mirrors and service
@@ -122,7 +120,7 @@ impl SyncDependencies {
         let request = PublishRequest {
             message: Some(&message),
             gray: Some(NewGrayVersion {
-                name: OVERWRITTEN_GRAY_NAME,
+                name: CONFLICT_GRAY_NAME,
                 kind: "beta",
                 version: "",
                 expression: "nobody",
@@ -144,8 +142,9 @@ impl SyncDependencies {
             )
             .await?;
         configs
-            .remove(key, gray_version_selector(OVERWRITTEN_GRAY_NAME), &caller)
+            .remove(key, gray_version_selector(CONFLICT_GRAY_NAME), &caller)
             .await
+            .map(drop)
     }
 }
 
@@ -228,9 +227,10 @@ impl SyncWorker {
                 );
                 configs.releases.execute(&caller, release).await.map(drop)
             }
-            (SyncKey::Gray(key, name), None) => {
-                configs.remove(key, gray_version_selector(&name), &caller).await
-            }
+            (SyncKey::Gray(key, name), None) => configs
+                .remove(key, gray_version_selector(&name), &caller)
+                .await
+                .map(drop),
             (SyncKey::Persistent(service, endpoint), Some(Item::Instance(instance))) => {
                 let result = registry
                     .register_persistent(

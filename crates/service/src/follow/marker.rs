@@ -1,10 +1,10 @@
 //! Reads and writes the marker: the remote config that names the only cluster that may sync with a registry.
 
 use super::error::Result;
-use super::keys::MARKER_CONFIG;
 use crate::base::node::ThisNode;
 use client::{Attributes, Client, Condition, NewConfig};
 use domain::follow::{SyncSide, SyncTask};
+use migration::item::MARKER_CONFIG;
 
 /// The cluster that the marker config names.
 #[derive(Debug, PartialEq, Eq)]

@@ -183,6 +183,10 @@ impl SyncWorker {
             sync.backlog.equal.retain(|key| keys.contains(key));
         }
         self.forget_unlisted(&mut sync.backlog, |key| keys.contains(key));
+        let hidden = keys
+            .into_iter()
+            .filter(|key| self.hidden_registration(key).is_some());
+        let hidden = Vec::from_iter(hidden.cloned());
         let synced = self
             .sync_listed(
                 &mut sync.pool,
@@ -204,6 +208,8 @@ impl SyncWorker {
                     .extend(fingerprint.map(|fingerprint| (endpoint, fingerprint)));
             }
         }
+        self.read_back_registrations(&mut sync.pool, &hidden).await?;
+        sync.changed.extend(hidden.iter().filter_map(service_of));
         self.settle_registrations(sync).await
     }
 

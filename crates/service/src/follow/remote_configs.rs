@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::keys::MARKER_CONFIG;
 use domain::model::{ConfigKey, Md5, NamespaceId};
+use migration::item::MARKER_CONFIG;
 
 /// All remote configs in the synced namespaces.
 #[derive(Debug, Default)]

@@ -1,6 +1,7 @@
 //! Secrets in a registry sync. A read-only replica copies their ciphertext. A live migration skips the configs that use
 //! them, because the remote registry cannot resolve references.
 
+use super::RegistrySync;
 use super::error::{Result, SyncError, isolate_item_failure};
 use super::keys::config_path;
 use super::worker::SyncWorker;
@@ -12,6 +13,29 @@ use domain::state::decode_secret;
 use migration::skipped_data::namespace_counts;
 
 const NOT_SYNCED_REASON: &str = "it uses secrets, which a live migration does not sync";
+
+impl RegistrySync {
+    /// Names the configs that the running migration does not sync, so that `finish` cannot compare them.
+    pub fn uncompared_configs(&self) -> Vec<String> {
+        let Some(task) = self.state.sync_task().filter(|task| !task.is_read_only) else {
+            return Vec::new();
+        };
+        let excluded = self.describe_excluded_configs(|namespace| task.includes_namespace(namespace));
+        let with_advice =
+            |line: String| format!("{line}; check whether it was changed in the remote registry");
+        excluded.into_iter().map(with_advice).collect()
+    }
+
+    fn describe_excluded_configs(&self, includes: impl Fn(&NamespaceId) -> bool) -> Vec<String> {
+        let versions = self.state.versions_with_secrets();
+        let stable = versions.iter().filter(|version| version.gray_name().is_empty());
+        let keys = stable
+            .map(|version| version.key())
+            .filter(|key| includes(&key.namespace_id()));
+        keys.map(|key| format!("config {}: {NOT_SYNCED_REASON}", config_path(key)))
+            .collect()
+    }
+}
 
 impl SyncWorker {
     /// Whether the stable version of a local config uses secrets.
@@ -54,14 +78,10 @@ impl SyncWorker {
         namespace: &NamespaceId,
     ) -> Result<Vec<String>> {
         if !self.task.is_read_only {
-            let versions = self.dependencies.configs.state.versions_with_secrets();
-            let stable = versions.iter().filter(|version| version.gray_name().is_empty());
-            let keys = stable
-                .map(|version| version.key())
-                .filter(|key| key.namespace() == namespace.as_str());
-            return Ok(keys
-                .map(|key| format!("config {}: {NOT_SYNCED_REASON}", config_path(key)))
-                .collect());
+            return Ok(self
+                .dependencies
+                .follow
+                .describe_excluded_configs(|id| id == namespace));
         }
         let counts = namespace_counts(client, namespace.as_public_str()).await?;
         if counts.is_some_and(|counts| counts.get("secret").is_some_and(|count| *count > 0))

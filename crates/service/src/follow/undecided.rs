@@ -65,8 +65,7 @@ impl UndecidedItem {
             .map(|(local, remote)| local.differences(remote));
         let reason = match base.held_deletion {
             _ if base.is_distrusted => "the remote registry was restored",
-            Some(SyncSide::Local) => "its deletion in this cluster is held",
-            Some(SyncSide::Remote) => "its deletion in the remote registry is held",
+            Some(side) => side.held_deletion_reason(),
             None if base.pending.is_some() => "a write to the remote registry was interrupted",
             None => "the sync base does not show which side changed it",
         };

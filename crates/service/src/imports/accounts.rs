@@ -54,7 +54,7 @@ impl Access {
         }
         let differences = here.map(|_| {
             if is_other {
-                "kept the existing password of the local user".to_owned()
+                "the local user has a different password; --policy overwrite replaces it".to_owned()
             } else {
                 String::new()
             }
@@ -100,6 +100,9 @@ impl Access {
         let mut done = options.write_unless_dry_run(outcome, write).await?;
         if options.caller.release_options.is_dry_run {
             options.accounts.users.lock().insert(it.user.clone());
+        }
+        if outcome == Outcome::Changed {
+            "the password of the source replaces the local one".clone_into(&mut done.why);
         }
         if is_public {
             PUBLIC_PASSWORD_REASON.clone_into(&mut done.why);

@@ -11,6 +11,7 @@ use migration::item::{
 use super::{ImportOptions, ImportStep, ItemImportResult, Outcome};
 use crate::base::error_mapping::table_read_error;
 use crate::config::{Configs, NewGrayVersion, PublishRequest, RawConfigName};
+use domain::config::gray_base::{BaseUpdate, UNKNOWN_BASE};
 use domain::config::{self, ImportedChange, RuleKind};
 use domain::model::{ConfigKey, Md5, NamespaceId, PageRequest};
 use domain::state::{Feature, IMPORTED_HISTORY_MAX};
@@ -154,6 +155,9 @@ impl Configs {
             None => config.attributes.clone(),
         };
         let wanted = wanted.to_stored_attributes(&config.name.name);
+        let has_new_content = here
+            .as_ref()
+            .is_none_or(|gray| gray.md5 != Md5::of(config.content.as_bytes()));
         let here = here.map(|gray| gray.md5).zip(known);
         let mut differences = describe_differences(here, &config.content, &Attributes::from(&wanted));
         if is_other_rule {
@@ -175,13 +179,17 @@ impl Configs {
             }),
             ..PublishRequest::with_attributes(raw_name(&config.name), config.content.as_str().into(), &wanted)
         };
-        let publication = self.prepare_publish(new, &options.caller)?.mark_as_imported();
+        let mut publication = self.prepare_publish(new, &options.caller)?.mark_as_imported();
+        // No source records which stable version the content was derived from, so it may be missing a hotfix.
+        let has_unknown_base = has_new_content && self.state.get(&key).is_some();
+        if has_unknown_base {
+            publication.publish.gray_base = BaseUpdate::Set(UNKNOWN_BASE);
+        }
         let warning = self.publish(publication, &options.caller).await?;
         let mut notes = Vec::from_iter(warning);
-        if outcome == Outcome::Created && self.state.get(&key).is_some() {
+        if has_unknown_base {
             notes.push(
-                "the base of this gray version is not imported: compare it with the stable version \
-                 before you promote it"
+                "the base of this gray version is unknown: merge it with the stable version before you promote it"
                     .to_owned(),
             );
         }

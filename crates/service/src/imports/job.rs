@@ -22,12 +22,13 @@ use crate::base::dependencies::SharedDependencies;
 use crate::base::node::ThisNode;
 use crate::peer_queries::{PeerQuerier, PeerQuery};
 use domain::follow::resembling_registries;
+use domain::naming::ReplicatedNamingValue;
 use engine::clock;
 use engine::cluster::BoxFuture;
 use engine::error::{Error, Result};
 use engine::shutdown::Shutdown;
 use migration::batcher::{Batch, ImportBatcher, ImportFilter};
-use migration::item::{Item, SkippedItem, SourceEvent};
+use migration::item::{Item, ItemName, SkippedItem, SourceEvent, instance_label};
 use migration::last_synced::source_md5s;
 use migration::report::Report;
 use migration::source::SourceError;
@@ -293,6 +294,9 @@ impl ImportJob {
             .remove(&importer.suppressed_warning_topics());
         if is_running && read.is_ok() && taken.is_ok() {
             self.report_local_only_configs(importer).await?;
+            self.report_local_only_instances(importer)
+                .await
+                .map_err(|error| error.to_string())?;
         }
         if !self.dry_run {
             self.compare_config_contents(importer).await?;
@@ -368,6 +372,31 @@ impl ImportJob {
         let here = tokio::task::spawn_blocking(move || importer.sync.configs.list_config_names(&ids));
         let here = here.await.map_err(|error| error.to_string())?;
         self.progress.lock().batcher.report.add_target_only_configs(here);
+        Ok(())
+    }
+
+    async fn report_local_only_instances(&self, importer: &Importer) -> Result<()> {
+        let namespaces = self.progress.lock().batcher.report.namespaces.clone();
+        let labels = importer.sync.follow.read_tables(move |state| {
+            let mut labels = Vec::new();
+            state.for_each_naming_item(|item| {
+                if let ReplicatedNamingValue::Instance {
+                    service, endpoint, ..
+                } = item
+                    && namespaces.contains(service.namespace())
+                {
+                    let name = ItemName::new(service.namespace(), service.group(), service.name());
+                    labels.push(instance_label(&name, &endpoint.ip, endpoint.port));
+                }
+            })?;
+            Ok(labels)
+        });
+        let labels = labels.await?;
+        self.progress
+            .lock()
+            .batcher
+            .report
+            .add_target_only_instances(labels);
         Ok(())
     }
 

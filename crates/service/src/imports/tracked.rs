@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures_util::TryFutureExt as _;
 use migration::item::{Item, ItemName};
 use migration::sync::{CHANGED_CONCURRENTLY, Comparison, Snapshot, sync_key};
 use parking_lot::Mutex;
@@ -247,7 +248,9 @@ impl Importer {
                     .sync
                     .configs
                     .remove(key, VersionSelector::beta(""), &options.caller);
-                options.write_unless_dry_run(Outcome::Changed, stop).await?
+                options
+                    .write_unless_dry_run(Outcome::Changed, stop.map_ok(drop))
+                    .await?
             }
         };
         tracking.store_later(unstored);
@@ -307,7 +310,7 @@ impl Importer {
                 self.sync
                     .configs
                     .remove(name.config_key(), VersionSelector::beta(""), &options.caller)
-                    .await?
+                    .await?;
             }
         }
         Ok(Some(ItemImportResult::new(

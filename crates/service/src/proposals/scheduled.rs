@@ -47,13 +47,15 @@ impl ScheduleWaker {
 pub async fn run_scheduled_publisher(proposals: Arc<Proposals>, wall_clock: Arc<WallClock>) {
     let read_failures = FailureLog::new("reading scheduled proposals that are due");
     let publish_failures = FailureLog::new("publishing a scheduled proposal");
-    while proposals.wait_until_due_as_leader().await {
+    let cancel_failures = FailureLog::new("cancelling outdated schedules");
+    while proposals.wait_until_due_as_leader(&cancel_failures).await {
         let state = Arc::clone(&proposals.state);
         if let Some(scheduled) = read_failures
             .run_blocking(move || state.scheduled_proposals())
             .await
         {
             publish_failures.record_result(proposals.publish_all_due(scheduled, &wall_clock).await);
+            cancel_failures.record_result(proposals.cancel_outdated_schedules("").await.map(drop));
         }
         if time_until_due(proposals.state.next_scheduled_time_ms(), clock::wall_ms()) == Some(Duration::ZERO)
         {
@@ -85,8 +87,9 @@ fn time_until_due(due_ms: Option<i64>, now_ms: i64) -> Option<Duration> {
 }
 
 impl Proposals {
-    /// Waits until a scheduled time is reached while this node is the leader. Returns false if the node is stopping.
-    async fn wait_until_due_as_leader(&self) -> bool {
+    /// Waits until a scheduled time is reached while this node is the leader, and cancels outdated schedules meanwhile.
+    /// Returns false if the node is stopping.
+    async fn wait_until_due_as_leader(&self, cancel_failures: &FailureLog) -> bool {
         let mut status = self.log.consensus().status_changes();
         loop {
             // `Notify` keeps a notification that was sent after the state was read, so no change is missed.
@@ -101,7 +104,12 @@ impl Proposals {
                 },
                 // Wait until the schedule changes or the scheduled time may have been reached.
                 Some(remaining) => {
-                    let _changed = timeout(remaining.min(CLOCK_CHECK_INTERVAL), changed).await;
+                    let is_quiet = timeout(remaining.min(CLOCK_CHECK_INTERVAL), changed)
+                        .await
+                        .is_err();
+                    if is_quiet && remaining > CLOCK_CHECK_INTERVAL && status.borrow().leads() {
+                        cancel_failures.record_result(self.cancel_outdated_schedules("").await.map(drop));
+                    }
                 }
             }
         }
@@ -193,7 +201,7 @@ impl Proposals {
 
     /// Applies a proposal edit on behalf of the server itself. Returns false if the proposal was changed or closed in
     /// the meantime.
-    async fn edit_unless_changed(&self, edit: Edit) -> Result<bool> {
+    pub(super) async fn edit_unless_changed(&self, edit: Edit) -> Result<bool> {
         match self.commit(&Caller::default(), edit.into()).await {
             Err(Error::Conflict(_) | Error::NotFound(_)) => Ok(false),
             result => result.map(|_| true),

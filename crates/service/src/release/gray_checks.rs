@@ -225,7 +225,8 @@ impl Releases {
         let config = config_display_name(key);
         let problem = if base == UNKNOWN_BASE {
             format!(
-                "{config}: the history no longer shows which stable version the gray release {name} is based on"
+                "{config}: it is unknown which stable version the gray release {name} is based on, so this step \
+                 could revert a change"
             )
         } else {
             format!(

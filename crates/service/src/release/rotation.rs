@@ -65,20 +65,23 @@ impl Releases {
                 secret_id,
                 SecretEdit::Release(rotation.clone(), authorship),
             )));
-            let previously_blocked_ids = self.resolver.blocked_rotations();
-            result.release = self.commit(caller, RejectionContext::default(), command).await?;
-            let blocked_proposal_ids = self.resolver.blocked_rotations().into_iter();
-            result.warnings.extend(
-                blocked_proposal_ids
-                    .filter(|proposal_id| !previously_blocked_ids.contains(proposal_id))
-                    .map(|proposal_id| {
-                        format!(
-                            "the rotation scheduled as proposal {proposal_id} is now outdated; withdraw it"
-                        )
-                    }),
-            );
+            let watched = self.state.proposal_index().schedule_ids();
+            let commit = self.commit(caller, RejectionContext::default(), command);
+            let (id, warnings) = self.proposals.watch_schedules(caller, &watched, commit).await?;
+            result.release = id;
+            result.warnings.extend(warnings.into_values());
         }
         Ok(result)
+    }
+
+    /// Warns about the schedules that a new secret has made outdated, because they refer to it in literal text.
+    pub(crate) async fn report_lapsed_schedules(&self, caller: &Caller) -> Result<Vec<String>> {
+        if caller.release_options.is_dry_run || !self.state.proposal_index().has_schedules() {
+            return Ok(Vec::new());
+        }
+        let unchanged = std::future::ready(Ok(()));
+        let ((), warnings) = self.proposals.watch_schedules(caller, &[], unchanged).await?;
+        Ok(warnings.into_values().collect())
     }
 
     fn check_rotation(&self, rotation: &Rotation) -> Result<()> {

@@ -78,6 +78,11 @@ impl State {
             | SyncEdit::PutRegistry(_)
             | SyncEdit::RemoveRegistry(_) => {}
             SyncEdit::SetPhase(phase) => {
+                if Feature::FinalSyncPhases.is_enabled_at_level(self.level)
+                    && let Err(rejection) = task.phase.check_transition(phase)
+                {
+                    return Ok(Outcome::FollowRefused(rejection));
+                }
                 task.phase = phase;
                 return put_sync_task(pending, &task, &report);
             }

@@ -409,6 +409,48 @@ impl State {
         Ok(())
     }
 
+    /// Whether an operator has set the override of an instance.
+    pub(super) fn has_operator_override(
+        &self,
+        pending: &mut PendingChanges,
+        service: &ServiceKey,
+        endpoint: &Endpoint,
+    ) -> Result<bool, ApplyError> {
+        let stored = self.instance_override(pending, service, endpoint)?;
+        Ok(stored.is_some_and(|(set, _)| !set.is_inherited))
+    }
+
+    /// Sets [`InstanceOverride::is_inherited`], if the instance has an override.
+    pub(super) fn mark_override_as_inherited(
+        &self,
+        pending: &mut PendingChanges,
+        service: &ServiceKey,
+        endpoint: &Endpoint,
+        index: Index,
+    ) -> Result<(), ApplyError> {
+        if let Some((mut set, _)) = self.instance_override(pending, service, endpoint)? {
+            set.is_inherited = true;
+            write_override(pending, service.clone(), endpoint.clone(), Some(set), index)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn remove_inherited_override(
+        &self,
+        pending: &mut PendingChanges,
+        service: &ServiceKey,
+        endpoint: &Endpoint,
+        index: Index,
+    ) -> Result<(), ApplyError> {
+        if self
+            .instance_override(pending, service, endpoint)?
+            .is_some_and(|(set, _)| set.is_inherited)
+        {
+            write_override(pending, service.clone(), endpoint.clone(), None, index)?;
+        }
+        Ok(())
+    }
+
     fn sweep_unused_settings(
         &self,
         pending: &mut PendingChanges,

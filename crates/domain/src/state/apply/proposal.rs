@@ -252,6 +252,10 @@ impl State {
                 self.drop_proposal_contents(pending, id)?;
                 return Ok(Outcome::ProposalDone(id));
             }
+            // The proposer may have read the proposal while an earlier one was being published, so check it again.
+            Edit::CancelOutdated { .. } if !self.reader.is_outdated_schedule(&proposal, actor.now_ms)? => {
+                Err(ProposalError::Superseded)
+            }
             Edit::Revise { .. } if !has_contents || proposal.rules.is_some() => {
                 Err(ProposalError::Superseded)
             }
@@ -377,32 +381,14 @@ impl State {
                 continue;
             };
             let is_published = earlier.phase == ProposalStatus::Published;
-            let mut is_changed = false;
-            if later.rotation.is_some() || (!is_published && later.revision < earlier.id) {
-                continue;
-            }
             let has_gray_bases = Feature::GrayBases.is_enabled_at_level(self.level);
-            let original = later.clone();
-            for earlier_change in &earlier.configs {
-                for change in later
-                    .configs
-                    .iter_mut()
-                    .filter(|change| change.depends_on_change(earlier_change))
-                    .filter(|change| !has_gray_bases || original.may_rebase(change, earlier_change))
-                {
-                    change.old_md5.clone_from(&earlier_change.new_md5);
-                    if is_published {
-                        change.old_attributes = self.attributes_md5(pending, earlier_change);
-                    } else if change.old_attributes.is_empty()
-                        && Feature::RotationIntents.is_enabled_at_level(self.level)
-                    {
-                        // An empty digest would match any config that is created with this content in the meantime.
-                        change.old_attributes = Md5([0; 16]).to_string();
-                    }
-                    change.after = earlier.id;
-                    is_changed = true;
+            let is_changed = later.rebase_onto(earlier, has_gray_bases, |change, earlier_change| {
+                if is_published {
+                    change.old_attributes = self.attributes_md5(pending, earlier_change);
+                } else if Feature::RotationIntents.is_enabled_at_level(self.level) {
+                    change.exclude_unknown_attributes();
                 }
-            }
+            });
             if is_changed {
                 self.write_proposal(pending, &later)?;
             }
@@ -527,7 +513,11 @@ impl State {
     ) -> Result<Outcome, ApplyError> {
         for (position, (step, proposed)) in (0..).zip(steps.iter_mut().zip(&proposal.configs)) {
             if !proposed.base_attributes_match(self.current_version(pending, proposed).as_ref())
-                || self.reader.deletes_newer_gray_version(proposal, proposed)
+                || self.reader.deletes_newer_gray_version(
+                    &self.reader.all_versions(step.key()),
+                    proposal,
+                    proposed,
+                )
                 || (Feature::NewerSecrets.is_enabled_at_level(self.level)
                     && proposal.refers_to_newer_secret(step, &self.secrets))
             {
@@ -695,7 +685,7 @@ fn apply_proposal_edit(
             proposal.finish(ProposalStatus::Withdrawn, actor);
         }
         Edit::Comment { text, .. } => proposal.add_comment(text, actor)?,
-        Edit::Fail { revision, why, .. } => {
+        Edit::Fail { revision, why, .. } | Edit::CancelOutdated { revision, why, .. } => {
             proposal.ensure_open_at_revision(Some(revision))?;
             proposal.schedule = None;
             proposal.error = why;

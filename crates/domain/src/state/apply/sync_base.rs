@@ -55,6 +55,15 @@ impl State {
                 }
                 Some(persistent.instance.clone())
             }
+            // The sync has read back which values an operator has set remotely. They replace the inherited ones.
+            Command::Naming(NamingCommand::OverridePut {
+                service, endpoints, ..
+            }) => {
+                for endpoint in endpoints {
+                    self.remove_inherited_override(pending, service, endpoint, index)?;
+                }
+                None
+            }
             _ => None,
         };
         let outcome = self.execute_if_approved(pending, command, author, index)?;
@@ -69,9 +78,12 @@ impl State {
         if let (SyncKey::Persistent(service, endpoint), Some(wanted)) = (&guard.key, registered)
             && let Some(effective) = self.effective_instance(pending, service, endpoint)?
         {
+            let is_inherited = Feature::InheritedOverrides.is_enabled_at_level(self.level)
+                && !self.has_operator_override(pending, service, endpoint)?;
             let mut patches = diff_as_patches(&effective, &wanted);
             // Remote lists do not show whether an operator or the application drained an instance. Store an override,
-            // so that the instance stays drained when its application registers in this cluster.
+            // so that the instance stays drained when its application registers in this cluster, until the sync has
+            // asked the remote registry.
             let is_replica = guard.registry == RegistryId::CURRENT_SYNC_TASK;
             let has_no_weight = wanted.weight == 0.0;
             let is_drained = has_no_weight || !wanted.enabled;
@@ -87,6 +99,9 @@ impl State {
                 if patched != Outcome::NamingDone {
                     return Ok(patched);
                 }
+            }
+            if is_inherited {
+                self.mark_override_as_inherited(pending, service, endpoint, index)?;
             }
         }
         pending.put_base(guard.registry, &guard.key, Some(guard.base), index)?;

@@ -76,6 +76,7 @@ impl ProposalEdit {
             | Edit::Reject { .. }
             | Edit::Withdraw { .. }
             | Edit::Fail { .. }
+            | Edit::CancelOutdated { .. }
             | Edit::Close { .. }
             | Edit::DropTexts { .. } => true,
             Edit::Comment { .. } | Edit::SetRules(_) => false,

@@ -9,7 +9,7 @@ use super::{ReadError, Reader};
 use crate::access::Directory;
 use crate::ai::resource::{Key, Resource};
 use crate::config::Publish;
-use crate::config::batch::{BatchStep, BatchStepOperation};
+use crate::config::batch::{BatchStep, BatchStepOperation, StoredConfigVersions};
 use crate::model::{Md5, NamespaceId};
 use crate::proposal::resource::ResourceView;
 use crate::proposal::review::{EarlierScheduledChange, ProposalView, ProposedContent, Warning, lossy_text};
@@ -89,13 +89,7 @@ impl Reader {
             let mut is_outdated = false;
             if proposal.phase == ProposalStatus::Open {
                 approvals = proposal.current_approvals(&rules, self.approval_context(&directory, now_ms));
-                is_outdated = self.is_rotation_outdated(&proposal, now_ms)?;
-                for change in proposal.configs.iter().filter(|_| proposal.rotation.is_none()) {
-                    is_outdated = is_outdated || self.is_change_outdated(&proposal, change, &scheduled)?;
-                }
-                is_outdated |= proposal.rules.as_ref().is_some_and(|proposed_rules| {
-                    rules.for_namespace(&NamespaceId::new(&proposed_rules.namespace_id)) != proposal.old_rules
-                });
+                is_outdated = self.is_outdated(&proposal, &scheduled, now_ms)?;
             }
             Ok(ProposalView {
                 needed: approvals.needed,
@@ -143,9 +137,41 @@ impl Reader {
         PublishedVersion::from_stored_versions(&self.all_versions(&proposed.key()), &proposed.gray_name)
     }
 
-    /// Whether the version that a proposed change is based on has been modified, or will never be published.
+    /// Whether an open proposal cannot be published as it is. `scheduled` has all scheduled proposals.
+    pub(super) fn is_outdated(
+        &self,
+        proposal: &Proposal,
+        scheduled: &[Proposal],
+        now_ms: i64,
+    ) -> Result<bool, ReadError> {
+        if self.is_rotation_outdated(proposal, now_ms)? {
+            return Ok(true);
+        }
+        for change in proposal.configs.iter().filter(|_| proposal.rotation.is_none()) {
+            if self.is_change_outdated(proposal, change, scheduled)? {
+                return Ok(true);
+            }
+        }
+        Ok(proposal.rules.as_ref().is_some_and(|proposed| {
+            let namespace = NamespaceId::new(&proposed.namespace_id);
+            self.approval_rules().for_namespace(&namespace) != proposal.old_rules
+        }))
+    }
+
     fn is_change_outdated(
         &self,
+        proposal: &Proposal,
+        change: &ProposedChange,
+        scheduled: &[Proposal],
+    ) -> Result<bool, ReadError> {
+        self.is_change_outdated_by(&self.all_versions(&change.key()), proposal, change, scheduled)
+    }
+
+    /// Whether the version that a proposed change is based on has been modified, or will never be published, if the
+    /// config has the versions `stored`.
+    pub(super) fn is_change_outdated_by(
+        &self,
+        stored: &StoredConfigVersions,
         proposal: &Proposal,
         change: &ProposedChange,
         scheduled: &[Proposal],
@@ -156,14 +182,14 @@ impl Reader {
                 .map_or(0, |resource| resource.revision);
             return Ok(change.resource_revision != Some(revision));
         }
-        if self.deletes_newer_gray_version(proposal, change)
-            || self.keeps_removed_reference(proposal, change)?
-            || self.is_gray_step_outdated(proposal, change)?
+        if self.deletes_newer_gray_version(stored, proposal, change)
+            || self.keeps_removed_reference(stored, proposal, change)?
+            || self.is_gray_step_outdated(stored, proposal, change)?
             || self.refers_to_newer_secret(proposal, change)?
         {
             return Ok(true);
         }
-        let live = self.current_version(change);
+        let live = PublishedVersion::from_stored_versions(stored, &change.gray_name);
         let is_publishable = |(_, before): (u64, &ProposedChange)| before.base_version_matches(live.as_ref());
         Ok(!change.base_version_matches(live.as_ref())
             && !self
@@ -190,12 +216,17 @@ impl Reader {
             .any(|step| *step.key() == key && proposal.refers_to_newer_secret(step, &secrets)))
     }
 
-    fn is_gray_step_outdated(&self, proposal: &Proposal, change: &ProposedChange) -> Result<bool, ReadError> {
+    fn is_gray_step_outdated(
+        &self,
+        stored: &StoredConfigVersions,
+        proposal: &Proposal,
+        change: &ProposedChange,
+    ) -> Result<bool, ReadError> {
         let has_gray_step = || proposal.configs.iter().any(|other| !other.gray_name.is_empty());
         if !self.has_feature(Feature::GrayBases) || proposal.rotation.is_some() || !has_gray_step() {
             return Ok(false);
         }
-        if proposal.misses_stable_change(change, &self.all_versions(&change.key())) {
+        if proposal.misses_stable_change(change, stored) {
             return Ok(true);
         }
         if change.after == 0 {
@@ -210,6 +241,7 @@ impl Reader {
     /// Whether a proposed deletion would also delete a gray version that was started or changed after the proposal.
     pub(in crate::state) fn deletes_newer_gray_version(
         &self,
+        stored: &StoredConfigVersions,
         proposal: &Proposal,
         change: &ProposedChange,
     ) -> bool {
@@ -222,8 +254,8 @@ impl Reader {
         let first_id = crate::state::first_id_for_log_index(raft::Index(proposal.id));
         change.deletes_config()
             && self.has_feature(Feature::GrayRemoval)
-            && (self.get(&change.key()).is_some() || self.has_feature(Feature::GrayOnlyRemoval))
-            && self.gray_versions(&change.key()).as_slice().iter().any(|gray| {
+            && (stored.formal.is_some() || self.has_feature(Feature::GrayOnlyRemoval))
+            && stored.grays.as_slice().iter().any(|gray| {
                 (gray.id.0 > first_id || gray.modified_ms > proposal.opened_ms) && !is_in_proposal(&gray.name)
             })
     }
@@ -231,10 +263,10 @@ impl Reader {
     /// Whether a proposed change relies on a reference to a secret that the config no longer has.
     fn keeps_removed_reference(
         &self,
+        stored: &StoredConfigVersions,
         proposal: &Proposal,
         change: &ProposedChange,
     ) -> Result<bool, ReadError> {
-        let stored = self.all_versions(&change.key());
         if change
             .secret_versions
             .names()
@@ -617,7 +649,7 @@ impl Reader {
     /// See [`ReadError`].
     pub fn submission_warnings(&self, view: &ProposalView, now_ms: i64) -> Result<Vec<String>, ReadError> {
         let mut warnings = self.proposal_warnings(view, now_ms)?;
-        if view.proposal.schedule.is_some() && !view.is_approved {
+        if view.proposal.schedule.is_some() && !view.is_approved && !view.is_outdated {
             let given = view.given;
             let needed = view.needed;
             warnings.push(format!(

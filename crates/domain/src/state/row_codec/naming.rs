@@ -143,6 +143,7 @@ pub(in crate::state) fn encode_instance_override(set: &InstanceOverride, changed
         until_ms: set.until_ms,
         maintenance: set.is_maintenance,
         was_enabled: set.was_enabled,
+        inherited: set.is_inherited,
     };
     row.encode_to_vec().into()
 }
@@ -185,6 +186,7 @@ pub(in crate::state) fn read_instance_override(row: Bytes) -> Result<(InstanceOv
         until_ms: row.until_ms,
         is_maintenance: row.maintenance,
         was_enabled: row.was_enabled,
+        is_inherited: row.inherited,
     };
     Ok((set, Index(row.changed_index)))
 }

@@ -1,1 +1,0 @@
-var e=(e,t)=>e.findIndex((n,r)=>r>1&&e[r-1].opType.trim()===`U`&&e[r-1].md5===t&&e.slice(0,r-1).some(e=>e.md5!==t));function t(t,n){let r=e(t,n);return new Set(r<0?[]:t.slice(1,r).map(e=>e.id))}export{t as replaced,e as sameBefore};

@@ -1,0 +1,175 @@
+//! `rnacos config rollback`. The server decides which version is the previous one.
+
+use super::write::{ChangeOptions, NewContent, put, try_put};
+use super::{config_key, full_name, get_existing_config};
+use crate::arguments::config::ConfigName;
+use crate::output::warn;
+use crate::{CommandResult, Context, Failure, Output};
+use client::{Attributes, ClientError};
+use domain::config::rollback::{RollbackOutcome, RollbackPlan};
+
+pub(super) async fn rollback(
+    mut context: Context,
+    name: &ConfigName,
+    version: Option<u64>,
+    options: ChangeOptions<'_>,
+) -> CommandResult {
+    let key = config_key(name);
+    if let Some(version) = version {
+        let (content, attributes) = context.client.fetch_history_version(key, version).await?;
+        return put(&mut context, name, &restored(&content, attributes), options).await;
+    }
+    if let Some(at_ms) = options.release_options.at_ms
+        && let Some((id, _)) = super::proposals::scheduled_content(&mut context, name, at_ms).await?
+    {
+        return Err(Failure::Failed(format!(
+            "proposal {id} changes this config first, so the previous version is ambiguous: specify a version"
+        )));
+    }
+
+    match context.client.plan_rollback(key).await? {
+        Some(plan) => execute_plan(&mut context, name, &plan, options).await,
+        None => {
+            let (content, attributes) = previous_version_on_older_server(&mut context, name).await?;
+            put(&mut context, name, &restored(&content, attributes), options).await
+        }
+    }
+}
+
+fn restored(content: &str, attributes: Attributes) -> NewContent<'_> {
+    NewContent {
+        content,
+        // Nacos before 2.5 keeps neither the type nor the description in its history.
+        replaces_all_attributes: !attributes.kind.is_empty(),
+        attributes,
+        ..NewContent::default()
+    }
+}
+
+async fn execute_plan(
+    context: &mut Context,
+    name: &ConfigName,
+    plan: &RollbackPlan,
+    options: ChangeOptions<'_>,
+) -> CommandResult {
+    let config = full_name(name);
+    if let Some(release) = plan.rotation {
+        warn(format_args!(
+            "a rollback skips the newer rotation of a secret, and keeps its value; to revert that rotation, run \
+             `rnacos config undo --release {release}`"
+        ));
+    }
+    let previous = match (plan.outcome, &plan.previous) {
+        (RollbackOutcome::Restore, Some(previous)) => previous,
+        (RollbackOutcome::Gray, _) => return Err(gray_release_error(name, plan)),
+        (RollbackOutcome::Unchanged, _) => {
+            warn(format_args!(
+                "the last publish of {config} changed nothing, so there is nothing to roll back{}",
+                explicit_rollback_hint(name, plan)
+            ));
+            let output = Output::success(context.json, format!("{config} is unchanged"));
+            return Ok(output.with_published(options.release_options.is_immediate()));
+        }
+        _ => return Err(no_previous_version_error(context, name).await),
+    };
+    if plan.is_recreated {
+        warn(format_args!(
+            "{config} was deleted and created again, so this restores the content from before the deletion"
+        ));
+    }
+
+    let key = config_key(name);
+    let (content, attributes) = context
+        .client
+        .fetch_stored_content(key, &previous.history_id)
+        .await?;
+    let existing = context.client.get_config(key).await?;
+    if existing.as_ref().map(|existing| &existing.md5) != plan.md5.as_ref() {
+        let reason = format!("{config} was modified concurrently; nothing was changed");
+        return Err(ClientError::Conflict(reason.into()).into());
+    }
+    let new = restored(&content, attributes);
+    let output = try_put(context, name, &new, existing.as_ref(), options).await?;
+    Ok(output.with_published(options.release_options.is_immediate()))
+}
+
+fn gray_release_error(name: &ConfigName, plan: &RollbackPlan) -> Failure {
+    let advice = if plan.is_gray_running {
+        "; to revert that, run `rnacos config gray stop`"
+    } else {
+        ", which is already stopped"
+    };
+    Failure::Failed(format!(
+        "nothing was changed: the newest change of {} is the gray release {}{advice}{}",
+        full_name(name),
+        plan.gray_name.as_deref().unwrap_or_default(),
+        explicit_rollback_hint(name, plan)
+    ))
+}
+
+/// Names the command that reverts the last edit of the stable version; empty if there is no such edit.
+fn explicit_rollback_hint(name: &ConfigName, plan: &RollbackPlan) -> String {
+    let Some(previous) = &plan.previous else {
+        return String::new();
+    };
+    let (namespace, group, data_id) = config_key(name);
+    format!(
+        "; to revert the earlier change of the stable version, run `rnacos config rollback {data_id} {} -n {namespace} \
+         -g {group}`",
+        previous.version
+    )
+}
+
+async fn no_previous_version_error(context: &mut Context, name: &ConfigName) -> Failure {
+    match get_existing_config(context, name).await {
+        Ok(_) => Failure::Failed(format!(
+            "{} has no previous version in its history",
+            full_name(name)
+        )),
+        Err(failure) => failure,
+    }
+}
+
+/// Returns the content and attributes from before the latest change other than a rotation, for Nacos and for nodes
+/// before 0.8.
+async fn previous_version_on_older_server(
+    context: &mut Context,
+    name: &ConfigName,
+) -> Result<(String, Attributes), Failure> {
+    let key = config_key(name);
+    let history = context.client.fetch_config_history(key).await?;
+    let current = context.client.get_config(key).await?;
+    let mut after = current.map(|config| (config.content, config.attributes));
+    for change in &history {
+        // Nacos reports no releases, and removes the gray version of a promotion separately.
+        let is_part_of_stable_change = change.operation == "D" && change.release.is_empty()
+            || history.iter().any(|other| {
+                !other.is_variant && !other.release.is_empty() && other.release == change.release
+            });
+        if change.is_variant && is_part_of_stable_change {
+            continue;
+        }
+        if change.is_variant {
+            return Err(Failure::Failed(format!(
+                "nothing was changed: the newest change of {} belongs to a gray release; stop that, or name a version \
+                 from `rnacos config history`",
+                full_name(name)
+            )));
+        }
+        let before = context.client.content_before_change(key, change).await?;
+        match before {
+            Some(version) if after.as_ref().is_some_and(|after| is_rotation(&version, after)) => {
+                warn("a rollback skips the newer rotation of a secret, and keeps its value");
+                after = Some(version);
+            }
+            Some(version) => return Ok(version),
+            None => after = None,
+        }
+    }
+    Err(no_previous_version_error(context, name).await)
+}
+
+fn is_rotation((old_content, old): &(String, Attributes), (new_content, new): &(String, Attributes)) -> bool {
+    let has_same_secrets = old.secret_versions.names().eq(new.secret_versions.names());
+    old_content == new_content && has_same_secrets && old.secret_versions != new.secret_versions
+}
