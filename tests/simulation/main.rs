@@ -3,6 +3,7 @@
 
 mod harness;
 mod migration;
+mod promotion;
 mod releases;
 mod safeguards;
 

@@ -5,6 +5,7 @@ mod mcp_and_agents;
 mod mcp_file;
 pub(crate) mod promotion;
 mod publishing;
+pub(crate) mod server_promotion;
 mod skills;
 
 use std::path::Path;

@@ -35,6 +35,9 @@ pub(crate) fn release_output(context: &Context, sentence: String, released: &Rel
             done[name] = id.into();
         }
     }
+    if !released.more_proposals.is_empty() {
+        done["moreProposals"] = released.more_proposals.clone().into();
+    }
     Output::result(done)
 }
 

@@ -92,6 +92,7 @@ impl ReleaseResult {
             None => self.proposal = part.proposal,
             Some(_) => self.more_proposals.extend(part.proposal),
         }
+        self.more_proposals.extend(part.more_proposals);
         self.is_dry_run |= part.is_dry_run;
         self.warnings.extend(part.warnings);
     }

@@ -8,11 +8,9 @@ use domain::ai::copy::ExportedAiVersion;
 use domain::ai::prompt::Prompt;
 use domain::ai::resource::{Kind, State};
 use domain::ai::skill::Skill;
-use domain::ai::version;
-use domain::ai::{mcp, promotion};
+use domain::ai::version::{self, Version};
 use domain::config::Pattern;
 use domain::kinds::CopyOperation;
-use domain::model::NamespaceId;
 use migration::skipped_data;
 
 /// The prompts and skills that a promotion publishes in addition to the configs.
@@ -33,9 +31,8 @@ struct PromotedVersion {
     copy: ExportedAiVersion,
     /// Whether the target namespace has a published version of this prompt or skill.
     exists_in_target: bool,
-    /// Whether the version number is higher than all versions in the target namespace. If not, the version is published
-    /// under the next version number in that namespace.
-    keeps_number: bool,
+    /// The next version number of the target namespace, if the number in the source is not higher than all of its.
+    new_number: Option<String>,
 }
 
 impl Promotion {
@@ -50,11 +47,7 @@ impl Promotion {
             to: to.to_owned(),
             ..Promotion::default()
         };
-        let wanted = if pattern.contains('*') {
-            Pattern::blur(pattern)
-        } else {
-            Pattern::contains(pattern)
-        };
+        let wanted = name_pattern(pattern);
         for kind in Kind::ALL {
             let names = match context.client.resource_names(kind, from).await {
                 Ok(names) => names.unwrap_or_default(),
@@ -106,16 +99,23 @@ impl Promotion {
         let is_higher = there
             .iter()
             .all(|there| version::compare(&copy.version, &there.version).is_gt());
-        if !is_higher && let Some(offline) = find_offline_duplicate(client, &copy, &there).await? {
-            let reason = format!(
-                "its content is offline in namespace {}, as version {}",
-                self.to, offline.version
-            );
-            self.skipped.push(format!("{} {name}: {reason}", kind.as_str()));
+        let newest = there.iter().rfind(|there| there.state != State::Draft);
+        if !is_higher && let Some(duplicate) = find_duplicate(client, &copy, &there).await? {
+            let (kind, to, version) = (kind.as_str(), &self.to, &duplicate.version);
+            let served = there.iter().rfind(|there| there.state == State::Online);
+            if duplicate.state == State::Offline {
+                self.skipped.push(format!(
+                    "{kind} {name}: its content is offline in namespace {to}, as version {version}"
+                ));
+            } else if let Some(served) = served.filter(|served| served.version != *version) {
+                self.skipped.push(format!(
+                    "{kind} {name}: namespace {to} has its content as version {version}, and has replaced it with {}",
+                    served.version
+                ));
+            }
             self.unchanged_count += 1;
             return Ok(());
         }
-        let newest = there.iter().rfind(|there| there.state != State::Draft);
         if let Some(newest) = newest
             && has_same_version_content(&copy, &client.resource_content(newest).await?)
         {
@@ -127,10 +127,16 @@ impl Promotion {
             );
             self.skipped.push(format!("{} {name}: {reason}", kind.as_str()));
         } else {
+            let higher_or_equal =
+                newest.filter(|newest| version::compare(&copy.version, &newest.version).is_le());
+            let next = higher_or_equal.map(|newest| {
+                Version::parse_lenient(&newest.version)
+                    .unwrap_or_else(Version::first)
+                    .next_patch()
+            });
             self.steps.push(PromotedVersion {
                 exists_in_target: newest.is_some(),
-                keeps_number: newest
-                    .is_none_or(|newest| version::compare(&copy.version, &newest.version).is_gt()),
+                new_number: next.map(|next| next.to_string()),
                 copy,
             });
         }
@@ -149,16 +155,21 @@ impl Promotion {
 
     /// Returns one line for each version to publish and for each skipped entry.
     pub(crate) fn describe(&self) -> String {
-        let steps = self.steps.iter().map(
-            |PromotedVersion {
-                 copy,
-                 exists_in_target,
-                 ..
-             }| {
-                let sign = if *exists_in_target { '~' } else { '+' };
-                format!("{sign} {} {} {}\n", copy.kind.as_str(), copy.name, copy.version)
-            },
-        );
+        let steps = self.steps.iter().map(|step| {
+            let sign = if step.exists_in_target { '~' } else { '+' };
+            let copy = &step.copy;
+            let renumbered = step
+                .new_number
+                .as_ref()
+                .map(|number| format!(" (becomes version {number})"));
+            format!(
+                "{sign} {} {} {}{}\n",
+                copy.kind.as_str(),
+                copy.name,
+                copy.version,
+                renumbered.unwrap_or_default()
+            )
+        });
         let left = self
             .skipped
             .iter()
@@ -191,14 +202,15 @@ impl Promotion {
     ) -> Result<Vec<String>, Failure> {
         let mut done = Vec::new();
         let mut route = route.clone();
-        for PromotedVersion {
-            copy, keeps_number, ..
-        } in &self.steps
-        {
+        for PromotedVersion { copy, new_number, .. } in &self.steps {
             let tags = serde_json::json!(copy.settings.tags).to_string();
             let (prompt, variables);
             let mut params = vec![("bizTags", tags.as_str())];
-            params.extend(keeps_number.then_some(("targetVersion", copy.version.as_str())));
+            params.extend(
+                new_number
+                    .is_none()
+                    .then_some(("targetVersion", copy.version.as_str())),
+            );
             let file = (copy.kind == Kind::Skill).then_some(&*copy.content);
             // The files of a skill may declare a different version. If the requested version is not higher
             // than all versions in the target namespace, the server assigns the next one.
@@ -232,38 +244,32 @@ impl Promotion {
     }
 }
 
-/// Adapts the content of a config in namespace `from` for the target config `to`. An MCP server definition is rewritten
-/// to refer to the services of the target namespace, and a summary is merged with the one that is there.
-pub(crate) async fn adapt_content_to_target(
-    context: &mut Context,
-    from: &str,
-    to: client::ResourceKey<'_>,
-    content: String,
-) -> Result<String, Failure> {
-    let (namespace, group, _) = to;
-    if promotion::is_summary_group(group)
-        && let Some(existing) = context.client.get_config(to).await?
-    {
-        return Ok(promotion::merge_summaries(group, &content, &existing.content).unwrap_or(content));
-    }
-    let source = NamespaceId::new(from);
-    let target = NamespaceId::new(namespace);
-    Ok(mcp::relocate_config_content(group, &content, Some(&source), &target).unwrap_or(content))
-}
-
-/// Returns the first offline version that has the content of `copy`.
-async fn find_offline_duplicate<'a>(
+/// Returns the newest published version that has the content of `copy`.
+async fn find_duplicate<'a>(
     client: &mut Client,
     copy: &ExportedAiVersion,
     versions: &'a [ExportedAiVersion],
 ) -> Result<Option<&'a ExportedAiVersion>, ClientError> {
-    for offline in versions.iter().filter(|version| version.state == State::Offline) {
-        let content = client.resource_content(offline).await?;
+    for version in versions
+        .iter()
+        .rev()
+        .filter(|version| version.state != State::Draft)
+    {
+        let content = client.resource_content(version).await?;
         if has_same_version_content(copy, &content) {
-            return Ok(Some(offline));
+            return Ok(Some(version));
         }
     }
     Ok(None)
+}
+
+/// The pattern of a promotion matches the names that contain it, unless it has a `*`.
+pub(crate) fn name_pattern(pattern: &str) -> Pattern {
+    if pattern.contains('*') {
+        Pattern::blur(pattern)
+    } else {
+        Pattern::contains(pattern)
+    }
 }
 
 /// Whether two versions have the same content, ignoring the version number in the files of a skill.

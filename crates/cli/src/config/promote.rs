@@ -1,7 +1,8 @@
 //! `rnacos config promote`: copies configs and AI registry entries to another namespace.
 
 use super::plan::{DesiredConfig, PlanOptions, namespace_exists, publish_with_notes};
-use crate::ai::promotion::{Promotion, adapt_content_to_target};
+use crate::ai::promotion::Promotion;
+use crate::ai::server_promotion::{ServerPromotion, configs_of_matching_entries};
 use crate::arguments::config::PromoteCommand;
 use crate::output::warn;
 use crate::{CommandResult, Context, Failure};
@@ -12,7 +13,12 @@ use engine::terminal::print_error;
 pub(super) async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResult {
     let from = &command.from;
     let pattern = &command.pattern;
-    let source_configs = context.client.configs(from, "", pattern).await?;
+    let mut source_configs = context.client.configs(from, "", pattern).await?;
+    if !pattern.is_empty() {
+        source_configs.extend(configs_of_matching_entries(&mut context.client, from, pattern).await?);
+        source_configs.sort_by(|one, other| (&one.group, &one.data_id).cmp(&(&other.group, &other.data_id)));
+        source_configs.dedup_by(|one, other| (&one.group, &one.data_id) == (&other.group, &other.data_id));
+    }
     let ai_promotion = Promotion::plan(&mut context, from, &command.to, pattern).await?;
     if source_configs.is_empty() && !ai_promotion.has_matches() {
         if !namespace_exists(&mut context, from).await? {
@@ -32,22 +38,19 @@ pub(super) async fn promote(mut context: Context, command: &PromoteCommand) -> C
             .get_config((from, &source.group, &source.data_id))
             .await?
         {
-            let target_key = (
-                command.to.as_str(),
-                source.group.as_str(),
-                source.data_id.as_str(),
-            );
-            let content = adapt_content_to_target(&mut context, from, target_key, config.content).await?;
             desired_configs.push(DesiredConfig {
                 group: source.group.to_string(),
                 data_id: source.data_id.into(),
-                content,
+                content: config.content,
                 attributes: config.attributes,
                 file_md5: None,
                 is_exact: false,
             });
         }
     }
+    let servers = ServerPromotion::new(&mut context.client, from, &command.to, pattern);
+    let (desired_configs, mut notes) = servers.plan(desired_configs).await?;
+    notes.push_str(&ai_promotion.describe());
     let replaced_keys = environment_specific_keys(&mut context, [from, &command.to]).await?;
     if !replaced_keys.is_empty() && !desired_configs.is_empty() {
         warn(format_args!(
@@ -74,14 +77,7 @@ pub(super) async fn promote(mut context: Context, command: &PromoteCommand) -> C
         client: context.client.clone(),
         ..context
     };
-    let output = publish_with_notes(
-        context,
-        &command.to,
-        desired_configs,
-        options,
-        &ai_promotion.describe(),
-    )
-    .await?;
+    let output = publish_with_notes(context, &command.to, desired_configs, options, &notes).await?;
     if has_ai_changes {
         if !namespace_exists(&mut ai_context, &command.to).await? {
             ai_context

@@ -12,7 +12,7 @@
 use serde_json::{Value, json};
 
 use super::{JsonObject, array_field, format_utc_timestamp, string_field, summary};
-use crate::model::address;
+use crate::model::{Md5, address};
 
 /// Config group of the agent summaries.
 pub const AGENT_SUMMARY_GROUP: &str = "agent";
@@ -22,6 +22,8 @@ pub const AGENT_CARD_GROUP: &str = "agent-version";
 pub const AGENT_TAG: &str = "nacos.internal.config=agent";
 /// Tag of the configs that store agent cards.
 pub const CARD_TAG: &str = "nacos.internal.config=agent-version";
+/// Additional tag of an agent card that an application has released, as opposed to an operator.
+pub const RELEASED_BY_APPLICATION_TAG: &str = "rnacos.releasedBy=application";
 /// Group of the services whose instances are the endpoints of an agent version.
 pub const AGENT_ENDPOINT_GROUP: &str = "agent-endpoints";
 /// Maximum length of an agent name, in characters.
@@ -329,10 +331,11 @@ impl Endpoint {
     }
 }
 
-/// Replaces the endpoints of an agent card with the registered ones, if there are any. The first endpoint
-/// with the preferred transport becomes the preferred endpoint: clients compare cards every ten seconds, so
-/// the choice must be stable. `endpoints` must be sorted.
-pub fn apply_registered_endpoints(card: &mut JsonObject, endpoints: &[Endpoint]) {
+/// Replaces the endpoints of an agent card with the registered ones, if there are any. `endpoints` must be sorted.
+///
+/// Clients compare cards every ten seconds, so the preferred endpoint must be stable for one `client`, and differ
+/// between clients. It is chosen by rendezvous hashing among the endpoints with the preferred transport.
+pub fn apply_registered_endpoints(card: &mut JsonObject, endpoints: &[Endpoint], client: &str) {
     let mut all: Vec<_> = endpoints
         .iter()
         .map(|endpoint| endpoint.to_card_interface(card))
@@ -342,7 +345,13 @@ pub fn apply_registered_endpoints(card: &mut JsonObject, endpoints: &[Endpoint])
         let found = interface.get("protocolBinding").and_then(Value::as_str);
         found.is_some_and(|found| found.eq_ignore_ascii_case(transport))
     };
-    if let Some(at) = all.iter().position(is_preferred) {
+    let rank = |at: &usize| {
+        (
+            is_preferred(&all[*at]),
+            Md5::of(format!("{client} {}", all[*at]["url"]).as_bytes()).0,
+        )
+    };
+    if let Some(at) = (0..all.len()).max_by_key(rank) {
         all[..=at].rotate_right(1);
     }
     if !all.is_empty() {
@@ -517,6 +526,34 @@ mod tests {
     }
 
     #[test]
+    fn clients_are_spread_and_keep_their_endpoint_when_another_leaves() {
+        let card = normalize_card(json_object(
+            json!({"name": "a", "version": "1", "url": "http://x/"}),
+        ))
+        .expect("a card");
+        let endpoints = [1, 2, 3].map(|port| Endpoint {
+            address: "10.0.0.1".to_owned(),
+            port,
+            metadata: Vec::new(),
+        });
+        let url = |endpoints: &[Endpoint], client: u32| {
+            let mut card = card.clone();
+            apply_registered_endpoints(&mut card, endpoints, &client.to_string());
+            card["url"].to_string()
+        };
+        let chosen = Vec::from_iter((0..90).map(|client| url(&endpoints, client)));
+        for endpoint in &endpoints {
+            assert!(
+                chosen.iter().filter(|url| url.contains(&endpoint.url())).count() >= 15,
+                "{chosen:?}"
+            );
+        }
+        for (client, before) in (0..).zip(&chosen).filter(|(_, url)| !url.contains(":3")) {
+            assert_eq!(url(&endpoints[..2], client), *before);
+        }
+    }
+
+    #[test]
     fn registered_endpoints_replace_card_endpoints() {
         let card = json_object(
             json!({"name": "a", "version": "1", "url": "http://x/", "preferredTransport": "jsonrpc",
@@ -524,7 +561,7 @@ mod tests {
         );
         let mut card = normalize_card(card).expect("a card");
         let before = card.clone();
-        apply_registered_endpoints(&mut card, &[]);
+        apply_registered_endpoints(&mut card, &[], "client");
         assert_eq!(card, before);
         let at = |address: &str, sent: Value| Endpoint {
             address: address.to_owned(),
@@ -538,7 +575,7 @@ mod tests {
                 json!({"transport": "JSONRPC", "path": "a2a", "query": "q=1", "protocolVersion": "1.0"}),
             ),
         ];
-        apply_registered_endpoints(&mut card, &endpoints);
+        apply_registered_endpoints(&mut card, &endpoints, "client");
         assert_eq!(card["url"], "http://10.0.0.2:80/a2a?q=1");
         assert_eq!(
             (&card["preferredTransport"], &card["protocolVersion"]),

@@ -92,7 +92,18 @@ pub fn version_data_id(id: &str, version: &str) -> String {
 
 /// Extracts the MCP server ID and the version from the Data ID of a version. Server IDs are UUIDs.
 pub fn parse_version_data_id(data_id: &str) -> Option<(&str, &str)> {
-    let (id, rest) = data_id.strip_suffix("-mcp-server.json")?.split_at_checked(36)?;
+    parse_version_config_key(MCP_SERVER_GROUP, data_id)
+}
+
+/// Like [`parse_version_data_id`], for any of the [`version_config_keys`].
+pub fn parse_version_config_key<'a>(group: &str, data_id: &'a str) -> Option<(&'a str, &'a str)> {
+    let suffix = match group {
+        MCP_SERVER_GROUP => "-mcp-server.json",
+        MCP_TOOLS_GROUP => "-mcp-tools.json",
+        MCP_RESOURCES_GROUP => "-mcp-resources.json",
+        _ => return None,
+    };
+    let (id, rest) = data_id.strip_suffix(suffix)?.split_at_checked(36)?;
     Some((id, rest.strip_prefix('-')?))
 }
 
@@ -345,6 +356,21 @@ fn endpoint_json(
 fn parse_host_port(text: &str, default_port: u16) -> Address {
     let (host, port) = address::split_host_port(text);
     (host.to_owned(), port.unwrap_or(default_port))
+}
+
+/// Dates the latest version in `allVersions` of a response to the last change of the summary.
+///
+/// An SDK compares a response with its cached one for the same version. So when a newer version is withdrawn, its
+/// listeners are called only if the response for the older version has changed meanwhile.
+pub fn date_latest_version(response: &mut JsonObject, changed_ms: i64) {
+    let versions = response.get_mut("allVersions").and_then(Value::as_array_mut);
+    let versions = versions.into_iter().flatten().filter_map(Value::as_object_mut);
+    for detail in versions.filter(|detail| detail.get(IS_LATEST_FIELD) == Some(&Value::Bool(true))) {
+        // The Python SDK reads only the misspelled name.
+        for field in ["release_date", "release_data"] {
+            detail.insert(field.to_owned(), format_utc_timestamp(changed_ms).into());
+        }
+    }
 }
 
 /// Name of the JSON field that marks the latest version of an MCP server.

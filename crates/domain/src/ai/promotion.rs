@@ -1,4 +1,4 @@
-//! Merges the summary of an MCP server or agent into the one that the target of a promotion already has.
+//! The rules for the promotion of an MCP server or agent to a namespace that already has it.
 //!
 //! A summary is both a list of releases and the operators' settings for one environment. Copying it like any other
 //! config would revert hotfixes, and make a private server public.
@@ -7,25 +7,73 @@ use serde_json::Value;
 
 use super::resource::State;
 use super::summary::{self, VERSION_DETAILS_FIELD};
-use super::{JsonObject, agent, array_field, mcp, version};
+use super::version::Version;
+use super::{JsonObject, agent, array_field, mcp};
 
 /// Fields that belong to an environment.
 const TARGET_FIELDS: [&str; 3] = ["scope", "labels", mcp::ENABLED_FIELD];
 
-/// Whether the configs of this group are summaries.
-pub fn is_summary_group(group: &str) -> bool {
-    [mcp::MCP_SUMMARY_GROUP, agent::AGENT_SUMMARY_GROUP].contains(&group)
+/// Which version is the latest one in the target after a promotion.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LatestVersionRule {
+    /// The latest version of the source, if it is new in the target and not lower than the latest one there.
+    OnlyNewVersions,
+    /// The latest version of the source, unless the target has taken it offline.
+    FollowSource,
+}
+
+/// The versions that a summary lists.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SummaryVersions {
+    /// Name of the MCP server or agent.
+    pub name: String,
+    /// The version that clients get by default.
+    pub latest: Option<String>,
+    /// All versions that clients can get.
+    pub online: Vec<String>,
+    /// The versions that were published, but are hidden now.
+    pub offline: Vec<String>,
+}
+
+impl SummaryVersions {
+    /// Parses the summary of an MCP server or agent. `None` for any other content.
+    pub fn parse(content: &str) -> Option<SummaryVersions> {
+        let summary = mcp::McpServerSummary::parse(content.as_bytes())?;
+        let lists = [VERSION_DETAILS_FIELD, mcp::HIDDEN_VERSIONS_FIELD];
+        if !lists.iter().any(|list| summary.0.contains_key(*list)) {
+            return None;
+        }
+        let offline = summary
+            .hidden_versions()
+            .filter(|(_, state)| *state == State::Offline);
+        Some(SummaryVersions {
+            name: summary.name().to_owned(),
+            latest: summary.latest_version().map(str::to_owned),
+            online: summary.versions().map(str::to_owned).collect(),
+            offline: offline.map(|(version, _)| version.to_owned()).collect(),
+        })
+    }
+}
+
+/// Whether an MCP server version has addresses only while an application with that version is registered.
+pub fn needs_registered_providers(specification: &str) -> bool {
+    let Ok(server) = serde_json::from_str::<JsonObject>(specification) else {
+        return false;
+    };
+    if mcp::is_local_process_server(&server) || mcp::direct_address(&server).is_some() {
+        return false;
+    }
+    let version_suffix = format!("::{}", mcp::specification_version(&server).unwrap_or_default());
+    mcp::backend_service_ref(&server).is_some_and(|service| {
+        service.group == mcp::MCP_ENDPOINT_GROUP || service.service.ends_with(&version_suffix)
+    })
 }
 
 /// Returns the content to publish in the target; `None` if that is `source`.
-pub fn merge_summaries(group: &str, source: &str, target: &str) -> Option<String> {
+pub fn merge_summaries(group: &str, source: &str, target: &str, rule: LatestVersionRule) -> Option<String> {
     let source = summary::parse_summary(source.as_bytes())?;
     let target = summary::parse_summary(target.as_bytes())?;
-    // `agent` is also a plausible group for ordinary configs.
-    if group == agent::AGENT_SUMMARY_GROUP && !source.contains_key(VERSION_DETAILS_FIELD) {
-        return None;
-    }
-    let mut merged = if keeps_latest_version(&source, &target) {
+    let mut merged = if keeps_latest_version(&source, &target, rule) {
         target.clone()
     } else {
         source.clone()
@@ -76,12 +124,24 @@ fn stage(summary: &JsonObject, version: &str) -> Stage {
     }
 }
 
-/// Only a new and higher version replaces the target's latest one, which may be a hotfix or a rollback.
-fn keeps_latest_version(source: &JsonObject, target: &JsonObject) -> bool {
-    match (summary::latest_version(source), summary::latest_version(target)) {
-        (None, current) => current.is_some(),
-        (Some(latest), current) if stage(target, latest) == Stage::Released => current != Some(latest),
-        (Some(latest), current) => current.is_some_and(|current| version::compare(current, latest).is_gt()),
+/// The latest version of the target may be a hotfix or a rollback.
+fn keeps_latest_version(source: &JsonObject, target: &JsonObject, rule: LatestVersionRule) -> bool {
+    let current = summary::latest_version(target);
+    let Some(promoted) = summary::latest_version(source) else {
+        return current.is_some();
+    };
+    let is_released = stage(target, promoted) == Stage::Released;
+    match rule {
+        LatestVersionRule::FollowSource => {
+            is_released && !summary::versions(target).any(|online| online == promoted)
+        }
+        LatestVersionRule::OnlyNewVersions if is_released => current != Some(promoted),
+        LatestVersionRule::OnlyNewVersions => {
+            let versions = current
+                .and_then(Version::parse_lenient)
+                .zip(Version::parse_lenient(promoted));
+            versions.is_some_and(|(current, promoted)| current > promoted)
+        }
     }
 }
 
@@ -118,7 +178,12 @@ mod tests {
 
     fn promote(source: &McpServerSummary, target: &McpServerSummary) -> McpServerSummary {
         let source = source.to_config_content();
-        let merged = merge_summaries(mcp::MCP_SUMMARY_GROUP, &source, &target.to_config_content());
+        let merged = merge_summaries(
+            mcp::MCP_SUMMARY_GROUP,
+            &source,
+            &target.to_config_content(),
+            LatestVersionRule::OnlyNewVersions,
+        );
         McpServerSummary::parse(merged.unwrap_or(source).as_bytes()).expect("a summary")
     }
 
@@ -165,6 +230,12 @@ mod tests {
     }
 
     #[test]
+    fn new_version_becomes_the_latest_if_its_number_has_no_order() {
+        let merged = promote(&server(&["1.0.0.9", "1.0.0.10"]), &server(&["1.0.0.9"]));
+        assert_eq!(merged.latest_version(), Some("1.0.0.10"));
+    }
+
+    #[test]
     fn agent_keeps_its_hotfix() {
         let mut summary = AgentSummary(JsonObject::new());
         summary.release_version(&specification("1.0.0"), "URL", true, 0);
@@ -172,7 +243,12 @@ mod tests {
         summary.release_version(&specification("1.0.1"), "URL", true, 0);
         let target = summary.to_config_content();
         assert_eq!(
-            merge_summaries(agent::AGENT_SUMMARY_GROUP, &source, &target),
+            merge_summaries(
+                agent::AGENT_SUMMARY_GROUP,
+                &source,
+                &target,
+                LatestVersionRule::OnlyNewVersions
+            ),
             Some(target)
         );
     }

@@ -249,17 +249,36 @@ async fn query_agent<'a>(
 ) -> Result<QueryAgentCardResponse<'a>, Failure> {
     ensure_ready_to_read(call).await?;
     let namespace = ai::parse_namespace(Some(&request.namespace))?;
+    let (version, registration_type) = version_and_registration_type(&request);
     let card = call.services().ai.agents.card(
         &namespace,
         require_non_blank("agentName", &request.name)?,
-        non_blank_value(&request.version),
-        non_blank_value(&request.registration_type),
+        version,
+        registration_type,
+        &call.client.id,
         &call.caller_with_denial_log(),
     )?;
     Ok(QueryAgentCardResponse {
         card: to_json_field(Value::Object(card).to_string())?,
         ..QueryAgentCardResponse::ok()
     })
+}
+
+/// The Python SDK sends these two fields in each other's place.
+fn version_and_registration_type<'a>(
+    request: &'a QueryAgentCardRequest<'_>,
+) -> (Option<&'a str>, Option<&'a str>) {
+    let is_type = |text: &str| {
+        ["URL", "SERVICE"]
+            .iter()
+            .any(|kind| text.eq_ignore_ascii_case(kind))
+    };
+    let version = non_blank_value(&request.version);
+    let registration_type = non_blank_value(&request.registration_type);
+    if version.is_none_or(is_type) && !registration_type.is_some_and(is_type) {
+        return (registration_type, version);
+    }
+    (version, registration_type)
 }
 
 async fn release_agent<'a>(

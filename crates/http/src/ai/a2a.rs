@@ -33,7 +33,8 @@ fn get(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, name) = requested_agent(&call)?;
     let [version, kind] = ["version", "registrationType"].map(|name| non_blank_param(&call.params, name));
     let agents = &call.services.ai.agents;
-    call.reply(agents.card(&namespace, &name, version, kind, &call.caller())?)
+    let caller = call.caller();
+    call.reply(agents.card(&namespace, &name, version, kind, &caller.ip, &caller)?)
 }
 
 fn list(call: Call<'_>) -> Result<HandlerOutput> {

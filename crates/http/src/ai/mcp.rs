@@ -141,7 +141,8 @@ fn release(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn update(call: Call<'_>) -> Result<HandlerOutput> {
     let new = parse_specification(&call)?;
-    let as_latest = call.params.flag("latest")?.unwrap_or(false);
+    let as_latest = call.params.flag("latest")?;
+    let as_latest = as_latest.unwrap_or_else(|| mcp::is_marked_latest(&new.server));
     apply_change(&call, |services, caller| async move {
         let changed = services
             .ai

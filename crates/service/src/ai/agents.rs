@@ -152,15 +152,34 @@ impl Agents {
         let mut stored = card.clone();
         stored.insert("registrationType".to_owned(), registration_type.into());
         let mut changes = Release::for_mcp_server_or_agent(namespace, name);
+        let key = ConfigKey::new(
+            namespace,
+            agent::AGENT_CARD_GROUP,
+            &agent::card_data_id(name, version),
+        );
+        let has_application_tag = |card: Arc<Entry>| {
+            card.attributes
+                .tags
+                .iter()
+                .any(|tag| **tag == *agent::RELEASED_BY_APPLICATION_TAG)
+        };
+        let tags = if release.is_by_client
+            || self
+                .store
+                .configs
+                .state
+                .get(&key)
+                .is_some_and(has_application_tag)
+        {
+            format!("{},{}", agent::CARD_TAG, agent::RELEASED_BY_APPLICATION_TAG)
+        } else {
+            agent::CARD_TAG.to_owned()
+        };
         let card = AiConfigDocument {
-            key: ConfigKey::new(
-                namespace,
-                agent::AGENT_CARD_GROUP,
-                &agent::card_data_id(name, version),
-            ),
+            key,
             content: Value::Object(stored).to_string(),
             name,
-            tags: agent::CARD_TAG.to_owned(),
+            tags,
             expected: BatchStepPrecondition::Any,
         };
         self.store.add_publish_step(&mut changes, card, caller)?;
@@ -219,7 +238,8 @@ impl Agents {
     }
 
     /// Returns the card of an agent with its addresses. The version defaults to the latest. `registration_type` selects
-    /// the source of the addresses; blank uses the type stored with the card.
+    /// the source of the addresses; blank uses the type stored with the card. Each `client` ID gets a stable choice
+    /// among the registered addresses.
     ///
     /// # Errors
     /// The card does not exist, this node has not loaded all instances yet, or [`Agents::endpoint_service`]
@@ -230,6 +250,7 @@ impl Agents {
         name: &str,
         version: Option<&str>,
         registration_type: Option<&str>,
+        client: &str,
         caller: &Caller,
     ) -> Result<JsonObject> {
         self.store.check_read_permission(caller, namespace, name)?;
@@ -269,7 +290,7 @@ impl Agents {
                     .map(|(name, value)| (name.to_owned(), value.to_owned()))
                     .collect(),
             });
-            agent::apply_registered_endpoints(&mut card, &endpoints.collect::<Vec<_>>());
+            agent::apply_registered_endpoints(&mut card, &endpoints.collect::<Vec<_>>(), client);
         }
         card.insert("registrationType".to_owned(), stored_type.into());
         if summary.latest_version() == Some(version) {

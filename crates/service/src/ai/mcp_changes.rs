@@ -120,7 +120,9 @@ impl McpServers {
         ))?;
         check_version(version)?;
         check_release_mode(known.as_ref(), how, namespace, name, version)?;
-        let server = mcp::add_service_reference(&given, new.endpoint.as_ref(), namespace);
+        let endpoint = new.endpoint.clone();
+        let endpoint = endpoint.or_else(|| self.own_service_for_copy(&given, namespace, name, version));
+        let server = mcp::add_service_reference(&given, endpoint.as_ref(), namespace);
         let mut server = server.map_err(|bad| Error::Invalid(bad.to_string()))?;
         self.check_reference_permissions(namespace, &server, caller)?;
         mcp::add_generated_fields(
@@ -153,6 +155,39 @@ impl McpServers {
             caller,
         )?;
         Ok((server, release))
+    }
+
+    /// A specification that was read and edited still refers to the generated service of its old version. Returns the
+    /// endpoint of the new version, so that the providers of the two are not mixed.
+    fn own_service_for_copy(
+        &self,
+        given: &JsonObject,
+        namespace: &NamespaceId,
+        name: &str,
+        version: &str,
+    ) -> Option<JsonObject> {
+        let copied = mcp::ServiceRef::parse(given.get("remoteServerConfig")?.get("serviceRef")?)?;
+        let service = referenced_service_key(&copied).ok()?;
+        let origin = string_field(given, "namespaceId").map_or_else(|| namespace.clone(), NamespaceId::new);
+        let is_own =
+            service.namespace_id() == origin && mcp::owning_server_name(&service).as_deref() == Some(name);
+        let has_fixed_address = mcp::direct_address(given).is_some() || self.is_auto_created(&service);
+        let known = self.index.find(namespace, name);
+        let is_new = known.is_none_or(|known| known.summary.version_state(version).is_none());
+        if !is_own || has_fixed_address || !is_new {
+            return None;
+        }
+        let own = mcp::ServiceRef {
+            protocol: copied.protocol,
+            ..mcp::generated_service(namespace, name, version)
+        };
+        let endpoint = [("type", "REF".into()), ("data", own.to_config_content())];
+        Some(
+            endpoint
+                .map(|(field, value)| (field.to_owned(), value))
+                .into_iter()
+                .collect(),
+        )
     }
 
     /// Finds the existing MCP server that a release changes: by name, or by ID for a rename. A rename also

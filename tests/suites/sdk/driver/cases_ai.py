@@ -7,7 +7,7 @@ import zipfile
 
 from client import SdkError
 from harness import Session
-from testkit import CheckFailed, equal
+from testkit import CheckFailed, check, equal
 
 # Clients poll their subscriptions every 10 s.
 POLL = 10
@@ -205,6 +205,45 @@ def quiet(run):
     b.eventually("the address", heard["server"], lambda all_: all_ and f"{IP}:8004" in addresses(all_[-1]), 2 * POLL)
 
 
+def latest_server(name, version):
+    return {**server(name), "versionDetail": {"version": version, "is_latest": True}}
+
+
+def promotion(run):
+    """The same application runs in two namespaces. Subscribers follow deployments and withdrawals, not promotions."""
+    name = name_of(run, "weather")
+    source, target = f"{name}-test", f"{name}-prod"
+    node = run.node(0)
+    test, prod = Registry(run, "test", [node], namespace=source), Registry(run, "prod", [node], namespace=target)
+
+    def deploy(client, version, port):
+        client.call("release", server=latest_server(name, version), tools=TOOLS)
+        client.call("serve", name=name, version=version, address=IP, port=port)
+
+    def summary(found):
+        return found["versionDetail"]["version"], addresses(found)
+
+    deploy(test, "1.0.0", 7001)
+    deploy(prod, "1.0.0", 8001)
+    subscriber = Registry(run, "subscriber", [node], namespace=target)
+    subscriber.expect_ports(name, [8001])
+    heard = subscriber.subscribe("server", name)
+
+    def expect_event(version, port):
+        wanted = [(version, [f"{IP}:{port}"])]
+        subscriber.eventually("the event", lambda: [summary(found) for found in heard()[-1:]], wanted, 3 * POLL)
+
+    deploy(Registry(run, "new-test", [node], namespace=source), "1.1.0", 7002)
+    node.run_remotely("config", "promote", source, target, "--yes")
+    time.sleep(POLL + 2)
+    check(all(summary(found) == ("1.0.0", [f"{IP}:8001"]) for found in heard()), f"the promotion caused {heard()}")
+
+    deploy(Registry(run, "new-prod", [node], namespace=target), "1.1.0", 8002)
+    expect_event("1.1.0", 8002)
+    operator(node, "POST", "mcp/offline", namespaceId=target, mcpName=name, version="1.1.0")
+    expect_event("1.0.0", 8001)
+
+
 def provider(run):
     """After kill -9 of a program its address is gone from every node within 5 s. Another one stays."""
     a, name = Registry(run, "a", [run.node(0)]), name_of(run, "weather")
@@ -275,6 +314,7 @@ CASES = [
     ("prompts", prompts, "fast", 0),
     ("skills", skills, "fast", 0),
     ("provider", provider, "fast", 0),
+    ("promotion", promotion, "full", 0),
     ("quiet", quiet, "full", 0),
     ("heartbeats", heartbeats, "full", 0),
     ("moved", moved, "full", 3),

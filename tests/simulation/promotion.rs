@@ -1,0 +1,239 @@
+//! Releases, deploys, rolls back and promotes AI registry entries in random order. After each step, it checks what
+//! the subscribers in production receive:
+//!
+//! | Invariant | Statement |
+//! |---|---|
+//! | A1 | A promotion never changes an entry that applications register in the target, unless its pattern names it |
+//! | A2 | A promotion does not deliver withdrawn or replaced content again, and creates no second entry with a name |
+//! | A3 | The plan names each entry that changes, and each one that stays different |
+
+mod registry;
+mod subscriber;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use rand::rngs::StdRng;
+use rand::{RngExt as _, SeedableRng as _};
+
+use self::registry::{Entry, PROD, Registry, Served, TEST};
+use self::subscriber::{Sdk, Subscriber};
+use crate::harness::{Verdict, pick, run_seeds};
+
+const STEPS: usize = 40;
+
+#[test]
+fn promotion_leaves_production_alone() {
+    let required = [
+        "promotions beside running applications",
+        "promoted changes",
+        "withdrawals",
+    ];
+    run_seeds(20, &required, simulate);
+}
+
+struct Run {
+    registry: Registry,
+    random: StdRng,
+    verdict: Verdict,
+    subscribers: [Subscriber; 2],
+    /// The entries whose applications run in production.
+    deployed: BTreeSet<Entry>,
+    /// The minor number of the newest version of each entry in test.
+    newest_in_test: BTreeMap<Entry, u32>,
+    /// Everything that production has ever served as the latest version.
+    ever_served: BTreeSet<(Entry, String)>,
+    /// Makes each address and each text unique.
+    next_port: u16,
+}
+
+async fn simulate(seed: u64) -> Verdict {
+    let mut run = Run {
+        registry: Registry::start().await,
+        random: StdRng::seed_from_u64(seed),
+        verdict: Verdict::default(),
+        subscribers: [Subscriber::new(Sdk::Java), Subscriber::new(Sdk::Python)],
+        deployed: BTreeSet::new(),
+        newest_in_test: BTreeMap::new(),
+        ever_served: BTreeSet::new(),
+        next_port: 7000,
+    };
+    for _ in 0..STEPS {
+        // SDKs poll every 10 s.
+        tokio::time::sleep(Duration::from_secs(10)).await;
+        let result = match run.step().await {
+            Ok(()) => run.poll().await,
+            violation => violation,
+        };
+        if let Err(violation) = result {
+            run.verdict.violation = Some(violation);
+            break;
+        }
+    }
+    run.verdict
+}
+
+impl Run {
+    async fn step(&mut self) -> Result<(), String> {
+        let entry = pick(&mut self.random, &Entry::ALL);
+        match self.random.random_range(0..20) {
+            0..7 => {
+                let minor = self.newest_in_test.entry(entry).or_default();
+                *minor += 1;
+                let version = format!("1.{minor}.0");
+                self.release(TEST, entry, &version).await;
+            }
+            7..11 => self.release_in_production(entry).await,
+            11..14 => self.withdraw(entry).await,
+            14 => return self.promote(entry.name()).await,
+            _ => return self.promote("").await,
+        }
+        Ok(())
+    }
+
+    async fn release(&mut self, namespace: &str, entry: Entry, version: &str) {
+        self.next_port += 1;
+        let port = self.next_port;
+        self.verdict
+            .trace
+            .push(format!("{namespace}: release {entry:?} {version} at {port}"));
+        self.registry.release(namespace, entry, version, port).await;
+    }
+
+    /// Deploys a version of test, or releases a hotfix with a new or an existing number.
+    async fn release_in_production(&mut self, entry: Entry) {
+        let newest = self.newest_in_test.get(&entry).copied().unwrap_or(1);
+        let minor = self.random.random_range(newest.saturating_sub(1).max(1)..=newest);
+        let patch = pick(&mut self.random, &[0, 0, 1]);
+        self.release(PROD, entry, &format!("1.{minor}.{patch}")).await;
+        if entry.is_application() {
+            self.deployed.insert(entry);
+        }
+    }
+
+    /// Rolls the latest version back, or takes it offline.
+    async fn withdraw(&mut self, entry: Entry) {
+        let mut versions = self.registry.online_versions(PROD, entry).await;
+        let Some(latest) = self.registry.served(PROD, entry).await else {
+            return;
+        };
+        versions.retain(|version| *version != latest.version);
+        let Some(earlier) = versions.last() else {
+            return;
+        };
+        if entry == Entry::Agent || self.random.random() {
+            self.verdict
+                .trace
+                .push(format!("prod: roll {entry:?} back to {earlier}"));
+            self.registry.roll_back(entry, earlier).await;
+        } else {
+            self.verdict
+                .trace
+                .push(format!("prod: take {entry:?} {} offline", latest.version));
+            self.registry.take_offline(entry, &latest.version).await;
+        }
+        self.verdict.count("withdrawals");
+    }
+
+    async fn promote(&mut self, pattern: &str) -> Result<(), String> {
+        let mut before = BTreeMap::new();
+        for entry in Entry::ALL {
+            before.insert(entry, self.registry.served(PROD, entry).await);
+        }
+        let plan = self.registry.promote(pattern).await;
+        self.verdict.trace.push(format!("promote {pattern}\n{plan}"));
+
+        let names = self.registry.mcp_server_names(PROD).await;
+        if BTreeSet::from_iter(&names).len() < names.len() {
+            return Err(format!(
+                "A2: production has two MCP servers with one name: {names:?}"
+            ));
+        }
+        for (entry, before) in before {
+            let after = self.registry.served(PROD, entry).await;
+            let is_named = pattern == entry.name() && entry != Entry::Prompt;
+            if !is_named {
+                self.check_protection(entry, before.as_ref(), after.as_ref())?;
+            }
+            if pattern.is_empty() || pattern == entry.name() {
+                self.check_plan(entry, &plan, before != after, after.as_ref())
+                    .await?;
+            }
+        }
+        Ok(())
+    }
+
+    fn check_protection(
+        &mut self,
+        entry: Entry,
+        before: Option<&Served>,
+        after: Option<&Served>,
+    ) -> Result<(), String> {
+        if self.deployed.contains(&entry) {
+            self.verdict.count("promotions beside running applications");
+            if before != after {
+                return Err(format!("A1: {entry:?} has changed from {before:?} to {after:?}"));
+            }
+        }
+        if let Some(after) = after.filter(|after| Some(*after) != before) {
+            self.verdict.count("promoted changes");
+            if self.ever_served.contains(&(entry, after.content.clone())) {
+                return Err(format!("A2: {entry:?} is delivered again as {after:?}"));
+            }
+        }
+        Ok(())
+    }
+
+    async fn check_plan(
+        &self,
+        entry: Entry,
+        plan: &str,
+        has_changed: bool,
+        after: Option<&Served>,
+    ) -> Result<(), String> {
+        let names = |texts: [&str; 2]| {
+            let mut lines = plan.lines().filter(|line| !line.contains('/'));
+            lines.any(|line| texts.iter().all(|text| line.contains(text)))
+        };
+        let version = after.map_or("", |served| &served.version);
+        if has_changed && !names([entry.name(), version]) {
+            return Err(format!(
+                "A3: the plan does not name version {version} of {entry:?}"
+            ));
+        }
+        let Some(source) = self.registry.served(TEST, entry).await else {
+            return Ok(());
+        };
+        let is_promoted = after.is_some_and(|after| match entry {
+            Entry::Prompt | Entry::FixedServer => after.content == source.content,
+            Entry::RegisteredServer | Entry::Agent => after.version == source.version,
+        });
+        if !is_promoted && !names([entry.name(), "not copied"]) {
+            return Err(format!("A3: the plan does not say that it holds back {entry:?}"));
+        }
+        Ok(())
+    }
+
+    /// Checks that the subscribers of each MCP server have what a query returns.
+    async fn poll(&mut self) -> Result<(), String> {
+        for entry in Entry::ALL {
+            let Some(response) = self.registry.query(PROD, entry).await else {
+                continue;
+            };
+            let served = Served::parse(entry, &response);
+            self.ever_served.insert((entry, served.content.clone()));
+            if !entry.is_mcp_server() {
+                continue;
+            }
+            for subscriber in &mut self.subscribers {
+                let received = subscriber.poll(entry, &response);
+                if *received != served {
+                    return Err(format!(
+                        "a subscriber of {entry:?} keeps {received:?} instead of {served:?}"
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+}
