@@ -6,6 +6,7 @@ import { ApiError } from './api';
 import { App } from './app';
 import { initLanguage } from './i18n';
 import { keepClicksOnTarget } from './lib/clicks';
+import { ignoreRepeatedGestures } from './lib/gestures';
 import './lib/theme';
 import './styles/index.css';
 
@@ -20,6 +21,7 @@ const client = new QueryClient({
   },
 });
 
+ignoreRepeatedGestures();
 keepClicksOnTarget();
 
 void initLanguage().then(() => {

@@ -47,7 +47,7 @@ export const aiKindName = (t: TFunction, kind: AiKind): string =>
   ({ mcpServer: t('MCP server'), agent: t('Agent'), prompt: t('Prompt'), skill: t('Skill') })[kind];
 
 /** Entries that the user may read, by a part of their `name`, by `namespaceId` and by `kind`. */
-export const findAi = (params: Params): Promise<Page<AiHit>> => get('v3/console/rnacos/ai', params);
+export const findAi = (params: Params): Promise<Page<AiHit>> => get('v3/console/rnacos/ai', { ...params, uncreated: true });
 
 /** Groups of the configs that store MCP servers and agents. */
 export const AI_GROUPS: Partial<Record<string, AiKind>> = {
@@ -58,6 +58,12 @@ export const AI_GROUPS: Partial<Record<string, AiKind>> = {
   'agent': 'agent',
   'agent-version': 'agent',
 };
+
+/** Whether a config is part of an MCP server or agent. Users may have their own group named `agent`. */
+export function storesAiEntry({ groupName, configTags }: { groupName: string; configTags: string | null }): boolean {
+  const kind = AI_GROUPS[groupName];
+  return kind === 'mcpServer' || (kind !== undefined && (configTags ?? '').includes('nacos.internal.config=agent'));
+}
 
 /** The group under which the browser keeps drafts of prompts. No config can have it. */
 export const PROMPT_DRAFTS = 'ai/prompt';

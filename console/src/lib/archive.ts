@@ -46,3 +46,17 @@ export async function configIn(zip: Blob, group: string, dataId: string): Promis
   const row = await rowIn(list, group, dataId);
   return { content: await textAt(root + (row?.file ?? usual)), attributes: row ? attributesIn(row) : {} };
 }
+
+/** Each check reads the list of attributes again, so only this many configs are checked. */
+const ENCRYPTED_CHECKED_MAX = 20;
+
+/** The configs whose Data ID indicates client-side encryption, and that have no encrypted data key in the file. */
+export async function encryptedConfigsWithoutKey(zip: Blob): Promise<string[]> {
+  const names = [...(await readersIn(zip)).keys()].map(path => normal(path).split('/').slice(-2));
+  const found: string[] = [];
+  for (const [group = '', dataId = ''] of names.filter(name => name[1]?.startsWith('cipher-')).slice(0, ENCRYPTED_CHECKED_MAX)) {
+    const { attributes } = await configIn(zip, group, dataId);
+    if (!attributes.encryptedDataKey) found.push(`${group} / ${dataId}`);
+  }
+  return found;
+}

@@ -1,6 +1,6 @@
 // Line ends. The editor knows only LF. A stored text may have others, and its unchanged lines keep them.
 
-import { diffComm } from 'node-diff3';
+import { diffLines } from './line-diff';
 
 const END = /\r\n?|\n/g;
 
@@ -29,12 +29,12 @@ function mostFrequent(ends: readonly string[]): string {
 /** The original line ending of each unchanged or edited line in `after`. */
 function keptEnds(before: string[], ends: readonly string[], after: string[]): (string | undefined)[] {
   const kept: (string | undefined)[] = [];
-  let [from, to] = [0, 0];
-  for (const { common, buffer1, buffer2 } of diffComm(before, after)) {
-    common?.forEach((_, at) => (kept[to + at] = ends[from + at]));
-    from += (common ?? buffer1).length;
-    to += (common ?? buffer2).length;
-    for (let back = 1; !common && back <= Math.min(buffer1.length, buffer2.length); back += 1) kept[to - back] = ends[from - back];
+  const end = { fromA: before.length, toA: before.length, fromB: after.length, toB: after.length };
+  let next = 0;
+  for (const { fromA, toA, fromB, toB } of [...diffLines(before, after).hunks, end]) {
+    for (let line = next; line < fromB; line += 1) kept[line] = ends[fromA - fromB + line];
+    for (let back = 1; back <= Math.min(toA - fromA, toB - fromB); back += 1) kept[toB - back] = ends[toA - back];
+    next = toB;
   }
   return kept;
 }

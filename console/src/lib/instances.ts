@@ -2,6 +2,7 @@
 
 import i18next from 'i18next';
 import { type Instance, put, remove } from '../api';
+import { withPort } from './address';
 import { inList, punct } from './punctuation';
 
 export interface ServiceName {
@@ -47,6 +48,19 @@ export async function enable(all: ServiceInstance[], enabled: boolean, seconds =
 /** An instance ID that is unique across services. */
 export const idOf = (service: ServiceName, { ip, port, clusterName }: Instance): string =>
   [service.namespaceId, service.groupName, service.serviceName, clusterName, ip, port].join('/');
+
+const COMPLETE_ADDRESS = /^(\d{1,3}\.){3}\d{1,3}(:\d+)?$|\]:\d+$/;
+const COMPLETE_PAIR = /^[^=]+=./;
+
+/** Ignores case. A complete address or `name=value` must match exactly, and any other text may be a part of either. */
+export function matcherFor(typed: string): (one: Instance) => boolean {
+  const wanted = typed.trim().toLowerCase();
+  const isExact = COMPLETE_ADDRESS.test(wanted) || COMPLETE_PAIR.test(wanted);
+  return one => {
+    const texts = [one.ip, withPort(one), ...Object.entries(one.metadata).map(pair => pair.join('='))].map(text => text.toLowerCase());
+    return texts.some(text => (isExact ? text === wanted : text.includes(wanted)));
+  };
+}
 
 /** A truncated list of the distinct addresses. */
 export function summarizeAddresses(addresses: string[]): string {

@@ -1,6 +1,6 @@
 // Three-way merge of concurrent edits, with conflict detection.
 
-import { diff3Merge, diffIndices } from 'node-diff3';
+import { diffLines } from './line-diff';
 
 export interface Merged {
   text: string;
@@ -17,17 +17,37 @@ type Conflict = Required<Part>['conflict'] & { o: string[] };
 
 export function merge(mine: string, base: string, theirs: string, names: { mine: string; theirs: string }): Merged {
   const lines = (text: string): string[] => text.split('\n');
-  const parts = diff3Merge(lines(mine), lines(base), lines(theirs), { excludeFalseConflicts: true }) as { ok?: string[]; conflict?: Conflict }[];
-  let conflicts = 0;
-  const out: string[] = [];
-  for (const { ok, conflict } of parts.flatMap((part): Part[] => (part.conflict ? neighbours(part.conflict) : [part]))) {
-    if (ok) out.push(...ok);
-    if (conflict) {
-      conflicts += 1;
-      out.push(`<<<<<<< ${names.theirs}`, ...conflict.b, '=======', ...conflict.a, `>>>>>>> ${names.mine}`);
+  const parts = regionsOf(lines(mine), lines(base), lines(theirs));
+  const out = parts.flatMap(({ ok = [], conflict }) => (conflict ? [`<<<<<<< ${names.theirs}`, ...conflict.b, '=======', ...conflict.a, `>>>>>>> ${names.mine}`] : ok));
+  return { text: out.join('\n'), conflicts: parts.filter(part => part.conflict).length };
+}
+
+/** Changes of the two sides conflict if they overlap or touch, unless they are equal. */
+function regionsOf(mine: string[], base: string[], theirs: string[]): Part[] {
+  const hunks = [mine, theirs].flatMap((lines, side) => diffLines(base, lines).hunks.map(hunk => ({ ...hunk, side })));
+  hunks.sort((one, other) => one.fromA - other.fromA);
+  const parts: Part[][] = [];
+  /** For each side, how many more lines than the base it has so far. */
+  const growth = [0, 0];
+  let done = 0;
+  for (let at = 0; at < hunks.length; ) {
+    const from = hunks[at]!.fromA;
+    const starts = growth.map(lines => from + lines);
+    const changedSides = new Set<number>();
+    let to = from;
+    for (; at < hunks.length && hunks[at]!.fromA <= to; at += 1) {
+      const { toA, toB, side } = hunks[at]!;
+      to = Math.max(to, toA);
+      growth[side] = toB - toA;
+      changedSides.add(side);
     }
+    const a = mine.slice(starts[0], to + growth[0]!);
+    const b = theirs.slice(starts[1], to + growth[1]!);
+    const isConflict = changedSides.size === 2 && (a.length !== b.length || a.some((line, place) => line !== b[place]));
+    parts.push([{ ok: base.slice(done, from) }], isConflict ? neighbours({ a, o: base.slice(from, to), b }) : [{ ok: changedSides.has(0) ? a : b }]);
+    done = to;
   }
-  return { text: out.join('\n'), conflicts };
+  return [...parts.flat(), { ok: base.slice(done) }];
 }
 
 interface Change {
@@ -62,8 +82,7 @@ function neighbours({ a, o, b }: Conflict): Part[] {
 
 /** Lines of `before` that others have replaced. Without an end if these are more or fewer. */
 function changesOf(before: string[], after: string[], isMine: boolean): Change[] {
-  const found = diffIndices(before, after) as { buffer1: [from: number, count: number]; buffer2: [from: number, count: number] }[];
-  return found.map(({ buffer1: [from, count], buffer2 }) => ({ from, to: count === buffer2[1] ? from + count : NaN, isMine }));
+  return diffLines(before, after).hunks.map(({ fromA, toA, fromB, toB }) => ({ from: fromA, to: toA - fromA === toB - fromB ? toA : NaN, isMine }));
 }
 
 export const hasConflictMarkers = (text: string): boolean => /^(<{7} |={7}$|>{7} )/m.test(text);

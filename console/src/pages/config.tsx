@@ -7,6 +7,7 @@ import type { Config, ConfigName, GrayVersion } from '../api';
 import { configPath, inNamespace } from '../lib/paths';
 import type { ConfigRights } from '../lib/published';
 import { changeOf } from '../lib/release';
+import { ConnectionExamples } from '../ui/connection-examples';
 import { Empty, Loaded } from '../ui/loaded';
 import { NamespaceName, UnknownNamespace, useNamespaceName } from '../ui/namespace';
 import { Head, Tabs, Time } from '../ui/parts';
@@ -114,9 +115,9 @@ function Details({ config }: { config: Config | null }) {
     [t('Published by'), config.createUser ?? '–'],
     [t('Last modified'), <Time key="changed" ms={config.modifyTime} />],
   ];
-  const sample = `curl '${location.origin}/nacos/v3/client/cs/config?namespaceId=${encodeURIComponent(config.namespaceId)}&groupName=${encodeURIComponent(config.groupName)}&dataId=${encodeURIComponent(config.dataId)}'`;
   return (
-    <div className="pad stack">
+    <>
+      <div className="pad stack">
       <dl className="facts">
         {facts.map(([name, value]) => (
           <div key={name} style={{ display: 'contents' }}>
@@ -125,8 +126,11 @@ function Details({ config }: { config: Config | null }) {
           </div>
         ))}
       </dl>
-      <h2>{t('Fetch with curl')}</h2>
-      <code style={{ overflowWrap: 'anywhere' }}>{sample}</code>
-    </div>
+      </div>
+      <div className="section">
+        <h2>{t('Read it from an application')}</h2>
+      </div>
+      <ConnectionExamples example={{ ...config, exists: true, registers: false }} firstLanguage="curl" />
+    </>
   );
 }

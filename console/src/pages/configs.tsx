@@ -13,12 +13,12 @@ import { maskedLine } from '../lib/secrets';
 import { useReadable, useRights, useSession } from '../session';
 import { useAttempt } from '../ui/attempt';
 import { Empty, Loaded } from '../ui/loaded';
-import { useNotify } from '../ui/notice';
 import { Field, FormDialog, Head, Pager, Time, useFilters } from '../ui/parts';
 import { Release } from '../ui/release';
 import { text } from '../lib/form';
 import { NamespaceName, useNamespaceName } from '../ui/namespace';
-import { allFound, deleteConfigs, exportConfigs, exportNamespace } from './config/many';
+import { allFound, deleteConfigs } from './config/many';
+import { useExport } from './configs/export';
 import { MoreActions } from './configs/actions';
 import { ConfigFilters } from './configs/filters';
 import { Copy, Import, NamespaceField } from './configs/transfer';
@@ -52,6 +52,7 @@ export function Configs() {
     type: filter('type'),
     namespaceId: filter('namespaceId'),
     withoutAi: !filter('ai') && !AI_GROUPS[filter('group')],
+    uncreated: true,
     order: filter('order') || 'changed',
     pageNo: filter('page') || 1,
     pageSize: SIZE,
@@ -71,17 +72,11 @@ export function Configs() {
   const choose = (hits: ConfigHit[]): void => setChoice({ search, hits: new Map(hits.map(hit => [hit.id, hit])) });
   const toggle = (hit: ConfigHit): void => choose(chosen.has(hit.id) ? selected.filter(one => one.id !== hit.id) : [...selected, hit]);
   const canDelete = selected.every(hit => rights.one('w', 'config', hit.namespaceId, hit.groupName, hit.dataId));
-  const notify = useNotify();
-  const runExport = (save: () => Promise<boolean>): Promise<void> =>
-    attempt(async () => {
-      if (await save()) notify({ text: t('Configs that use secrets were not exported.'), warnings: [t('The zip file lists them in not-exported.txt, with the command that exports them.')] });
-    });
-  const exportAll = async (): Promise<boolean> => {
+  const { exportNamespace, exportHits, dialog: exportDialog } = useExport();
+  const exportAll = async (): Promise<void> => {
     if (filters.join() === 'namespaceId') return exportNamespace(params.namespaceId);
-    if (isFiltered) return exportConfigs(await allFound(params, query.data!.totalCount));
     // Like that of a namespace, an export of everything has the configs of AI entries.
-    const { totalCount } = await get<Page<ConfigHit>>('v3/console/rnacos/configs', { pageNo: 1, pageSize: 1 });
-    return exportConfigs(await allFound({}, totalCount));
+    return exportHits(await allFound({ ...params, withoutAi: isFiltered && params.withoutAi }));
   };
   const total = query.data?.totalCount ?? 0;
   // A whole namespace is exported with the hidden configs of AI entries, which the list does not count.
@@ -101,7 +96,7 @@ export function Configs() {
   return (
     <>
       <Head title={t('Configs')}>
-        <MoreActions exportLabel={total > 0 ? exportLabel : undefined} onExport={() => void runExport(exportAll)} />
+        <MoreActions exportLabel={total > 0 ? exportLabel : undefined} onExport={() => void attempt(exportAll)} />
         {canImport && (
           <button type="button" className="button no-phone" onClick={openImport}>
             {t('Import…')}
@@ -152,6 +147,7 @@ export function Configs() {
                       <input
                         type="checkbox"
                         checked={found.pageItems.every(hit => chosen.has(hit.id))}
+                        disabled={query.isPlaceholderData}
                         onChange={event => choose(event.target.checked ? [...selected, ...found.pageItems] : [])}
                         aria-label={t('Select this page')}
                       />
@@ -180,6 +176,7 @@ export function Configs() {
                         <input
                           type="checkbox"
                           checked={chosen.has(hit.id)}
+                          disabled={query.isPlaceholderData}
                           onChange={() => toggle(hit)}
                           aria-label={t('Select {{name}}', { name: `${hit.dataId}${punct(', ')}${hit.groupName}${punct(', ')}${hit.namespaceId}` })}
                         />
@@ -225,7 +222,7 @@ export function Configs() {
               <div className="foot on" role="region" aria-label={t('Selected configs')} style={{ marginTop: 0 }}>
                 <strong>{t('{{count}} selected', { count: selected.length })}</strong>
                 {selected.length < found.totalCount && (
-                  <button type="button" className="button plain" onClick={() => void attempt(async () => choose(await allFound(params, found.totalCount)))}>
+                  <button type="button" className="button plain" onClick={() => void attempt(async () => choose(await allFound(params)))}>
                     {t('Select all {{count}} matches', { count: found.totalCount })}
                   </button>
                 )}
@@ -233,7 +230,7 @@ export function Configs() {
                   {t('Clear')}
                 </button>
                 <span className="grow" />
-                <button type="button" className="button" onClick={() => void runExport(() => exportConfigs(selected))}>
+                <button type="button" className="button" onClick={() => void attempt(() => exportHits(selected))}>
                   {t('Export')}
                 </button>
                 {(canCreate || namespaces.filter(one => rights.any('r', 'config', one.namespace)).length > 1) && (
@@ -251,6 +248,7 @@ export function Configs() {
           </>
         )}
       </Loaded>
+      {exportDialog}
       {asked === 'new' && <NewConfig onClose={() => setAsked(null)} />}
       {asked === 'import' && <Import onClose={() => setAsked(null)} />}
       {asked === 'copy' && <Copy chosen={selected} onClose={() => setAsked(null)} />}

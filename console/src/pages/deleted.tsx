@@ -17,7 +17,7 @@ const SIZE = 50;
 export function Deleted() {
   const { t } = useTranslation();
   const [filter] = useFilters();
-  const params = { namespaceId: filter('namespaceId'), withoutAi: !filter('ai'), pageNo: filter('page') || 1, pageSize: SIZE };
+  const params = { namespaceId: filter('namespaceId'), uncreated: true, withoutAi: !filter('ai'), pageNo: filter('page') || 1, pageSize: SIZE };
   const query = useQuery({
     queryKey: ['deleted', params],
     queryFn: () => get<Page<Gone>>('v3/console/rnacos/configs/deleted', params),

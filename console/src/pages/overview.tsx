@@ -11,6 +11,7 @@ import { configPath } from '../lib/paths';
 import { punct } from '../lib/punctuation';
 import { useRights, useSession } from '../session';
 import { AuditRows } from '../ui/acts';
+import { ListLink } from '../ui/listlink';
 import { Empty, Loaded, Missing } from '../ui/loaded';
 import { NamespaceName } from '../ui/namespace';
 import { Head, Time } from '../ui/parts';
@@ -51,14 +52,14 @@ export function Overview() {
   const services = useQuery({
     queryKey: ['services', 'troubled'],
     enabled: seesServices,
-    queryFn: () => get<Found>('v3/console/rnacos/services', { withInstances: true, pageNo: 1, pageSize: TROUBLED_MAX }),
+    queryFn: () => get<Found>('v3/console/rnacos/services', { withInstances: true, uncreated: true, pageNo: 1, pageSize: TROUBLED_MAX }),
     refetchInterval: 10_000,
     retry: false,
   });
   const configs = useQuery({
     queryKey: ['configs', 'newest'],
     enabled: seesConfigs,
-    queryFn: () => get<Page<ConfigHit>>('v3/console/rnacos/configs', { order: 'changed', withoutAi: true, pageNo: 1, pageSize: 10 }),
+    queryFn: () => get<Page<ConfigHit>>('v3/console/rnacos/configs', { order: 'changed', withoutAi: true, uncreated: true, pageNo: 1, pageSize: 10 }),
     refetchInterval: 60_000,
     retry: false,
   });
@@ -164,7 +165,7 @@ function Newest({ configs }: { configs: UseQueryResult<Page<ConfigHit>> }) {
       <div className="section">
         <h2>{t('Recent changes')}</h2>
         <div className="row">
-          <Link to="/configs?namespaceId=">{t('All configs')}</Link>
+          <ListLink to="/configs">{t('All configs')}</ListLink>
         </div>
       </div>
       <Loaded query={configs} empty={found => found.totalCount === 0 && <Empty title={t('No configs yet')} about={t('Create one, or import a zip file from Nacos.')} />}>
@@ -204,7 +205,7 @@ function Recent({ configs }: { configs?: UseQueryResult<Page<ConfigHit>> }) {
       <div className="section">
         <h2>{t('Recent activity')}</h2>
         <div className="row">
-          <Link to="/activity">{t('All activity')}</Link>
+          <ListLink to="/activity">{t('All activity')}</ListLink>
         </div>
       </div>
       <Loaded query={query}>{found => <AuditRows rows={found.items} caption={t('Recent activity')} />}</Loaded>

@@ -4,7 +4,7 @@ import { useTranslation } from 'react-i18next';
 import { Link, useParams } from 'react-router';
 import { type Instance, type Page, ApiError, type ServiceHit, get, getAll } from '../api';
 import { withPort } from '../lib/address';
-import { type ServiceName, change, enable, idOf, summarizeAddresses } from '../lib/instances';
+import { type ServiceName, change, enable, idOf, matcherFor, summarizeAddresses } from '../lib/instances';
 import { useRefresh, useRights, useSession } from '../session';
 import { useAttempt } from '../ui/attempt';
 import { Columns } from '../ui/columns';
@@ -106,14 +106,23 @@ function useIsProtected({ namespaceId, groupName, serviceName }: ServiceName, en
   return !!data?.pageItems.some(one => one.groupName === groupName && one.name === serviceName && one.isProtected);
 }
 
-/** The instances whose address or metadata contains a text, ignoring case. */
 function useMatching(all: Instance[], typed: string): Instance[] {
-  const wanted = useDeferredValue(typed.trim().toLowerCase());
-  const rows = useMemo(() => {
-    const textOf = (one: Instance): string => [withPort(one), ...Object.entries(one.metadata).map(pair => pair.join('='))].join(' ').toLowerCase();
-    return [...all].sort(compare).map(one => ({ one, text: textOf(one) }));
-  }, [all]);
-  return useMemo(() => rows.filter(row => row.text.includes(wanted)).map(row => row.one), [rows, wanted]);
+  const wanted = useDeferredValue(typed);
+  const sorted = useMemo(() => [...all].sort(compare), [all]);
+  return useMemo(() => sorted.filter(matcherFor(wanted)), [sorted, wanted]);
+}
+
+/** Exceptions come first, so a cluster can have two groups of rows. Adjacent ones are joined. */
+function groupsOf(shown: Instance[]): Instance[][] {
+  const keyOf = (one: Instance): string => `${statusOf(one) === 'healthy'} ${placeOf(one)}`;
+  const groups: Instance[][] = [];
+  for (const key of new Set(shown.map(keyOf))) {
+    const rows = shown.filter(one => keyOf(one) === key);
+    const previous = groups.at(-1);
+    if (previous && placeOf(previous[0]!) === placeOf(rows[0]!)) previous.push(...rows);
+    else groups.push(rows);
+  }
+  return groups;
 }
 
 function Instances({ service, all }: { service: ServiceName; all: Instance[] }) {
@@ -121,7 +130,6 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
   const refresh = useRefresh();
   const attempt = useAttempt();
   const [typed, setTyped] = useState('');
-  const [chosen, setChosen] = useState<Set<string>>(new Set());
   const [edited, setEdited] = useState<Instance | null>(null);
   const [taking, setTaking] = useState<Instance[] | null>(null);
   const canWrite = useCanWrite(service);
@@ -129,6 +137,12 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
   const found = useMatching(all, typed);
   const withStatus = (status: string): Instance[] => found.filter(one => status === '' || statusOf(one) === status);
   const matching = withStatus(filter('status'));
+  // Another filter clears the selection, so that no unseen instance goes offline.
+  const scope = `${filter('status')} ${typed}`;
+  const [choice, setChoice] = useState({ scope, ids: new Set<string>() });
+  if (choice.scope !== scope) setChoice({ scope, ids: new Set() });
+  const chosen = choice.ids;
+  const setChosen = (ids: Set<string>): void => setChoice({ scope, ids });
   const statusNames = { unhealthy: t('Unhealthy'), offline: t('Offline'), healthy: t('Healthy') };
   const page = Math.max(1, Math.min(Number(filter('page')) || 1, Math.ceil(matching.length / PAGE_SIZE)));
   const shown = matching.slice((page - 1) * PAGE_SIZE, page * PAGE_SIZE);
@@ -139,10 +153,6 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
   const weights = all.filter(receivesTraffic).reduce((sum, one) => sum + one.weight, 0);
   /** Callers choose by weight. */
   const share = (one: Instance): string => `${receivesTraffic(one) ? Math.round((one.weight / weights) * 100) || '< 1' : 0} %`;
-  // With several clusters, the exceptions of all of them come first, so a cluster can have two groups of rows.
-  const hasClusters = new Set(shown.map(placeOf)).size > 1;
-  const groupOf = (one: Instance): string => `${hasClusters && statusOf(one) !== 'healthy'} ${placeOf(one)}`;
-  const groups = [...new Map(shown.map(one => [groupOf(one), { place: placeOf(one), site: one.site ?? '', cluster: one.clusterName }]))];
   const id = (one: Instance): string => idOf(service, one);
   // Stored as IDs, because the list is refetched while the dialog is open.
   const taken = new Set(taking?.map(id));
@@ -150,7 +160,12 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
   // Below the protection threshold, callers get unhealthy instances too.
   const isProtected = useIsProtected(service, taking !== null);
   const isIdle = !all.some(one => taken.has(id(one)) && receivesTraffic(isProtected ? { ...one, healthy: true } : one));
-  const selected = all.filter(one => chosen.has(id(one)));
+  const selected = matching.filter(one => chosen.has(id(one)));
+  const bringSelectedOnline = async (): Promise<void> => {
+    await enable(selected.map(one => ({ ...one, ...service })), true);
+    setChosen(new Set());
+    await refresh();
+  };
   const toggle = (one: Instance): void => {
     const now = new Set(chosen);
     if (!now.delete(id(one))) now.add(id(one));
@@ -172,19 +187,21 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
       <table>
         <caption className="hidden">{t('Instances by cluster')}</caption>
         <Columns names={[[t('Select'), 'hidden'], t('Address'), t('Status'), [t('Weight'), 'n no-phone'], [t('Traffic'), 'n no-phone wide-only'], [t('Metadata'), 'no-phone'], [t('Action'), 'hidden']]} />
-        {groups.map(([group, { place, site, cluster }]) => {
+        {groupsOf(shown).map((rows, at) => {
+          const { site, clusterName: cluster } = rows[0]!;
+          const place = placeOf(rows[0]!);
           const own = found.filter(one => placeOf(one) === place);
           const some = own.filter(receivesTraffic).length;
           const out = own.filter(one => !one.enabled).length;
           const told = t('{{some}} of {{all}} receive traffic', { some, all: own.length });
           return (
-            <tbody key={group}>
+            <tbody key={`${at} ${place}`}>
               <tr className="group">
                 <th colSpan={7} scope="rowgroup">
                   <b>{cluster}</b> {site && <>{t('registered at {{site}}', { site })} </>}<Cells fine={some} bad={own.length - some - out} out={out} label={told} /> {told}
                 </th>
               </tr>
-              {shown.filter(one => groupOf(one) === group).map(one => (
+              {rows.map(one => (
                 <tr key={id(one)}>
                   <td style={{ width: 1 }}>
                     {canWrite && (
@@ -236,7 +253,7 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
               {t('Clear')}
             </button>
             <span className="grow" />
-            <button type="button" className="button" onClick={() => void attempt(() => enable(selected.map(one => ({ ...one, ...service })), true).then(refresh))}>
+            <button type="button" className="button" onClick={() => void attempt(bringSelectedOnline)}>
               {t('Bring online')}
             </button>
             <button type="button" className="button danger" onClick={() => setTaking(selected)}>

@@ -39,6 +39,7 @@ export function Services() {
     name: filter('name'),
     instance: filter('instance'),
     namespaceId: filter('namespaceId'),
+    uncreated: true,
     withInstances: filter('empty') === 'hidden',
     pageNo: filter('page') || 1,
     pageSize: SIZE,

@@ -64,8 +64,8 @@ function Compared({ stages }: { stages: string[] }) {
     queryFn: () => findStages({ ...search, withText: true, pageNo: filter('page') || 1, pageSize: SIZE }),
     placeholderData: keepPreviousData,
   });
-  /** The selection applies to one source and target. It is kept across filters and pages. */
-  const way = `${from} ${to}`;
+  /** The selection is kept across pages. Another search, source or target clears it, so that no unseen config is promoted. */
+  const way = JSON.stringify([from, to, search]);
   const [ticks, setTicks] = useState({ way, rows: new Map<string, Row>() });
   const chosen = ticks.way === way ? ticks.rows : new Map<string, Row>();
   const choose = (rows: Row[], isChosen: boolean): void => {

@@ -11,7 +11,7 @@ import { properties } from '@codemirror/legacy-modes/mode/properties';
 import { toml } from '@codemirror/legacy-modes/mode/toml';
 import { lintGutter, setDiagnostics } from '@codemirror/lint';
 import { MergeView, getOriginalDoc, originalDocChangeEffect, unifiedMergeView } from '@codemirror/merge';
-import { highlightSelectionMatches, search, searchKeymap } from '@codemirror/search';
+import { highlightSelectionMatches } from '@codemirror/search';
 import { Annotation, ChangeSet, Compartment, EditorState, type Extension } from '@codemirror/state';
 import { EditorView, highlightActiveLine, highlightSpecialChars, keymap, lineNumbers } from '@codemirror/view';
 import { tags } from '@lezer/highlight';
@@ -22,6 +22,8 @@ import type { SyntaxIssue } from '../lib/checker';
 import { HIDDEN, markOf } from '../lib/hidden';
 import { secretsIn } from '../lib/secrets';
 import { MaskBar, useShown } from './masked';
+import { DIFF_CONFIG, diffTexts } from './editor/diff';
+import { onSearch, searching } from './editor/search';
 import { mask, masks, masksOf, docOf, forOneColumn, marginOf } from './editor/mask';
 
 /** Reads the content of the editor. Large content takes milliseconds, so this is not done for each key. */
@@ -43,6 +45,7 @@ const languages: Record<string, () => Extension> = {
 };
 
 const language = new Compartment();
+const oneColumn = new Compartment();
 const inLanguage = (type: string): Extension => languages[type]?.() ?? [];
 
 /** A change by the page, not by the user. */
@@ -86,6 +89,7 @@ const basics = (type: string): Extension[] => [
   bracketMatching(),
   hiddenCharacters,
   masks,
+  searching,
   syntaxHighlighting(colours),
   language.of(inLanguage(type)),
   // Long lines wrap, so that both halves of a diff are fully visible.
@@ -115,11 +119,10 @@ const writable = (type: string, label: string, change: RefObject<((read: Read) =
   indentOnInput(),
   highlightActiveLine(),
   highlightSelectionMatches(),
-  search({ top: true }),
   lintGutter(),
   tab(),
   // The page has a use of its own for Ctrl+Enter, which would add an empty line.
-  keymap.of([{ key: 'Mod-Enter', run: () => true }, ...defaultKeymap, ...historyKeymap, ...searchKeymap, ...foldKeymap]),
+  keymap.of([{ key: 'Mod-Enter', run: () => true }, ...defaultKeymap, ...historyKeymap, ...foldKeymap]),
   EditorView.contentAttributes.of({ 'aria-label': label }),
   EditorView.updateListener.of(update => {
     if (update.docChanged && !update.transactions.some(one => one.annotation(byPage))) change.current?.(() => update.state.doc.toString());
@@ -259,7 +262,8 @@ export function Diff({ before, after, edition = 0, type, labels, onChange }: Dif
   const fixed = canChange ? '' : after;
   const compared = useMemo(() => {
     const [older, newer] = [docOf(before), docOf(after)];
-    return { older, newer, masks: masksOf(older, newer, type) };
+    const { isApproximate } = diffTexts(older.toString(), newer.toString());
+    return { older, newer, isApproximate, masks: masksOf(older, newer, type) };
     // eslint-disable-next-line react-hooks/exhaustive-deps
   }, [before, fixed, type, edition, phrases, first, second]);
   const [isShown, show] = useShown(compared);
@@ -290,20 +294,26 @@ export function Diff({ before, after, edition = 0, type, labels, onChange }: Dif
   useEffect(() => {
     const { older, newer, masks } = compared;
     const parent = place.current!;
-    const edited = [phrases, canChange ? writable(type, second, change) : readable(type, second)];
+    // A match in folded lines would be invisible.
+    const unfold = onSearch(() => {
+      if (made instanceof MergeView) made.reconfigure({ collapseUnchanged: undefined });
+      else made.dispatch({ effects: oneColumn.reconfigure(unifiedMergeView({ original: getOriginalDoc(made.state), mergeControls: false, diffConfig: DIFF_CONFIG })) });
+    });
+    const edited = [phrases, unfold, canChange ? writable(type, second, change) : readable(type, second)];
     const margin = marginOf(older, newer, masks);
     const collapseUnchanged = margin === null ? undefined : { margin, minSize: 6 };
-    const made = matchMedia('(max-width: 719px)').matches
+    const made: EditorView | MergeView = matchMedia('(max-width: 719px)').matches
       ? new EditorView({
           parent,
           doc: newer,
-          extensions: [edited, unifiedMergeView({ original: older, mergeControls: false, collapseUnchanged })],
+          extensions: [edited, oneColumn.of(unifiedMergeView({ original: older, mergeControls: false, collapseUnchanged, diffConfig: DIFF_CONFIG }))],
         })
       : new MergeView({
           parent,
-          a: { doc: older, extensions: [phrases, readable(type, first)] },
+          a: { doc: older, extensions: [phrases, unfold, readable(type, first)] },
           b: { doc: newer, extensions: edited },
           collapseUnchanged,
+          diffConfig: DIFF_CONFIG,
         });
     view.current = made;
     return () => made.destroy();
@@ -320,6 +330,11 @@ export function Diff({ before, after, edition = 0, type, labels, onChange }: Dif
             <strong className="warn">{t('{{count}} masked values changed.', { count: changed })}</strong>
           )}
         </MaskBar>
+      )}
+      {compared.isApproximate && (
+        <div className="note warn" role="status">
+          <p>{t('This diff is approximate, because so many lines have changed. It marks all changed lines, and some unchanged ones.')}</p>
+        </div>
       )}
       {/* The signs have the colours of the lines below, which may be all that a narrow screen shows. */}
       <div className="heads" aria-hidden="true">

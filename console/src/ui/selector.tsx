@@ -2,6 +2,7 @@ import { useId } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useRememberSelection } from '../lib/selection';
 import { useNamespaces, useReadable, useRights } from '../session';
+import { CopyButton } from './copy';
 import { NamespaceOptions, useNamespaceColour, useNamespaceName } from './namespace';
 import { useFilters } from './parts';
 
@@ -31,6 +32,14 @@ export function NamespaceSelector() {
         {/* A link can name a namespace that was deleted or is not readable. */}
         {selected !== '' && !offered.some(one => one.namespace === selected) && <option value={selected}>{nameOf(selected)}</option>}
       </select>
+      {selected !== '' && (
+        <>
+          <code className="no-phone" title={t('The ID that applications use')}>
+            {selected}
+          </code>
+          <CopyButton text={selected} label={t('Copy ID')} />
+        </>
+      )}
     </div>
   );
 }

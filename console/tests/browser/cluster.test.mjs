@@ -44,9 +44,9 @@ test('leadership is transferred', async () => {
 test('a peer failure is reported, and the console works while a quorum remains', async () => {
   const dead = at.nodes[2];
   await lead(3);
-  // A service fails too. The latest change is of a config that belongs to another service.
+  // A service fails too. A config with a similar name has changed, but the service is not known to use it.
   await at.server.register('payment-callback', '10.9.0.9');
-  for (const name of ['payment.yaml', 'payment-callback.json']) await at.server.publish(name, '{}');
+  await at.server.publish('payment.yaml', '{}');
   const { page, wrong } = await visit(at, '');
   await page.getByRole('heading', { name: 'No service problems reported' }).waitFor();
   await at.server.register('payment', '10.9.0.1', { healthy: false });
@@ -55,12 +55,13 @@ test('a peer failure is reported, and the console works while a quorum remains',
   const service = page.getByRole('article', { name: 'payment has no healthy instances' });
   await node.getByText('One more node failure stops all writes.').waitFor();
   await page.reload();
-  await service.getByText('This is only a guess from the similar name').waitFor();
+  await service.getByText('It is unknown whether payment uses them.').waitFor();
   await page.getByRole('heading', { name: '2 problems need attention' }).waitFor();
   assert.match(await node.innerText(), /unreachable since/);
   assert.doesNotMatch(await node.innerText(), /payment/);
-  assert.match(await service.innerText(), /Unhealthy since.*payment\.yaml was changed by nacos/s);
-  assert.doesNotMatch(await service.innerText(), /payment-callback|Roll back/);
+  assert.match(await service.innerText(), /Unhealthy since/);
+  assert.doesNotMatch(await service.innerText(), /payment\.yaml|Roll back/);
+  await page.locator('.tile.is-warn', { hasText: '1 unavailable' }).waitFor();
   await isAccessible(page);
   await shoot(page, 'node-dead');
   await node.getByRole('link', { name: 'Open cluster' }).click();

@@ -201,7 +201,8 @@ async function resetPassword({ page, dialog, click, type }) {
 async function exportAll({ page, click }) {
   await click('link', 'Configs');
   await click('button', 'More actions');
-  const [saved] = await Promise.all([page.waitForEvent('download'), click('menuitem', /^Export all/)]);
+  await click('menuitem', /^Export all/);
+  const [saved] = await Promise.all([page.waitForEvent('download'), click('button', 'Export')]);
   return saved.path();
 }
 
@@ -377,7 +378,7 @@ export const tasks = [
   { name: 'Revoke a role', limit: 3, work: revoke },
   { name: 'Reset a password', limit: 3, work: resetPassword },
   { name: 'Import a zip file', limit: 5, work: importFile },
-  { name: 'Export all configs', limit: 3, work: exportAll },
+  { name: 'Export the configs of a namespace', limit: 4, work: exportAll },
   { name: 'Restore a deleted config', limit: 6, work: restore },
   { name: 'See who changed a config, and what', limit: 3, work: whoChangedWhat },
   { name: 'See who changed what last night', limit: 3, work: lastNight },

@@ -41,6 +41,11 @@ impl Namespaces {
         self.state.namespaces()
     }
 
+    /// The namespaces that have configs, whether or not they were created.
+    pub fn with_configs(&self) -> Vec<NamespaceId> {
+        self.state.config_namespaces()
+    }
+
     /// Implicit namespaces: those that were never created, but have configs, prompts or skills. Blocks the thread.
     ///
     /// # Errors

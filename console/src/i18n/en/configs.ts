@@ -4,6 +4,7 @@ export const configs: Record<string, string> = {
   'Delete {{count}} configs': 'Delete 1 config',
   'Delete {{count}} configs?': 'Delete 1 config?',
   'Imported {{count}} configs into {{place}}.': 'Imported 1 config into {{place}}.',
+  'Exported {{count}} configs from {{place}}.': 'Exported 1 config from {{place}}.',
   'Wrote {{count}} configs.': 'Wrote 1 config.',
   '{{count}} versions': '1 version',
   '{{count}} configs were changed later and were not reverted.': '1 config was changed later and was not reverted.',

@@ -83,6 +83,7 @@ export const server: Record<string, string> = {
   'the base of this gray version is unknown: merge it with the stable version before you promote it': '该灰度版本的基准未知：全量发布前请先与正式版本合并',
   'proposal {} (scheduled for {} UTC)': '变更申请 {1}（定于 {2} UTC）',
   'proposal {}': '变更申请 {1}',
+  'changedAtMs must be a time in milliseconds': 'changedAtMs 必须是以毫秒为单位的时间',
   '{} is outdated after this change, which cancels its schedule; to keep it, propose it again': '此变更会使 {1} 过期，并取消其定时发布；如需保留，请重新提交',
   '{} is outdated: withdraw it, and propose it again': '{1} 已过期：请撤回后重新提交',
   '{} made the proposal outdated, so its schedule was cancelled: propose it again': '{1}使该申请过期，其定时发布已取消：请重新提交',

@@ -169,7 +169,6 @@ export const services: Record<string, string> = {
   'The service gets a DNS name when its first instance registers.': '第一个实例注册后才会有名称。',
   'These services differ only in case, and are not reachable by DNS:': '以下服务仅大小写不同，无法通过 DNS 访问：',
   'Services with the same DNS name:': 'DNS 名称相同的服务：',
-  'This is only a guess from the similar name: {{name}} is not known to use this config.': '这只是根据名称相似做出的猜测：未发现 {{name}} 使用此配置。',
   'Possible cause: the last instance of {{name}} listened to this config.': '可能的原因：{{name}} 的最后一个实例监听了此配置。',
   'Possible cause: {{name}} listens to this config.': '可能的原因：{{name}} 正在监听此配置。',
   'Possible cause: a process on the same host as {{name}} listens to this config.': '可能的原因：与 {{name}} 同一主机上的进程正在监听此配置。',

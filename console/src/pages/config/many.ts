@@ -1,34 +1,33 @@
 // Bulk operations on configs.
 
-import { type ConfigHit, type Page, type Params, download, get } from '../../api';
+import { type ConfigHit, type Params, download, getAll } from '../../api';
+import { AI_GROUPS } from '../../lib/ai';
 import { nameOf, grayVersionsOf } from '../../lib/published';
 import { type Released, type ReleaseOptions, type Step, sendSteps } from '../../lib/release';
 import { readersIn } from '../ai/zip';
 
 /** All configs that a search finds, not only those of one page. */
-export async function allFound(params: Params, count: number): Promise<ConfigHit[]> {
-  return (await get<Page<ConfigHit>>('v3/console/rnacos/configs', { ...params, pageNo: 1, pageSize: Math.max(1, count) })).pageItems;
+export async function allFound(params: Params): Promise<ConfigHit[]> {
+  return (await getAll<ConfigHit>('v3/console/rnacos/configs', params)).pageItems;
 }
 
-/** The server skips configs that use secrets, and lists them in this file. */
-const hasSkippedConfigs = async (zip: Blob): Promise<boolean> => (await readersIn(zip)).has('not-exported.txt');
-
-/**
- * Saves configs, a file for each namespace: the files have no place for its name, and several can have a config of one name. Returns
- * whether any were skipped.
- */
-export async function exportConfigs(all: ConfigHit[]): Promise<boolean> {
-  const files: Blob[] = [];
-  const ids = new Map<string, string[]>();
-  for (const { id, namespaceId } of all) ids.set(namespaceId, [...(ids.get(namespaceId) ?? []), id]);
-  for (const [namespaceId, some] of ids) {
-    const name = ids.size > 1 ? `configs-${namespaceId}.zip` : undefined;
-    files.push(await download('v3/console/cs/config/export2', { ids: some.join(',') }, name, 'POST'));
-  }
-  return (await Promise.all(files.map(hasSkippedConfigs))).includes(true);
+/** What a saved zip file contains. */
+export interface Exported {
+  count: number;
+  /** How many of the configs store MCP servers and agents. */
+  aiCount: number;
+  /** The server skips configs that use secrets, and lists them in a file. */
+  hasSkipped: boolean;
 }
 
-export const exportNamespace = (namespaceId: string): Promise<boolean> => download('v3/console/cs/config/export2', { namespaceId }).then(hasSkippedConfigs);
+/** Saves one file with these configs of a namespace, or with all of them. */
+export async function exportConfigs(namespaceId: string, only?: ConfigHit[]): Promise<Exported> {
+  const params = only ? { ids: only.map(hit => hit.id).join(',') } : { namespaceId };
+  const zip = await download('v3/console/cs/config/export2', params, '', only ? 'POST' : 'GET');
+  const paths = [...(await readersIn(zip)).keys()];
+  const groups = paths.filter(path => path.includes('/')).map(path => path.split('/')[0]!);
+  return { count: groups.length, aiCount: groups.filter(group => AI_GROUPS[group]).length, hasSkipped: paths.includes('not-exported.txt') };
+}
 
 /** Maximum number of concurrent requests for gray versions. */
 const AT_ONCE = 50;

@@ -7,7 +7,7 @@ import { useNavigate } from 'react-router';
 import { type ConfigHit, type Namespace, ApiError, postJson, upload } from '../../api';
 import { localizeMessage } from '../../i18n/server';
 import { AI_GROUPS } from '../../lib/ai';
-import { configIn } from '../../lib/archive';
+import { configIn, encryptedConfigsWithoutKey } from '../../lib/archive';
 import { attributesOf } from '../../lib/attributes';
 import { useNamespaceSettings } from '../../lib/namespaces';
 import { part } from '../../lib/part';
@@ -15,12 +15,13 @@ import { nameOf, newest } from '../../lib/published';
 import { inList, punct } from '../../lib/punctuation';
 import { type Released, type Version, changeOf, isApprovalText, isDeniedListenersText } from '../../lib/release';
 import { inNamespace } from '../../lib/paths';
-import { useNamespaces, useRights } from '../../session';
+import { useNamespaces, useRights, useSession } from '../../session';
 import { Loaded } from '../../ui/loaded';
 import { NamespaceOptions, useNamespaceName } from '../../ui/namespace';
 import { Field, FormDialog, useFilters } from '../../ui/parts';
 import { Release, type ReleaseProps } from '../../ui/release';
 import { Preview } from '../../ui/release/preview';
+import { NewNamespace } from '../namespaces/names';
 import { RenamedClone } from './renamed';
 
 const Promote = part(() => import('../stages/promote'), 'Promote');
@@ -214,6 +215,15 @@ function Transfer({ send, incoming, nextPath, onClose, ...rest }: TransferProps)
   );
 }
 
+/** Client plugins decrypt every config whose Data ID starts with `cipher-`. */
+function MissingDataKeys({ zip }: { zip: File }) {
+  const { t } = useTranslation();
+  const id = useId();
+  const { data: names = [] } = useQuery({ queryKey: ['without data keys', id], queryFn: () => encryptedConfigsWithoutKey(zip), staleTime: 'static', gcTime: 0, retry: false });
+  if (names.length === 0) return null;
+  return <p className="warn">{t('These configs look encrypted, but the file has no data key for them, so clients may be unable to decrypt them: {{names}}', { names: inList(names) })}</p>;
+}
+
 /** Imports a zip file. Without `zip`, the dialog asks for one. */
 export function Import({ zip, preset, onClose }: { zip?: File; preset?: Goal; onClose: () => void }) {
   const { t } = useTranslation();
@@ -223,9 +233,14 @@ export function Import({ zip, preset, onClose }: { zip?: File; preset?: Goal; on
   const [{ file, turn }, setFile] = useState<{ file?: File; turn: number }>({ file: zip, turn: 0 });
   const isDump = file !== undefined && /\.sql$/i.test(file.name);
   const presetNamespace = own.find(one => one.namespace === preset?.namespaceId)?.namespace;
-  const goal = chosen ?? { namespaceId: presetNamespace ?? first, policy: preset?.policy ?? 'SKIP' };
+  /** An ID that was typed must not become another namespace. */
+  const unknownId = presetNamespace === undefined ? preset?.namespaceId : undefined;
+  const { isAdministrator } = useSession();
+  const [creates, setCreates] = useState(false);
+  const goal = chosen ?? { namespaceId: presetNamespace ?? (unknownId ? '' : first), policy: preset?.policy ?? 'SKIP' };
   const place = useNamespaceName();
   const { mayDiffer } = useNamespaceSettings()(goal.namespaceId);
+  if (creates) return <NewNamespace suggestedId={unknownId} onCreated={namespaceId => setGoal({ ...goal, namespaceId })} onClose={() => setCreates(false)} />;
   return (
     <Transfer
       title={t('Import configs')}
@@ -247,6 +262,15 @@ export function Import({ zip, preset, onClose }: { zip?: File; preset?: Goal; on
         </Field>
       )}
       <GoalFields label={t('Target namespace')} among={own} goal={goal} onChange={setGoal} />
+      {unknownId && goal.namespaceId === '' && <p className="warn">{t('No namespace has the ID “{{id}}”.', { id: unknownId })}</p>}
+      {isAdministrator && zip && (
+        <p>
+          <button type="button" className="button" onClick={() => setCreates(true)}>
+            {t('New namespace')}
+          </button>
+        </p>
+      )}
+      {file && !isDump && <MissingDataKeys key={turn} zip={file} />}
       {goal.policy === 'OVERWRITE' && mayDiffer.length > 0 && <p className="warn">{t('An import also overwrites environment-specific keys: {{keys}}', { keys: inList(mayDiffer) })}</p>}
     </Transfer>
   );

@@ -53,7 +53,7 @@ export function EditNames({ namespace, onClose }: { namespace: Namespace; onClos
   );
 }
 
-export function NewNamespace({ onClose }: { onClose: () => void }) {
+export function NewNamespace({ suggestedId, onCreated, onClose }: { suggestedId?: string; onCreated?: (id: string) => void; onClose: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const namespaces = useReadable('config');
@@ -81,6 +81,7 @@ export function NewNamespace({ onClose }: { onClose: () => void }) {
         } finally {
           await refresh();
         }
+        onCreated?.(id);
       }}
     >
       {made ? (
@@ -88,7 +89,7 @@ export function NewNamespace({ onClose }: { onClose: () => void }) {
       ) : (
         <>
           <Field name="ID" help={t('The ID that applications use, such as prod. Letters, digits, _ and -. Leave empty to generate one.')}>
-            <input name="id" className="mono" autoFocus pattern="[\w\-]*" title={t('Letters, digits, _ and -')} />
+            <input name="id" className="mono" defaultValue={suggestedId} autoFocus pattern="[\w\-]*" title={t('Letters, digits, _ and -')} />
           </Field>
           <Names />
         </>

@@ -25,6 +25,9 @@ export type Found = Page<ServiceHit> & {
   out: number;
 };
 
+/** Whether callers get no instance because of a failure, and not because an operator took all offline. */
+export const isDown = (service: ServiceHit): boolean => service.healthy === 0 && service.out < service.instances;
+
 /** A service that has recently become empty, but is not lost. */
 export type Emptied = Lost & { isDeregistered: boolean };
 
@@ -53,7 +56,7 @@ export const dismiss = ({ namespaceId, groupName, name }: Lost): Promise<unknown
 /** The server lists them in batches. */
 export async function dismissAll(): Promise<void> {
   for (;;) {
-    const { lost = [] } = await get<Found>('v3/console/rnacos/services', { withInstances: true, pageNo: 1, pageSize: 1 });
+    const { lost = [] } = await get<Found>('v3/console/rnacos/services', { withInstances: true, uncreated: true, pageNo: 1, pageSize: 1 });
     if (lost.length === 0) return;
     await Promise.all(lost.map(dismiss));
   }

@@ -12,7 +12,7 @@ import { useAttempt } from '../../ui/attempt';
 import { NamespaceName } from '../../ui/namespace';
 import { Time } from '../../ui/parts';
 import { Cause } from '../service/cause';
-import { type Emptied, EmptiedFacts, LostFacts, dismiss, dismissAll, idOf } from './lost';
+import { type Emptied, EmptiedFacts, LostFacts, dismiss, dismissAll, idOf, isDown } from './lost';
 import { Problem } from './problem';
 
 /** Cards of each kind that are shown at first. Only these look for a cause, which takes several requests. */
@@ -121,13 +121,12 @@ export function UnhealthyServices({ services, count }: { services: ServiceHit[];
         const { name } = one;
         // An operator took all instances offline, so nothing has failed.
         const isOffline = one.instances > 0 && one.out === one.instances;
-        const isDown = one.healthy === 0 && !isOffline;
         const sinceMs = notes?.[at]?.failingSinceMs;
         return (
           <Problem
             key={idOf(one)}
-            title={isOffline ? t('All instances of {{name}} are offline', { name }) : isDown ? t('{{name}} has no healthy instances', { name }) : t('{{name}} has unhealthy instances', { name })}
-            isWarning={!isDown}
+            title={isOffline ? t('All instances of {{name}} are offline', { name }) : isDown(one) ? t('{{name}} has no healthy instances', { name }) : t('{{name}} has unhealthy instances', { name })}
+            isWarning={!isDown(one)}
             facts={
               <>
                 <NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}{punct('. ')}{t('{{healthy}} of {{all}} instances available', { healthy: one.healthy, all: one.instances })}{punct('. ')}

@@ -4,11 +4,12 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import type { ConfigHit, Member, Page } from '../../api';
 import { moment, short } from '../../lib/format';
-import { hasProblem, isFailed } from '../../lib/nodes';
+import { hasProblem, isFailed, toleratedFailures, votersOf } from '../../lib/nodes';
 import { Icon, type IconName } from '../../ui/icons';
-import { type Found, emptiedOf } from './lost';
+import { type Found, emptiedOf, isDown } from './lost';
 
 interface Status {
+  /** `bad` is an outage, and `warn` a part that is degraded but still works. */
   level: 'good' | 'warn' | 'bad' | 'none';
   text: string;
 }
@@ -42,7 +43,8 @@ export function NodesTile({ members }: { members: Member[] | undefined }) {
   const { t } = useTranslation();
   const statusOf = (all: Member[]): Status => {
     const failed = all.filter(isFailed).length;
-    if (failed > 0) return { level: 'bad', text: t('{{number}} unavailable', { number: failed }) };
+    const hasQuorum = toleratedFailures(votersOf(all)) >= 0;
+    if (failed > 0) return { level: hasQuorum ? 'warn' : 'bad', text: t('{{number}} unavailable', { number: failed }) };
     const troubled = all.filter(hasProblem).length;
     if (troubled > 0) return { level: 'warn', text: t('{{number}} with problems', { number: troubled }) };
     return { level: 'good', text: t('All healthy') };
@@ -55,10 +57,11 @@ export function ServicesTile({ found }: { found: Found | undefined }) {
   const lost = found?.lostCount ?? 0;
   const troubled = lost + (found?.troubled ?? 0);
   const statusOf = (known: Found): Status => {
-    if (troubled > 0) return { level: 'bad', text: t('{{number}} with problems', { number: troubled }) };
+    const hasOutage = lost > 0 || known.pageItems.some(isDown);
+    if (troubled > 0) return { level: hasOutage ? 'bad' : 'warn', text: t('{{number}} with problems', { number: troubled }) };
     const emptied = emptiedOf(known).length;
     if (emptied > 0) return { level: 'warn', text: t('{{number}} without instances', { number: emptied }) };
-    return known.totalCount > 0 ? { level: 'good', text: t('All healthy') } : { level: 'none', text: t('None yet') };
+    return known.totalCount > 0 ? { level: 'good', text: t('No failures reported') } : { level: 'none', text: t('None yet') };
   };
   return <Tile name={t('Services')} icon="services" to={troubled > 0 ? '/services?state=troubled' : '/services'} count={found && found.totalCount + lost} status={found && statusOf(found)} />;
 }
@@ -67,15 +70,16 @@ export function InstancesTile({ found }: { found: Found | undefined }) {
   const { t } = useTranslation();
   const unhealthy = found?.pageItems.reduce((sum, service) => sum + service.failing, 0) ?? 0;
   const statusOf = ({ troubled, pageItems, out, instances }: Found): Status => {
+    const level = pageItems.some(isDown) ? 'bad' : 'warn';
     // Only the first services with problems are loaded.
-    if (unhealthy > 0 && troubled > pageItems.length) return { level: 'bad', text: t('At least {{number}} unhealthy', { number: unhealthy }) };
-    if (unhealthy > 0) return { level: 'bad', text: t('{{count}} unhealthy', { count: unhealthy }) };
+    if (unhealthy > 0 && troubled > pageItems.length) return { level, text: t('At least {{number}} unhealthy', { number: unhealthy }) };
+    if (unhealthy > 0) return { level, text: t('{{count}} unhealthy', { count: unhealthy }) };
     if (out > 0) return { level: 'warn', text: t('{{count}} offline', { count: out }) };
-    return instances > 0 ? { level: 'good', text: t('All healthy') } : { level: 'none', text: t('None yet') };
+    return instances > 0 ? { level: 'good', text: t('No failures reported') } : { level: 'none', text: t('None yet') };
   };
   const status = found && statusOf(found);
-  const paths = { bad: '/services?state=troubled', warn: '/machines?state=out', good: '/services', none: '/services' };
-  return <Tile name={t('Instances')} icon="namespaces" to={paths[status?.level ?? 'none']} count={found?.instances} status={status} />;
+  const otherPath = found?.out ? '/machines?state=out' : '/services';
+  return <Tile name={t('Instances')} icon="namespaces" to={unhealthy > 0 ? '/services?state=troubled' : otherPath} count={found?.instances} status={status} />;
 }
 
 export function ConfigsTile({ found, lacksLeader }: { found: Page<ConfigHit> | undefined; lacksLeader: boolean }) {

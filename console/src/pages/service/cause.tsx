@@ -48,13 +48,7 @@ export function Cause({ service, sinceMs, read: remembered, linksChanges }: Fail
     retry: false,
   });
   const listened = remembered ?? neighbours.data?.configs ?? [];
-  const { data: suspect } = useQuery({
-    queryKey: ['suspect', service, changes.data?.items.map(one => one.number), listened],
-    // A guess must not appear while the evidence is still loading.
-    queryFn: changes.data && (remembered || !neighbours.isPending) ? () => findSuspect(service, changes.data.items, listened) : skipToken,
-    staleTime: 60_000,
-    retry: false,
-  });
+  const suspect = changes.data && (remembered || !neighbours.isPending) ? findSuspect(changes.data.items, listened) : undefined;
   const { row, config } = suspect ?? {};
   const canRollBack = useCanRollBack(config);
   const way = useQuery({
@@ -79,15 +73,13 @@ export function Cause({ service, sinceMs, read: remembered, linksChanges }: Fail
   const isRolledBack = way.data?.change && way.data.laterChanges > 0 && matchesRollback(way.data.change);
   const user = row.user || row.address;
   const minutes = Math.max(0, Math.round((sinceMs - row.atMs) / MINUTE_MS));
-  const isGuess = suspect?.evidence === 'name';
   const why = (): string => {
-    if (isGuess) return t('This is only a guess from the similar name: {{name}} is not known to use this config.', { name: service.serviceName });
     if (remembered) return t('Possible cause: the last instance of {{name}} listened to this config.', { name: service.serviceName });
     if (neighbours.data?.isCertain) return t('Possible cause: {{name}} listens to this config.', { name: service.serviceName });
     return t('Possible cause: a process on the same host as {{name}} listens to this config.', { name: service.serviceName });
   };
   return (
-    <div className={isGuess ? 'note' : 'note warn'} role="status">
+    <div className="note warn" role="status">
       <p>
         <strong>
           <Link to={configPath(config)}>{config.dataId}</Link> {minutes === 0 ? t('was changed by {{user}} just before the failure.', { user }) : t('was changed by {{user}} {{count}} minutes before the failure.', { count: minutes, user })}
@@ -107,7 +99,7 @@ export function Cause({ service, sinceMs, read: remembered, linksChanges }: Fail
       <button type="button" className="button" onClick={() => setAsked('difference')}>
         {t('Show diff')}
       </button>
-      {canRollBack && !isGuess && !isRolledBack && (
+      {canRollBack && !isRolledBack && (
         <button type="button" className="button" onClick={() => setAsked('back')}>
           {t('Roll back…')}
         </button>

@@ -4,6 +4,7 @@ import { type FormEvent, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useNavigate } from 'react-router';
 import { ApiError, get, put, remove } from '../../api';
+import { text } from '../../lib/form';
 import type { ServiceName } from '../../lib/instances';
 import * as together from '../../lib/together';
 import { useRefresh, useSession } from '../../session';
@@ -14,7 +15,7 @@ import { AffectedCallers } from './callers';
 import { useWithSelection } from '../../lib/selection';
 
 interface ClusterSet {
-  healthChecker: { type: string };
+  healthChecker: { type: string; path?: string; headers?: string };
   healthyCheckPort: number;
   useInstancePortForCheck: boolean;
   metadata: Record<string, string>;
@@ -36,9 +37,9 @@ const lines = (metadata: Record<string, string>): string =>
 
 const LINE_END = /\r\n?|\n/;
 
-const fromLines = (text: string): Record<string, string> =>
+const fromLines = (typed: string): Record<string, string> =>
   Object.fromEntries(
-    text
+    typed
       .split(LINE_END)
       .filter(line => line.trim() !== '')
       .map(line => {
@@ -159,8 +160,10 @@ function EditCluster({ service, name, set, onClose }: { service: ServiceName; na
       action={t('Save')}
       onClose={onClose}
       onDo={async form => {
-        // Keep the path and headers if the type is unchanged.
-        const healthChecker = kind === set.healthChecker.type ? set.healthChecker : { type: kind };
+        // Keep the expected status if the type is unchanged.
+        const kept = kind === set.healthChecker.type ? set.healthChecker : { type: kind };
+        const headers = text(form, 'headers').split(LINE_END).filter(line => line.trim() !== '');
+        const healthChecker = kind === 'HTTP' ? { ...kept, path: text(form, 'path'), headers: headers.join('|') } : kept;
         await put('v3/console/ns/service/cluster', {
           ...service,
           clusterName: name,
@@ -180,6 +183,16 @@ function EditCluster({ service, name, set, onClose }: { service: ServiceName; na
           ))}
         </select>
       </Field>
+      {kind === 'HTTP' && (
+        <>
+          <Field name={t('Path')}>
+            <input name="path" className="mono" placeholder="/actuator/health" defaultValue={set.healthChecker.path} />
+          </Field>
+          <Field name={t('Request headers')} help={t('One name:value per line.')}>
+            <textarea name="headers" className="mono" rows={2} defaultValue={set.healthChecker.headers?.replaceAll('|', '\n')} />
+          </Field>
+        </>
+      )}
       <label className="pick">
         <input name="own" type="checkbox" defaultChecked={set.useInstancePortForCheck} />
         {t('Use the instance port')}

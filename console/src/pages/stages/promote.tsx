@@ -6,6 +6,7 @@ import { useId, useMemo, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type Config, type ConfigName, get } from '../../api';
+import { storesAiEntry } from '../../lib/ai';
 import { attributesOf } from '../../lib/attributes';
 import { type Promoted, marksIn, promotedContent } from '../../lib/promoted';
 import { namespacePath, readSettings, settingsIn } from '../../lib/namespaces';
@@ -85,7 +86,8 @@ export function Promote({ names, to, onlyNew = false, onDone, onClose }: Props) 
   const [isForced, setIsForced] = useState(false);
   // The published content must match the preview, so refetch only after a conflict.
   const query = useQuery({ queryKey: ['bring', id], queryFn: ({ signal }) => plan(names, to, signal, setRead), staleTime: 'static', gcTime: 0 });
-  const plans = useMemo(() => query.data?.filter(one => !onlyNew || !one.target), [query.data, onlyNew]);
+  const plans = useMemo(() => query.data?.filter(one => !storesAiEntry(one.source) && (!onlyNew || !one.target)), [query.data, onlyNew]);
+  const aiEntries = query.data?.map(one => one.source).filter(storesAiEntry) ?? [];
   const [changes, hasOtherAttributes] = useMemo(() => {
     const taken = (plans ?? []).filter(one => one.text !== null || isForced);
     const differ = taken.some(one => changedAttributes(changeFor(one, to, true)).length > changedAttributes(changeFor(one, to, false)).length);
@@ -106,6 +108,14 @@ export function Promote({ names, to, onlyNew = false, onDone, onClose }: Props) 
     });
   const notes = plans && (
     <>
+      {aiEntries.length > 0 && (
+        <>
+          <Keys about={t('MCP servers and agents are skipped, because a copy would replace their settings in {{to}}:', facts)} keys={aiEntries.map(one => one.appName || nameOf(one))} isWarning />
+          <p className="second">
+            {t('Promote them with this command:')} <code>{`rnacos config promote ${aiEntries[0]!.namespaceId || 'public'} ${to} NAME`}</code>
+          </p>
+        </>
+      )}
       {overwritesAll && (
         <p className="second">
           {t('All values in {{to}} are overwritten. To keep a value such as a database address, mark its key as environment-specific.', facts)}{' '}

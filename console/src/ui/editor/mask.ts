@@ -4,6 +4,7 @@ import { Chunk } from '@codemirror/merge';
 import { type Extension, StateEffect, StateField, Text, Transaction } from '@codemirror/state';
 import { Decoration, type DecorationSet, EditorView, WidgetType } from '@codemirror/view';
 import { MASK, type Span, secretsIn, withMasks } from '../../lib/secrets';
+import { DIFF_CONFIG } from './diff';
 
 export interface Mask extends Span {
   /** The other text of a diff does not have this value here. */
@@ -127,7 +128,7 @@ const keyBefore = (doc: Text, from: number): string => doc.sliceString(Math.max(
 export function masksOf(before: Text, after: Text, type: string): [Mask[], Mask[]] {
   const [a, b]: [Mask[], Mask[]] = [secretsIn(before.toString(), type), secretsIn(after.toString(), type)];
   if (a.length + b.length === 0) return [a, b];
-  for (const chunk of Chunk.build(before, after, { scanLimit: 500 })) {
+  for (const chunk of Chunk.build(before, after, DIFF_CONFIG)) {
     const sides = [
       { doc: before, spans: near(a, chunk.fromA, chunk.toA), edits: chunk.changes.map(one => ({ from: chunk.fromA + one.fromA, to: chunk.fromA + one.toA })) },
       { doc: after, spans: near(b, chunk.fromB, chunk.toB), edits: chunk.changes.map(one => ({ from: chunk.fromB + one.fromB, to: chunk.fromB + one.toB })) },
@@ -169,7 +170,7 @@ export function marginOf(before: Text, after: Text, all: [Mask[], Mask[]]): numb
     return lines;
   });
   if (within.every(lines => lines.size === 0)) return MARGIN_MIN;
-  const changes = Chunk.build(before, after, { scanLimit: 500 }).flatMap(chunk =>
+  const changes = Chunk.build(before, after, DIFF_CONFIG).flatMap(chunk =>
     docs.map((doc, side) => {
       const lineAt = (place: number): number => doc.lineAt(Math.min(place, doc.length)).number;
       return { side, first: lineAt(side ? chunk.fromB : chunk.fromA), next: lineAt(side ? chunk.toB : chunk.toA) };
@@ -196,7 +197,7 @@ export function forOneColumn(before: Text, after: Text, all: Mask[]): Text {
   const replaced = new Set<Mask>();
   for (let tries = 0; tries < TRIES; tries += 1) {
     const doc = docOf(withMasks(text, all.filter(one => replaced.has(one)), dots));
-    const removed = Chunk.build(doc, after, { scanLimit: 500 }).filter(chunk => chunk.fromA < chunk.toA);
+    const removed = Chunk.build(doc, after, DIFF_CONFIG).filter(chunk => chunk.fromA < chunk.toA);
     const count = replaced.size;
     let [shift, next] = [0, 0];
     for (const span of all) {

@@ -28,10 +28,10 @@ export interface SearchResults {
   isDone: boolean;
 }
 
-const findConfigs = async (params: Params): Promise<ConfigHit[]> => (await get<Page<ConfigHit>>('v3/console/rnacos/configs', { ...params, withoutAi: true })).pageItems;
+const findConfigs = async (params: Params): Promise<ConfigHit[]> => (await get<Page<ConfigHit>>('v3/console/rnacos/configs', { ...params, withoutAi: true, uncreated: true })).pageItems;
 
 async function findServices(params: Params & { name: string }): Promise<NamedService[]> {
-  const { pageItems, lost } = await get<Page<ServiceHit> & { lost?: Lost[] }>('v3/console/rnacos/services', params);
+  const { pageItems, lost } = await get<Page<ServiceHit> & { lost?: Lost[] }>('v3/console/rnacos/services', { ...params, uncreated: true });
   return [...pageItems, ...lostNamed(lost, params.name)];
 }
 

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 use std::cell::Cell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 use tokio::runtime::Handle;
@@ -58,15 +58,41 @@ pub(super) fn excludes_ai_configs(params: &Params<'_>) -> Result<bool> {
     Ok(params.flag("withoutAi")?.unwrap_or(false))
 }
 
-pub(super) fn namespaces_to_search(services: &Services, one: Option<NamespaceId>) -> Vec<NamespaceId> {
-    match one {
-        Some(one) => vec![one],
-        None => services
-            .namespaces
-            .all()
-            .into_iter()
-            .map(|namespace| namespace.id)
-            .collect(),
+/// The namespaces that a search covers.
+pub(super) struct SearchScope {
+    /// `None` for all.
+    pub(super) namespace: Option<NamespaceId>,
+    /// Whether "all" includes the namespaces that are in use, but were never created.
+    includes_uncreated: bool,
+}
+
+impl SearchScope {
+    pub(super) fn parse(params: &Params<'_>) -> Result<SearchScope> {
+        Ok(SearchScope {
+            namespace: optional_namespace(params),
+            includes_uncreated: params.flag("uncreated")?.unwrap_or(false),
+        })
+    }
+
+    /// `in_use` returns the namespaces that have an item of the kind that is searched for.
+    pub(super) fn namespaces(
+        self,
+        services: &Services,
+        in_use: impl FnOnce() -> Result<Vec<NamespaceId>>,
+    ) -> Result<Vec<NamespaceId>> {
+        if let Some(namespace) = self.namespace {
+            return Ok(vec![namespace]);
+        }
+        let created = services.namespaces.all().into_iter();
+        let mut all = Vec::from_iter(created.map(|namespace| namespace.id));
+        if self.includes_uncreated {
+            let mut uncreated = BTreeSet::from_iter(in_use()?);
+            for id in &all {
+                uncreated.remove(id);
+            }
+            all.extend(uncreated);
+        }
+        Ok(all)
     }
 }
 
@@ -75,8 +101,8 @@ pub(super) fn namespaces_to_search(services: &Services, one: Option<NamespaceId>
 fn search_configs(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let page = parse_page_v3(&call.params)?;
-    let one = optional_namespace(params);
-    let visible = call.visibility_filter(Kind::Config, one.as_ref())?;
+    let scope = SearchScope::parse(params)?;
+    let visible = call.visibility_filter(Kind::Config, scope.namespace.as_ref())?;
     let with_text = params.flag("withText")?.unwrap_or(false);
     let search = ConfigSearchQuery {
         name: SearchPattern::substring(&trimmed_param(params, "name"))?,
@@ -96,10 +122,10 @@ fn search_configs(call: Call<'_>) -> Result<HandlerOutput> {
         },
     };
     call.reply_with_list(move |services, list| {
-        let found =
-            services
-                .configs
-                .find_configs(&namespaces_to_search(services, one), &search, page, &visible)?;
+        let namespaces = scope.namespaces(services, || Ok(services.namespaces.with_configs()))?;
+        let found = services
+            .configs
+            .find_configs(&namespaces, &search, page, &visible)?;
         let room = Cell::new(if with_text { TOTAL_CONTENT_BYTES_MAX } else { 0 });
         list.reply(PageJson::with_lazy_items(&found, |hit| {
             config_hit_json(hit, &room)
@@ -160,7 +186,7 @@ fn config_hit_json<'a>(hit: &'a ConfigSearchHit, room: &Cell<usize>) -> FoundCon
 fn search_ai_resources(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let page = parse_page_v3(&call.params)?;
-    let one = optional_namespace(params);
+    let scope = SearchScope::parse(params)?;
     let name = SearchPattern::substring(&trimmed_param(params, "name"))?;
     let kinds = match &*trimmed_param(params, "kind") {
         "" => vec![
@@ -181,9 +207,11 @@ fn search_ai_resources(call: Call<'_>) -> Result<HandlerOutput> {
     };
     let visible = call.permissions().visibility_filter_or_empty(Kind::Ai);
     call.reply_with_list(move |services, list| {
-        let found = services
-            .ai
-            .find(&namespaces_to_search(services, one), &kinds, &name, &visible);
+        let namespaces = scope.namespaces(services, || {
+            let implicit = services.namespaces.implicit_namespaces()?;
+            Ok(implicit.into_iter().map(|namespace| namespace.id).collect())
+        })?;
+        let found = services.ai.find(&namespaces, &kinds, &name, &visible);
         list.reply(PageJson::from(page.paginate(found)))
     })
 }
@@ -191,8 +219,8 @@ fn search_ai_resources(call: Call<'_>) -> Result<HandlerOutput> {
 fn search_services(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let page = parse_page_v3(&call.params)?;
-    let one = optional_namespace(params);
-    let visible = call.visibility_filter(Kind::Naming, one.as_ref())?;
+    let scope = SearchScope::parse(params)?;
+    let visible = call.visibility_filter(Kind::Naming, scope.namespace.as_ref())?;
     let configs = call.permissions().visibility_filter_or_empty(Kind::Config);
     let wanted = ServiceFilter {
         name: trimmed_param(params, "name"),
@@ -202,7 +230,11 @@ fn search_services(call: Call<'_>) -> Result<HandlerOutput> {
         ignores_case: true,
     };
     call.reply_with_list(move |services, list| {
-        let namespaces = namespaces_to_search(services, one);
+        let namespaces = scope.namespaces(services, || {
+            let mut in_use = services.naming.registry.namespaces_with_services();
+            in_use.extend(services.naming.subscribers.lost.namespaces());
+            Ok(in_use)
+        })?;
         let found =
             services
                 .naming

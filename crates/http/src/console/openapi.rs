@@ -58,6 +58,7 @@ const SERVICE_KEY_PARAMETERS: &[Parameter] = parameters! {
 #[rustfmt::skip]
 const SEARCH_PARAMETERS: &[Parameter] = parameters! {
     Optional "namespaceId": String, "Filters by namespace. The default is all namespaces.";
+    Optional "uncreated": bool, "Also searches the namespaces that are in use, but were never created.";
     Optional "name": String, "Returns only resources whose name contains this text.";
 };
 
@@ -174,6 +175,7 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
 
     /// Lists deleted configs.
     Get "/v3/console/rnacos/configs/deleted" listDeletedConfigs [EXCLUDE_AI_PARAMETERS, PAGINATION_PARAMETERS] {
+        Optional "uncreated": bool, "Also searches the namespaces that are in use, but were never created.";
         Optional "namespaceId": String, "Filters by namespace. The default is all namespaces.";
     } => v3_json::<Page<DeletedConfigJson<'_>>>();
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::find::{excludes_ai_configs, namespaces_to_search, optional_namespace};
+use super::find::{SearchScope, excludes_ai_configs, optional_namespace};
 use super::keys::ConfigKeyJson;
 use crate::form::Params;
 use crate::handler_output::HandlerOutput;
@@ -102,13 +102,12 @@ fn diff_json(found: &ConfigDifference) -> ConfigDifferenceJson<'_> {
 
 fn list_deleted_configs(call: Call<'_>) -> Result<HandlerOutput> {
     let page = parse_page_v3(&call.params)?;
-    let one = optional_namespace(&call.params);
-    let visible = call.visibility_filter(Kind::Config, one.as_ref())?;
+    let scope = SearchScope::parse(&call.params)?;
+    let visible = call.visibility_filter(Kind::Config, scope.namespace.as_ref())?;
     let without_ai = excludes_ai_configs(&call.params)?;
     call.reply_with_list(move |services, list| {
-        let mut all = services
-            .configs
-            .deleted_configs(&namespaces_to_search(services, one), &visible)?;
+        let namespaces = scope.namespaces(services, || Ok(services.namespaces.with_configs()))?;
+        let mut all = services.configs.deleted_configs(&namespaces, &visible)?;
         all.retain(|row| !(without_ai && is_internal_ai_config(row.key.group(), &row.attributes)));
         let deleted = page.paginate(all);
         list.reply(PageJson::with_lazy_items(&deleted, deleted_config_json))

@@ -223,10 +223,7 @@ impl ServiceRegistry {
     ) -> Vec<(NamespaceId, Vec<ServiceKey>)> {
         let namespaces = match namespace {
             Some(namespace) => vec![namespace.clone()],
-            None => {
-                let look = |registry: &Registry, _| registry.namespaces_with_services().collect();
-                self.discovery.with_registry(look)
-            }
+            None => self.namespaces_with_services(),
         };
         let part = NameMatcher::new(part, false);
         let named = |namespace: NamespaceId| {
@@ -241,10 +238,15 @@ impl ServiceRegistry {
         namespaces.into_iter().map(named).collect()
     }
 
+    /// The namespaces that have services, whether or not they were created.
+    pub fn namespaces_with_services(&self) -> Vec<NamespaceId> {
+        self.discovery
+            .with_registry(|registry, _| registry.namespaces_with_services().collect())
+    }
+
     /// Visits every service that appears in service lists.
     pub(crate) fn scan_all(&self, mut visit: impl FnMut(&Registry, &ServiceKey)) {
-        let look = |registry: &Registry, _| registry.namespaces_with_services().collect::<Vec<_>>();
-        for namespace in self.discovery.with_registry(look) {
+        for namespace in self.namespaces_with_services() {
             self.scan(&namespace, &mut visit);
         }
     }

@@ -255,6 +255,20 @@ impl UnavailableServices {
         }
     }
 
+    /// The namespaces of the services that have recently lost or deregistered their last instance.
+    pub fn namespaces(&self) -> Vec<NamespaceId> {
+        let mut all = Vec::new();
+        for list in [&self.list, &self.deregistered] {
+            all.extend(
+                list.lock()
+                    .services
+                    .values()
+                    .map(|one| one.service.namespace_id()),
+            );
+        }
+        all
+    }
+
     /// Lost-service events since the given time that the caller may see, newest first, including resolved
     /// ones. Limited to one day and `LISTED_OUTAGES_MAX`.
     pub fn outages_since(&self, from_ms: i64, visible: &VisibilityFilter) -> Vec<ServiceOutage> {
