@@ -22,17 +22,20 @@ type Match = [inA: number, inB: number];
 /** Edits of the first attempt, which compares all lines and suffices for ordinary changes. */
 const ORDINARY_EDITS_MAX = 300;
 
-/** The work of a comparison is the square of its edits. This is the total for all further attempts. */
-const WORK_MAX = 1_500_000;
+/** Edits of each further attempt, which compares a part of the lines. */
+const PART_EDITS_MAX = 700;
 
-/** Repeated lines add work for each pair of an edit and a line. This limits those pairs in one attempt. */
-const STEPS_MAX = 20_000_000;
+/** The work of an attempt is the square of its edits. This is the total for all of them. */
+const WORK_MAX = 2_000_000;
+
+/** A longer part without unique lines is compared in overlapping windows of this many lines. */
+const WINDOW_LINES = 3_000;
 
 const range = (from: number, to: number): number[] => Array.from({ length: to - from }, (_, at) => from + at);
 
 /** Lines are identified by their positions, and compared by numbers that stand for their texts. */
 class Comparison {
-  readonly matches: Match[] = [];
+  matches: Match[] = [];
   isApproximate = false;
   private work = WORK_MAX;
 
@@ -43,7 +46,11 @@ class Comparison {
 
   compareAll(): void {
     const [linesA, linesB] = [range(0, this.a.length), range(0, this.b.length)];
-    if (this.matchShortest(linesA, linesB, ORDINARY_EDITS_MAX)) return;
+    const shortest = this.shortestScript(linesA, linesB, ORDINARY_EDITS_MAX);
+    if (shortest) {
+      this.matches = shortest;
+      return;
+    }
 
     // Lines that are unique on both sides split the texts into small parts.
     let [fromA, fromB] = [0, 0];
@@ -62,31 +69,43 @@ class Comparison {
     const sharedB = linesB.filter(line => textsA.has(this.b[line]));
     if (sharedA.length === 0) return;
 
-    const editsMax = Math.min(Math.sqrt(Math.max(0, this.work)), STEPS_MAX / (sharedA.length + sharedB.length));
-    if (!this.matchShortest(sharedA, sharedB, Math.ceil(editsMax))) this.isApproximate = true;
+    let [fromA, fromB] = [0, 0];
+    while (fromA < sharedA.length && fromB < sharedB.length) {
+      const [windowA, windowB] = [sharedA.slice(fromA, fromA + WINDOW_LINES), sharedB.slice(fromB, fromB + WINDOW_LINES)];
+      const isLast = fromA + WINDOW_LINES >= sharedA.length && fromB + WINDOW_LINES >= sharedB.length;
+      const editsMax = Math.min(PART_EDITS_MAX, Math.sqrt(Math.max(1, this.work)));
+      const found = this.shortestScript(windowA, windowB, Math.ceil(editsMax));
+      // The end of a window lacks the lines that follow it, so the next window compares it again.
+      const kept = (isLast ? found : found?.slice(0, Math.ceil(found.length / 2))) ?? [];
+      for (const [atA, atB] of kept) this.matches.push([windowA[atA]!, windowB[atB]!]);
+      this.isApproximate ||= found === undefined;
+      if (isLast) return;
+      const [lastA, lastB] = kept.at(-1) ?? [WINDOW_LINES - 1, WINDOW_LINES - 1];
+      [fromA, fromB] = [fromA + lastA + 1, fromB + lastB + 1];
+    }
   }
 
-  /** Adds the matches of the shortest edit script. Returns false if it has more than `editsMax` edits. */
-  private matchShortest(linesA: number[], linesB: number[], editsMax: number): boolean {
+  /** The positions in the two lists that the shortest edit script keeps; undefined if it has more than `editsMax` edits. */
+  private shortestScript(linesA: number[], linesB: number[], editsMax: number): Match[] | undefined {
     const parts = diffArrays(
       linesA.map(line => this.a[line]),
       linesB.map(line => this.b[line]),
-      { maxEditLength: Math.max(1, editsMax) },
+      { maxEditLength: editsMax },
     );
     if (!parts) {
       this.work -= editsMax ** 2;
-      return false;
+      return undefined;
     }
 
-    let [atA, atB, edits] = [0, 0, 0];
+    const kept: Match[] = [];
+    let [atA, atB] = [0, 0];
     for (const { added, removed, count } of parts) {
-      if (added || removed) edits += count;
-      else for (let step = 0; step < count; step += 1) this.matches.push([linesA[atA + step]!, linesB[atB + step]!]);
+      for (let step = 0; !added && !removed && step < count; step += 1) kept.push([atA + step, atB + step]);
       if (!added) atA += count;
       if (!removed) atB += count;
     }
-    this.work -= edits ** 2;
-    return true;
+    this.work -= (linesA.length + linesB.length - 2 * kept.length) ** 2;
+    return kept;
   }
 
   /** The longest sequence of unique lines that has the same order on both sides. */

@@ -106,6 +106,7 @@ test('a diff marks only the changed lines, and its folded lines can be searched'
     await page.keyboard.type('service-110/');
     await page.keyboard.press('Enter');
     await page.locator('.cm-searchMatch-selected').waitFor();
+    assert.ok(await page.locator('.cm-mergeView').evaluate(view => view.scrollTop > 0), 'the diff has scrolled');
   }
 });
 
@@ -160,5 +161,5 @@ test('the overview and the searches include a namespace that was never created',
   assert.equal(await page.locator('.tile.is-bad').count(), 0);
   await page.getByRole('link', { name: /^Services 2 / }).waitFor();
   await go(page, 'services?name=stray');
-  await page.getByText('Production (unknown namespace)').first().waitFor();
+  await page.getByText('Production (unknown namespace)').filter({ visible: true }).waitFor();
 });

@@ -61,4 +61,5 @@ export const secretMessages: Record<string, string> = {
   'a config that you may not read': '一个你无权读取的配置',
   '{} no longer refers to secret {}, so applications do not get its current value': '{1} 不再引用密钥 {2}，应用将得不到它的当前值',
   'this node cannot decrypt secret {}, so its value was not checked': '此节点无法解密密钥 {1}，因此未检查它的值',
+  'this node cannot decrypt the secrets of some configs: add key {} to RNACOS_SECRETS_KEY_FILE': '此节点无法解密部分配置中的凭据：请将主密钥 {1} 添加到 RNACOS_SECRETS_KEY_FILE',
 };
