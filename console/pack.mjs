@@ -26,10 +26,10 @@ function loadKib(modules) {
 
 const firstPage = ['index.html', 'src/pages/overview.tsx'];
 const firstLoad = loadKib(firstPage);
-const inChinese = loadKib([...firstPage, 'src/i18n/zh.first.ts']);
+const inChinese = loadKib([...firstPage, 'src/i18n/zh.firstPage.ts']);
 console.log(`first load: ${firstLoad.toFixed(1)} KiB, in Chinese ${inChinese.toFixed(1)} KiB`);
 if (Math.max(firstLoad, inChinese) >= FIRST_LOAD_MAX_KIB) {
-  console.error(`the first load must be below ${FIRST_LOAD_MAX_KIB} KiB: load more code on demand with part() from src/lib/part.ts`);
+  console.error(`the first load must be below ${FIRST_LOAD_MAX_KIB} KiB: load more code on demand with part() from src/lib/browser/lazyImport.ts`);
   process.exit(1);
 }
 

@@ -1,16 +1,16 @@
 import { readFileSync } from 'node:fs';
 import type { Plugin } from 'vite';
-import { keysIn } from './src/i18n/keys.ts';
+import { keysIn } from './src/i18n/keyExtraction.ts';
 import { zh } from './src/i18n/zh.ts';
 
 const PLACEHOLDER = '__FIRST_PAGE_TRANSLATIONS__';
 
-/** Reduces `zh.first.ts` to the translations used by the entry chunk, the overview and their static imports. */
+/** Reduces `zh.firstPage.ts` to the translations used by the entry chunk, the overview and their static imports. */
 export const firstPageTranslations = (): Plugin => ({
   name: 'first-page-translations',
   apply: 'build',
   enforce: 'pre',
-  load: id => (id.endsWith('/src/i18n/zh.first.ts') ? `export const zh = ${PLACEHOLDER};` : null),
+  load: id => (id.endsWith('/src/i18n/zh.firstPage.ts') ? `export const zh = ${PLACEHOLDER};` : null),
   renderChunk(code, _chunk, _options, { chunks }) {
     if (!code.includes(PLACEHOLDER)) return null;
     const first = new Set(Object.values(chunks).filter(chunk => chunk.isEntry || chunk.moduleIds.some(id => id.endsWith('/src/pages/overview.tsx'))));

@@ -1,8 +1,8 @@
 // Requests to the server. The session is a cookie that counts only with the header below (crates/http/src/console/session.rs).
 
 import i18next from 'i18next';
-import { loadServerMessages, localizeMessage } from './i18n/server';
-import type { Permission } from './lib/rights';
+import { loadServerMessages, localizeMessage } from './i18n/serverMessages';
+import type { Permission } from './lib/access/permissions';
 
 export type Params = Record<string, string | number | boolean | undefined | null>;
 

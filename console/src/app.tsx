@@ -2,13 +2,13 @@ import { type Query, useQueryClient } from '@tanstack/react-query';
 import { useEffect, useRef } from 'react';
 import { useLocation, useNavigate } from 'react-router';
 import { ApiError } from './api';
-import { keepDraftsOf } from './lib/drafts';
+import { keepDraftsOf } from './lib/configs/drafts';
 import { Login, LoginAgain, Setup } from './pages/login';
 import { Pages } from './routes';
 import { SessionContext, useLastSession, useSessionQuery } from './session';
-import { Boundary } from './ui/boundary';
-import { Frame } from './ui/frame';
-import { Failed } from './ui/loaded';
+import { Boundary } from './ui/errorBoundary';
+import { Frame } from './ui/pageLayout';
+import { Failed } from './ui/queryStates';
 
 /** The placeholder from index.html, shown until the session is loaded. */
 const First = () => (

@@ -5,9 +5,9 @@ import { HashRouter } from 'react-router';
 import { ApiError } from './api';
 import { App } from './app';
 import { initLanguage } from './i18n';
-import { keepClicksOnTarget } from './lib/clicks';
-import { ignoreRepeatedGestures } from './lib/gestures';
-import './lib/theme';
+import { keepClicksOnTarget } from './lib/browser/clickRetargeting';
+import { ignoreRepeatedGestures } from './lib/browser/repeatedGestures';
+import './lib/browser/theme';
 import './styles/index.css';
 
 const client = new QueryClient({

@@ -2,14 +2,14 @@
 
 import { Suspense, useEffect, useState } from 'react';
 import { Navigate, matchPath, useLocation, useRoutes } from 'react-router';
-import { OLD_PATHS, movedTo } from './lib/moved';
-import { type Part, part } from './lib/part';
+import { OLD_PATHS, movedTo } from './lib/navigation/legacyPaths';
+import { type Part, part } from './lib/browser/lazyImport';
 
 const PAGES: Record<string, Part> = {
   '': part(() => import('./pages/overview'), 'Overview', { isFirstPage: true }),
   'configs': part(() => import('./pages/configs'), 'Configs'),
-  'configs/deleted': part(() => import('./pages/deleted'), 'Deleted'),
-  'configs/stages': part(() => import('./pages/stages'), 'Stages'),
+  'configs/deleted': part(() => import('./pages/deletedConfigs'), 'Deleted'),
+  'configs/stages': part(() => import('./pages/compareNamespaces'), 'Stages'),
   'secrets': part(() => import('./pages/secrets'), 'Secrets'),
   'activity': part(() => import('./pages/activity'), 'Activity'),
   'config/:namespaceId/:groupName/:dataId/:tab?': part(() => import('./pages/config'), 'ConfigPage'),
@@ -24,10 +24,10 @@ const PAGES: Record<string, Part> = {
   'cluster': part(() => import('./pages/cluster'), 'Cluster'),
   'backups': part(() => import('./pages/backups'), 'Backups'),
   'proposals': part(() => import('./pages/proposals'), 'Proposals'),
-  'proposals/:id': part(() => import('./pages/proposals/one'), 'ProposalPage'),
+  'proposals/:id': part(() => import('./pages/proposals/proposalPage'), 'ProposalPage'),
   'webhooks': part(() => import('./pages/webhooks'), 'Webhooks'),
   'migration/:tab?': part(() => import('./pages/migration'), 'Migration'),
-  'settings': part(() => import('./pages/settings'), 'Settings'),
+  'settings': part(() => import('./pages/userSettings'), 'Settings'),
 };
 
 const Moved = ({ from }: { from: string }) => <Navigate to={movedTo(from, useLocation().search)} replace />;

@@ -1,7 +1,7 @@
 import { type QueryClient, useQuery, useQueryClient } from '@tanstack/react-query';
 import i18next from 'i18next';
 import { createContext, useContext, useEffect, useState } from 'react';
-import { type Kind, Rights } from './lib/rights';
+import { type Kind, Rights } from './lib/access/permissions';
 import { type Namespace, ApiError, type Session, get, onSessionExpired } from './api';
 
 export const SessionContext = createContext<Session | null>(null);

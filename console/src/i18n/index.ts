@@ -1,7 +1,7 @@
 import i18next, { type PostProcessorModule } from 'i18next';
 import { initReactI18next } from 'react-i18next';
 import { en } from './en';
-import { loadServerMessages } from './server';
+import { loadServerMessages } from './serverMessages';
 
 /** English texts are the keys; `zh.ts` has each of them, which a test checks. */
 export type Language = 'en' | 'zh-CN';
@@ -56,7 +56,7 @@ async function applyLanguage(loadChinese: typeof allChinese): Promise<void> {
 }
 
 /** Resolves when the first page can be rendered. Server messages are translated on demand, to keep the first load small. */
-export const initLanguage = (): Promise<void> => applyLanguage(() => import('./zh.first'));
+export const initLanguage = (): Promise<void> => applyLanguage(() => import('./zh.firstPage'));
 
 export function setLanguage(language: Language): void {
   localStorage.setItem('language', language);

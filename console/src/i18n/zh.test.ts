@@ -1,11 +1,11 @@
 import { readFileSync, readdirSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { en } from './en';
-import { keysIn } from './keys';
+import { keysIn } from './keyExtraction';
 import { zh } from './zh';
 
 const sources = readdirSync('src', { recursive: true, encoding: 'utf8' })
-  .filter(name => /\.tsx?$/.test(name) && !name.includes('.test.') && !/^i18n.(zh|en|keys)/.test(name))
+  .filter(name => /\.tsx?$/.test(name) && !name.includes('.test.') && !/^i18n.(zh|en|keyExtraction)/.test(name))
   .map(name => readFileSync(`src/${name}`, 'utf8'));
 
 const texts = new Set(sources.flatMap(keysIn));

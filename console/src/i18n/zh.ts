@@ -3,7 +3,7 @@ import { activity } from './zh/activity.ts';
 import { ai } from './zh/ai.ts';
 import { changes } from './zh/changes.ts';
 import { cluster } from './zh/cluster.ts';
-import { company } from './zh/company.ts';
+import { company } from './zh/externalLogin.ts';
 import { configs } from './zh/configs.ts';
 import { migration } from './zh/migration.ts';
 import { namespaces } from './zh/namespaces.ts';

@@ -1,9 +1,9 @@
 // The pages of the AI registry by their addresses: a list for each kind, and a page for each entry.
 
 import { Navigate, useRoutes } from 'react-router';
-import { AI_KINDS, AI_PARTS } from '../lib/ai';
+import { AI_KINDS, AI_PARTS } from '../lib/ai/entries';
 import '../styles/ai.css';
-import { EntryPage } from './ai/entry';
+import { EntryPage } from './ai/entryPage';
 import { List } from './ai/list';
 
 const ROUTES = [

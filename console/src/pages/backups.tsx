@@ -1,13 +1,13 @@
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { download } from '../api';
-import { localizeMessage } from '../i18n/server';
-import { useBackups } from '../lib/backups';
-import { bytes } from '../lib/format';
-import { punct } from '../lib/punctuation';
+import { localizeMessage } from '../i18n/serverMessages';
+import { useBackups } from '../lib/cluster/backupStatus';
+import { bytes } from '../lib/common/numberAndTimeFormat';
+import { punct } from '../lib/common/punctuation';
 import { useSession } from '../session';
-import { useAttempt } from '../ui/attempt';
-import { Loaded } from '../ui/loaded';
+import { useAttempt } from '../ui/backgroundAction';
+import { Loaded } from '../ui/queryStates';
 import { Head, Time } from '../ui/parts';
 
 /** Backup download and the status of scheduled backups. */

@@ -3,7 +3,7 @@ import { useParams } from 'react-router';
 import { Head, Tabs } from '../ui/parts';
 import { Busiest } from './clients/busiest';
 import { Connected } from './clients/connected';
-import { Limits } from './clients/limits';
+import { Limits } from './clients/rateLimits';
 
 export function Clients() {
   const { t } = useTranslation();

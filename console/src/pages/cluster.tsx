@@ -2,16 +2,16 @@ import { useQuery } from '@tanstack/react-query';
 import { Suspense, useMemo, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { type Member, get, post, remove } from '../api';
-import { bytes, short } from '../lib/format';
-import { isFailed, toleratedFailures, votersOf } from '../lib/nodes';
-import { part } from '../lib/part';
+import { bytes, short } from '../lib/common/numberAndTimeFormat';
+import { isFailed, toleratedFailures, votersOf } from '../lib/cluster/nodeHealth';
+import { part } from '../lib/browser/lazyImport';
 import { useRefresh, useSession } from '../session';
-import { Columns } from '../ui/columns';
-import { Command } from '../ui/copy';
-import { Loaded, Missing } from '../ui/loaded';
+import { Columns } from '../ui/tableColumns';
+import { Command } from '../ui/copyButton';
+import { Loaded, Missing } from '../ui/queryStates';
 import { Colons, FormDialog, Head, useFilters } from '../ui/parts';
-import { useReplicaState, useTolerance, useUnreachableSince } from './cluster/health';
-import { Notices, useMembers } from './cluster/members';
+import { useReplicaState, useTolerance, useUnreachableSince } from './cluster/healthTexts';
+import { Notices, useMembers } from './cluster/memberQueryAndNotices';
 
 const Chart = part(() => import('../ui/chart'), 'Chart');
 

@@ -4,20 +4,20 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useNavigate, useParams } from 'react-router';
 import type { Config, ConfigName, GrayVersion } from '../api';
-import { configPath, inNamespace } from '../lib/paths';
-import type { ConfigRights } from '../lib/published';
-import { changeOf } from '../lib/release';
-import { ConnectionExamples } from '../ui/connection-examples';
-import { Empty, Loaded } from '../ui/loaded';
-import { NamespaceName, UnknownNamespace, useNamespaceName } from '../ui/namespace';
+import { configPath, inNamespace } from '../lib/navigation/paths';
+import type { ConfigRights } from '../lib/configs/publishedVersions';
+import { changeOf } from '../lib/configs/releases';
+import { ConnectionExamples } from '../ui/connectionExamples';
+import { Empty, Loaded } from '../ui/queryStates';
+import { NamespaceName, UnknownNamespace, useNamespaceName } from '../ui/namespaceLabels';
 import { Head, Tabs, Time } from '../ui/parts';
 import { Release } from '../ui/release';
 import { Content } from './config/content';
 import { History } from './config/history';
-import { OpenProposals } from './config/proposed';
-import { useFollowsChanges, usePublished } from './config/published';
+import { OpenProposals } from './config/openProposals';
+import { useFollowsChanges, usePublished } from './config/publishedState';
 import { Listeners } from './config/listeners';
-import { ListLink } from '../ui/listlink';
+import { ListLink } from '../ui/listLink';
 
 export interface Published {
   /** `null`: it was never published, or was deleted. */

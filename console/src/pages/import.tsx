@@ -4,17 +4,17 @@ import { type FormEvent, useEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useLocation } from 'react-router';
 import { ApiError, post, upload } from '../api';
-import { failureOf } from '../lib/imports';
-import { type ErrorField, idsOf } from '../lib/registry';
+import { failureOf } from '../lib/migration/importJobs';
+import { type ErrorField, idsOf } from '../lib/migration/remoteRegistryForm';
 import { useRefresh } from '../session';
-import { Loaded } from '../ui/loaded';
+import { Loaded } from '../ui/queryStates';
 import { Field, filterNow } from '../ui/parts';
-import { Import as ZipImport } from './configs/transfer';
-import { JOB, useJob } from './import/job';
-import { FROM_FILE } from './import/link';
-import { Login } from './import/login';
+import { Import as ZipImport } from './configs/importAndClone';
+import { JOB, useJob } from './import/jobQuery';
+import { FROM_FILE } from './import/importLink';
+import { Login } from './import/remoteLoginFields';
 import { Progress, Report } from './import/report';
-import { toFieldError } from './import/said';
+import { toFieldError } from './import/fieldErrors';
 
 type From = 'nacos' | 'r-nacos' | 'file' | 'dump';
 

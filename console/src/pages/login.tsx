@@ -6,9 +6,9 @@ import { ApiError, login, post } from '../api';
 import { setLanguage } from '../i18n';
 import { useRefresh } from '../session';
 import { Dialog, Field } from '../ui/parts';
-import { NewPassword, newPasswordOf } from './access/password';
-import { Outcome, ProviderUnavailable, LoginMethods } from './company';
-import { text } from '../lib/form';
+import { NewPassword, newPasswordOf } from './access/passwordFields';
+import { Outcome, ProviderUnavailable, LoginMethods } from './externalLogin';
+import { text } from '../lib/common/formValues';
 
 type Work = (form: FormData) => Promise<unknown>;
 

@@ -1,7 +1,7 @@
 import { useTranslation } from 'react-i18next';
 import { useParams } from 'react-router';
 import { Head, Tabs } from '../ui/parts';
-import { LiveSync } from './follow';
+import { LiveSync } from './liveSync';
 import { Import } from './import';
 
 /** The migration page: import and live sync. */

@@ -2,7 +2,7 @@
 
 import { Navigate, Route, Routes, useSearchParams } from 'react-router';
 import { List } from './namespaces/list';
-import { NamespacePage } from './namespaces/one';
+import { NamespacePage } from './namespaces/namespacePage';
 
 export const Namespaces = () => (
   <Routes>

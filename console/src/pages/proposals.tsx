@@ -2,17 +2,17 @@
 
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { localizeMessage } from '../i18n/server';
-import { formatSchedule, sentence } from '../lib/format';
-import { type Proposal, namesOf, namespacesOf } from '../lib/proposals';
-import { inList, punct } from '../lib/punctuation';
-import { useProposals, useWaiting } from '../lib/waiting';
-import { Columns } from '../ui/columns';
-import { Empty, Loaded } from '../ui/loaded';
-import { NamespaceName } from '../ui/namespace';
+import { localizeMessage } from '../i18n/serverMessages';
+import { formatSchedule, sentence } from '../lib/common/numberAndTimeFormat';
+import { type Proposal, namesOf, namespacesOf } from '../lib/proposals/types';
+import { inList, punct } from '../lib/common/punctuation';
+import { useProposals, useWaiting } from '../lib/proposals/pendingProposals';
+import { Columns } from '../ui/tableColumns';
+import { Empty, Loaded } from '../ui/queryStates';
+import { NamespaceName } from '../ui/namespaceLabels';
 import { Head, Pager, Time, useFilters } from '../ui/parts';
-import { ProposalState, useTitleOf } from '../ui/proposal';
-import { SearchAllNamespaces } from '../ui/selector';
+import { ProposalState, useTitleOf } from '../ui/proposalLabels';
+import { SearchAllNamespaces } from '../ui/namespaceSelector';
 
 const SIZE = 50;
 

@@ -3,20 +3,20 @@
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { post, remove } from '../api';
-import { localizeMessage } from '../i18n/server';
-import { punct } from '../lib/punctuation';
+import { localizeMessage } from '../i18n/serverMessages';
+import { punct } from '../lib/common/punctuation';
 import { useRefresh, useSession } from '../session';
-import { Listed } from '../ui/about';
-import { useAttempt } from '../ui/attempt';
-import { Columns } from '../ui/columns';
-import { CopyButton } from '../ui/copy';
-import { MaskedText } from '../ui/masked';
-import { Empty, Loaded } from '../ui/loaded';
-import { NamespaceName } from '../ui/namespace';
+import { Listed } from '../ui/auditCells';
+import { useAttempt } from '../ui/backgroundAction';
+import { Columns } from '../ui/tableColumns';
+import { CopyButton } from '../ui/copyButton';
+import { MaskedText } from '../ui/maskedText';
+import { Empty, Loaded } from '../ui/queryStates';
+import { NamespaceName } from '../ui/namespaceLabels';
 import { Dialog, FormDialog, Head, Time } from '../ui/parts';
 import { Deliveries } from './webhooks/deliveries';
 import { HookForm } from './webhooks/form';
-import { HOOKS, type Hook, useFormNames, useHooks, useKindNames } from './webhooks/hooks';
+import { HOOKS, type Hook, useFormNames, useHooks, useKindNames } from './webhooks/queries';
 
 interface Answered {
   isAccepted: boolean;

@@ -1,9 +1,9 @@
 import { useEffect, useRef, useState } from 'react';
 import uPlot from 'uplot';
 import 'uplot/dist/uPlot.min.css';
-import { clock, short } from '../lib/format';
-import { punct } from '../lib/punctuation';
-import { useShownTheme } from '../lib/theme';
+import { clock, short } from '../lib/common/numberAndTimeFormat';
+import { punct } from '../lib/common/punctuation';
+import { useShownTheme } from '../lib/browser/theme';
 
 export interface Series {
   name: string;

@@ -17,14 +17,14 @@ import { EditorView, highlightActiveLine, highlightSpecialChars, keymap, lineNum
 import { tags } from '@lezer/highlight';
 import { type RefObject, useEffect, useEffectEvent, useMemo, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { localizeMessage } from '../i18n/server';
-import type { SyntaxIssue } from '../lib/checker';
-import { HIDDEN, markOf } from '../lib/hidden';
-import { secretsIn } from '../lib/secrets';
-import { MaskBar, useShown } from './masked';
+import { localizeMessage } from '../i18n/serverMessages';
+import type { SyntaxIssue } from '../lib/syntax/workerClient';
+import { HIDDEN, markOf } from '../lib/text/invisibleChars';
+import { secretsIn } from '../lib/secrets/passwordMasking';
+import { MaskBar, useShown } from './maskedText';
 import { DIFF_CONFIG, diffTexts } from './editor/diff';
 import { onSearch, searching } from './editor/search';
-import { mask, masks, masksOf, docOf, forOneColumn, marginOf } from './editor/mask';
+import { mask, masks, masksOf, docOf, forOneColumn, marginOf } from './editor/passwordMasks';
 
 /** Reads the content of the editor. Large content takes milliseconds, so this is not done for each key. */
 export type Read = () => string;

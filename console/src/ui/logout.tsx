@@ -4,12 +4,12 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { remove } from '../api';
-import { PROMPT_DRAFTS, aiPath } from '../lib/ai';
-import { draftsOf, forgetDrafts } from '../lib/drafts';
-import { configPath } from '../lib/paths';
-import { punct } from '../lib/punctuation';
-import { useAttempt } from './attempt';
-import { NamespaceName } from './namespace';
+import { PROMPT_DRAFTS, aiPath } from '../lib/ai/entries';
+import { draftsOf, forgetDrafts } from '../lib/configs/drafts';
+import { configPath } from '../lib/navigation/paths';
+import { punct } from '../lib/common/punctuation';
+import { useAttempt } from './backgroundAction';
+import { NamespaceName } from './namespaceLabels';
 import { FormDialog } from './parts';
 
 /** The next user starts on the overview, because they may not have access to this page. */

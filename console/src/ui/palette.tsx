@@ -4,18 +4,18 @@
 import { type KeyboardEvent, useEffect, useId, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useLocation, useNavigate } from 'react-router';
-import { enable } from '../lib/instances';
-import { FOUND } from '../lib/paths';
-import { parseQuery } from '../lib/wanted';
+import { enable } from '../lib/services/instanceOverrides';
+import { FOUND } from '../lib/navigation/paths';
+import { parseQuery } from '../lib/navigation/paletteQuery';
 import { useRefresh } from '../session';
-import { RollBackDialog } from './back';
-import type { Early } from './palette/early';
-import { useSearchResults } from './palette/finds';
+import { RollBackDialog } from './rollbackDialog';
+import type { Early } from './palette/bufferedKeys';
+import { useSearchResults } from './palette/serverSearches';
 import { type Act, type Item, useGroups } from './palette/items';
 import { Dialog } from './parts';
-import { TakeOffline } from './offline';
-import { useNotify } from './notice';
-import { useWithSelection } from '../lib/selection';
+import { TakeOffline } from './takeOfflineDialog';
+import { useNotify } from './actionNotice';
+import { useWithSelection } from '../lib/navigation/selectedNamespace';
 
 /** A search begins after such a pause in typing, ms. */
 const PAUSE_MS = 120;

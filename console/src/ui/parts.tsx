@@ -4,8 +4,8 @@ import * as Radix from '@radix-ui/react-dialog';
 import { type FormEvent, Fragment, type ReactNode, useContext, useEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useLocation, useSearchParams } from 'react-router';
-import { exact, moment, fullTimestamp } from '../lib/format';
-import { scrollIntoViewRef } from '../lib/sight';
+import { exact, moment, fullTimestamp } from '../lib/common/numberAndTimeFormat';
+import { scrollIntoViewRef } from '../lib/browser/scrollIntoView';
 import { SessionContext } from '../session';
 
 export function Head({ path, title, about, children }: { path?: ReactNode; title: ReactNode; about?: ReactNode; children?: ReactNode }) {

@@ -6,22 +6,22 @@ import { type ReactNode, useEffect, useEffectEvent, useId, useRef, useState } fr
 import { useTranslation } from 'react-i18next';
 import { useNavigate } from 'react-router';
 import { ApiError } from '../api';
-import { localizeMessage } from '../i18n/server';
-import { messageOf, sentence } from '../lib/format';
-import { partsOf } from '../lib/moments';
-import { configPath } from '../lib/paths';
-import { type ConfigRights, grayKeyFor } from '../lib/published';
-import { referencedNames } from '../lib/references';
-import { type Change, type Released, type ReleaseOptions, asGray, deniesListeners, inBatches, isConflict, needsApproval, releasedIn, sendChanges, stepOf } from '../lib/release';
+import { localizeMessage } from '../i18n/serverMessages';
+import { messageOf, sentence } from '../lib/common/numberAndTimeFormat';
+import { partsOf } from '../lib/common/dateInput';
+import { configPath } from '../lib/navigation/paths';
+import { type ConfigRights, grayKeyFor } from '../lib/configs/publishedVersions';
+import { referencedNames } from '../lib/secrets/references';
+import { type Change, type Released, type ReleaseOptions, asGray, deniesListeners, inBatches, isConflict, needsApproval, releasedIn, sendChanges, stepOf } from '../lib/configs/releases';
 import { useRefresh, useRights } from '../session';
 import { Dialog, Field, isTyping } from './parts';
-import { checkRelease } from './release/allowed';
+import { checkRelease } from './release/allowedModes';
 import { Preview, syntaxIssuesOf } from './release/preview';
-import { TimeField, type When, atMsOf, isSet } from './release/time';
-import { FIRST_PERCENT, useFirstStep } from './release/firststep';
-import { Share } from './release/share';
-import { WriteTarget } from './namespace';
-import { useNotify } from './notice';
+import { TimeField, type When, atMsOf, isSet } from './release/scheduleField';
+import { FIRST_PERCENT, useFirstStep } from './release/firstGrayStep';
+import { Share } from './release/grayReach';
+import { WriteTarget } from './namespaceLabels';
+import { useNotify } from './actionNotice';
 
 /** The user's override of the default mode: a voluntary proposal or an emergency publish. */
 export type Choice = 'usual' | 'propose' | 'emergency';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { PASSWORD, fits, go, isAccessible, login, openPage, release, releasing, setUp, shoot, until, visit } from './server.mjs';
-import { looksRight } from './sight.mjs';
+import { looksRight } from './visualChecks.mjs';
 
 const at = setUp();
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { confirm, fits, go, isAccessible, setUp, shoot, until, visit } from './server.mjs';
-import { looksRight } from './sight.mjs';
+import { looksRight } from './visualChecks.mjs';
 
 const at = setUp();
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
 import { PASSWORD, UNDER_RULE, approveAndPublish, configPage, confirm, fits, go, goOn, isAccessible, login, makeNode, openPage, publish, release, releasing, setUp, shoot, until, visit } from './server.mjs';
-import { looksRight } from './sight.mjs';
+import { looksRight } from './visualChecks.mjs';
 
 const at = setUp({ settings: { RNACOS_SECRETS_KEY_FILE: new URL('../../../tests/fixtures/secrets.key', import.meta.url).pathname } });
 

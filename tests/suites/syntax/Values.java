@@ -16,7 +16,7 @@ import org.xml.sax.InputSource;
 import org.xml.sax.helpers.DefaultHandler;
 import org.yaml.snakeyaml.Yaml;
 
-/** Judges the cases of console/tests/values.ts by what the parsers of applications read. */
+/** Judges the cases of console/tests/syntaxCases.ts by what the parsers of applications read. */
 public final class Values {
   private static final ObjectMapper JSON =
       new ObjectMapper().enable(DeserializationFeature.USE_BIG_DECIMAL_FOR_FLOATS);

@@ -5,17 +5,17 @@ import { type ReactNode, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type Page, get, post, remove } from '../../api';
-import { punct } from '../../lib/punctuation';
+import { punct } from '../../lib/common/punctuation';
 import { useRefresh, useSession } from '../../session';
-import { useAttempt } from '../../ui/attempt';
-import { Columns } from '../../ui/columns';
-import { Empty, Loaded } from '../../ui/loaded';
-import { Resource } from '../../ui/namespace';
+import { useAttempt } from '../../ui/backgroundAction';
+import { Columns } from '../../ui/tableColumns';
+import { Empty, Loaded } from '../../ui/queryStates';
+import { Resource } from '../../ui/namespaceLabels';
 import { FormDialog, Pager, SearchField, useFilters } from '../../ui/parts';
-import { useNotify } from '../../ui/notice';
-import { ADMINISTRATORS, AddPermission, AssignRole, useAllowed } from './grant';
-import { useLossText } from './loss';
-import { useIsLastAdministrator } from './people';
+import { useNotify } from '../../ui/actionNotice';
+import { ADMINISTRATORS, AddPermission, AssignRole, useAllowed } from './grantDialogs';
+import { useLossText } from './removalImpact';
+import { useIsLastAdministrator } from './loginSources';
 
 const SIZE = 50;
 /** Users or permissions of a role that are shown before the list is expanded. */

@@ -3,11 +3,11 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { get, post, remove } from '../../api';
 import { useRefresh, useSession } from '../../session';
-import { Columns } from '../../ui/columns';
-import { Empty, Loaded } from '../../ui/loaded';
-import { CopyButton } from '../../ui/copy';
+import { Columns } from '../../ui/tableColumns';
+import { Empty, Loaded } from '../../ui/queryStates';
+import { CopyButton } from '../../ui/copyButton';
 import { Dialog, Field, FormDialog, Time } from '../../ui/parts';
-import { AccessFields, roleOfToken } from './choice';
+import { AccessFields, roleOfToken } from './accessFields';
 
 interface Token {
   name: string;

@@ -2,10 +2,10 @@
 
 import { type ReactNode, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { ACTION_LABELS, isAdminOnlyAction } from '../../lib/acts';
-import { KINDS, type Kind, type ActivityFilter } from '../../lib/happened';
-import { msOf, partsOf, timeOf } from '../../lib/moments';
-import { RANGES, type Range, type Span } from '../../lib/span';
+import { ACTION_LABELS, isAdminOnlyAction } from '../../lib/audit/rowFormat';
+import { KINDS, type Kind, type ActivityFilter } from '../../lib/audit/activityEvents';
+import { msOf, partsOf, timeOf } from '../../lib/common/dateInput';
+import { RANGES, type Range, type Span } from '../../lib/common/timeRanges';
 import { useRights, useSession } from '../../session';
 import { SearchField, useFilters } from '../../ui/parts';
 

@@ -3,10 +3,10 @@
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { type AuditRow, get } from '../../api';
-import type { AiName } from '../../lib/ai';
-import { ACTIVITY } from '../../lib/happened';
-import { AuditRows } from '../../ui/acts';
-import { Empty, Loaded } from '../../ui/loaded';
+import type { AiName } from '../../lib/ai/entries';
+import { ACTIVITY } from '../../lib/audit/activityEvents';
+import { AuditRows } from '../../ui/auditRows';
+import { Empty, Loaded } from '../../ui/queryStates';
 
 export function Activity({ name }: { name: AiName }) {
   const { t } = useTranslation();

@@ -3,14 +3,14 @@
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { get } from '../../api';
-import type { AiName } from '../../lib/ai';
-import { inList } from '../../lib/punctuation';
-import { masked } from '../../lib/secrets';
-import { MaskedText, MaskedValue } from '../../ui/masked';
-import { Loaded } from '../../ui/loaded';
-import { type Row, listOf, pretty, rowOf, textOf, textsOf, without } from './json';
-import { paramsOf, routeOf } from './kinds';
-import { Facts, Section } from './parts';
+import type { AiName } from '../../lib/ai/entries';
+import { inList } from '../../lib/common/punctuation';
+import { masked } from '../../lib/secrets/passwordMasking';
+import { MaskedText, MaskedValue } from '../../ui/maskedText';
+import { Loaded } from '../../ui/queryStates';
+import { type Row, listOf, pretty, rowOf, textOf, textsOf, without } from './untypedJson';
+import { paramsOf, routeOf } from './entryLoading';
+import { Facts, Section } from './sharedComponents';
 
 export function Agent({ name, card }: { name: AiName; card: Row }) {
   const { t } = useTranslation();

@@ -1,11 +1,11 @@
 import { crc32, deflateRawSync } from 'node:zlib';
 import i18next from 'i18next';
 import { beforeAll, expect, test } from 'vitest';
-import { compare, completed, isVersion, nextAfter } from './numbers';
-import { parametersOf } from './schema';
-import { changesBetween, textsOfContent } from './texts';
-import { declared, variablesOf } from './variables';
-import { skillIn, unzip } from './zip';
+import { compare, completed, isVersion, nextAfter } from './versionNumbers';
+import { parametersOf } from './toolSchema';
+import { changesBetween, textsOfContent } from './comparableTexts';
+import { declared, variablesOf } from './promptVariables';
+import { skillIn, unzip } from './zipReader';
 
 beforeAll(() => i18next.init({ lng: 'en', keySeparator: false, nsSeparator: false }));
 

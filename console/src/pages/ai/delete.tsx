@@ -5,16 +5,16 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useNavigate } from 'react-router';
 import { type Params, post, remove, upload } from '../../api';
-import { type AiName, aiListPath } from '../../lib/ai';
-import { inList } from '../../lib/punctuation';
+import { type AiName, aiListPath } from '../../lib/ai/entries';
+import { inList } from '../../lib/common/punctuation';
 import { FormDialog, STAY } from '../../ui/parts';
-import { Change, WithEntry, useNamed } from './change';
+import { Change, WithEntry, useNamed } from './changeFlow';
 import { Diffs } from './diffs';
-import { type Content, type Entry, isResource, newestOf, routeOf, useContent } from './kinds';
+import { type Content, type Entry, isResource, newestOf, routeOf, useContent } from './entryLoading';
 import { Labels } from './labels';
-import { labelsOf } from './parts';
-import { DefaultVersionPreview, latestWithout } from './states';
-import { changesBetween, textsOfContent } from './texts';
+import { labelsOf } from './sharedComponents';
+import { DefaultVersionPreview, latestWithout } from './stateDialogs';
+import { changesBetween, textsOfContent } from './comparableTexts';
 
 interface Props {
   name: AiName;

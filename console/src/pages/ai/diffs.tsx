@@ -2,13 +2,13 @@
 
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import type { AiName } from '../../lib/ai';
-import { bytes } from '../../lib/format';
-import { revealed, withReturnsMarked } from '../../lib/hidden';
-import { part } from '../../lib/part';
-import { Loaded } from '../../ui/loaded';
-import { useContent } from './kinds';
-import { type Changed, type Text, changesBetween, textsOfContent } from './texts';
+import type { AiName } from '../../lib/ai/entries';
+import { bytes } from '../../lib/common/numberAndTimeFormat';
+import { revealed, withReturnsMarked } from '../../lib/text/invisibleChars';
+import { part } from '../../lib/browser/lazyImport';
+import { Loaded } from '../../ui/queryStates';
+import { useContent } from './entryLoading';
+import { type Changed, type Text, changesBetween, textsOfContent } from './comparableTexts';
 
 const Diff = part(() => import('../../ui/editor'), 'Diff');
 

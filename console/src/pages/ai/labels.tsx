@@ -3,10 +3,10 @@
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { ApiError, put } from '../../api';
-import type { AiName } from '../../lib/ai';
-import { Change, WithEntry, useNamed } from './change';
-import { pretty } from './json';
-import { type Entry, entryOf, routeOf } from './kinds';
+import type { AiName } from '../../lib/ai/entries';
+import { Change, WithEntry, useNamed } from './changeFlow';
+import { pretty } from './untypedJson';
+import { type Entry, entryOf, routeOf } from './entryLoading';
 
 interface Props {
   name: AiName;

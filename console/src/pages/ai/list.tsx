@@ -4,18 +4,18 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useNavigate } from 'react-router';
-import { AI_KINDS, type AiKind, aiListPath, aiPath, findAi } from '../../lib/ai';
-import { text } from '../../lib/form';
-import { FOUND } from '../../lib/paths';
+import { AI_KINDS, type AiKind, aiListPath, aiPath, findAi } from '../../lib/ai/entries';
+import { text } from '../../lib/common/formValues';
+import { FOUND } from '../../lib/navigation/paths';
 import { useRights } from '../../session';
-import { Columns } from '../../ui/columns';
-import { Empty, Loaded } from '../../ui/loaded';
-import { NamespaceName } from '../../ui/namespace';
+import { Columns } from '../../ui/tableColumns';
+import { Empty, Loaded } from '../../ui/queryStates';
+import { NamespaceName } from '../../ui/namespaceLabels';
 import { Field, FormDialog, Head, Pager, SearchField, Tabs, useFilters } from '../../ui/parts';
-import { NewServer } from './newserver';
-import { NamespaceField, useKindsName } from './parts';
-import { Upload } from './upload';
-import { SearchAllNamespaces } from '../../ui/selector';
+import { NewServer } from './newMcpServer';
+import { NamespaceField, useKindsName } from './sharedComponents';
+import { Upload } from './uploadSkill';
+import { SearchAllNamespaces } from '../../ui/namespaceSelector';
 
 const SIZE = 50;
 

@@ -3,13 +3,13 @@
 
 import { useTranslation } from 'react-i18next';
 import { type Params, post, put } from '../../api';
-import type { AiName } from '../../lib/ai';
-import { punct } from '../../lib/punctuation';
-import { Change, ReplacesDraft, WithEntry, asVersion, useNamed } from './change';
+import type { AiName } from '../../lib/ai/entries';
+import { punct } from '../../lib/common/punctuation';
+import { Change, ReplacesDraft, WithEntry, asVersion, useNamed } from './changeFlow';
 import { Compared } from './diffs';
-import { textOf, without } from './json';
-import { type Entry, isResource, newestOf, nextOf, releasedCard, routeOf } from './kinds';
-import { compare } from './numbers';
+import { textOf, without } from './untypedJson';
+import { type Entry, isResource, newestOf, nextOf, releasedCard, routeOf } from './entryLoading';
+import { compare } from './versionNumbers';
 
 /** The unversioned attributes of a prompt. */
 export interface About {

@@ -1,12 +1,12 @@
 // A version of a skill: its files, one of them open.
 
 import { useTranslation } from 'react-i18next';
-import { bytes } from '../../lib/format';
-import { revealed } from '../../lib/hidden';
-import { MaskedText } from '../../ui/masked';
+import { bytes } from '../../lib/common/numberAndTimeFormat';
+import { revealed } from '../../lib/text/invisibleChars';
+import { MaskedText } from '../../ui/maskedText';
 import { useFilters } from '../../ui/parts';
-import { typeOfFile } from './texts';
-import { type Files, MAIN } from './zip';
+import { typeOfFile } from './comparableTexts';
+import { type Files, MAIN } from './zipReader';
 
 export function Skill({ files }: { files: Files }) {
   const { t } = useTranslation();

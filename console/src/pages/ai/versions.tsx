@@ -3,17 +3,17 @@
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { aiPath } from '../../lib/ai';
-import { punct } from '../../lib/punctuation';
+import { aiPath } from '../../lib/ai/entries';
+import { punct } from '../../lib/common/punctuation';
 import { useRights } from '../../session';
 import { Pager, Time, useFilters } from '../../ui/parts';
 import { Delete } from './delete';
 import { Compared } from './diffs';
-import { type Entry, type Version, isResource, mainVersion } from './kinds';
-import { compare } from './numbers';
-import { Marks } from './parts';
+import { type Entry, type Version, isResource, mainVersion } from './entryLoading';
+import { compare } from './versionNumbers';
+import { Marks } from './sharedComponents';
 import { RollBack } from './rollback';
-import { ChangeVersionState } from './states';
+import { ChangeVersionState } from './stateDialogs';
 
 const SIZE = 50;
 

@@ -2,10 +2,10 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { get } from '../../api';
-import { Columns } from '../../ui/columns';
-import { Empty, Loaded } from '../../ui/loaded';
-import { LimitDialog } from './limits';
-import { UnreachableNodes } from './silent';
+import { Columns } from '../../ui/tableColumns';
+import { Empty, Loaded } from '../../ui/queryStates';
+import { LimitDialog } from './rateLimits';
+import { UnreachableNodes } from './unreachableNodes';
 
 interface Busy {
   silent: number[];

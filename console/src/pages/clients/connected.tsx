@@ -2,15 +2,15 @@ import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { get } from '../../api';
-import { withPort } from '../../lib/address';
-import { type Process, idOf, labelsOf } from '../../lib/processes';
-import { inList, punct } from '../../lib/punctuation';
-import { type Registered, useRegistered } from '../../lib/registered';
-import { Columns } from '../../ui/columns';
-import { Empty, Loaded } from '../../ui/loaded';
-import { NamespaceName } from '../../ui/namespace';
+import { withPort } from '../../lib/services/addressFormat';
+import { type Process, idOf, labelsOf } from '../../lib/clients/processes';
+import { inList, punct } from '../../lib/common/punctuation';
+import { type Registered, useRegistered } from '../../lib/clients/registrations';
+import { Columns } from '../../ui/tableColumns';
+import { Empty, Loaded } from '../../ui/queryStates';
+import { NamespaceName } from '../../ui/namespaceLabels';
 import { Pager, SearchField, Time, useFilters } from '../../ui/parts';
-import { UnreachableNodes } from './silent';
+import { UnreachableNodes } from './unreachableNodes';
 
 export interface Found {
   silent: number[];

@@ -1,8 +1,8 @@
 // The state of the editor and the fields beside it. All of it is kept as a draft.
 
 import { useEffect, useEffectEvent, useMemo, useRef, useState } from 'react';
-import { type Draft, type DraftName, type Fields, FLUSH_DRAFTS, discardEventOf, saveDraft, loadDraft } from '../../lib/drafts';
-import { normalizeLineEndings } from '../../lib/ends';
+import { type Draft, type DraftName, type Fields, FLUSH_DRAFTS, discardEventOf, saveDraft, loadDraft } from '../../lib/configs/drafts';
+import { normalizeLineEndings } from '../../lib/text/lineEndings';
 import type { Read } from '../../ui/editor';
 
 /**

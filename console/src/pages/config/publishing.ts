@@ -3,16 +3,16 @@
 import { useEffect, useEffectEvent, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { type Config, type ConfigName, ApiError, type GrayVersion } from '../../api';
-import { Superseded, check, syntaxOf } from '../../lib/checker';
-import { normalizeLineEndings, restoreLineEndings } from '../../lib/ends';
-import { messageOf } from '../../lib/format';
-import { hasConflictMarkers, merge } from '../../lib/merge';
-import { newest } from '../../lib/published';
-import { type Change, type Released, changeOf, deniesListeners, isConflict, needsApproval, sendChanges } from '../../lib/release';
+import { Superseded, check, syntaxOf } from '../../lib/syntax/workerClient';
+import { normalizeLineEndings, restoreLineEndings } from '../../lib/text/lineEndings';
+import { messageOf } from '../../lib/common/numberAndTimeFormat';
+import { hasConflictMarkers, merge } from '../../lib/text/threeWayMerge';
+import { newest } from '../../lib/configs/publishedVersions';
+import { type Change, type Released, changeOf, deniesListeners, isConflict, needsApproval, sendChanges } from '../../lib/configs/releases';
 import { useRefresh } from '../../session';
-import { useNotify } from '../../ui/notice';
+import { useNotify } from '../../ui/actionNotice';
 import type { Outcome, ReleaseProps, Typed } from '../../ui/release';
-import type { Sent } from './arrived';
+import type { Sent } from './deliveryStatus';
 import type { DraftState } from './draft';
 
 /** A version published concurrently by another user. */

@@ -4,12 +4,12 @@ import { type ReactNode, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import type { ConfigHit } from '../../api';
-import { text } from '../../lib/form';
+import { text } from '../../lib/common/formValues';
 import { useSession } from '../../session';
-import { useNamespaceName } from '../../ui/namespace';
-import { useNotify } from '../../ui/notice';
+import { useNamespaceName } from '../../ui/namespaceLabels';
+import { useNotify } from '../../ui/actionNotice';
 import { Field, FormDialog } from '../../ui/parts';
-import { exportConfigs } from '../config/many';
+import { exportConfigs } from '../config/bulkActions';
 
 interface Exporting {
   exportNamespace: (namespaceId: string) => Promise<void>;

@@ -5,15 +5,15 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useNavigate } from 'react-router';
 import { type ConfigHit, type Namespace, type Page, type ServiceHit, get, remove } from '../../api';
-import { AI_KINDS } from '../../lib/ai';
-import { text } from '../../lib/form';
-import { APPROVALS, type RulesPreview, strictest } from '../../lib/rules';
+import { AI_KINDS } from '../../lib/ai/entries';
+import { text } from '../../lib/common/formValues';
+import { APPROVALS, type RulesPreview, strictest } from '../../lib/namespaces/approvalRules';
 import { useRefresh } from '../../session';
-import { Loaded } from '../../ui/loaded';
+import { Loaded } from '../../ui/queryStates';
 import { Dialog, Field, FormDialog, STAY } from '../../ui/parts';
-import { useNotify } from '../../ui/notice';
-import { resourceCountsOf } from './holdings';
-import { canSkipApprovalIn } from './rules';
+import { useNotify } from '../../ui/actionNotice';
+import { resourceCountsOf } from './resourceCounts';
+import { canSkipApprovalIn } from './approvalRulesSummary';
 
 /** Maximum number of names of each kind that are shown. */
 const NAMED = 8;

@@ -1,9 +1,9 @@
 // The dialogs about one namespace. Both the list and its own page open them.
 
 import type { Namespace } from '../../api';
-import { ApprovalsDialog } from './approvals';
+import { ApprovalsDialog } from './approvalRulesDialog';
 import { Delete } from './delete';
-import { EditNames } from './names';
+import { EditNames } from './createAndRename';
 import { SyntaxDialog } from './syntax';
 
 /** `no rules`: the dialog of the rules, with all of them removed. `with AI`: with one for the AI registry added. */

@@ -4,18 +4,18 @@ import { type ReactNode, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import type { Namespace } from '../../api';
-import { namespacePath, settingsIn, useSettingsQuery } from '../../lib/namespaces';
-import { punct } from '../../lib/punctuation';
+import { namespacePath, settingsIn, useSettingsQuery } from '../../lib/namespaces/settings';
+import { punct } from '../../lib/common/punctuation';
 import { useNamespaces, useReadable, useRights, useSession } from '../../session';
-import { Columns } from '../../ui/columns';
-import { Empty, Loaded, Missing } from '../../ui/loaded';
-import { NamespaceName } from '../../ui/namespace';
+import { Columns } from '../../ui/tableColumns';
+import { Empty, Loaded, Missing } from '../../ui/queryStates';
+import { NamespaceName } from '../../ui/namespaceLabels';
 import { Head } from '../../ui/parts';
 import { type Asked, Dialogs } from './dialogs';
-import { NewNamespace } from './names';
-import { useRulesInShort } from './rules';
+import { NewNamespace } from './createAndRename';
+import { useRulesInShort } from './approvalRulesSummary';
 import { useSyntaxInShort } from './syntax';
-import { inNamespace } from '../../lib/paths';
+import { inNamespace } from '../../lib/navigation/paths';
 
 export function List() {
   const { t } = useTranslation();

@@ -3,10 +3,10 @@
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { type Namespace, get, put } from '../../api';
-import { text } from '../../lib/form';
-import type { NamespaceSettings, SyntaxMode as Mode } from '../../lib/namespaces';
+import { text } from '../../lib/common/formValues';
+import type { NamespaceSettings, SyntaxMode as Mode } from '../../lib/namespaces/settings';
 import { useRefresh } from '../../session';
-import { Loaded } from '../../ui/loaded';
+import { Loaded } from '../../ui/queryStates';
 import { Field, FormDialog, STAY } from '../../ui/parts';
 
 type Rules = NamespaceSettings['syntax'];

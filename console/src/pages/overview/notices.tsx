@@ -4,16 +4,16 @@ import { type UseQueryResult, useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type ConfigName, get } from '../../api';
-import { localizeMessage } from '../../i18n/server';
-import { configPath } from '../../lib/paths';
-import { namesOf } from '../../lib/proposals';
-import { punct } from '../../lib/punctuation';
-import { useWaiting } from '../../lib/waiting';
-import { Missing } from '../../ui/loaded';
-import { NamespaceName } from '../../ui/namespace';
+import { localizeMessage } from '../../i18n/serverMessages';
+import { configPath } from '../../lib/navigation/paths';
+import { namesOf } from '../../lib/proposals/types';
+import { punct } from '../../lib/common/punctuation';
+import { useWaiting } from '../../lib/proposals/pendingProposals';
+import { Missing } from '../../ui/queryStates';
+import { NamespaceName } from '../../ui/namespaceLabels';
 import { Time } from '../../ui/parts';
-import { ProposalState, useTitleOf } from '../../ui/proposal';
-import { type Hook, isFailing } from '../webhooks/hooks';
+import { ProposalState, useTitleOf } from '../../ui/proposalLabels';
+import { type Hook, isFailing } from '../webhooks/queries';
 
 /** Maximum number of proposals that are named. */
 const NAMED_MAX = 3;

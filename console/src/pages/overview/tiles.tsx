@@ -3,10 +3,10 @@
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import type { ConfigHit, Member, Page } from '../../api';
-import { moment, short } from '../../lib/format';
-import { hasProblem, isFailed, toleratedFailures, votersOf } from '../../lib/nodes';
+import { moment, short } from '../../lib/common/numberAndTimeFormat';
+import { hasProblem, isFailed, toleratedFailures, votersOf } from '../../lib/cluster/nodeHealth';
 import { Icon, type IconName } from '../../ui/icons';
-import { type Found, emptiedOf, isDown } from './lost';
+import { type Found, emptiedOf, isDown } from './lostServices';
 
 interface Status {
   /** `bad` is an outage, and `warn` a part that is degraded but still works. */

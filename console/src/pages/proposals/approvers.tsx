@@ -1,13 +1,13 @@
 // Who can approve a proposal. The server lists users only to administrators; other users see the required permission.
 
 import { useTranslation } from 'react-i18next';
-import { type Proposal, namespacesOf } from '../../lib/proposals';
-import { inList } from '../../lib/punctuation';
-import { rulesOf } from '../../lib/rules';
+import { type Proposal, namespacesOf } from '../../lib/proposals/types';
+import { inList } from '../../lib/common/punctuation';
+import { rulesOf } from '../../lib/namespaces/approvalRules';
 import { useSession } from '../../session';
-import { useNamespaceName } from '../../ui/namespace';
-import { truncatedList, useRulesPreview } from '../namespaces/rules';
-import { entryOf } from './change';
+import { useNamespaceName } from '../../ui/namespaceLabels';
+import { truncatedList, useRulesPreview } from '../namespaces/approvalRulesSummary';
+import { entryOf } from './configChange';
 
 /** Approvers are looked up only for proposals with at most this many configs. */
 const CONFIGS_MAX = 10;

@@ -4,17 +4,17 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { get, put } from '../../api';
-import { normalizeLineEndings } from '../../lib/ends';
-import { EMERGENCY, EMERGENCY_RULES, PROPOSALS, type Proposal, type ProposedText } from '../../lib/proposals';
-import { nameOf, rightsTo } from '../../lib/published';
-import { type Change, revise, sendChanges } from '../../lib/release';
-import { changesOf } from '../../lib/renewed';
-import { APPROVALS } from '../../lib/rules';
+import { normalizeLineEndings } from '../../lib/text/lineEndings';
+import { EMERGENCY, EMERGENCY_RULES, PROPOSALS, type Proposal, type ProposedText } from '../../lib/proposals/types';
+import { nameOf, rightsTo } from '../../lib/configs/publishedVersions';
+import { type Change, revise, sendChanges } from '../../lib/configs/releases';
+import { changesOf } from '../../lib/proposals/rebaseProposal';
+import { APPROVALS } from '../../lib/namespaces/approvalRules';
 import { useSession } from '../../session';
 import { Field, FormDialog } from '../../ui/parts';
 import { Release } from '../../ui/release';
-import { canSkipApprovalIn } from '../namespaces/rules';
-import { Rules } from './rules';
+import { canSkipApprovalIn } from '../namespaces/approvalRulesSummary';
+import { Rules } from './approvalRulesChange';
 
 interface Props {
   proposal: Proposal;

@@ -2,12 +2,12 @@
 
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { resolveConflicts, hasConflictMarkers } from '../../lib/merge';
-import { partsOf } from '../../lib/moments';
-import { part } from '../../lib/part';
-import { type Proposal, type ProposedText, isEmergencyPublished, closingComment } from '../../lib/proposals';
-import { type Change, revise } from '../../lib/release';
-import { changesOf, rebasedContent } from '../../lib/renewed';
+import { resolveConflicts, hasConflictMarkers } from '../../lib/text/threeWayMerge';
+import { partsOf } from '../../lib/common/dateInput';
+import { part } from '../../lib/browser/lazyImport';
+import { type Proposal, type ProposedText, isEmergencyPublished, closingComment } from '../../lib/proposals/types';
+import { type Change, revise } from '../../lib/configs/releases';
+import { changesOf, rebasedContent } from '../../lib/proposals/rebaseProposal';
 import type { Read } from '../../ui/editor';
 import { FormDialog, STAY } from '../../ui/parts';
 import { Release } from '../../ui/release';

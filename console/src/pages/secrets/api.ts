@@ -3,7 +3,7 @@
 import { useQuery } from '@tanstack/react-query';
 import i18next from 'i18next';
 import { type ConfigName, get, postJson, remove } from '../../api';
-import type { Released, ReleaseOptions } from '../../lib/release';
+import type { Released, ReleaseOptions } from '../../lib/configs/releases';
 
 const SECRETS = 'v3/console/rnacos/secrets';
 

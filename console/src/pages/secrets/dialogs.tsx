@@ -3,10 +3,10 @@
 import { type ClipboardEvent, type ReactNode, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { configPath } from '../../lib/paths';
+import { configPath } from '../../lib/navigation/paths';
 import { useRefresh } from '../../session';
-import { useNamespaceName } from '../../ui/namespace';
-import { useNotify } from '../../ui/notice';
+import { useNamespaceName } from '../../ui/namespaceLabels';
+import { useNotify } from '../../ui/actionNotice';
 import { Colons, Field, FormDialog, STAY } from '../../ui/parts';
 import { Release } from '../../ui/release';
 import { type Secret, createSecret, deleteSecret, isInUse, setSecret } from './api';

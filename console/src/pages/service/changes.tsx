@@ -1,10 +1,10 @@
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { type AuditRow, get } from '../../api';
-import { ACTIVITY } from '../../lib/happened';
-import type { ServiceName } from '../../lib/instances';
-import { AuditRows } from '../../ui/acts';
-import { Empty, Loaded } from '../../ui/loaded';
+import { ACTIVITY } from '../../lib/audit/activityEvents';
+import type { ServiceName } from '../../lib/services/instanceOverrides';
+import { AuditRows } from '../../ui/auditRows';
+import { Empty, Loaded } from '../../ui/queryStates';
 
 const SIZE = 100;
 

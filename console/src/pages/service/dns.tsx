@@ -4,10 +4,10 @@ import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { get } from '../../api';
-import type { ServiceName } from '../../lib/instances';
-import { punct } from '../../lib/punctuation';
-import { CopyButton } from '../../ui/copy';
-import { Missing } from '../../ui/loaded';
+import type { ServiceName } from '../../lib/services/instanceOverrides';
+import { punct } from '../../lib/common/punctuation';
+import { CopyButton } from '../../ui/copyButton';
+import { Missing } from '../../ui/queryStates';
 import { servicePath } from '../services';
 
 type Reason = 'off' | 'namespace' | 'characters' | 'length' | 'reserved' | 'case' | 'taken' | 'unknown';

@@ -4,15 +4,15 @@ import { type FormEvent, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useNavigate } from 'react-router';
 import { ApiError, get, put, remove } from '../../api';
-import { text } from '../../lib/form';
-import type { ServiceName } from '../../lib/instances';
-import * as together from '../../lib/together';
+import { text } from '../../lib/common/formValues';
+import type { ServiceName } from '../../lib/services/instanceOverrides';
+import * as together from '../../lib/common/concurrentEdits';
 import { useRefresh, useSession } from '../../session';
-import { Empty, Loaded } from '../../ui/loaded';
-import { WriteTarget } from '../../ui/namespace';
+import { Empty, Loaded } from '../../ui/queryStates';
+import { WriteTarget } from '../../ui/namespaceLabels';
 import { Field, FormDialog } from '../../ui/parts';
-import { AffectedCallers } from './callers';
-import { useWithSelection } from '../../lib/selection';
+import { AffectedCallers } from './dependencies';
+import { useWithSelection } from '../../lib/navigation/selectedNamespace';
 
 interface ClusterSet {
   healthChecker: { type: string; path?: string; headers?: string };

@@ -3,12 +3,12 @@
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { get } from '../../api';
-import { localizeMessage } from '../../i18n/server';
-import { punct } from '../../lib/punctuation';
-import { Columns } from '../../ui/columns';
-import { Empty, Loaded } from '../../ui/loaded';
+import { localizeMessage } from '../../i18n/serverMessages';
+import { punct } from '../../lib/common/punctuation';
+import { Columns } from '../../ui/tableColumns';
+import { Empty, Loaded } from '../../ui/queryStates';
 import { Dialog, Time } from '../../ui/parts';
-import { HOOKS, type Hook } from './hooks';
+import { HOOKS, type Hook } from './queries';
 
 interface Delivery {
   atMs: number;

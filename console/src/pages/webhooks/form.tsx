@@ -3,12 +3,12 @@
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { get, post, put } from '../../api';
-import { text } from '../../lib/form';
-import { field } from '../../lib/together';
+import { text } from '../../lib/common/formValues';
+import { field } from '../../lib/common/concurrentEdits';
 import { useNamespaces, useRefresh } from '../../session';
-import { NamespaceOptions } from '../../ui/namespace';
+import { NamespaceOptions } from '../../ui/namespaceLabels';
 import { Field, FormDialog } from '../../ui/parts';
-import { HOOKS, type Hook, useFormNames, useKindNames } from './hooks';
+import { HOOKS, type Hook, useFormNames, useKindNames } from './queries';
 
 type Filter = Pick<Hook, 'kinds' | 'namespaceId' | 'groupName' | 'dataId'>;
 

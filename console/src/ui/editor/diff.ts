@@ -1,7 +1,7 @@
 // The diff of all views: the changed lines, and within them the changed characters.
 
 import { Change, type DiffConfig, diff } from '@codemirror/merge';
-import { diffLines } from '../../lib/line-diff';
+import { diffLines } from '../../lib/text/lineDiff';
 
 /** Characters are compared in hunks up to this total size. Further hunks are marked as a whole. */
 const REFINED_CHARACTERS_MAX = 200_000;

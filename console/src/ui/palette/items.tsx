@@ -3,18 +3,18 @@
 import type { ReactNode } from 'react';
 import { useTranslation } from 'react-i18next';
 import type { ConfigName, MachineInstance } from '../../api';
-import { aiKindName, aiPath } from '../../lib/ai';
-import { namespacePath } from '../../lib/namespaces';
-import { type Place, configPath, pathOfPlace, placeOf, servicePath } from '../../lib/paths';
-import { inList, punct } from '../../lib/punctuation';
-import { recent } from '../../lib/recent';
-import { maskedLine } from '../../lib/secrets';
-import { useProposals } from '../../lib/waiting';
-import { type Verb, beginsWords, hasWords, isLikeAddress, interpretationsOf } from '../../lib/wanted';
+import { aiKindName, aiPath } from '../../lib/ai/entries';
+import { namespacePath } from '../../lib/namespaces/settings';
+import { type Place, configPath, pathOfPlace, placeOf, servicePath } from '../../lib/navigation/paths';
+import { inList, punct } from '../../lib/common/punctuation';
+import { recent } from '../../lib/navigation/recentItems';
+import { maskedLine } from '../../lib/secrets/passwordMasking';
+import { useProposals } from '../../lib/proposals/pendingProposals';
+import { type Verb, beginsWords, hasWords, isLikeAddress, interpretationsOf } from '../../lib/navigation/paletteQuery';
 import { useReadable, useRights, useSession } from '../../session';
-import { NamespaceName, useNamespaceName } from '../namespace';
-import { ProposalState, useTitleOf } from '../proposal';
-import type { SearchResults } from './finds';
+import { NamespaceName, useNamespaceName } from '../namespaceLabels';
+import { ProposalState, useTitleOf } from '../proposalLabels';
+import type { SearchResults } from './serverSearches';
 import { type KnownPage, usePages, wordsOf } from './pages';
 
 /** An action asks first, in a dialog of its own. */

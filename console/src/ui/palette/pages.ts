@@ -1,9 +1,9 @@
 // The pages and tabs that the palette finds, also by other words than their names.
 
 import { useTranslation } from 'react-i18next';
-import { aiListPath } from '../../lib/ai';
+import { aiListPath } from '../../lib/ai/entries';
 import { useRights, useSession } from '../../session';
-import { type PageLink, useMenu } from '../menu';
+import { type PageLink, useMenu } from '../menuEntries';
 
 export interface KnownPage extends PageLink {
   /** The entry of the menu that it belongs to. */

@@ -1,0 +1,252 @@
+// Releases: all config changes that the console makes, and their undo (docs/reference/api-extensions.md).
+
+import i18next from 'i18next';
+import { type Attributes, type Config, type ConfigName, type Params, ApiError, type GrayVersion, post, postJson, remove } from '../../api';
+import { attributesOf } from './attributes';
+import { type GrayKey, nameOf, newest, ruleOf } from './publishedVersions';
+
+const RELEASES = 'v3/console/rnacos/releases';
+
+/** Release options. With only a reason, the release is published immediately. */
+export type ReleaseOptions = { reason: string; dryRun?: boolean; propose?: boolean; atMs?: number; emergencyReason?: string; force?: boolean };
+
+/** The server's response to a release. Below feature level 4, a release has no ID. */
+export interface Released {
+  release?: number | null;
+  proposal?: number | null;
+  warnings?: string[];
+}
+
+/** Some routes return another type, such as `true`. */
+export const releasedIn = (answer: unknown): Released => (typeof answer === 'object' && answer !== null ? answer : {});
+
+/** Content with its attributes. Those of a gray version include its rule. */
+export interface Version {
+  content: string;
+  attributes: Attributes;
+}
+
+/** A step of a gray release. The server plans and checks it. */
+export interface GrayStep {
+  action: 'start' | 'put' | 'expand' | 'promote' | 'stop' | 'restore';
+  grayName: string;
+  /** The rule by its type. */
+  clients?: Record<string, string | number>;
+  content?: string;
+  type?: string;
+  /** The gray content that the user has seen or, for a start, the stable content that the draft is based on. */
+  md5?: string;
+  baseMd5?: string;
+  historyId?: number;
+  allowSharedAddresses?: boolean;
+}
+
+export interface Change extends ConfigName {
+  /** The gray version that changes; missing for the stable version. */
+  grayName?: string;
+  /** The expected MD5; empty if the config must not exist. */
+  md5: string;
+  before: Version | null;
+  /** `null`: it is deleted. */
+  after: Version | null;
+  /** Sent instead of the changes, which then only serve as the preview. */
+  step?: GrayStep;
+}
+
+/** Attributes that a publish accepts. The server rejects other fields. */
+export const ATTRIBUTES = ['type', 'appName', 'configTags', 'desc', 'use', 'effect', 'schema', 'encryptedDataKey', 'grayType', 'grayRuleExp', 'grayPriority'];
+
+/**
+ * With `secretVersions`, the server rejects content whose secrets are missing in the namespace. It selects the versions itself, so
+ * this attribute is sent, but not compared.
+ */
+const SENT_ATTRIBUTES = [...ATTRIBUTES, 'secretVersions'];
+
+function versionOf(content: string, given: Attributes, gray: GrayKey | undefined): Version {
+  const rule = gray && ruleOf(gray);
+  const all: Attributes = { ...given, ...(rule && { grayType: rule.type, grayRuleExp: rule.expr, grayPriority: Number(rule.priority) }) };
+  return { content, attributes: Object.fromEntries(SENT_ATTRIBUTES.filter(name => all[name] !== undefined && all[name] !== null).map(name => [name, all[name]])) };
+}
+
+/**
+ * Replaces the version that is published `now`, or deletes it. Omitted attributes are kept. A gray version stays gray; `gray` starts
+ * one, or changes its rule.
+ */
+export function changeOf(name: ConfigName, now: Config | GrayVersion | null | undefined, content: string | null, attributes: Attributes = {}, gray?: GrayKey): Change {
+  const was = now && 'grayName' in now ? now : undefined;
+  const kept = attributesOf(now);
+  return {
+    ...nameOf(name),
+    grayName: (gray ?? was)?.grayName,
+    md5: now?.md5 ?? '',
+    before: now ? versionOf(now.content, kept, was) : null,
+    after: content === null ? null : versionOf(content, { ...kept, ...attributes }, gray ?? was),
+  };
+}
+
+/** The gray version of a change; `undefined` for the stable version. */
+export function grayKeyOf({ grayName, before, after }: Pick<Change, 'grayName' | 'before' | 'after'>): GrayKey | undefined {
+  const { grayType: type, grayRuleExp: expr, grayPriority: priority } = (after ?? before)?.attributes ?? {};
+  return grayName ? { grayName, grayRule: JSON.stringify({ type: type ?? '', expr: expr ?? grayName, priority }) } : undefined;
+}
+
+/** Converts a change to a gray release. Description, tags and application belong to the config and are not changed. */
+export function asGray(change: Change, gray: GrayKey, allowSharedAddresses = false): Change {
+  const { content, attributes } = change.after!;
+  const { desc, configTags, appName } = change.before?.attributes ?? {};
+  const rule = ruleOf(gray);
+  const clients = { [rule.type]: rule.type === 'percent' ? parseInt(rule.expr) : rule.expr };
+  const step: GrayStep = { action: 'start', grayName: gray.grayName, clients, content, type: attributes['type'] as string | undefined, md5: change.md5, allowSharedAddresses };
+  return { ...change, step, grayName: gray.grayName, md5: '', after: versionOf(content, { ...attributes, desc, configTags, appName }, gray) };
+}
+
+/** The inverse changes, for display. */
+export const inverse = (changes: readonly Change[]): Change[] =>
+  changes.map(one => ({ ...one, step: undefined, before: one.after, after: one.md5 === '' ? null : one.before })).reverse();
+
+export interface AttributeChange {
+  name: string;
+  live: string;
+  proposed: string;
+}
+
+export function changedAttributes({ before, after }: Pick<Change, 'before' | 'after'>): AttributeChange[] {
+  if (!after) return [];
+  const valueOf = (version: Version | null, name: string): string => String((version?.attributes[name] as Params[string]) ?? '');
+  return ATTRIBUTES.map(name => ({ name, live: valueOf(before, name), proposed: valueOf(after, name) })).filter(one => one.live !== one.proposed);
+}
+
+export const isApprovalText = (said: string): boolean => said.includes('others must approve this change first');
+
+export const needsApproval = (error: unknown): boolean => error instanceof ApiError && isApprovalText(error.said);
+
+export const isDeniedListenersText = (said: string): boolean => said.includes('would be denied access');
+
+/** Whether the server rejected a reference to a secret that current listeners may not read. The option `force` skips this check. */
+export const deniesListeners = (error: unknown): boolean => error instanceof ApiError && isDeniedListenersText(error.said);
+
+/** Code of Nacos for content that has changed since it was read. */
+const CHANGED_MEANWHILE = 20005;
+
+export const isConflict = (error: unknown): boolean =>
+  error instanceof ApiError && (error.code === CHANGED_MEANWHILE || error.said.includes('somebody has changed it meanwhile'));
+
+/** A change in the API's format. */
+export type Step = Attributes & ConfigName & { content?: string };
+
+export const stepOf = (change: Change): Step => ({ ...change.after?.attributes, ...nameOf(change), grayName: change.grayName, content: change.after?.content, md5: change.md5 });
+
+/** Maximum number of configs in one atomic release. */
+const STEPS_MAX = 1_000;
+/** Maximum content size of one atomic release, 8 MiB. A character takes up to three bytes. */
+const CHARACTERS_MAX = 2_500_000;
+
+/** Splits a release into batches within the server's limits. */
+export function inBatches(steps: readonly Step[]): Step[][] {
+  const parts: Step[][] = [];
+  let size = 0;
+  for (const step of steps) {
+    const own = String(step['content'] ?? '').length;
+    const last = parts.at(-1);
+    const fits = last !== undefined && last.length < STEPS_MAX && size + own <= CHARACTERS_MAX;
+    if (fits) last.push(step);
+    else parts.push([step]);
+    size = fits ? size + own : own;
+  }
+  return parts;
+}
+
+const isBelowLevel3 = (error: unknown): boolean => error instanceof ApiError && error.said.includes('together need feature level 3');
+
+/** The parts of a large release share one id. As proposals, each has its own number, and the first is returned. */
+export async function sendSteps(steps: readonly Step[], route: ReleaseOptions): Promise<Released> {
+  const all: Released = {};
+  for (const changes of inBatches(steps)) {
+    const told = await postJson<Released>(RELEASES, {}, { ...route, changes, partOf: all.release ?? undefined }).catch((error: unknown) => {
+      if (route.propose || !isBelowLevel3(error)) throw error;
+      return sendOneByOne(changes, route);
+    });
+    all.release ??= told.release;
+    all.proposal ??= told.proposal;
+    all.warnings = [...(all.warnings ?? []), ...(told.warnings ?? [])];
+  }
+  return all;
+}
+
+/** While a node of version 0.2 is in the cluster, there are only the routes of Nacos, and no rules. */
+async function sendOneByOne(steps: readonly Step[], { dryRun, reason }: ReleaseOptions): Promise<Released> {
+  for (const { md5, ...step } of dryRun ? [] : (steps as (Step & Params)[])) {
+    const path = step['grayName'] ? 'v3/console/cs/config/gray' : 'v3/console/cs/config';
+    // No content has the MD5 `none`, so only what does not exist is created.
+    await (step['content'] === undefined ? remove(path, step) : post(path, { ...step, copy: true, casMd5: md5 === '' ? 'none' : md5, changeMessage: reason }));
+  }
+  return {};
+}
+
+/** Maximum number of changes that are compared with the published version before they are proposed. */
+const COMPARED_MAX = 20;
+
+export async function sendChanges(changes: readonly Change[], route: ReleaseOptions): Promise<Released> {
+  const named = changes.find(change => change.step);
+  if (named) {
+    return postJson<Released>(RELEASES, {}, { ...route, gray: { ...nameOf(named), ...named.step } }).catch((error: unknown) => {
+      if (route.propose || !isBelowLevel3(error)) throw error;
+      return sendOneByOne(changes.map(stepOf), route);
+    });
+  }
+  if (route.propose && !route.dryRun) {
+    // The server would open a proposal that is outdated from the start.
+    const isOld = await Promise.all(changes.slice(0, COMPARED_MAX).map(async one => ((await newest(nameOf(one), one.grayName))?.md5 ?? '') !== one.md5));
+    if (isOld.includes(true)) throw new ApiError(409, 'somebody has changed it meanwhile');
+  }
+  return sendSteps(changes.map(stepOf), route);
+}
+
+/** Replaces the changes of an open proposal, based on a given revision. */
+export const revise = (proposal: number, revision: number, changes: readonly Change[], route: ReleaseOptions): Promise<Released> =>
+  postJson(RELEASES, {}, { ...route, proposal, revision, changes: changes.map(stepOf) });
+
+/** A release that was made: its id, its changes as far as the page knows them, or both. */
+export interface CompletedRelease {
+  release?: number | null;
+  changes?: readonly Change[];
+}
+
+export interface Undone extends Released {
+  /** `keep`: changed after the release, so it is skipped. `final`: irreversible, such as a deleted prompt version. */
+  changes: (ConfigName & { grayName?: string; isResource?: boolean; action: 'create' | 'change' | 'remove' | 'keep' | 'final' })[];
+}
+
+export const stays = ({ action }: Undone['changes'][number]): boolean => action === 'keep' || action === 'final';
+
+/** An undo that would change nothing, however often it is tried. */
+export class NotRevertibleError extends Error {
+  readonly changes: Undone['changes'];
+
+  constructor(message: string, changes: Undone['changes']) {
+    super(message);
+    this.changes = changes;
+  }
+}
+
+/** Reverts a release. Configs that were changed later are left as they are. */
+export async function undo({ release, changes = [] }: CompletedRelease, route: ReleaseOptions): Promise<Undone> {
+  const undone = release ? await postJson<Undone | null>(RELEASES, {}, { ...route, undo: { releases: [release] } }) : await publishEarlier(changes, route);
+  if (!undone) throw new NotRevertibleError(i18next.t('This release is no longer in the history.'), []);
+  if (undone.changes.every(one => one.action === 'final')) throw new NotRevertibleError(i18next.t('This change cannot be reverted.'), undone.changes);
+  if (undone.changes.every(stays)) throw new NotRevertibleError(i18next.t('Another version was published in the meantime.'), undone.changes);
+  return undone;
+}
+
+/** Without a release ID, republish the previous content. */
+async function publishEarlier(changes: readonly Change[], route: ReleaseOptions): Promise<Undone> {
+  const back: Change[] = [];
+  const listed: Undone['changes'] = [];
+  for (const one of inverse(changes)) {
+    const now = await newest(nameOf(one), one.grayName);
+    const isUntouched = now?.content === one.before?.content;
+    if (isUntouched) back.push({ ...one, md5: now?.md5 ?? '' });
+    listed.push({ ...nameOf(one), grayName: one.grayName, action: isUntouched ? 'change' : 'keep' });
+  }
+  return { ...(await sendChanges(back, { ...route, reason: route.reason || i18next.t('Reverted') })), changes: listed };
+}

@@ -1,0 +1,22 @@
+// Status details for the service list.
+
+import { useQuery } from '@tanstack/react-query';
+import { type ServiceHit, get } from '../../api';
+
+export interface Note {
+  subscribers: number;
+  /** When the first unhealthy instance became unhealthy. */
+  failingSinceMs: number | null;
+}
+
+/** In the order of the services; `undefined` until they are known. */
+export const useNotes = (services: ServiceHit[]) => {
+  const names = JSON.stringify(services.map(one => [one.namespaceId, one.groupName, one.name]));
+  return useQuery({
+    queryKey: ['notes', names],
+    enabled: services.length > 0,
+    queryFn: () => get<Note[]>('v3/console/rnacos/services/notes', { services: names }),
+    refetchInterval: 15_000,
+    retry: false,
+  }).data;
+};

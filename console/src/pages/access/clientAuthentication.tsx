@@ -1,0 +1,123 @@
+import { useQuery } from '@tanstack/react-query';
+import { useState } from 'react';
+import { useTranslation } from 'react-i18next';
+import { get, put } from '../../api';
+import { localizeMessage } from '../../i18n/serverMessages';
+import { useRefresh } from '../../session';
+import { Columns } from '../../ui/tableColumns';
+import { Empty, Loaded } from '../../ui/queryStates';
+import { FormDialog, Time } from '../../ui/parts';
+
+interface Seen {
+  address: string;
+  client: string;
+  application: string;
+  user: string;
+  request: string;
+  reason: string;
+  refused: boolean;
+  count: number;
+  firstMs: number;
+  lastMs: number;
+}
+
+const keyOf = (row: Seen): string => JSON.stringify([row.address, row.client, row.application, row.user, row.request, row.reason]);
+
+/** Several nodes may report the same client. */
+function together(rows: Seen[]): Seen[] {
+  const all = new Map<string, Seen>();
+  for (const row of rows) {
+    const known = all.get(keyOf(row));
+    all.set(keyOf(row), known ? { ...row, count: known.count + row.count, firstMs: Math.min(known.firstMs, row.firstMs), lastMs: Math.max(known.lastMs, row.lastMs) } : row);
+  }
+  return [...all.values()];
+}
+
+/** The client authentication switch, and the clients that it rejects or would reject. */
+export function Refused() {
+  const { t } = useTranslation();
+  const refresh = useRefresh();
+  const [asks, setAsks] = useState(false);
+  const query = useQuery({
+    queryKey: ['refused'],
+    queryFn: async () => {
+      const [seen, state] = await Promise.all([
+        get<{ observing: boolean; silent: number[]; requests: Seen[] }>('v3/console/rnacos/access/observed'),
+        get<{ required: boolean; setByEnvironment: boolean }>('v3/console/rnacos/access/required'),
+      ]);
+      // After the switch was turned, the list still has rows from before.
+      return { ...seen, ...state, requests: together(seen.requests.filter(row => row.refused === state.required)) };
+    },
+    refetchInterval: 10_000,
+  });
+  return (
+    <Loaded query={query}>
+      {found => (
+        <>
+          <div className={found.required ? 'note good' : 'note'}>
+            <p>
+              {found.required ? (
+                <>
+                  <strong>{t('Client authentication is enabled.')}</strong> {t('These clients were rejected in the last 24 hours.')}
+                </>
+              ) : (
+                <>
+                  <strong>{t('Anyone who can reach this server can read and change configs without logging in.')}</strong> {t('These clients would be rejected if authentication were enabled. Enable it when this list has been empty for a day.')}
+                </>
+              )}{' '}
+              {found.setByEnvironment && t('This node is configured with RNACOS_ENABLE_OPEN_API_AUTH, which takes precedence.')}
+            </p>
+            {!found.setByEnvironment && (
+              <button type="button" className="button" onClick={() => setAsks(true)}>
+                {found.required ? t('Disable authentication…') : t('Enable authentication…')}
+              </button>
+            )}
+          </div>
+          {found.requests.length === 0 ? (
+            <Empty title={found.required ? t('No client was rejected') : t('No client would be rejected')} about={t('Idle applications may send no requests for hours.')} />
+          ) : (
+            <table>
+              <Columns names={[t('Address'), t('Application'), [t('Request'), 'no-phone'], [t('Reason'), 'no-phone'], [t('Count'), 'n'], [t('Last seen'), 'n']]} />
+              <tbody>
+                {found.requests.map(row => (
+                  <tr key={keyOf(row)} className="two">
+                    <th scope="row" className="mono">
+                      {row.address}
+                    </th>
+                    <td>
+                      {row.application === 'unknown' ? '–' : row.application || '–'}
+                      <span className="under">{row.client}</span>
+                    </td>
+                    <td className="mono no-phone second">{row.request}</td>
+                    <td className="no-phone second">{localizeMessage(row.reason)}</td>
+                    <td className="n">{row.count}</td>
+                    <td className="n">
+                      <Time ms={row.lastMs} />
+                    </td>
+                  </tr>
+                ))}
+              </tbody>
+            </table>
+          )}
+          {asks && (
+            <FormDialog
+              title={found.required ? t('Disable client authentication?') : t('Require all clients to authenticate?')}
+              action={found.required ? t('Disable authentication') : t('Enable authentication')}
+              danger={!found.required && found.requests.length > 0}
+              onClose={() => setAsks(false)}
+              onDo={form => put('v3/console/rnacos/access/required', { required: !found.required, force: form.get('force') === 'on' }).then(refresh)}
+            >
+              <p className="second">{found.required ? t('Anyone who can reach the ports will be able to read and change configs and services.') : t('Unauthenticated requests will be rejected.')}</p>
+              {!found.required && found.requests.length + found.silent.length > 0 && (
+                <label className="pick">
+                  <input type="checkbox" name="force" />
+                  {found.silent.length > 0 ? t('Enable it although a node did not report its clients') : t('Also reject the clients on this list')}
+                </label>
+              )}
+            </FormDialog>
+          )}
+        </>
+      )}
+    </Loaded>
+  );
+}

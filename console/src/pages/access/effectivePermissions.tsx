@@ -1,0 +1,133 @@
+import { useQuery } from '@tanstack/react-query';
+import { useTranslation } from 'react-i18next';
+import { get } from '../../api';
+import { inList, punct } from '../../lib/common/punctuation';
+import { useNamespaces } from '../../session';
+import { Columns } from '../../ui/tableColumns';
+import { Empty, Loaded } from '../../ui/queryStates';
+import { NamespaceOptions, Resource } from '../../ui/namespaceLabels';
+import { Field, useFilters } from '../../ui/parts';
+import { text } from '../../lib/common/formValues';
+import { useAllowed } from './grantDialogs';
+import { NameSuggestions } from './nameSuggestions';
+
+interface Rule {
+  role: string;
+  resource: string;
+  action: string;
+}
+
+interface Found {
+  username: string;
+  exists: boolean;
+  isInactive: boolean;
+  isAdministrator: boolean;
+  roles: string[];
+  permissions: Rule[];
+  decision?: { resource: string; read: Rule | null; write: Rule | null };
+}
+
+/** A user's effective permissions, and the roles that grant them. */
+export function Effective() {
+  const { t } = useTranslation();
+  const [filter, setFilters] = useFilters();
+  const namespaces = useNamespaces();
+  const params = {
+    username: filter('user'),
+    type: filter('name') ? filter('kind') || 'config' : undefined,
+    namespaceId: filter('namespaceId'),
+    groupName: filter('group'),
+    name: filter('name'),
+  };
+  const query = useQuery({ queryKey: ['effective', params], enabled: params.username !== '', queryFn: () => get<Found>('v3/console/rnacos/access/effective', params) });
+  const actions = useAllowed();
+  const told = (rule: Rule | null, may: string, mayNot: string): string => (rule ? `${may} (${rule.role}${punct(': ')}${rule.resource})` : mayNot);
+  return (
+    <>
+      <form
+        key={params.username}
+        className="pad row"
+        style={{ alignItems: 'end' }}
+        onSubmit={event => {
+          event.preventDefault();
+          const form = new FormData(event.currentTarget);
+          setFilters(Object.fromEntries(['user', 'kind', 'namespaceId', 'group', 'name'].map(name => [name, text(form, name)])));
+        }}
+      >
+        <Field name={t('User')}>
+          <input name="user" required defaultValue={params.username} list="known-users" autoComplete="off" />
+          <NameSuggestions id="known-users" path="v3/auth/user/list" field="username" />
+        </Field>
+        <Field name={t('Resource type')}>
+          <select name="kind" defaultValue={filter('kind') || 'config'}>
+            <option value="config">{t('Config')}</option>
+            <option value="naming">{t('Service')}</option>
+            <option value="ai">AI</option>
+            <option value="secret">{t('Secret')}</option>
+          </select>
+        </Field>
+        <Field name={t('Namespace')}>
+          <select key={String(namespaces.isSuccess)} name="namespaceId" defaultValue={params.namespaceId || 'public'}>
+            <NamespaceOptions of={namespaces.data} />
+          </select>
+        </Field>
+        <Field name={t('Group')}>
+          <input name="group" defaultValue={params.groupName || 'DEFAULT_GROUP'} />
+        </Field>
+        <Field name={t('Name')}>
+          <input name="name" defaultValue={params.name} />
+        </Field>
+        <button type="submit" className="button main">
+          {t('Check')}
+        </button>
+      </form>
+      {params.username === '' ? (
+        <Empty title={t('Select a user')} />
+      ) : (
+        <Loaded query={query} empty={found => !found.exists && <Empty title={t('User “{{name}}” does not exist.', { name: found.username })} />}>
+          {found => (
+            <>
+              {found.decision && (
+                <div className="note" role="status">
+                  <p>
+                    <code>{found.decision.resource}</code>
+                    <br />
+                    {told(found.decision.read, t('Can read'), t('Cannot read'))}
+                    <br />
+                    {told(found.decision.write, t('Can write'), t('Cannot write'))}
+                  </p>
+                </div>
+              )}
+              <div className="section">
+                <h2>{t('Permissions of {{name}}', { name: found.username })}</h2>
+                <p>{inList(found.roles)}</p>
+              </div>
+              {found.isInactive ? (
+                <Empty title={t('No access')} about={t('The user is locked, or its LDAP account is deleted or disabled.')} />
+              ) : found.isAdministrator ? (
+                <Empty title={t('Administrator: all permissions')} about={t('Only reading the value of a secret requires an explicit permission.')} />
+              ) : found.permissions.length === 0 ? (
+                <Empty title={t('No permissions yet')} about={t('Assign a role to the user, and add permissions to the role.')} />
+              ) : (
+                <table>
+                  <Columns names={[t('Resource'), t('Access level'), t('Granted by role')]} />
+                  <tbody>
+                    {found.permissions.map(rule => (
+                      <tr key={`${rule.role}${rule.resource}${rule.action}`}>
+                        <th scope="row" style={{ fontWeight: 400 }}>
+                          <Resource text={rule.resource} />
+                        </th>
+                        <td>{actions[rule.action] ?? rule.action}</td>
+                        <td className="second">{rule.role}</td>
+                      </tr>
+                    ))}
+                  </tbody>
+                </table>
+              )}
+            </>
+          )}
+        </Loaded>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,16 @@
+import { useQuery } from '@tanstack/react-query';
+import { type Member, get } from '../../api';
+import { localizeMessage } from '../../i18n/serverMessages';
+
+export const useMembers = (enabled = true) =>
+  useQuery({ queryKey: ['members'], enabled, queryFn: () => get<Member[]>('v3/console/rnacos/members'), refetchInterval: 5_000 });
+
+/** Notices from the nodes that require operator action by a deadline. */
+export function Notices({ members }: { members: Member[] }) {
+  const sentences = [...new Set(members.flatMap(one => one.notices))];
+  return sentences.map(sentence => (
+    <div key={sentence} className="note warn" role="status">
+      <p>{localizeMessage(sentence)}</p>
+    </div>
+  ));
+}

@@ -1,0 +1,47 @@
+// Bulk operations on configs.
+
+import { type ConfigHit, type Params, download, getAll } from '../../api';
+import { AI_GROUPS } from '../../lib/ai/entries';
+import { nameOf, grayVersionsOf } from '../../lib/configs/publishedVersions';
+import { type Released, type ReleaseOptions, type Step, sendSteps } from '../../lib/configs/releases';
+import { readersIn } from '../ai/zipReader';
+
+/** All configs that a search finds, not only those of one page. */
+export async function allFound(params: Params): Promise<ConfigHit[]> {
+  return (await getAll<ConfigHit>('v3/console/rnacos/configs', params)).pageItems;
+}
+
+/** What a saved zip file contains. */
+export interface Exported {
+  count: number;
+  /** How many of the configs store MCP servers and agents. */
+  aiCount: number;
+  /** The server skips configs that use secrets, and lists them in a file. */
+  hasSkipped: boolean;
+}
+
+/** Saves one file with these configs of a namespace, or with all of them. */
+export async function exportConfigs(namespaceId: string, only?: ConfigHit[]): Promise<Exported> {
+  const params = only ? { ids: only.map(hit => hit.id).join(',') } : { namespaceId };
+  const zip = await download('v3/console/cs/config/export2', params, '', only ? 'POST' : 'GET');
+  const paths = [...(await readersIn(zip)).keys()];
+  const groups = paths.filter(path => path.includes('/')).map(path => path.split('/')[0]!);
+  return { count: groups.length, aiCount: groups.filter(group => AI_GROUPS[group]).length, hasSkipped: paths.includes('not-exported.txt') };
+}
+
+/** Maximum number of concurrent requests for gray versions. */
+const AT_ONCE = 50;
+
+/**
+ * Deletes configs with their gray versions, which could not be found later. Those have the approval rules of their config, so a dry
+ * run skips them.
+ */
+export async function deleteConfigs(all: ConfigHit[], route: ReleaseOptions): Promise<Released> {
+  const steps: Step[] = [];
+  for (let at = 0; at < all.length; at += AT_ONCE) {
+    const some = all.slice(at, at + AT_ONCE).map(nameOf);
+    const found = await Promise.all(some.map(name => (route.dryRun ? Promise.resolve([]) : grayVersionsOf(name))));
+    steps.push(...some.flatMap((name, place) => [{ ...name }, ...found[place]!.map(({ grayName }) => ({ ...name, grayName }))]));
+  }
+  return sendSteps(steps, route);
+}

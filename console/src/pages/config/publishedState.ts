@@ -1,0 +1,37 @@
+// State shared by the tabs of a config page: content, gray versions and permissions.
+
+import { useQuery, useQueryClient } from '@tanstack/react-query';
+import { type Config, type ConfigName, type HistoryRow, type Page, get } from '../../api';
+import { rightsTo, grayVersionsOf } from '../../lib/configs/publishedVersions';
+import type { Published } from '../config';
+
+export const usePublished = (name: ConfigName, refetchInterval: number | false = false) =>
+  useQuery({
+    queryKey: ['config', name],
+    queryFn: async (): Promise<Published> => {
+      const [config, grayVersions, rights] = await Promise.all([get<Config | null>('v3/console/cs/config', { ...name }), grayVersionsOf(name), rightsTo(name)]);
+      return { config, grayVersions, canWrite: rights.write, rights };
+    },
+    refetchInterval,
+    // The content may be large. `useFollowsChanges` reads it again when it has changed.
+    refetchOnWindowFocus: false,
+  });
+
+/** Reloads the content and history of a config after a change. To notice one, it polls the newest row of the history. */
+export function useFollowsChanges(name: ConfigName): void {
+  const client = useQueryClient();
+  const queryKey = ['newest change', name];
+  useQuery({
+    queryKey,
+    queryFn: async (): Promise<string> => {
+      const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: 1 });
+      const [before, now] = [client.getQueryData<string>(queryKey), pageItems[0]?.id ?? ''];
+      if (before !== undefined && before !== now) {
+        for (const part of ['config', 'history']) void client.invalidateQueries({ queryKey: [part, name] }, { cancelRefetch: false });
+      }
+      return now;
+    },
+    refetchInterval: 5_000,
+    retry: false,
+  });
+}

@@ -1,7 +1,0 @@
-import { useQuery } from '@tanstack/react-query';
-import { get } from '../../api';
-import type { Status } from '../../lib/following';
-
-export const FOLLOW = 'v3/console/rnacos/follow';
-
-export const useFollow = () => useQuery({ queryKey: ['follow'], queryFn: () => get<Status | null>(FOLLOW), refetchInterval: 3_000 });

@@ -1,0 +1,15 @@
+import { useQuery } from '@tanstack/react-query';
+import { get } from '../../api';
+import type { Job } from '../../lib/migration/importJobs';
+
+export const JOB = 'v3/console/rnacos/import/job';
+
+const RUNNING_MS = 700;
+const RESTING_MS = 10_000;
+
+export const useJob = () =>
+  useQuery({
+    queryKey: ['import'],
+    queryFn: () => get<Job | null>(JOB),
+    refetchInterval: ({ state }) => (state.data?.state === 'running' ? RUNNING_MS : RESTING_MS),
+  });

@@ -1,0 +1,110 @@
+// The form that starts live sync or edits its settings.
+
+import { type FormEvent, useEffect, useRef, useState } from 'react';
+import { useTranslation } from 'react-i18next';
+import { ApiError, post } from '../../api';
+import type { Plan, Status } from '../../lib/migration/liveSync';
+import { punct } from '../../lib/common/punctuation';
+import { idsOf } from '../../lib/migration/remoteRegistryForm';
+import { useRefresh } from '../../session';
+import { Field, FormDialog } from '../../ui/parts';
+import { Login } from '../import/remoteLoginFields';
+import { toFieldError } from '../import/fieldErrors';
+import { PlannedWrites } from './plannedWrites';
+import { FOLLOW } from './statusQuery';
+
+/** The server error when another cluster already syncs with the registry. */
+const TAKEN = /is already syncing with that registry/;
+
+/** With `now`, the form edits the running sync. */
+export function SyncForm({ now, takeOver = false, onDone }: { now?: Status; takeOver?: boolean; onDone?: () => void }) {
+  const { t } = useTranslation();
+  const refresh = useRefresh();
+  const [typed, setTyped] = useState({ url: now?.url ?? '', user: now?.user ?? '', password: '', configs: now?.decides ?? 'theirs', namespaces: now?.namespaces.join(', ') ?? '', takeOver, decrypt: now?.decrypts ?? false });
+  const [busy, setBusy] = useState(false);
+  const [said, setSaid] = useState('');
+  const [plan, setPlan] = useState<Plan | null>(null);
+  const form = useRef<HTMLFormElement>(null);
+  const isTaken = TAKEN.test(said);
+  const { about, words } = toFieldError(isTaken ? '' : said);
+  useEffect(() => {
+    if (about) form.current?.querySelector<HTMLElement>('[aria-invalid=true]')?.focus();
+  }, [about, said]);
+  const change = (change: Partial<typeof typed>): void => setTyped({ ...typed, ...change });
+  const submit = (event: FormEvent): void => {
+    event.preventDefault();
+    // Other namespaces and a takeover start with a first sync, whose writes need a review.
+    const hasSameScope = typed.namespaces === now?.namespaces.join(', ') && !typed.takeOver;
+    if (hasSameScope || now?.isReadOnly) void begin();
+    else void send<Plan>(`${FOLLOW}/plan`, setPlan);
+  };
+  /** Errors are shown beside their fields. */
+  const send = <T,>(path: string, then: (answer: T) => unknown): Promise<unknown> => {
+    setBusy(true);
+    setSaid('');
+    const { url, user, password, configs, namespaces, takeOver, decrypt } = typed;
+    return post<T>(path, { url: url.trim(), remoteUser: user.trim(), remotePassword: password, decrypt, configs, namespaces: idsOf(namespaces), takeOver, readOnly: now?.isReadOnly ?? false })
+      .then(then)
+      .catch((error: unknown) => setSaid(error instanceof ApiError ? error.said : String(error)))
+      .finally(() => setBusy(false));
+  };
+  const begin = (): Promise<unknown> => send(FOLLOW, () => refresh().then(onDone));
+  return (
+    <form className="stack" ref={form} onSubmit={submit} aria-label={t('Sync with another registry')}>
+      <Field name={t('Address')} help={t('For example, http://10.0.0.1:8848. Separate multiple nodes with commas. They must be reachable from this cluster.')} error={about === 'address' ? words : ''}>
+        <input className="mono" required inputMode="url" value={typed.url} aria-invalid={about === 'address'} onChange={event => change({ url: event.target.value })} />
+      </Field>
+      <Login {...typed} isAgain={!!now?.user && typed.user !== ''} choose={change} error={about === 'login' ? words : ''} />
+      {!now?.isReadOnly && (
+        <Field name={t('Conflict resolution')}>
+          <select value={typed.configs} onChange={event => change({ configs: event.target.value as Status['decides'] })}>
+            <option value="theirs">{t('the remote registry wins')}</option>
+            <option value="ours">{t('this cluster wins')}</option>
+          </select>
+        </Field>
+      )}
+      <Field name={t('Only these namespaces')} help={t('IDs, separated by commas. Leave empty for all.')}>
+        <input className="mono" value={typed.namespaces} onChange={event => change({ namespaces: event.target.value })} />
+      </Field>
+      {!now?.isReadOnly && (
+        <label className="pick">
+          <input type="checkbox" checked={typed.decrypt} onChange={event => change({ decrypt: event.target.checked })} />
+          {t('Store encrypted configs in plain text')}
+        </label>
+      )}
+      {!takeOver && (isTaken || typed.takeOver) && (
+        <div className="stack" role="alert">
+          <p>{t('Another rnacos cluster already syncs with that registry. Only one cluster can do so at a time.')}</p>
+          <label className="pick">
+            <input type="checkbox" checked={typed.takeOver} onChange={event => change({ takeOver: event.target.checked })} />
+            {t('Sync from this cluster instead, and pause the other one')}
+          </label>
+        </div>
+      )}
+      {about === 'form' && (
+        <p className="bad" role="alert">
+          {words}
+        </p>
+      )}
+      <div className="row">
+        <button type="submit" className="button main" disabled={busy || (isTaken && !typed.takeOver)}>
+          {busy ? t('Connecting…') : now ? t('Save') : t('Start sync…')}
+        </button>
+        {onDone && (
+          <button type="button" className="button" onClick={onDone}>
+            {t('Cancel')}
+          </button>
+        )}
+      </div>
+      {plan && (
+        <FormDialog title={t('Sync with {{url}}?', { url: typed.url.trim() })} action={t('Start sync')} onClose={() => setPlan(null)} onDo={begin}>
+          <PlannedWrites plan={plan} />
+          <p>
+            {t('On conflict:')} {typed.configs === 'ours' ? t('this cluster wins') : t('the remote registry wins')}{punct('.')}{' '}
+            <span className="second">{t('The overwritten version is in the history of the config.')}</span>
+          </p>
+        </FormDialog>
+      )}
+    </form>
+  );
+}

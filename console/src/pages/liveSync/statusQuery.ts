@@ -1,0 +1,7 @@
+import { useQuery } from '@tanstack/react-query';
+import { get } from '../../api';
+import type { Status } from '../../lib/migration/liveSync';
+
+export const FOLLOW = 'v3/console/rnacos/follow';
+
+export const useFollow = () => useQuery({ queryKey: ['follow'], queryFn: () => get<Status | null>(FOLLOW), refetchInterval: 3_000 });

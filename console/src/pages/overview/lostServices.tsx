@@ -1,0 +1,110 @@
+// Services that have lost their last instance. It was not deregistered, so the application has crashed or cannot reach the cluster.
+
+import { useTranslation } from 'react-i18next';
+import { Link } from 'react-router';
+import { type Lost, type Page, type ServiceHit, get, remove } from '../../api';
+import { configPath, servicePath } from '../../lib/navigation/paths';
+import { punct } from '../../lib/common/punctuation';
+import { Listed } from '../../ui/auditCells';
+import { NamespaceName } from '../../ui/namespaceLabels';
+import { Time } from '../../ui/parts';
+
+/** Services, those with problems first, and what concerns all that were found. */
+export type Found = Page<ServiceHit> & {
+  /** The latest services that have lost their last instance, and how many there are. */
+  lost?: Lost[];
+  lostCount?: number;
+  /** Services whose last instance has just disappeared, and may still reconnect. */
+  disconnected?: Lost[];
+  /** Services whose last instance was recently deregistered. */
+  deregistered?: Lost[];
+  /** How many services have problems. */
+  troubled: number;
+  instances: number;
+  /** How many instances were taken offline. */
+  out: number;
+};
+
+/** Whether callers get no instance because of a failure, and not because an operator took all offline. */
+export const isDown = (service: ServiceHit): boolean => service.healthy === 0 && service.out < service.instances;
+
+/** A service that has recently become empty, but is not lost. */
+export type Emptied = Lost & { isDeregistered: boolean };
+
+export const emptiedOf = ({ disconnected = [], deregistered = [] }: Partial<Found> = {}): Emptied[] => [
+  ...disconnected.map(one => ({ ...one, isDeregistered: false })),
+  ...deregistered.map(one => ({ ...one, isDeregistered: true })),
+];
+
+export function EmptiedFacts({ one }: { one: Emptied }) {
+  const { t } = useTranslation();
+  return (
+    <>
+      <Time ms={one.atMs} isExact />{punct(', ')}<NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}{punct('. ')}
+      {one.isDeregistered
+        ? t('The last instance, {{address}}, was deregistered.', { address: one.lastAddress })
+        : t('The last instance, {{address}}, disappeared without deregistering. It may still reconnect.', { address: one.lastAddress })}
+    </>
+  );
+}
+
+export const idOf = ({ namespaceId, groupName, name }: Lost | ServiceHit): string => `${namespaceId}/${groupName}/${name}`;
+
+export const dismiss = ({ namespaceId, groupName, name }: Lost): Promise<unknown> =>
+  remove('v3/console/rnacos/services/lost', { namespaceId, groupName, serviceName: name });
+
+/** The server lists them in batches. */
+export async function dismissAll(): Promise<void> {
+  for (;;) {
+    const { lost = [] } = await get<Found>('v3/console/rnacos/services', { withInstances: true, uncreated: true, pageNo: 1, pageSize: 1 });
+    if (lost.length === 0) return;
+    await Promise.all(lost.map(dismiss));
+  }
+}
+
+export function LostLine({ one }: { one: Lost }) {
+  const { t } = useTranslation();
+  return (
+    <p>
+      <strong>
+        <Service one={one} /> {t('lost all instances:')}
+      </strong>{' '}
+      <LostFacts one={one} />
+    </p>
+  );
+}
+
+const Service = ({ one }: { one: Lost }) => <Link to={servicePath(one.namespaceId, one.groupName, one.name)}>{one.name}</Link>;
+
+export function LostFacts({ one }: { one: Lost }) {
+  const { t } = useTranslation();
+  return (
+    <>
+      <Time ms={one.atMs} isExact />{punct(', ')}<NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}{punct('. ')}{one.subscribers > 0 && t('It had {{count}} subscribers at the time.', { count: one.subscribers })}{' '}
+      <LastInstance of={one} />
+    </>
+  );
+}
+
+/** Maximum number of configs that are named. */
+const READ_MAX = 5;
+
+/** The recorded details of a lost service's last instance. */
+export function LastInstance({ of: { lastAddress, configs = [] } }: { of: Lost }) {
+  const { t } = useTranslation();
+  const links = configs.slice(0, READ_MAX).map(one => (
+    <Link key={configPath(one)} className="in-text" to={configPath(one)}>
+      {one.dataId}
+    </Link>
+  ));
+  return (
+    <>
+      {lastAddress && t('Its last instance was {{address}}.', { address: lastAddress })}{' '}
+      {links.length > 0 && (
+        <>
+          {t('Configs it used:')} <Listed parts={links} /> {configs.length > READ_MAX && t('and {{count}} more', { count: configs.length - READ_MAX })}
+        </>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,20 @@
+// Tells from the audit log whether a proposal was published on schedule. The proposal itself only names the user who set the time.
+
+import { useQuery } from '@tanstack/react-query';
+import { type AuditRow, get } from '../../api';
+import { isByServer } from '../../lib/audit/rowFormat';
+import { ACTIVITY } from '../../lib/audit/activityEvents';
+import type { Proposal } from '../../lib/proposals/types';
+
+export function useWasTimed({ id, phase, endedMs }: Proposal): boolean {
+  const { data } = useQuery({
+    queryKey: ['was timed', id],
+    enabled: phase === 'published',
+    queryFn: async () => {
+      const { items } = await get<{ items: AuditRow[] }>(ACTIVITY, { action: 'proposal.publish', fromMs: endedMs, toMs: endedMs + 1, pageSize: 100 });
+      return items.some(row => isByServer(row) && new RegExp(` proposal ${id}( |$)`).test(row.target));
+    },
+    retry: false,
+  });
+  return data ?? false;
+}

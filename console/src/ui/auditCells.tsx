@@ -1,0 +1,63 @@
+// Parts of a row of the audit log: when, the name of its target with the line below it, and who.
+
+import { Fragment, type ReactNode } from 'react';
+import { useTranslation } from 'react-i18next';
+import { Link } from 'react-router';
+import type { AuditRow } from '../api';
+import { type Target, isByServer, notesOf, targetOf } from '../lib/audit/rowFormat';
+import { moment } from '../lib/common/numberAndTimeFormat';
+import { punct } from '../lib/common/punctuation';
+import { NamespaceName } from './namespaceLabels';
+import { Colons, Time } from './parts';
+
+export const WhenCell = ({ ms }: { ms: number }) => (
+  <td className="moment">
+    <Time ms={ms} />
+  </td>
+);
+
+/** The author of a change. Empty for an unauthenticated client. */
+export function useWho(row: AuditRow): string {
+  const { t } = useTranslation();
+  if (!isByServer(row)) return row.user;
+  return row.action === 'proposal.publish' ? t('Server (scheduled)') : t('Server');
+}
+
+/** Hidden on phones, which show the user below the target. */
+export const WhoCell = ({ who, address }: { who: string; address: string }) => (
+  <td className="no-phone second">
+    {who || '–'}
+    <span className="under mono">{address}</span>
+  </td>
+);
+
+/** The name of a target, with a link to its page. */
+export function TargetName({ target: { name, path, isNamespace, isText } }: { target: Target }) {
+  const { t } = useTranslation();
+  const shown = isNamespace ? <NamespaceName id={name} /> : isText ? t(name) : <Colons text={name || '–'} dots />;
+  return path ? <Link to={path}>{shown}</Link> : shown;
+}
+
+/** The target, and below its name its location and the other details of the row. */
+export function useAbout(row: AuditRow): { target: Target; about: ReactNode[] } {
+  const { t, i18n } = useTranslation();
+  const target = targetOf(row);
+  const notes = notesOf(target, ms => moment(ms, i18n.language)).map(([text, values]) => (values ? t(text, values) : text));
+  const place = target.namespaceId !== undefined && <NamespaceName id={target.namespaceId} />;
+  return { target, about: [place, target.groupName, ...notes].filter(Boolean) };
+}
+
+/** Marks a change that bypassed an approval rule. */
+export function EmergencyMark({ row }: { row: AuditRow }) {
+  const { t } = useTranslation();
+  return row.isEmergency && <span className="tag emergency">{t('Emergency')}</span>;
+}
+
+/** Parts of a line, with commas. */
+export const Listed = ({ parts }: { parts: ReactNode[] }) =>
+  parts.map((part, at) => (
+    <Fragment key={at}>
+      {at > 0 && punct(', ')}
+      {part}
+    </Fragment>
+  ));

@@ -1,0 +1,77 @@
+// The dialog that previews and rolls back a config change.
+
+import { useQuery } from '@tanstack/react-query';
+import { useTranslation } from 'react-i18next';
+import { Link } from 'react-router';
+import type { ConfigName } from '../api';
+import { matchesRollback, prepareRollback } from '../lib/configs/rollback';
+import { exact } from '../lib/common/numberAndTimeFormat';
+import { configPath } from '../lib/navigation/paths';
+import { punct } from '../lib/common/punctuation';
+import { reasonInWords } from '../lib/audit/reasons';
+import { Empty, Loaded } from './queryStates';
+import { useNamespaceName } from './namespaceLabels';
+import { Dialog } from './parts';
+import { Release } from './release';
+import { Undoing } from './release/deliveryAndUndo';
+
+/** `atMs`: the audit timestamp of the change; defaults to the latest change. */
+export function RollBackDialog({ name, atMs, onClose }: { name: ConfigName; atMs?: number; onClose: () => void }) {
+  const { t, i18n } = useTranslation();
+  const place = useNamespaceName()(name.namespaceId);
+  // Refetch only after the server rejects the rollback.
+  const query = useQuery({ queryKey: ['way back', name, atMs], queryFn: () => prepareRollback(name, atMs), staleTime: 'static', gcTime: 0 });
+  const rollback = query.data;
+  const facts = { name: name.dataId, place };
+  if (rollback?.outcome === 'rotation' && rollback.rotation) return <Undoing made={{ release: rollback.rotation }} asks onClose={onClose} />;
+  if (!rollback?.change || matchesRollback(rollback.change)) {
+    const reason = (): string => {
+      if (rollback?.change) return t('The config already has the content from before that change');
+      if (rollback?.outcome === 'unchanged') return t('That publish changed nothing, so there is nothing to roll back');
+      if (rollback?.outcome !== 'gray') return t('The history has no earlier version');
+      return rollback.isGrayRunning ? t('That change is a gray release. To revert it, stop the gray release') : t('That change belongs to a gray release that has been stopped');
+    };
+    return (
+      <Dialog title={t('Roll back {{name}} in {{place}}', facts)} open onClose={onClose} wide>
+        <Loaded query={query}>{() => <Empty title={reason()} />}</Loaded>
+        <div className="row end">
+          {rollback?.previous && (
+            <Link className="button" to={`${configPath(name)}/history`} onClick={onClose}>
+              {t('Open history')}
+            </Link>
+          )}
+          {rollback?.isGrayRunning && (
+            <Link className="button main" to={`${configPath(name)}/readers`} onClick={onClose}>
+              {t('View gray release')}
+            </Link>
+          )}
+          <button type="button" className="button" onClick={onClose}>
+            {t('Close')}
+          </button>
+        </div>
+      </Dialog>
+    );
+  }
+  const { change, previous, laterChanges, rights } = rollback;
+  const goal = previous?.atMs
+    ? t('Restores the version from {{time}} by {{user}}', { time: exact(previous.atMs, i18n.language), user: previous.user || t('another user') })
+    : t('Restores the oldest version in the history');
+  return (
+    <Release
+      title={t('Roll back {{name}} in {{place}}?', facts)}
+      action={change.after ? t('Roll back {{name}}', facts) : t('Delete {{name}}', facts)}
+      danger={!change.after}
+      changes={[change]}
+      allowed={rights}
+      reason={t('Roll back {{name}}', facts)}
+      done={t('Rolled back {{name}} in {{place}}.', facts)}
+      onConflict={() => query.refetch()}
+      onClose={onClose}
+    >
+      <p>{change.after ? [goal, reasonInWords(previous?.message)].filter(Boolean).join(punct(': ')) : t('That change created this config, so rolling back deletes it.')}</p>
+      {laterChanges > 0 && <p className="warn">{t('The {{count}} later changes are also reverted.', { count: laterChanges })}</p>}
+      {rollback.rotation !== null && <p className="warn">{t('A secret was rotated after that change. The rollback keeps its new value.')}</p>}
+      {rollback.isRecreated && <p className="warn">{t('The config was deleted and created again, so this restores the content from before the deletion.')}</p>}
+    </Release>
+  );
+}
