@@ -1,7 +1,7 @@
 import { type Query, useQueryClient } from '@tanstack/react-query';
 import { useEffect, useRef } from 'react';
 import { useLocation, useNavigate } from 'react-router';
-import { ApiError } from './api';
+import { ApiError } from './api/requests';
 import { keepDraftsOf } from './lib/configs/drafts';
 import { Login, LoginAgain, Setup } from './pages/login';
 import { Pages } from './routes';

@@ -2,7 +2,7 @@ import { QueryClient, QueryClientProvider } from '@tanstack/react-query';
 import { StrictMode } from 'react';
 import { createRoot } from 'react-dom/client';
 import { HashRouter } from 'react-router';
-import { ApiError } from './api';
+import { ApiError } from './api/requests';
 import { App } from './app';
 import { initLanguage } from './i18n';
 import { keepClicksOnTarget } from './lib/browser/clickRetargeting';

@@ -2,7 +2,9 @@ import { type QueryClient, useQuery, useQueryClient } from '@tanstack/react-quer
 import i18next from 'i18next';
 import { createContext, useContext, useEffect, useState } from 'react';
 import { type Kind, Rights } from './lib/access/permissions';
-import { type Namespace, ApiError, type Session, get, onSessionExpired } from './api';
+import type { Namespace } from './api/configTypes';
+import { ApiError, get, onSessionExpired } from './api/requests';
+import type { Session } from './api/sessionTypes';
 
 export const SessionContext = createContext<Session | null>(null);
 

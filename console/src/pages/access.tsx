@@ -3,7 +3,7 @@
 import { useTranslation } from 'react-i18next';
 import { Link, useParams } from 'react-router';
 import { useSession } from '../session';
-import { Head, Tabs } from '../ui/parts';
+import { Head, Tabs } from '../ui/pageHeader';
 import { Effective } from './access/effectivePermissions';
 import { Refused } from './access/clientAuthentication';
 import { Roles } from './access/roles';

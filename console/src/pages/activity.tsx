@@ -3,7 +3,7 @@
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { useSearchParams } from 'react-router';
-import { download } from '../api';
+import { download } from '../api/requests';
 import { ACTIVITY, type ActivityCursor, fetchActivity, paramsOf } from '../lib/audit/activityEvents';
 import { type Span, spanOf } from '../lib/common/timeRanges';
 import { useRights, useSession } from '../session';
@@ -11,7 +11,8 @@ import { useAttempt } from '../ui/backgroundAction';
 import { Events } from '../ui/eventList';
 import { Load, useLoad } from '../ui/loadChart';
 import { Empty, Loaded, Missing } from '../ui/queryStates';
-import { Head, useFilters } from '../ui/parts';
+import { Head } from '../ui/pageHeader';
+import { useFilters } from '../ui/urlFilters';
 import { Filters, useChosen } from './activity/filters';
 
 const SIZE = 100;

@@ -1,6 +1,6 @@
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { download } from '../api';
+import { download } from '../api/requests';
 import { localizeMessage } from '../i18n/serverMessages';
 import { useBackups } from '../lib/cluster/backupStatus';
 import { bytes } from '../lib/common/numberAndTimeFormat';
@@ -8,7 +8,8 @@ import { punct } from '../lib/common/punctuation';
 import { useSession } from '../session';
 import { useAttempt } from '../ui/backgroundAction';
 import { Loaded } from '../ui/queryStates';
-import { Head, Time } from '../ui/parts';
+import { Head } from '../ui/pageHeader';
+import { Time } from '../ui/timestamp';
 
 /** Backup download and the status of scheduled backups. */
 export function Backups() {

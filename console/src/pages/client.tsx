@@ -1,7 +1,8 @@
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link, useParams } from 'react-router';
-import { type ConfigName, get } from '../api';
+import type { ConfigName } from '../api/configTypes';
+import { get } from '../api/requests';
 import { withPort } from '../lib/services/addressFormat';
 import { type Process, labelsOf, moduleOf } from '../lib/clients/processes';
 import { punct } from '../lib/common/punctuation';
@@ -9,7 +10,9 @@ import { type Registered, useListened, useRegistered } from '../lib/clients/regi
 import { Columns } from '../ui/tableColumns';
 import { Empty, Loaded } from '../ui/queryStates';
 import { NamespaceName } from '../ui/namespaceLabels';
-import { Colons, Head, Time } from '../ui/parts';
+import { Colons } from '../ui/breakableText';
+import { Head } from '../ui/pageHeader';
+import { Time } from '../ui/timestamp';
 import { type Found, titleOf } from './clients/connected';
 import { UnreachableNodes } from './clients/unreachableNodes';
 import { configPath } from './configs';

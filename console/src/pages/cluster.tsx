@@ -1,7 +1,8 @@
 import { useQuery } from '@tanstack/react-query';
 import { Suspense, useMemo, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { type Member, get, post, remove } from '../api';
+import type { Member } from '../api/clusterTypes';
+import { get, post, remove } from '../api/requests';
 import { bytes, short } from '../lib/common/numberAndTimeFormat';
 import { isFailed, toleratedFailures, votersOf } from '../lib/cluster/nodeHealth';
 import { part } from '../lib/browser/lazyImport';
@@ -9,7 +10,10 @@ import { useRefresh, useSession } from '../session';
 import { Columns } from '../ui/tableColumns';
 import { Command } from '../ui/copyButton';
 import { Loaded, Missing } from '../ui/queryStates';
-import { Colons, FormDialog, Head, useFilters } from '../ui/parts';
+import { Colons } from '../ui/breakableText';
+import { FormDialog } from '../ui/dialogs';
+import { Head } from '../ui/pageHeader';
+import { useFilters } from '../ui/urlFilters';
 import { useReplicaState, useTolerance, useUnreachableSince } from './cluster/healthTexts';
 import { Notices, useMembers } from './cluster/memberQueryAndNotices';
 

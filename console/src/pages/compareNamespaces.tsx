@@ -3,13 +3,15 @@
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import type { ConfigName } from '../api';
+import type { ConfigName } from '../api/configTypes';
 import { type Row, STAGES_MAX, canPromote, findStages, guessStages, nameOf } from '../lib/environments/comparison';
 import { useNamespaces, useReadable, useRights } from '../session';
 import { useAttempt } from '../ui/backgroundAction';
 import { Empty, Loaded } from '../ui/queryStates';
 import { NamespaceName, useNamespaceName } from '../ui/namespaceLabels';
-import { Head, Pager, SearchField, filterNow, useFilters } from '../ui/parts';
+import { Head } from '../ui/pageHeader';
+import { Pager } from '../ui/pager';
+import { SearchField, filterNow, useFilters } from '../ui/urlFilters';
 import { Promote } from './compareNamespaces/promoteDialog';
 import { KeysOfBrowser } from './compareNamespaces/keyToggle';
 import { Table } from './compareNamespaces/table';

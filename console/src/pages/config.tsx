@@ -3,14 +3,15 @@
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useNavigate, useParams } from 'react-router';
-import type { Config, ConfigName, GrayVersion } from '../api';
+import type { Config, ConfigName, GrayVersion } from '../api/configTypes';
 import { configPath, inNamespace } from '../lib/navigation/paths';
 import type { ConfigRights } from '../lib/configs/publishedVersions';
 import { changeOf } from '../lib/configs/releases';
 import { ConnectionExamples } from '../ui/connectionExamples';
 import { Empty, Loaded } from '../ui/queryStates';
 import { NamespaceName, UnknownNamespace, useNamespaceName } from '../ui/namespaceLabels';
-import { Head, Tabs, Time } from '../ui/parts';
+import { Head, Tabs } from '../ui/pageHeader';
+import { Time } from '../ui/timestamp';
 import { Release } from '../ui/release';
 import { Content } from './config/content';
 import { History } from './config/history';

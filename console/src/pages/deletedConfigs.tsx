@@ -3,10 +3,14 @@
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { type Deleted as Gone, type Page, get } from '../api';
+import type { Deleted as Gone } from '../api/configTypes';
+import { type Page, get } from '../api/requests';
 import { Columns } from '../ui/tableColumns';
 import { Empty, Loaded } from '../ui/queryStates';
-import { Head, Pager, Time, useFilters } from '../ui/parts';
+import { Head } from '../ui/pageHeader';
+import { Pager } from '../ui/pager';
+import { Time } from '../ui/timestamp';
+import { useFilters } from '../ui/urlFilters';
 import { NamespaceName } from '../ui/namespaceLabels';
 import { configPath } from '../lib/navigation/paths';
 import { AiFilter } from './configs/filters';

@@ -3,7 +3,7 @@
 import { type ReactNode, useEffect, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useLocation, useNavigate } from 'react-router';
-import { base } from '../api';
+import { base } from '../api/requests';
 import { useSessionQuery } from '../session';
 
 /** Warns above the login form that SSO or LDAP is unavailable. */

@@ -3,12 +3,13 @@
 import { type FormEvent, useEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useLocation } from 'react-router';
-import { ApiError, post, upload } from '../api';
+import { ApiError, post, upload } from '../api/requests';
 import { failureOf } from '../lib/migration/importJobs';
 import { type ErrorField, idsOf } from '../lib/migration/remoteRegistryForm';
 import { useRefresh } from '../session';
 import { Loaded } from '../ui/queryStates';
-import { Field, filterNow } from '../ui/parts';
+import { Field } from '../ui/formField';
+import { filterNow } from '../ui/urlFilters';
 import { Import as ZipImport } from './configs/importAndClone';
 import { JOB, useJob } from './import/jobQuery';
 import { FROM_FILE } from './import/importLink';

@@ -3,7 +3,7 @@
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { put } from '../api';
+import { put } from '../api/requests';
 import { localizeMessage } from '../i18n/serverMessages';
 import { type Status, removalsOf } from '../lib/migration/liveSync';
 import { configPath } from '../lib/navigation/paths';
@@ -12,7 +12,7 @@ import { useRefresh } from '../session';
 import { useAttempt } from '../ui/backgroundAction';
 import { Loaded } from '../ui/queryStates';
 import { NamespaceName, useNamespaceName } from '../ui/namespaceLabels';
-import { Dialog, FormDialog } from '../ui/parts';
+import { Dialog, FormDialog } from '../ui/dialogs';
 import { SyncForm } from './liveSync/settingsForm';
 import { Finish } from './liveSync/finishDialog';
 import { Reasons } from './liveSync/problemList';

@@ -2,10 +2,11 @@
 
 import { type FormEvent, type ReactNode, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { ApiError, login, post } from '../api';
+import { ApiError, login, post } from '../api/requests';
 import { setLanguage } from '../i18n';
 import { useRefresh } from '../session';
-import { Dialog, Field } from '../ui/parts';
+import { Dialog } from '../ui/dialogs';
+import { Field } from '../ui/formField';
 import { NewPassword, newPasswordOf } from './access/passwordFields';
 import { Outcome, ProviderUnavailable, LoginMethods } from './externalLogin';
 import { text } from '../lib/common/formValues';

@@ -1,6 +1,6 @@
 import { useTranslation } from 'react-i18next';
 import { useParams } from 'react-router';
-import { Head, Tabs } from '../ui/parts';
+import { Head, Tabs } from '../ui/pageHeader';
 import { LiveSync } from './liveSync';
 import { Import } from './import';
 

@@ -1,7 +1,7 @@
 import { useTranslation } from 'react-i18next';
-import type { Session } from '../api';
+import type { Session } from '../api/sessionTypes';
 import { inList } from '../lib/common/punctuation';
-import { Head } from '../ui/parts';
+import { Head } from '../ui/pageHeader';
 
 /** The page for a user without any role. */
 export function NoPermissions({ user, outsider }: { user: string; outsider: NonNullable<Session['outsider']> }) {

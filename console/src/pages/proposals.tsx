@@ -10,7 +10,10 @@ import { useProposals, useWaiting } from '../lib/proposals/pendingProposals';
 import { Columns } from '../ui/tableColumns';
 import { Empty, Loaded } from '../ui/queryStates';
 import { NamespaceName } from '../ui/namespaceLabels';
-import { Head, Pager, Time, useFilters } from '../ui/parts';
+import { Head } from '../ui/pageHeader';
+import { Pager } from '../ui/pager';
+import { Time } from '../ui/timestamp';
+import { useFilters } from '../ui/urlFilters';
 import { ProposalState, useTitleOf } from '../ui/proposalLabels';
 import { SearchAllNamespaces } from '../ui/namespaceSelector';
 

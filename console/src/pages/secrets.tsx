@@ -11,7 +11,11 @@ import { Columns } from '../ui/tableColumns';
 import { Command, CopyButton } from '../ui/copyButton';
 import { Empty, Loaded } from '../ui/queryStates';
 import { NamespaceName, NamespaceOptions } from '../ui/namespaceLabels';
-import { Colons, Field, Head, Time, useFilters } from '../ui/parts';
+import { Colons } from '../ui/breakableText';
+import { Field } from '../ui/formField';
+import { Head } from '../ui/pageHeader';
+import { Time } from '../ui/timestamp';
+import { useFilters } from '../ui/urlFilters';
 import { type Secret, isInUse, listSecretsIn } from './secrets/api';
 import { Delete, SetValue, UsedBy } from './secrets/dialogs';
 

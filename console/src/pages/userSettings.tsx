@@ -2,11 +2,14 @@
 
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { login, put } from '../api';
+import { login, put } from '../api/requests';
 import { type Language, setLanguage } from '../i18n';
 import { choose, isCompact } from '../lib/browser/theme';
 import { useRefresh, useSession } from '../session';
-import { Field, FormDialog, Head, useFilters } from '../ui/parts';
+import { FormDialog } from '../ui/dialogs';
+import { Field } from '../ui/formField';
+import { Head } from '../ui/pageHeader';
+import { useFilters } from '../ui/urlFilters';
 import { PasswordFields, passwordFrom } from './access/passwordFields';
 
 export function Settings() {

@@ -2,7 +2,7 @@
 
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { post, remove } from '../api';
+import { post, remove } from '../api/requests';
 import { localizeMessage } from '../i18n/serverMessages';
 import { punct } from '../lib/common/punctuation';
 import { useRefresh, useSession } from '../session';
@@ -13,7 +13,9 @@ import { CopyButton } from '../ui/copyButton';
 import { MaskedText } from '../ui/maskedText';
 import { Empty, Loaded } from '../ui/queryStates';
 import { NamespaceName } from '../ui/namespaceLabels';
-import { Dialog, FormDialog, Head, Time } from '../ui/parts';
+import { Dialog, FormDialog } from '../ui/dialogs';
+import { Head } from '../ui/pageHeader';
+import { Time } from '../ui/timestamp';
 import { Deliveries } from './webhooks/deliveries';
 import { HookForm } from './webhooks/form';
 import { HOOKS, type Hook, useFormNames, useHooks, useKindNames } from './webhooks/queries';

@@ -3,12 +3,13 @@
 import { Fragment, type ReactNode } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import type { AuditRow } from '../api';
+import type { AuditRow } from '../api/auditTypes';
 import { type Target, isByServer, notesOf, targetOf } from '../lib/audit/rowFormat';
 import { moment } from '../lib/common/numberAndTimeFormat';
 import { punct } from '../lib/common/punctuation';
 import { NamespaceName } from './namespaceLabels';
-import { Colons, Time } from './parts';
+import { Colons } from './breakableText';
+import { Time } from './timestamp';
 
 export const WhenCell = ({ ms }: { ms: number }) => (
   <td className="moment">

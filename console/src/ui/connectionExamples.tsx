@@ -3,7 +3,8 @@
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { type ConfigName, base } from '../api';
+import type { ConfigName } from '../api/configTypes';
+import { base } from '../api/requests';
 import { useSession } from '../session';
 import { Command } from './copyButton';
 

@@ -4,7 +4,10 @@ import { useQuery } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { type AuditRow, type ConfigName, type HistoryRow, type Member, type Page, type NodeOutage, get } from '../api';
+import type { AuditRow } from '../api/auditTypes';
+import type { Member, NodeOutage } from '../api/clusterTypes';
+import type { ConfigName, HistoryRow } from '../api/configTypes';
+import { type Page, get } from '../api/requests';
 import { actionLabelOf, targetOf } from '../lib/audit/rowFormat';
 import type { ActivityEvent, Login, Loss } from '../lib/audit/activityEvents';
 import { configPath, servicePath } from '../lib/navigation/paths';
@@ -16,7 +19,7 @@ import { EmergencyMark, Listed, TargetName, WhenCell, WhoCell, useAbout, useWho 
 import { ChangeDialog, RollBackDialog, useCanRollBack } from './lazyChangeDialogs';
 import { Columns } from './tableColumns';
 import { NamespaceName } from './namespaceLabels';
-import { Colons } from './parts';
+import { Colons } from './breakableText';
 
 type Asked = { what: 'difference' | 'back'; row: AuditRow } | null;
 

@@ -1,7 +1,7 @@
 import { useTranslation } from 'react-i18next';
-import type { Instance } from '../api';
+import type { Instance } from '../api/serviceTypes';
 import { localizeMessage } from '../i18n/serverMessages';
-import { Time } from './parts';
+import { Time } from './timestamp';
 
 /** The status of an instance, with the reason and start time if it is unhealthy. */
 export function State({ one }: { one: Instance }) {

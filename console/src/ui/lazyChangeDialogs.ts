@@ -1,6 +1,6 @@
 // The diff and the rollback of a config change. The dialogs load on demand, which keeps the release dialog out of the first load.
 
-import type { ConfigName } from '../api';
+import type { ConfigName } from '../api/configTypes';
 import { part } from '../lib/browser/lazyImport';
 import { useRights } from '../session';
 

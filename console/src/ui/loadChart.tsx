@@ -2,7 +2,7 @@
 
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
-import { get } from '../api';
+import { get } from '../api/requests';
 import { actionLabelOf, targetOf } from '../lib/audit/rowFormat';
 import { clock } from '../lib/common/numberAndTimeFormat';
 import { type ActivityPage, type ActivityEvent, type ActivityFilter, fetchActivity } from '../lib/audit/activityEvents';

@@ -3,14 +3,14 @@
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { remove } from '../api';
+import { remove } from '../api/requests';
 import { PROMPT_DRAFTS, aiPath } from '../lib/ai/entries';
 import { draftsOf, forgetDrafts } from '../lib/configs/drafts';
 import { configPath } from '../lib/navigation/paths';
 import { punct } from '../lib/common/punctuation';
 import { useAttempt } from './backgroundAction';
 import { NamespaceName } from './namespaceLabels';
-import { FormDialog } from './parts';
+import { FormDialog } from './dialogs';
 
 /** The next user starts on the overview, because they may not have access to this page. */
 async function logOut(user: string): Promise<void> {

@@ -3,11 +3,11 @@
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link, useParams } from 'react-router';
-import type { Namespace } from '../api';
+import type { Namespace } from '../api/configTypes';
 import { useNamespaceSettings } from '../lib/namespaces/settings';
 import { useNamespaces } from '../session';
 import '../styles/namespaces.css';
-import { Colons } from './parts';
+import { Colons } from './breakableText';
 
 /** Nacos accepts configs and instances in a namespace that was never created. Patterns and empty filters are not IDs. */
 const isUnknownIn = (all: Namespace[] | undefined, id: string): boolean => all !== undefined && id !== '' && !id.includes('*') && !all.some(one => one.namespace === id);

@@ -4,7 +4,7 @@ import { useRememberSelection } from '../lib/navigation/selectedNamespace';
 import { useNamespaces, useReadable, useRights } from '../session';
 import { CopyButton } from './copyButton';
 import { NamespaceOptions, useNamespaceColour, useNamespaceName } from './namespaceLabels';
-import { useFilters } from './parts';
+import { useFilters } from './urlFilters';
 
 /** Selects the namespace of every list. */
 export function NamespaceSelector() {

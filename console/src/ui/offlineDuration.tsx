@@ -1,5 +1,5 @@
 import { useTranslation } from 'react-i18next';
-import { Field } from './parts';
+import { Field } from './formField';
 
 /** How long instances stay offline; `seconds` is the default. */
 export function TimeOut({ seconds }: { seconds?: number }) {

@@ -12,7 +12,7 @@ import { RollBackDialog } from './rollbackDialog';
 import type { Early } from './palette/bufferedKeys';
 import { useSearchResults } from './palette/serverSearches';
 import { type Act, type Item, useGroups } from './palette/items';
-import { Dialog } from './parts';
+import { Dialog } from './dialogs';
 import { TakeOffline } from './takeOfflineDialog';
 import { useNotify } from './actionNotice';
 import { useWithSelection } from '../lib/navigation/selectedNamespace';

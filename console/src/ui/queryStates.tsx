@@ -1,7 +1,7 @@
 import type { UseQueryResult } from '@tanstack/react-query';
 import type { ReactNode } from 'react';
 import { useTranslation } from 'react-i18next';
-import { ApiError } from '../api';
+import { ApiError } from '../api/requests';
 import { clock } from '../lib/common/numberAndTimeFormat';
 import { punct } from '../lib/common/punctuation';
 

@@ -5,7 +5,7 @@ import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { type ReactNode, useEffect, useEffectEvent, useId, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useNavigate } from 'react-router';
-import { ApiError } from '../api';
+import { ApiError } from '../api/requests';
 import { localizeMessage } from '../i18n/serverMessages';
 import { messageOf, sentence } from '../lib/common/numberAndTimeFormat';
 import { partsOf } from '../lib/common/dateInput';
@@ -14,7 +14,8 @@ import { type ConfigRights, grayKeyFor } from '../lib/configs/publishedVersions'
 import { referencedNames } from '../lib/secrets/references';
 import { type Change, type Released, type ReleaseOptions, asGray, deniesListeners, inBatches, isConflict, needsApproval, releasedIn, sendChanges, stepOf } from '../lib/configs/releases';
 import { useRefresh, useRights } from '../session';
-import { Dialog, Field, isTyping } from './parts';
+import { Dialog, isTyping } from './dialogs';
+import { Field } from './formField';
 import { checkRelease } from './release/allowedModes';
 import { Preview, syntaxIssuesOf } from './release/preview';
 import { TimeField, type When, atMsOf, isSet } from './release/scheduleField';

@@ -3,7 +3,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import type { ConfigName } from '../api';
+import type { ConfigName } from '../api/configTypes';
 import { matchesRollback, prepareRollback } from '../lib/configs/rollback';
 import { exact } from '../lib/common/numberAndTimeFormat';
 import { configPath } from '../lib/navigation/paths';
@@ -11,7 +11,7 @@ import { punct } from '../lib/common/punctuation';
 import { reasonInWords } from '../lib/audit/reasons';
 import { Empty, Loaded } from './queryStates';
 import { useNamespaceName } from './namespaceLabels';
-import { Dialog } from './parts';
+import { Dialog } from './dialogs';
 import { Release } from './release';
 import { Undoing } from './release/deliveryAndUndo';
 

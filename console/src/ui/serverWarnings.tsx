@@ -3,7 +3,7 @@
 import { useEffect, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useLocation } from 'react-router';
-import { onServerWarning } from '../api';
+import { onServerWarning } from '../api/requests';
 import { localizeMessage } from '../i18n/serverMessages';
 import { sentence } from '../lib/common/numberAndTimeFormat';
 

@@ -1,5 +1,5 @@
 import { useTranslation } from 'react-i18next';
-import { useFilters } from './parts';
+import { useFilters } from './urlFilters';
 
 export interface StatusChoice {
   status: string;

@@ -1,10 +1,10 @@
 // Asks before machines are taken offline: for how long, and what happens to services that would be empty.
 
 import { useTranslation } from 'react-i18next';
-import type { MachineInstance } from '../api';
+import type { MachineInstance } from '../api/serviceTypes';
 import { summarizeAddresses } from '../lib/services/instanceOverrides';
 import { WriteTarget } from './namespaceLabels';
-import { FormDialog } from './parts';
+import { FormDialog } from './dialogs';
 import { TimeOut, secondsOf } from './offlineDuration';
 
 interface Props {

@@ -1,6 +1,6 @@
 // Permission checks for hiding unavailable actions. They mirror the server's (crates/domain/src/access).
 
-import type { Session } from '../../api';
+import type { Session } from '../../api/sessionTypes';
 
 /** Resource pattern and actions (`r`, `w` or `rw`) of a role. */
 export interface Permission {

@@ -1,7 +1,7 @@
 // Entries of the AI registry: their kinds, the addresses of their pages, and the search for them.
 
 import type { TFunction } from 'i18next';
-import { type Page, type Params, get } from '../../api';
+import { type Page, type Params, get } from '../../api/requests';
 import { pathOf } from '../navigation/paths';
 
 export const AI_KINDS = ['mcpServer', 'agent', 'prompt', 'skill'] as const;

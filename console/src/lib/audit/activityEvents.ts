@@ -1,6 +1,9 @@
 // Cluster events visible to the user: changes, services that lost all instances, unreachable nodes and logins.
 
-import { type AuditRow, type Lost, type Member, type Params, type NodeOutage, get } from '../../api';
+import type { AuditRow } from '../../api/auditTypes';
+import type { Member, NodeOutage } from '../../api/clusterTypes';
+import { type Params, get } from '../../api/requests';
+import type { Lost } from '../../api/serviceTypes';
 import { AI_KINDS } from '../ai/entries';
 import { matches } from '../access/permissions';
 

@@ -1,6 +1,7 @@
 // Formats audit rows for display: action, target and link.
 
-import type { AuditRow, ConfigName } from '../../api';
+import type { AuditRow } from '../../api/auditTypes';
+import type { ConfigName } from '../../api/configTypes';
 import { AI_GROUPS, aiListPath, aiPath, aiVersionsPath, isAiKind } from '../ai/entries';
 import { namespacePath } from '../namespaces/settings';
 import { pathOf, secretsPath } from '../navigation/paths';

@@ -1,7 +1,8 @@
 // The registrations, subscriptions and config listeners of a client's connections.
 
 import { useQueries, useQuery } from '@tanstack/react-query';
-import { type ConfigName, ApiError, get } from '../../api';
+import type { ConfigName } from '../../api/configTypes';
+import { ApiError, get } from '../../api/requests';
 import { type Process, moduleOf } from './processes';
 
 export interface Registered {

@@ -1,5 +1,5 @@
 import { useQuery } from '@tanstack/react-query';
-import { get } from '../../api';
+import { get } from '../../api/requests';
 
 interface Backups {
   node: number;

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { Member } from '../../api';
+import type { Member } from '../../api/clusterTypes';
 import { toleratedFailures, votersOf } from './nodeHealth';
 
 const tolerated = (healthy: number, ...others: Partial<Member>[]): number =>

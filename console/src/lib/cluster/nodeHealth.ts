@@ -1,6 +1,6 @@
 // The health of the cluster, derived from its members.
 
-import type { Member } from '../../api';
+import type { Member } from '../../api/clusterTypes';
 
 export const isStale = (member: Member): boolean => member.replicaState === 'lagging' || member.replicaState === 'isolated';
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { Config, HistoryRow } from '../../api';
+import type { Config, HistoryRow } from '../../api/configTypes';
 import { attributesOf, historicalAttributes } from './attributes';
 import { changeOf, changedAttributes, stepOf } from './releases';
 

@@ -1,7 +1,7 @@
 // The attributes of a config: type, application, tags, description, encrypted data key, and whatever the server adds. A publish must
 // send them with the content, or they are lost.
 
-import type { Attributes, Config, HistoryRow, GrayVersion } from '../../api';
+import type { Attributes, Config, HistoryRow, GrayVersion } from '../../api/configTypes';
 
 /** Response fields that identify a version and its author. All others are attributes. */
 const OF_THE_VERSION = new Set([

@@ -7,7 +7,7 @@
 //
 // A draft is written after each change, the published content that it began from only once: large ones take too long.
 
-import type { ConfigName } from '../../api';
+import type { ConfigName } from '../../api/configTypes';
 import { normalizeLineEndings } from '../text/lineEndings';
 
 /** Only the user who has written a draft sees it. */

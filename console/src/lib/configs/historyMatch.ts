@@ -1,6 +1,6 @@
 // Whether the published content of a config was published before: the history has the MD5s for it.
 
-import type { HistoryRow } from '../../api';
+import type { HistoryRow } from '../../api/configTypes';
 
 type Row = Pick<HistoryRow, 'id' | 'opType' | 'md5'>;
 

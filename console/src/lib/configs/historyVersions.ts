@@ -1,7 +1,8 @@
 // Loads the content of history versions. As in Nacos, an update row has the previous content, but the new message and author.
 // This module finds the content that was published with the message.
 
-import { type Config, type ConfigName, type HistoryRow, type Page, type GrayVersion, get } from '../../api';
+import type { Config, ConfigName, HistoryRow, GrayVersion } from '../../api/configTypes';
+import { type Page, get } from '../../api/requests';
 import { attributesOf } from './attributes';
 
 /** Rows on a page of the history. */

@@ -1,6 +1,7 @@
 // Queries for the published versions, listeners and permissions of a config.
 
-import { type Config, type ConfigName, type Rule, type GrayVersion, get } from '../../api';
+import type { Config, ConfigName, Rule, GrayVersion } from '../../api/configTypes';
+import { get } from '../../api/requests';
 import { partsOf } from '../common/ipAddresses';
 
 /** Extracts the fields that identify a config. */

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import type { Config, GrayVersion } from '../../api';
+import type { Config, GrayVersion } from '../../api/configTypes';
 import { formatSchedule, sentence } from '../common/numberAndTimeFormat';
 import { type Listener, portOf, deliveryStatusOf, grayKeyFor } from './publishedVersions';
 import { indented } from '../ai/specificationText';

@@ -1,7 +1,8 @@
 // Releases: all config changes that the console makes, and their undo (docs/reference/api-extensions.md).
 
 import i18next from 'i18next';
-import { type Attributes, type Config, type ConfigName, type Params, ApiError, type GrayVersion, post, postJson, remove } from '../../api';
+import type { Attributes, Config, ConfigName, GrayVersion } from '../../api/configTypes';
+import { type Params, ApiError, post, postJson, remove } from '../../api/requests';
 import { attributesOf } from './attributes';
 import { type GrayKey, nameOf, newest, ruleOf } from './publishedVersions';
 

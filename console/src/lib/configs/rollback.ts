@@ -1,6 +1,7 @@
 // Loads the server's plan for the rollback of a config change, and turns it into a change for the release dialog.
 
-import { type Config, type ConfigName, type HistoryRow, get } from '../../api';
+import type { Config, ConfigName, HistoryRow } from '../../api/configTypes';
+import { get } from '../../api/requests';
 import { historicalAttributes } from './attributes';
 import { type ConfigRights, nameOf, rightsTo } from './publishedVersions';
 import { type Change, changeOf, changedAttributes } from './releases';

@@ -1,6 +1,7 @@
 // Which namespaces are environments, in which order, and their configs side by side.
 
-import { type Namespace, type Page, type Params, get } from '../../api';
+import type { Namespace } from '../../api/configTypes';
+import { type Page, type Params, get } from '../../api/requests';
 import type { Rights } from '../access/permissions';
 
 /** Common names of environments, from development to production. */

@@ -1,6 +1,6 @@
 // Response types and helpers for live sync with a remote registry.
 
-import type { ConfigName } from '../../api';
+import type { ConfigName } from '../../api/configTypes';
 
 interface Removing {
   /** Deletions that are pending until the next listing. */

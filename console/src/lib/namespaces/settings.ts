@@ -1,7 +1,7 @@
 // Namespace settings: colour, approval rules, syntax check and environment-specific keys.
 
 import { useQuery } from '@tanstack/react-query';
-import { get, put } from '../../api';
+import { get, put } from '../../api/requests';
 import { pathOf } from '../navigation/paths';
 import type { Rule } from '../proposals/types';
 

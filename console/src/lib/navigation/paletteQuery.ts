@@ -1,6 +1,6 @@
 // Parses command palette input: an optional action verb and a search text.
 
-import type { Namespace } from '../../api';
+import type { Namespace } from '../../api/configTypes';
 import { matches } from '../access/permissions';
 
 export type Verb = 'back' | 'out' | null;

@@ -1,6 +1,6 @@
 // Addresses of pages.
 
-import type { ConfigName } from '../../api';
+import type { ConfigName } from '../../api/configTypes';
 
 /** The address of a page from its parts, which may have any characters. */
 export const pathOf = (...parts: string[]): string => `/${parts.map(encodeURIComponent).join('/')}`;

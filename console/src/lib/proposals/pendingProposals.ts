@@ -2,7 +2,7 @@
 
 import { useQuery } from '@tanstack/react-query';
 import { useSyncExternalStore } from 'react';
-import { get } from '../../api';
+import { get } from '../../api/requests';
 import { useSession } from '../../session';
 import { PROPOSALS, type Proposal, waitingFor } from './types';
 

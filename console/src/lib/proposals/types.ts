@@ -1,6 +1,7 @@
 // Proposals as the server returns them, and which ones need a user's attention.
 
-import type { ConfigName, Params } from '../../api';
+import type { ConfigName } from '../../api/configTypes';
+import type { Params } from '../../api/requests';
 import type { AttributeChange } from '../configs/releases';
 
 export const PROPOSALS = 'v3/console/rnacos/proposals';

@@ -1,6 +1,6 @@
 // References to secrets in the content of a config. The server's rules are in crates/domain/src/secret/reference.rs.
 
-import type { Attributes } from '../../api';
+import type { Attributes } from '../../api/configTypes';
 import type { AttributeChange } from '../configs/releases';
 
 export const REFERENCE = /\$\{rnacos\.secret\.([\w.-]{1,128})(?:\|(?:json|properties|xml))?\}/g;

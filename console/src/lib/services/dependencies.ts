@@ -1,7 +1,8 @@
 // Service dependencies: callers, called services and configs.
 
 import { useQuery } from '@tanstack/react-query';
-import { type ConfigName, get } from '../../api';
+import type { ConfigName } from '../../api/configTypes';
+import { get } from '../../api/requests';
 import type { ServiceName } from './instanceOverrides';
 import { inList } from '../common/punctuation';
 

@@ -1,6 +1,7 @@
 // Which config change may have caused the failure of a service.
 
-import type { AuditRow, ConfigName } from '../../api';
+import type { AuditRow } from '../../api/auditTypes';
+import type { ConfigName } from '../../api/configTypes';
 import { targetOf } from '../audit/rowFormat';
 import { configPath } from '../navigation/paths';
 

@@ -1,7 +1,8 @@
 // Operator overrides for instances. They take precedence over the registered values.
 
 import i18next from 'i18next';
-import { type Instance, put, remove } from '../../api';
+import { put, remove } from '../../api/requests';
+import type { Instance } from '../../api/serviceTypes';
 import { withPort } from './addressFormat';
 import { inList, punct } from '../common/punctuation';
 

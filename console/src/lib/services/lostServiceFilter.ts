@@ -1,6 +1,6 @@
 // Filters lost services by name.
 
-import type { Lost } from '../../api';
+import type { Lost } from '../../api/serviceTypes';
 import { matches } from '../access/permissions';
 
 /** Case-insensitive substring match; `*` is a wildcard. */

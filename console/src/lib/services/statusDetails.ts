@@ -1,7 +1,8 @@
 // Status details for the service list.
 
 import { useQuery } from '@tanstack/react-query';
-import { type ServiceHit, get } from '../../api';
+import { get } from '../../api/requests';
+import type { ServiceHit } from '../../api/serviceTypes';
 
 export interface Note {
   subscribers: number;

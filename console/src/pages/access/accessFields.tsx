@@ -3,11 +3,11 @@
 import i18next from 'i18next';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { type Page, get, post, remove } from '../../api';
+import { type Page, get, post, remove } from '../../api/requests';
 import { text } from '../../lib/common/formValues';
 import { useNamespaces } from '../../session';
 import { NamespaceOptions, useNamespaceName } from '../../ui/namespaceLabels';
-import { Field } from '../../ui/parts';
+import { Field } from '../../ui/formField';
 import { ADMINISTRATORS, assignRole } from './grantDialogs';
 import { RoleField } from './nameSuggestions';
 

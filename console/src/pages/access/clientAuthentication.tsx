@@ -1,12 +1,13 @@
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { get, put } from '../../api';
+import { get, put } from '../../api/requests';
 import { localizeMessage } from '../../i18n/serverMessages';
 import { useRefresh } from '../../session';
 import { Columns } from '../../ui/tableColumns';
 import { Empty, Loaded } from '../../ui/queryStates';
-import { FormDialog, Time } from '../../ui/parts';
+import { FormDialog } from '../../ui/dialogs';
+import { Time } from '../../ui/timestamp';
 
 interface Seen {
   address: string;

@@ -1,12 +1,13 @@
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
-import { get } from '../../api';
+import { get } from '../../api/requests';
 import { inList, punct } from '../../lib/common/punctuation';
 import { useNamespaces } from '../../session';
 import { Columns } from '../../ui/tableColumns';
 import { Empty, Loaded } from '../../ui/queryStates';
 import { NamespaceOptions, Resource } from '../../ui/namespaceLabels';
-import { Field, useFilters } from '../../ui/parts';
+import { Field } from '../../ui/formField';
+import { useFilters } from '../../ui/urlFilters';
 import { text } from '../../lib/common/formValues';
 import { useAllowed } from './grantDialogs';
 import { NameSuggestions } from './nameSuggestions';

@@ -3,13 +3,14 @@
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { type Page, get, post } from '../../api';
+import { type Page, get, post } from '../../api/requests';
 import { text } from '../../lib/common/formValues';
 import { inList, punct } from '../../lib/common/punctuation';
 import { useNamespaces, useRefresh } from '../../session';
 import { NamespaceOptions } from '../../ui/namespaceLabels';
 import { useNotify } from '../../ui/actionNotice';
-import { Field, FormDialog, STAY } from '../../ui/parts';
+import { FormDialog, STAY } from '../../ui/dialogs';
+import { Field } from '../../ui/formField';
 import { NameSuggestions, RoleField } from './nameSuggestions';
 
 /** Labels for the permission actions `r`, `w` and `rw`. */

@@ -3,12 +3,14 @@
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { type Page, get, put } from '../../api';
+import { type Page, get, put } from '../../api/requests';
 import { text } from '../../lib/common/formValues';
 import { inList, punct } from '../../lib/common/punctuation';
 import { useRefresh } from '../../session';
 import { useAttempt } from '../../ui/backgroundAction';
-import { Field, FormDialog, Time } from '../../ui/parts';
+import { FormDialog } from '../../ui/dialogs';
+import { Field } from '../../ui/formField';
+import { Time } from '../../ui/timestamp';
 import { useLossText } from './removalImpact';
 
 export interface Person {

@@ -2,8 +2,8 @@
 
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
-import { getAll } from '../../api';
-import { Field } from '../../ui/parts';
+import { getAll } from '../../api/requests';
+import { Field } from '../../ui/formField';
 
 /** Names that the server knows already, offered while the user types. */
 function useKnown(path: string, field: string): string[] {

@@ -3,7 +3,7 @@
 import i18next from 'i18next';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { Field } from '../../ui/parts';
+import { Field } from '../../ui/formField';
 
 /** A password field with a visibility toggle. `isOwn` adds a confirmation field. */
 export function NewPassword({ name, isOwn = false }: { name: string; isOwn?: boolean }) {

@@ -1,12 +1,14 @@
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { get, post, remove } from '../../api';
+import { get, post, remove } from '../../api/requests';
 import { useRefresh, useSession } from '../../session';
 import { Columns } from '../../ui/tableColumns';
 import { Empty, Loaded } from '../../ui/queryStates';
 import { CopyButton } from '../../ui/copyButton';
-import { Dialog, Field, FormDialog, Time } from '../../ui/parts';
+import { Dialog, FormDialog } from '../../ui/dialogs';
+import { Field } from '../../ui/formField';
+import { Time } from '../../ui/timestamp';
 import { AccessFields, roleOfToken } from './accessFields';
 
 interface Token {

@@ -7,7 +7,7 @@ import { KINDS, type Kind, type ActivityFilter } from '../../lib/audit/activityE
 import { msOf, partsOf, timeOf } from '../../lib/common/dateInput';
 import { RANGES, type Range, type Span } from '../../lib/common/timeRanges';
 import { useRights, useSession } from '../../session';
-import { SearchField, useFilters } from '../../ui/parts';
+import { SearchField, useFilters } from '../../ui/urlFilters';
 
 const MINUTE_MS = 60_000;
 

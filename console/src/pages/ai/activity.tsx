@@ -2,7 +2,8 @@
 
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
-import { type AuditRow, get } from '../../api';
+import type { AuditRow } from '../../api/auditTypes';
+import { get } from '../../api/requests';
 import type { AiName } from '../../lib/ai/entries';
 import { ACTIVITY } from '../../lib/audit/activityEvents';
 import { AuditRows } from '../../ui/auditRows';

@@ -2,7 +2,7 @@
 
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
-import { get } from '../../api';
+import { get } from '../../api/requests';
 import type { AiName } from '../../lib/ai/entries';
 import { inList } from '../../lib/common/punctuation';
 import { masked } from '../../lib/secrets/passwordMasking';

@@ -3,12 +3,12 @@
 import { useQuery } from '@tanstack/react-query';
 import type { ReactNode } from 'react';
 import { useTranslation } from 'react-i18next';
-import type { Params } from '../../api';
+import type { Params } from '../../api/requests';
 import type { AiName } from '../../lib/ai/entries';
 import { useRights } from '../../session';
 import { Failed } from '../../ui/queryStates';
 import { useNamespaceName } from '../../ui/namespaceLabels';
-import { Dialog } from '../../ui/parts';
+import { Dialog } from '../../ui/dialogs';
 import { Release, type ReleaseProps } from '../../ui/release';
 import { type Entry, draftOf, entryOf, paramsOf } from './entryLoading';
 

@@ -4,10 +4,10 @@
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useNavigate } from 'react-router';
-import { type Params, post, remove, upload } from '../../api';
+import { type Params, post, remove, upload } from '../../api/requests';
 import { type AiName, aiListPath } from '../../lib/ai/entries';
 import { inList } from '../../lib/common/punctuation';
-import { FormDialog, STAY } from '../../ui/parts';
+import { FormDialog, STAY } from '../../ui/dialogs';
 import { Change, WithEntry, useNamed } from './changeFlow';
 import { Diffs } from './diffs';
 import { type Content, type Entry, isResource, newestOf, routeOf, useContent } from './entryLoading';

@@ -1,7 +1,7 @@
 // Loads AI registry entries. Each kind has its own routes and response format.
 
 import { useQuery } from '@tanstack/react-query';
-import { type Page, type Params, ApiError, get, getBlob } from '../../api';
+import { type Page, type Params, ApiError, get, getBlob } from '../../api/requests';
 import type { AiKind, AiName } from '../../lib/ai/entries';
 import { type Row, listOf, rowOf, textOf } from './untypedJson';
 import { compare, nextAfter } from './versionNumbers';

@@ -7,7 +7,7 @@ import { type AiKind, type AiName, aiKindName, aiListPath, aiPath, aiVersionsPat
 import { useRights } from '../../session';
 import { Empty, Loaded } from '../../ui/queryStates';
 import { NamespaceName } from '../../ui/namespaceLabels';
-import { Head, Tabs } from '../../ui/parts';
+import { Head, Tabs } from '../../ui/pageHeader';
 import { Absent } from './missingEntry';
 import { Activity } from './activity';
 import { Shown } from './versionContent';

@@ -2,7 +2,7 @@
 
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { ApiError, put } from '../../api';
+import { ApiError, put } from '../../api/requests';
 import type { AiName } from '../../lib/ai/entries';
 import { Change, WithEntry, useNamed } from './changeFlow';
 import { pretty } from './untypedJson';

@@ -3,7 +3,8 @@
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { type AuditRow, get } from '../../api';
+import type { AuditRow } from '../../api/auditTypes';
+import { get } from '../../api/requests';
 import type { AiName } from '../../lib/ai/entries';
 import { ACTIVITY } from '../../lib/audit/activityEvents';
 import { undo } from '../../lib/configs/releases';

@@ -3,11 +3,12 @@
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useNavigate } from 'react-router';
-import { post } from '../../api';
+import { post } from '../../api/requests';
 import { type AiName, aiPath } from '../../lib/ai/entries';
 import { text } from '../../lib/common/formValues';
 import { useRights } from '../../session';
-import { Field, FormDialog, STAY } from '../../ui/parts';
+import { FormDialog, STAY } from '../../ui/dialogs';
+import { Field } from '../../ui/formField';
 import { Change, useNamed } from './changeFlow';
 import { entryOf, routeOf } from './entryLoading';
 import { isVersion } from './versionNumbers';

@@ -2,7 +2,7 @@
 
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { post } from '../../api';
+import { post } from '../../api/requests';
 import type { AiName } from '../../lib/ai/entries';
 import type { Typed } from '../../ui/release';
 import { Change, ReplacesDraft, asVersion, useNamed } from './changeFlow';

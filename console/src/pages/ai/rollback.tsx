@@ -2,7 +2,7 @@
 // the latest is always the highest, so the content is published as a new version.
 
 import { useTranslation } from 'react-i18next';
-import { type Params, post, put } from '../../api';
+import { type Params, post, put } from '../../api/requests';
 import type { AiName } from '../../lib/ai/entries';
 import { punct } from '../../lib/common/punctuation';
 import { Change, ReplacesDraft, WithEntry, asVersion, useNamed } from './changeFlow';

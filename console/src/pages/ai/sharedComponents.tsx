@@ -5,7 +5,7 @@ import { useTranslation } from 'react-i18next';
 import type { AiKind } from '../../lib/ai/entries';
 import { useReadable, useRights } from '../../session';
 import { NamespaceOptions } from '../../ui/namespaceLabels';
-import { Field } from '../../ui/parts';
+import { Field } from '../../ui/formField';
 import type { Entry, Version } from './entryLoading';
 
 /** Names with their values; those without one are left out. */

@@ -4,7 +4,7 @@ import { useTranslation } from 'react-i18next';
 import { bytes } from '../../lib/common/numberAndTimeFormat';
 import { revealed } from '../../lib/text/invisibleChars';
 import { MaskedText } from '../../ui/maskedText';
-import { useFilters } from '../../ui/parts';
+import { useFilters } from '../../ui/urlFilters';
 import { typeOfFile } from './comparableTexts';
 import { type Files, MAIN } from './zipReader';
 

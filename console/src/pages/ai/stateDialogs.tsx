@@ -1,7 +1,7 @@
 // Takes versions offline or online, and disables or enables entries.
 
 import { useTranslation } from 'react-i18next';
-import { post, put } from '../../api';
+import { post, put } from '../../api/requests';
 import type { AiName } from '../../lib/ai/entries';
 import { inList } from '../../lib/common/punctuation';
 import { Change, WithEntry, useNamed } from './changeFlow';

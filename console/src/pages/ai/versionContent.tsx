@@ -2,13 +2,14 @@
 
 import type { ReactNode } from 'react';
 import { useTranslation } from 'react-i18next';
-import { download } from '../../api';
+import { download } from '../../api/requests';
 import { inList, punct } from '../../lib/common/punctuation';
 import { useAttempt } from '../../ui/backgroundAction';
 import { Columns } from '../../ui/tableColumns';
 import { MaskedText, MaskedValue } from '../../ui/maskedText';
 import { Loaded } from '../../ui/queryStates';
-import { Time, useFilters } from '../../ui/parts';
+import { Time } from '../../ui/timestamp';
+import { useFilters } from '../../ui/urlFilters';
 import { Agent } from './agent';
 import { type Content, type Entry, type Prompt, isResource, mainVersion, paramsOf, routeOf, useContent } from './entryLoading';
 import { Marks, Section } from './sharedComponents';

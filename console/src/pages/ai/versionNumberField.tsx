@@ -1,7 +1,7 @@
 // The number of a new version of a prompt or skill.
 
 import { useTranslation } from 'react-i18next';
-import { Field } from '../../ui/parts';
+import { Field } from '../../ui/formField';
 import { type Entry, newestOf } from './entryLoading';
 import { compare, isVersion } from './versionNumbers';
 

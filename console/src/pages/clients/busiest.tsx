@@ -1,7 +1,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { get } from '../../api';
+import { get } from '../../api/requests';
 import { Columns } from '../../ui/tableColumns';
 import { Empty, Loaded } from '../../ui/queryStates';
 import { LimitDialog } from './rateLimits';

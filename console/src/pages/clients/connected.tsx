@@ -1,7 +1,7 @@
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { get } from '../../api';
+import { get } from '../../api/requests';
 import { withPort } from '../../lib/services/addressFormat';
 import { type Process, idOf, labelsOf } from '../../lib/clients/processes';
 import { inList, punct } from '../../lib/common/punctuation';
@@ -9,7 +9,9 @@ import { type Registered, useRegistered } from '../../lib/clients/registrations'
 import { Columns } from '../../ui/tableColumns';
 import { Empty, Loaded } from '../../ui/queryStates';
 import { NamespaceName } from '../../ui/namespaceLabels';
-import { Pager, SearchField, Time, useFilters } from '../../ui/parts';
+import { Pager } from '../../ui/pager';
+import { Time } from '../../ui/timestamp';
+import { SearchField, useFilters } from '../../ui/urlFilters';
 import { UnreachableNodes } from './unreachableNodes';
 
 export interface Found {

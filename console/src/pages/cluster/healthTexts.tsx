@@ -1,7 +1,7 @@
 // The health of nodes in words, for the Cluster page and the overview.
 
 import { useTranslation } from 'react-i18next';
-import type { Member } from '../../api';
+import type { Member } from '../../api/clusterTypes';
 import { moment } from '../../lib/common/numberAndTimeFormat';
 import { toleratedFailures, votersOf } from '../../lib/cluster/nodeHealth';
 

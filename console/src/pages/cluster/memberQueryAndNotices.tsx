@@ -1,5 +1,6 @@
 import { useQuery } from '@tanstack/react-query';
-import { type Member, get } from '../../api';
+import type { Member } from '../../api/clusterTypes';
+import { get } from '../../api/requests';
 import { localizeMessage } from '../../i18n/serverMessages';
 
 export const useMembers = (enabled = true) =>

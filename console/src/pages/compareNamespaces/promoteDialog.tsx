@@ -5,7 +5,8 @@ import { useQuery } from '@tanstack/react-query';
 import { useId, useMemo, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { type Config, type ConfigName, get } from '../../api';
+import type { Config, ConfigName } from '../../api/configTypes';
+import { get } from '../../api/requests';
 import { storesAiEntry } from '../../lib/ai/entries';
 import { attributesOf } from '../../lib/configs/attributes';
 import { type Promoted, marksIn, promotedContent } from '../../lib/environments/promotedContent';
@@ -15,7 +16,7 @@ import { type Change, changeOf, changedAttributes } from '../../lib/configs/rele
 import { nameOf } from '../../lib/environments/comparison';
 import { Loaded } from '../../ui/queryStates';
 import { useNamespaceName } from '../../ui/namespaceLabels';
-import { Dialog } from '../../ui/parts';
+import { Dialog } from '../../ui/dialogs';
 import { Release } from '../../ui/release';
 
 /** Longer content would not fit in a URL, and is no list of applications. */

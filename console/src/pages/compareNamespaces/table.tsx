@@ -11,7 +11,8 @@ import { punct } from '../../lib/common/punctuation';
 import { type Row, canPromote, nameOf } from '../../lib/environments/comparison';
 import { useRights } from '../../session';
 import { NamespaceName } from '../../ui/namespaceLabels';
-import { Time, useFilters } from '../../ui/parts';
+import { Time } from '../../ui/timestamp';
+import { useFilters } from '../../ui/urlFilters';
 import { ExpandedRow } from './expandedRow';
 import { Key, Letter } from './differingKeys';
 

@@ -1,6 +1,7 @@
 // Bulk operations on configs.
 
-import { type ConfigHit, type Params, download, getAll } from '../../api';
+import type { ConfigHit } from '../../api/configTypes';
+import { type Params, download, getAll } from '../../api/requests';
 import { AI_GROUPS } from '../../lib/ai/entries';
 import { nameOf, grayVersionsOf } from '../../lib/configs/publishedVersions';
 import { type Released, type ReleaseOptions, type Step, sendSteps } from '../../lib/configs/releases';

@@ -2,11 +2,11 @@
 
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
-import type { ConfigName, GrayVersion } from '../../api';
+import type { ConfigName, GrayVersion } from '../../api/configTypes';
 import { audienceOf, listenersOf } from '../../lib/configs/publishedVersions';
 import { changeOf } from '../../lib/configs/releases';
 import { Failed } from '../../ui/queryStates';
-import { Dialog } from '../../ui/parts';
+import { Dialog } from '../../ui/dialogs';
 import { Release } from '../../ui/release';
 import { useGrayScope } from '../../ui/grayAudience';
 import type { Published } from '../config';

@@ -3,11 +3,11 @@
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import type { ConfigName, GrayVersion } from '../../api';
+import type { ConfigName, GrayVersion } from '../../api/configTypes';
 import { messageOf } from '../../lib/common/numberAndTimeFormat';
 import { type ConfigRights, planPercent, ruleOf } from '../../lib/configs/publishedVersions';
 import { type GrayStep, changeOf } from '../../lib/configs/releases';
-import { Field } from '../../ui/parts';
+import { Field } from '../../ui/formField';
 import { Release } from '../../ui/release';
 import { Share } from '../../ui/release/grayReach';
 import { MissingChange, MissingChangeText, grayStateOf } from './mergeStableIntoGray';

@@ -1,6 +1,7 @@
 // Reads the change messages of a gray release from the history.
 
-import { type ConfigName, type HistoryRow, type Page, type GrayVersion, get } from '../../api';
+import type { ConfigName, HistoryRow, GrayVersion } from '../../api/configTypes';
+import { type Page, get } from '../../api/requests';
 import { partsOfReason } from '../../lib/audit/reasons';
 
 /** Rows of the history that are searched; the server returns no more in one page. */

@@ -3,7 +3,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { useDeferredValue, useMemo, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import type { ConfigName, GrayVersion } from '../../api';
+import type { ConfigName, GrayVersion } from '../../api/configTypes';
 import { isAddress, partsOf } from '../../lib/common/ipAddresses';
 import { loadDraft } from '../../lib/configs/drafts';
 import { normalizeLineEndings, restoreLineEndings } from '../../lib/text/lineEndings';
@@ -12,7 +12,7 @@ import { addressesOf, listenersOf, newest, reach, ruleOf, grayKeyFor } from '../
 import { inList } from '../../lib/common/punctuation';
 import { type Change, asGray, changeOf } from '../../lib/configs/releases';
 import { useRefresh, useSession } from '../../session';
-import { Field } from '../../ui/parts';
+import { Field } from '../../ui/formField';
 import { Release } from '../../ui/release';
 import { FIRST_PERCENT } from '../../ui/release/firstGrayStep';
 import { UnreachableNodes } from '../clients/unreachableNodes';

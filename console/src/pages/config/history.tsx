@@ -3,7 +3,8 @@
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { type ConfigName, type HistoryRow, type Page, get } from '../../api';
+import type { ConfigName, HistoryRow } from '../../api/configTypes';
+import { type Page, get } from '../../api/requests';
 import { attributesOf, historicalAttributes } from '../../lib/configs/attributes';
 import { type RollbackPlan, fetchRollbackPlan } from '../../lib/configs/rollback';
 import { normalizeLineEndings } from '../../lib/text/lineEndings';
@@ -17,7 +18,7 @@ import { changedPins } from '../../lib/secrets/references';
 import { changeOf } from '../../lib/configs/releases';
 import { Empty, Loaded } from '../../ui/queryStates';
 import { useNamespaceName } from '../../ui/namespaceLabels';
-import { useFilters } from '../../ui/parts';
+import { useFilters } from '../../ui/urlFilters';
 import { Release } from '../../ui/release';
 import { Attributes } from '../../ui/release/preview';
 import { useGrayScope } from '../../ui/grayAudience';

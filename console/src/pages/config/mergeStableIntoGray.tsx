@@ -2,13 +2,14 @@
 
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { type Config, type ConfigName, type GrayVersion, get } from '../../api';
+import type { Config, ConfigName, GrayVersion } from '../../api/configTypes';
+import { get } from '../../api/requests';
 import { normalizeLineEndings, restoreLineEndings } from '../../lib/text/lineEndings';
 import { hasConflictMarkers, merge } from '../../lib/text/threeWayMerge';
 import { part } from '../../lib/browser/lazyImport';
 import { type ConfigRights, newest } from '../../lib/configs/publishedVersions';
 import { type GrayStep, changeOf } from '../../lib/configs/releases';
-import { Dialog } from '../../ui/parts';
+import { Dialog } from '../../ui/dialogs';
 import { Release } from '../../ui/release';
 
 const Diff = part(() => import('../../ui/editor'), 'Diff');

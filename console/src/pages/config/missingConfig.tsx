@@ -3,7 +3,8 @@
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { type ConfigName, type HistoryRow, type Page, get } from '../../api';
+import type { ConfigName, HistoryRow } from '../../api/configTypes';
+import { type Page, get } from '../../api/requests';
 import { moment } from '../../lib/common/numberAndTimeFormat';
 import { Empty, Loaded } from '../../ui/queryStates';
 import { configPath } from '../../lib/navigation/paths';

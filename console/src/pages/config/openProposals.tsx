@@ -4,7 +4,7 @@ import { useQueryClient } from '@tanstack/react-query';
 import { useEffect, useRef } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import type { ConfigName } from '../../api';
+import type { ConfigName } from '../../api/configTypes';
 import { formatSchedule } from '../../lib/common/numberAndTimeFormat';
 import { useProposals } from '../../lib/proposals/pendingProposals';
 import { ProposalState, useTitleOf } from '../../ui/proposalLabels';

@@ -1,7 +1,8 @@
 // State shared by the tabs of a config page: content, gray versions and permissions.
 
 import { useQuery, useQueryClient } from '@tanstack/react-query';
-import { type Config, type ConfigName, type HistoryRow, type Page, get } from '../../api';
+import type { Config, ConfigName, HistoryRow } from '../../api/configTypes';
+import { type Page, get } from '../../api/requests';
 import { rightsTo, grayVersionsOf } from '../../lib/configs/publishedVersions';
 import type { Published } from '../config';
 

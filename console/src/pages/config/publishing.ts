@@ -2,7 +2,8 @@
 
 import { useEffect, useEffectEvent, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { type Config, type ConfigName, ApiError, type GrayVersion } from '../../api';
+import type { Config, ConfigName, GrayVersion } from '../../api/configTypes';
+import { ApiError } from '../../api/requests';
 import { Superseded, check, syntaxOf } from '../../lib/syntax/workerClient';
 import { normalizeLineEndings, restoreLineEndings } from '../../lib/text/lineEndings';
 import { messageOf } from '../../lib/common/numberAndTimeFormat';

@@ -3,10 +3,10 @@
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import type { ConfigName, GrayVersion } from '../../api';
+import type { ConfigName, GrayVersion } from '../../api/configTypes';
 import { part } from '../../lib/browser/lazyImport';
 import { type Audience, type Listeners, audienceOf } from '../../lib/configs/publishedVersions';
-import { Time } from '../../ui/parts';
+import { Time } from '../../ui/timestamp';
 import { useGrayScope } from '../../ui/grayAudience';
 import type { Published } from '../config';
 import { StopGrayRelease, ReleaseToAll } from './endGrayRelease';

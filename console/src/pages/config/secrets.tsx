@@ -2,7 +2,7 @@
 
 import { useMemo, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import type { Config, ConfigName, GrayVersion } from '../../api';
+import type { Config, ConfigName, GrayVersion } from '../../api/configTypes';
 import { normalizeLineEndings, restoreLineEndings } from '../../lib/text/lineEndings';
 import { inList } from '../../lib/common/punctuation';
 import { referenceTo, referencedNames } from '../../lib/secrets/references';
@@ -12,7 +12,8 @@ import { losslesslyUnescaped, passwordsIn, suggestName } from '../../lib/secrets
 import { useRefresh, useRights } from '../../session';
 import { WriteTarget, useNamespaceName } from '../../ui/namespaceLabels';
 import { useNotify } from '../../ui/actionNotice';
-import { Field, FormDialog } from '../../ui/parts';
+import { FormDialog } from '../../ui/dialogs';
+import { Field } from '../../ui/formField';
 import { ForceField, Release } from '../../ui/release';
 import { createSecret, useSecrets } from '../secrets/api';
 import { NameField } from '../secrets/dialogs';

@@ -1,12 +1,14 @@
 // The list of versions, in which two are chosen to be compared.
 
 import { useTranslation } from 'react-i18next';
-import type { HistoryRow, Page } from '../../api';
+import type { HistoryRow } from '../../api/configTypes';
+import type { Page } from '../../api/requests';
 import { exact } from '../../lib/common/numberAndTimeFormat';
 import { reasonInWords } from '../../lib/audit/reasons';
 import { PAGE_SIZE } from '../../lib/configs/historyVersions';
 import { Columns } from '../../ui/tableColumns';
-import { Pager, Time } from '../../ui/parts';
+import { Pager } from '../../ui/pager';
+import { Time } from '../../ui/timestamp';
 import { useGrayScope } from '../../ui/grayAudience';
 import type { Published } from '../config';
 

@@ -2,7 +2,7 @@
 
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
-import type { ConfigName } from '../../api';
+import type { ConfigName } from '../../api/configTypes';
 import { attributesOf } from '../../lib/configs/attributes';
 import { nameOf, newest } from '../../lib/configs/publishedVersions';
 import { inList } from '../../lib/common/punctuation';

@@ -3,12 +3,13 @@
 import { type ReactNode, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import type { ConfigHit } from '../../api';
+import type { ConfigHit } from '../../api/configTypes';
 import { text } from '../../lib/common/formValues';
 import { useSession } from '../../session';
 import { useNamespaceName } from '../../ui/namespaceLabels';
 import { useNotify } from '../../ui/actionNotice';
-import { Field, FormDialog } from '../../ui/parts';
+import { FormDialog } from '../../ui/dialogs';
+import { Field } from '../../ui/formField';
 import { exportConfigs } from '../config/bulkActions';
 
 interface Exporting {

@@ -3,7 +3,7 @@
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { TYPES } from '../../lib/syntax/workerClient';
-import { SearchField, useFilters } from '../../ui/parts';
+import { SearchField, useFilters } from '../../ui/urlFilters';
 
 /** A checkbox that includes the backing configs of MCP servers and agents in a list. */
 export function AiFilter() {

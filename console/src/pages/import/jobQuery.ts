@@ -1,5 +1,5 @@
 import { useQuery } from '@tanstack/react-query';
-import { get } from '../../api';
+import { get } from '../../api/requests';
 import type { Job } from '../../lib/migration/importJobs';
 
 export const JOB = 'v3/console/rnacos/import/job';

@@ -1,5 +1,5 @@
 import { useTranslation } from 'react-i18next';
-import { Field } from '../../ui/parts';
+import { Field } from '../../ui/formField';
 
 interface Typed {
   user: string;

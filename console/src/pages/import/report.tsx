@@ -2,14 +2,14 @@
 
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { remove } from '../../api';
+import { remove } from '../../api/requests';
 import { localizeMessage } from '../../i18n/serverMessages';
 import { type ItemKind, type Job, type Outcome, type Row, byKind, pathOfItem, percentOf } from '../../lib/migration/importJobs';
 import { inList, punct } from '../../lib/common/punctuation';
 import { isApprovalText } from '../../lib/configs/releases';
 import { useRefresh } from '../../session';
 import { useAttempt } from '../../ui/backgroundAction';
-import { Time } from '../../ui/parts';
+import { Time } from '../../ui/timestamp';
 import { JOB } from './jobQuery';
 
 const isOfUser = (what: string): boolean => /^(user|role) /.test(what);

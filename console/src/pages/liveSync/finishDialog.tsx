@@ -1,9 +1,9 @@
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { remove } from '../../api';
+import { remove } from '../../api/requests';
 import type { User } from '../../lib/migration/liveSync';
 import { useRefresh } from '../../session';
-import { FormDialog, STAY } from '../../ui/parts';
+import { FormDialog, STAY } from '../../ui/dialogs';
 import { Reasons } from './problemList';
 import { Users } from './remainingClients';
 import { useNotify } from '../../ui/actionNotice';

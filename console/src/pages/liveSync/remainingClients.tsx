@@ -2,7 +2,7 @@
 
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
-import { get } from '../../api';
+import { get } from '../../api/requests';
 import { type Status, type User, byService, movedOf } from '../../lib/migration/liveSync';
 import { punct } from '../../lib/common/punctuation';
 import { Columns } from '../../ui/tableColumns';

@@ -2,12 +2,13 @@
 
 import { type FormEvent, useEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { ApiError, post } from '../../api';
+import { ApiError, post } from '../../api/requests';
 import type { Plan, Status } from '../../lib/migration/liveSync';
 import { punct } from '../../lib/common/punctuation';
 import { idsOf } from '../../lib/migration/remoteRegistryForm';
 import { useRefresh } from '../../session';
-import { Field, FormDialog } from '../../ui/parts';
+import { FormDialog } from '../../ui/dialogs';
+import { Field } from '../../ui/formField';
 import { Login } from '../import/remoteLoginFields';
 import { toFieldError } from '../import/fieldErrors';
 import { PlannedWrites } from './plannedWrites';

@@ -1,5 +1,5 @@
 import { useQuery } from '@tanstack/react-query';
-import { get } from '../../api';
+import { get } from '../../api/requests';
 import type { Status } from '../../lib/migration/liveSync';
 
 export const FOLLOW = 'v3/console/rnacos/follow';

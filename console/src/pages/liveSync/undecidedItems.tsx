@@ -3,12 +3,12 @@
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { get, put } from '../../api';
+import { get, put } from '../../api/requests';
 import { localizeMessage } from '../../i18n/serverMessages';
 import { inList } from '../../lib/common/punctuation';
 import { useRefresh } from '../../session';
 import { MaskedText } from '../../ui/maskedText';
-import { FormDialog } from '../../ui/parts';
+import { FormDialog } from '../../ui/dialogs';
 import { FOLLOW } from './statusQuery';
 
 const SIDES = ['ours', 'theirs'] as const;

@@ -1,7 +1,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { get } from '../../api';
+import { get } from '../../api/requests';
 import { configPath } from '../../lib/navigation/paths';
 import { Columns } from '../../ui/tableColumns';
 import { Loaded } from '../../ui/queryStates';

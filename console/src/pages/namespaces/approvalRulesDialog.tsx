@@ -4,13 +4,15 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { type Namespace, ApiError, get, postJson, put } from '../../api';
+import type { Namespace } from '../../api/configTypes';
+import { ApiError, get, postJson, put } from '../../api/requests';
 import { PROPOSALS, type Rule } from '../../lib/proposals/types';
 import type { Released, ReleaseOptions } from '../../lib/configs/releases';
 import { APPROVALS, type Line, type RulesPreview, linesOf, relaxesRules, rulesOf, strictest } from '../../lib/namespaces/approvalRules';
 import { useRefresh, useSession } from '../../session';
 import { Loaded, Missing } from '../../ui/queryStates';
-import { Dialog, Field, FormDialog, STAY } from '../../ui/parts';
+import { Dialog, FormDialog, STAY } from '../../ui/dialogs';
+import { Field } from '../../ui/formField';
 import { Release } from '../../ui/release';
 import { Approvers, Consequences, RuleList, canSkipApprovalIn, truncatedList, useCovered, useRulesPreview } from './approvalRulesSummary';
 

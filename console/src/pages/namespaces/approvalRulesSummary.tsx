@@ -4,7 +4,7 @@ import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import type { ReactNode } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { get } from '../../api';
+import { get } from '../../api/requests';
 import { localizeMessage } from '../../i18n/serverMessages';
 import { sentence } from '../../lib/common/numberAndTimeFormat';
 import { revealed } from '../../lib/text/invisibleChars';

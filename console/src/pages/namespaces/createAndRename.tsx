@@ -3,13 +3,15 @@
 import i18next from 'i18next';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { type ConfigHit, type Namespace, type Page, get, post, postJson, put } from '../../api';
+import type { ConfigHit, Namespace } from '../../api/configTypes';
+import { type Page, get, post, postJson, put } from '../../api/requests';
 import { localizeMessage } from '../../i18n/serverMessages';
 import { text } from '../../lib/common/formValues';
 import { field } from '../../lib/common/concurrentEdits';
 import { useReadable, useRefresh } from '../../session';
 import { NamespaceOptions } from '../../ui/namespaceLabels';
-import { Field, FormDialog } from '../../ui/parts';
+import { FormDialog } from '../../ui/dialogs';
+import { Field } from '../../ui/formField';
 
 const PATH = 'v3/console/core/namespace';
 

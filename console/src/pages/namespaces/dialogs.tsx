@@ -1,6 +1,6 @@
 // The dialogs about one namespace. Both the list and its own page open them.
 
-import type { Namespace } from '../../api';
+import type { Namespace } from '../../api/configTypes';
 import { ApprovalsDialog } from './approvalRulesDialog';
 import { Delete } from './delete';
 import { EditNames } from './createAndRename';

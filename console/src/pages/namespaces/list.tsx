@@ -3,14 +3,14 @@
 import { type ReactNode, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import type { Namespace } from '../../api';
+import type { Namespace } from '../../api/configTypes';
 import { namespacePath, settingsIn, useSettingsQuery } from '../../lib/namespaces/settings';
 import { punct } from '../../lib/common/punctuation';
 import { useNamespaces, useReadable, useRights, useSession } from '../../session';
 import { Columns } from '../../ui/tableColumns';
 import { Empty, Loaded, Missing } from '../../ui/queryStates';
 import { NamespaceName } from '../../ui/namespaceLabels';
-import { Head } from '../../ui/parts';
+import { Head } from '../../ui/pageHeader';
 import { type Asked, Dialogs } from './dialogs';
 import { NewNamespace } from './createAndRename';
 import { useRulesInShort } from './approvalRulesSummary';

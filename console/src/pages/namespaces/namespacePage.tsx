@@ -4,7 +4,8 @@ import { useQuery } from '@tanstack/react-query';
 import { type FormEvent, type ReactNode, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useParams } from 'react-router';
-import { type Namespace, put } from '../../api';
+import type { Namespace } from '../../api/configTypes';
+import { put } from '../../api/requests';
 import { localizeMessage } from '../../i18n/serverMessages';
 import { sentence } from '../../lib/common/numberAndTimeFormat';
 import { COLOURS, type Colour, type NamespaceSettings, SETTINGS, setEnvironmentKeys, settingsIn, useSettingsQuery } from '../../lib/namespaces/settings';
@@ -15,7 +16,7 @@ import { useNamespaces, useReadable, useRefresh, useRights, useSession } from '.
 import { useAttempt } from '../../ui/backgroundAction';
 import { Empty, Loaded, Missing } from '../../ui/queryStates';
 import { NamespaceName } from '../../ui/namespaceLabels';
-import { Head } from '../../ui/parts';
+import { Head } from '../../ui/pageHeader';
 import { useTitleOf } from '../../ui/proposalLabels';
 import { TooFewApproversHelp } from './approvalRulesDialog';
 import { type Asked, Dialogs } from './dialogs';

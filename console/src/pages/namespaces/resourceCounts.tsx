@@ -3,7 +3,8 @@
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { type Page, type ServiceHit, get } from '../../api';
+import { type Page, get } from '../../api/requests';
+import type { ServiceHit } from '../../api/serviceTypes';
 import { AI_KINDS, type AiKind, aiListPath } from '../../lib/ai/entries';
 import { secretsPath } from '../../lib/navigation/paths';
 import { useRights } from '../../session';

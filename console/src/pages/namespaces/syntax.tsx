@@ -2,12 +2,14 @@
 
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
-import { type Namespace, get, put } from '../../api';
+import type { Namespace } from '../../api/configTypes';
+import { get, put } from '../../api/requests';
 import { text } from '../../lib/common/formValues';
 import type { NamespaceSettings, SyntaxMode as Mode } from '../../lib/namespaces/settings';
 import { useRefresh } from '../../session';
 import { Loaded } from '../../ui/queryStates';
-import { Field, FormDialog, STAY } from '../../ui/parts';
+import { FormDialog, STAY } from '../../ui/dialogs';
+import { Field } from '../../ui/formField';
 
 type Rules = NamespaceSettings['syntax'];
 

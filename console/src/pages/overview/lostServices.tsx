@@ -2,12 +2,13 @@
 
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { type Lost, type Page, type ServiceHit, get, remove } from '../../api';
+import { type Page, get, remove } from '../../api/requests';
+import type { Lost, ServiceHit } from '../../api/serviceTypes';
 import { configPath, servicePath } from '../../lib/navigation/paths';
 import { punct } from '../../lib/common/punctuation';
 import { Listed } from '../../ui/auditCells';
 import { NamespaceName } from '../../ui/namespaceLabels';
-import { Time } from '../../ui/parts';
+import { Time } from '../../ui/timestamp';
 
 /** Services, those with problems first, and what concerns all that were found. */
 export type Found = Page<ServiceHit> & {

@@ -2,7 +2,7 @@
 
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import type { Member } from '../../api';
+import type { Member } from '../../api/clusterTypes';
 import { bytes } from '../../lib/common/numberAndTimeFormat';
 import { hasProblem, isFailed, isLowOnDisk, isStale } from '../../lib/cluster/nodeHealth';
 import { punct } from '../../lib/common/punctuation';

@@ -3,7 +3,8 @@
 import { type UseQueryResult, useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { type ConfigName, get } from '../../api';
+import type { ConfigName } from '../../api/configTypes';
+import { get } from '../../api/requests';
 import { localizeMessage } from '../../i18n/serverMessages';
 import { configPath } from '../../lib/navigation/paths';
 import { namesOf } from '../../lib/proposals/types';
@@ -11,7 +12,7 @@ import { punct } from '../../lib/common/punctuation';
 import { useWaiting } from '../../lib/proposals/pendingProposals';
 import { Missing } from '../../ui/queryStates';
 import { NamespaceName } from '../../ui/namespaceLabels';
-import { Time } from '../../ui/parts';
+import { Time } from '../../ui/timestamp';
 import { ProposalState, useTitleOf } from '../../ui/proposalLabels';
 import { type Hook, isFailing } from '../webhooks/queries';
 

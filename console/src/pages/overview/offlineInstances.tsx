@@ -3,7 +3,8 @@
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { type MachineInstance, get } from '../../api';
+import { get } from '../../api/requests';
+import type { MachineInstance } from '../../api/serviceTypes';
 import { useRights } from '../../session';
 import { useAttempt } from '../../ui/backgroundAction';
 import { useBringOnline } from '../../ui/bringOnline';

@@ -3,14 +3,14 @@
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import type { Lost, ServiceHit } from '../../api';
+import type { Lost, ServiceHit } from '../../api/serviceTypes';
 import { useNotes } from '../../lib/services/statusDetails';
 import { servicePath } from '../../lib/navigation/paths';
 import { punct } from '../../lib/common/punctuation';
 import { useRefresh, useRights } from '../../session';
 import { useAttempt } from '../../ui/backgroundAction';
 import { NamespaceName } from '../../ui/namespaceLabels';
-import { Time } from '../../ui/parts';
+import { Time } from '../../ui/timestamp';
 import { Cause } from '../service/failureCause';
 import { type Emptied, EmptiedFacts, LostFacts, dismiss, dismissAll, idOf, isDown } from './lostServices';
 import { Problem } from './problemCard';

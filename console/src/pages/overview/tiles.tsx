@@ -2,7 +2,9 @@
 
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import type { ConfigHit, Member, Page } from '../../api';
+import type { Member } from '../../api/clusterTypes';
+import type { ConfigHit } from '../../api/configTypes';
+import type { Page } from '../../api/requests';
 import { moment, short } from '../../lib/common/numberAndTimeFormat';
 import { hasProblem, isFailed, toleratedFailures, votersOf } from '../../lib/cluster/nodeHealth';
 import { Icon, type IconName } from '../../ui/icons';

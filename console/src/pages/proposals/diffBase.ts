@@ -1,6 +1,7 @@
 // Finds the base of a proposal's diff when the server has not stored it.
 
-import { type Config, type ConfigName, type HistoryRow, type Page, get } from '../../api';
+import type { Config, ConfigName, HistoryRow } from '../../api/configTypes';
+import { type Page, get } from '../../api/requests';
 import type { AiName } from '../../lib/ai/entries';
 import type { Proposal, Resource } from '../../lib/proposals/types';
 import { entryOf } from '../ai/entryLoading';

@@ -3,7 +3,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { get, put } from '../../api';
+import { get, put } from '../../api/requests';
 import { normalizeLineEndings } from '../../lib/text/lineEndings';
 import { EMERGENCY, EMERGENCY_RULES, PROPOSALS, type Proposal, type ProposedText } from '../../lib/proposals/types';
 import { nameOf, rightsTo } from '../../lib/configs/publishedVersions';
@@ -11,7 +11,8 @@ import { type Change, revise, sendChanges } from '../../lib/configs/releases';
 import { changesOf } from '../../lib/proposals/rebaseProposal';
 import { APPROVALS } from '../../lib/namespaces/approvalRules';
 import { useSession } from '../../session';
-import { Field, FormDialog } from '../../ui/parts';
+import { FormDialog } from '../../ui/dialogs';
+import { Field } from '../../ui/formField';
 import { Release } from '../../ui/release';
 import { canSkipApprovalIn } from '../namespaces/approvalRulesSummary';
 import { Rules } from './approvalRulesChange';

@@ -3,7 +3,8 @@
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { type HistoryRow, type Page, get } from '../../api';
+import type { HistoryRow } from '../../api/configTypes';
+import { type Page, get } from '../../api/requests';
 import { localizeMessage } from '../../i18n/serverMessages';
 import { aiVersionsPath } from '../../lib/ai/entries';
 import { formatSchedule, moment, sentence } from '../../lib/common/numberAndTimeFormat';

@@ -1,7 +1,8 @@
 // Tells from the audit log whether a proposal was published on schedule. The proposal itself only names the user who set the time.
 
 import { useQuery } from '@tanstack/react-query';
-import { type AuditRow, get } from '../../api';
+import type { AuditRow } from '../../api/auditTypes';
+import { get } from '../../api/requests';
 import { isByServer } from '../../lib/audit/rowFormat';
 import { ACTIVITY } from '../../lib/audit/activityEvents';
 import type { Proposal } from '../../lib/proposals/types';

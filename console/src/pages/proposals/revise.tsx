@@ -9,7 +9,7 @@ import { type Proposal, type ProposedText, isEmergencyPublished, closingComment 
 import { type Change, revise } from '../../lib/configs/releases';
 import { changesOf, rebasedContent } from '../../lib/proposals/rebaseProposal';
 import type { Read } from '../../ui/editor';
-import { FormDialog, STAY } from '../../ui/parts';
+import { FormDialog, STAY } from '../../ui/dialogs';
 import { Release } from '../../ui/release';
 
 const Editor = part(() => import('../../ui/editor'), 'Editor');

@@ -2,13 +2,15 @@
 
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { put } from '../../api';
+import { put } from '../../api/requests';
 import { text } from '../../lib/common/formValues';
 import { formatSchedule } from '../../lib/common/numberAndTimeFormat';
 import { partsOf } from '../../lib/common/dateInput';
 import { PROPOSALS, type Proposal, canApprove, isEmergencyPublished, closingComment } from '../../lib/proposals/types';
 import { useRefresh, useSession } from '../../session';
-import { Field, FormDialog, Time } from '../../ui/parts';
+import { FormDialog } from '../../ui/dialogs';
+import { Field } from '../../ui/formField';
+import { Time } from '../../ui/timestamp';
 import { NamespaceName } from '../../ui/namespaceLabels';
 import { TimeField, atMsOf } from '../../ui/release/scheduleField';
 import { ProposalApprovers } from './approvers';

@@ -2,7 +2,8 @@
 
 import { useQuery } from '@tanstack/react-query';
 import i18next from 'i18next';
-import { type ConfigName, get, postJson, remove } from '../../api';
+import type { ConfigName } from '../../api/configTypes';
+import { get, postJson, remove } from '../../api/requests';
 import type { Released, ReleaseOptions } from '../../lib/configs/releases';
 
 const SECRETS = 'v3/console/rnacos/secrets';

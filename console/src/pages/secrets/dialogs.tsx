@@ -7,7 +7,9 @@ import { configPath } from '../../lib/navigation/paths';
 import { useRefresh } from '../../session';
 import { useNamespaceName } from '../../ui/namespaceLabels';
 import { useNotify } from '../../ui/actionNotice';
-import { Colons, Field, FormDialog, STAY } from '../../ui/parts';
+import { Colons } from '../../ui/breakableText';
+import { FormDialog, STAY } from '../../ui/dialogs';
+import { Field } from '../../ui/formField';
 import { Release } from '../../ui/release';
 import { type Secret, createSecret, deleteSecret, isInUse, setSecret } from './api';
 

@@ -1,6 +1,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
-import { type AuditRow, get } from '../../api';
+import type { AuditRow } from '../../api/auditTypes';
+import { get } from '../../api/requests';
 import { ACTIVITY } from '../../lib/audit/activityEvents';
 import type { ServiceName } from '../../lib/services/instanceOverrides';
 import { AuditRows } from '../../ui/auditRows';

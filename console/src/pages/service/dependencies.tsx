@@ -2,7 +2,8 @@
 
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import type { ConfigName, Instance } from '../../api';
+import type { ConfigName } from '../../api/configTypes';
+import type { Instance } from '../../api/serviceTypes';
 import { withPort } from '../../lib/services/addressFormat';
 import type { ServiceName } from '../../lib/services/instanceOverrides';
 import { type Callers, type Neighbours, callerName, useNeighbours } from '../../lib/services/dependencies';
@@ -10,7 +11,7 @@ import { configPath, servicePath } from '../../lib/navigation/paths';
 import { inList, punct } from '../../lib/common/punctuation';
 import { Loaded } from '../../ui/queryStates';
 import { NamespaceName } from '../../ui/namespaceLabels';
-import { Cells } from '../../ui/parts';
+import { Cells } from '../../ui/healthBar';
 import { State } from '../../ui/instanceStatus';
 import { UnreachableNodes } from '../clients/unreachableNodes';
 

@@ -3,7 +3,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { get } from '../../api';
+import { get } from '../../api/requests';
 import type { ServiceName } from '../../lib/services/instanceOverrides';
 import { punct } from '../../lib/common/punctuation';
 import { CopyButton } from '../../ui/copyButton';

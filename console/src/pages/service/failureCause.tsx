@@ -4,7 +4,9 @@ import { skipToken, useQuery } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { type AuditRow, type ConfigName, get } from '../../api';
+import type { AuditRow } from '../../api/auditTypes';
+import type { ConfigName } from '../../api/configTypes';
+import { get } from '../../api/requests';
 import { targetOf } from '../../lib/audit/rowFormat';
 import { matchesRollback, prepareRollback } from '../../lib/configs/rollback';
 import { findSuspect } from '../../lib/services/failureCause';
@@ -17,7 +19,7 @@ import { reasonInWords } from '../../lib/audit/reasons';
 import { useRights } from '../../session';
 import { EmergencyMark } from '../../ui/auditCells';
 import { ChangeDialog, RollBackDialog, useCanRollBack } from '../../ui/lazyChangeDialogs';
-import { Time } from '../../ui/parts';
+import { Time } from '../../ui/timestamp';
 
 /** How long before the failure a change is considered, ms. */
 const BEFORE_MS = 30 * 60_000;

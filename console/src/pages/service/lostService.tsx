@@ -2,12 +2,13 @@
 
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
-import { type Lost, get } from '../../api';
+import { get } from '../../api/requests';
+import type { Lost } from '../../api/serviceTypes';
 import type { Loss } from '../../lib/audit/activityEvents';
 import type { ServiceName } from '../../lib/services/instanceOverrides';
 import { punct } from '../../lib/common/punctuation';
 import { Missing } from '../../ui/queryStates';
-import { Time } from '../../ui/parts';
+import { Time } from '../../ui/timestamp';
 import { EmptiedFacts, type Found, LastInstance, LostLine, emptiedOf, idOf } from '../overview/lostServices';
 import { Cause } from './failureCause';
 

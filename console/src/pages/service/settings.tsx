@@ -3,14 +3,15 @@ import i18next from 'i18next';
 import { type FormEvent, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useNavigate } from 'react-router';
-import { ApiError, get, put, remove } from '../../api';
+import { ApiError, get, put, remove } from '../../api/requests';
 import { text } from '../../lib/common/formValues';
 import type { ServiceName } from '../../lib/services/instanceOverrides';
 import * as together from '../../lib/common/concurrentEdits';
 import { useRefresh, useSession } from '../../session';
 import { Empty, Loaded } from '../../ui/queryStates';
 import { WriteTarget } from '../../ui/namespaceLabels';
-import { Field, FormDialog } from '../../ui/parts';
+import { FormDialog } from '../../ui/dialogs';
+import { Field } from '../../ui/formField';
 import { AffectedCallers } from './dependencies';
 import { useWithSelection } from '../../lib/navigation/selectedNamespace';
 

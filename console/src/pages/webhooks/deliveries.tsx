@@ -2,12 +2,13 @@
 
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
-import { get } from '../../api';
+import { get } from '../../api/requests';
 import { localizeMessage } from '../../i18n/serverMessages';
 import { punct } from '../../lib/common/punctuation';
 import { Columns } from '../../ui/tableColumns';
 import { Empty, Loaded } from '../../ui/queryStates';
-import { Dialog, Time } from '../../ui/parts';
+import { Dialog } from '../../ui/dialogs';
+import { Time } from '../../ui/timestamp';
 import { HOOKS, type Hook } from './queries';
 
 interface Delivery {

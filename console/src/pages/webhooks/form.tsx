@@ -2,12 +2,13 @@
 
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { get, post, put } from '../../api';
+import { get, post, put } from '../../api/requests';
 import { text } from '../../lib/common/formValues';
 import { field } from '../../lib/common/concurrentEdits';
 import { useNamespaces, useRefresh } from '../../session';
 import { NamespaceOptions } from '../../ui/namespaceLabels';
-import { Field, FormDialog } from '../../ui/parts';
+import { FormDialog } from '../../ui/dialogs';
+import { Field } from '../../ui/formField';
 import { HOOKS, type Hook, useFormNames, useKindNames } from './queries';
 
 type Filter = Pick<Hook, 'kinds' | 'namespaceId' | 'groupName' | 'dataId'>;

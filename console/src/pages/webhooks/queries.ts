@@ -2,7 +2,7 @@
 
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
-import { get } from '../../api';
+import { get } from '../../api/requests';
 
 export const HOOKS = 'v3/console/rnacos/webhooks';
 

@@ -2,7 +2,8 @@
 
 import type { ReactNode } from 'react';
 import { useTranslation } from 'react-i18next';
-import type { ConfigName, MachineInstance } from '../../api';
+import type { ConfigName } from '../../api/configTypes';
+import type { MachineInstance } from '../../api/serviceTypes';
 import { aiKindName, aiPath } from '../../lib/ai/entries';
 import { namespacePath } from '../../lib/namespaces/settings';
 import { type Place, configPath, pathOfPlace, placeOf, servicePath } from '../../lib/navigation/paths';

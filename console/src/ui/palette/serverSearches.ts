@@ -1,7 +1,9 @@
 // Server-side searches for the command palette, each with a small result limit.
 
 import { keepPreviousData, useQueries } from '@tanstack/react-query';
-import { type ConfigHit, type Lost, type MachineInstance, type Page, type Params, type ServiceHit, get } from '../../api';
+import type { ConfigHit } from '../../api/configTypes';
+import { type Page, type Params, get } from '../../api/requests';
+import type { Lost, MachineInstance, ServiceHit } from '../../api/serviceTypes';
 import { type AiHit, findAi } from '../../lib/ai/entries';
 import { lostNamed } from '../../lib/services/lostServiceFilter';
 import { best, hasWords, isLikeAddress, interpretationsOf } from '../../lib/navigation/paletteQuery';

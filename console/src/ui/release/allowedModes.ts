@@ -1,6 +1,6 @@
 // Determines the allowed release modes with dry runs.
 
-import { ApiError } from '../../api';
+import { ApiError } from '../../api/requests';
 import type { ConfigRights } from '../../lib/configs/publishedVersions';
 import { type ReleaseOptions, needsApproval } from '../../lib/configs/releases';
 

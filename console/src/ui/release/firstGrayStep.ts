@@ -1,7 +1,7 @@
 // The clients with which a gray release would start.
 
 import { useQuery } from '@tanstack/react-query';
-import type { ConfigName } from '../../api';
+import type { ConfigName } from '../../api/configTypes';
 import { type PercentPlan, nameOf, planPercent, grayVersionsOf, listenersOf } from '../../lib/configs/publishedVersions';
 
 export const FIRST_PERCENT = 10;

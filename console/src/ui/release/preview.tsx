@@ -3,7 +3,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import type { ConfigName } from '../../api';
+import type { ConfigName } from '../../api/configTypes';
 import { localizeMessage } from '../../i18n/serverMessages';
 import { type SyntaxIssue, check, syntaxOf } from '../../lib/syntax/workerClient';
 import { normalizeLineEndings } from '../../lib/text/lineEndings';

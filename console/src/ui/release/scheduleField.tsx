@@ -5,7 +5,7 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { formatSchedule } from '../../lib/common/numberAndTimeFormat';
 import { msOf, partsOf, timeOf } from '../../lib/common/dateInput';
-import { Field } from '../parts';
+import { Field } from '../formField';
 
 /** A day and a time as they were typed. */
 export type When = ReturnType<typeof partsOf>;

@@ -4,7 +4,7 @@ import { useQuery } from '@tanstack/react-query';
 import { Suspense } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import type { ConfigName } from '../../api';
+import type { ConfigName } from '../../api/configTypes';
 import { revealed, withReturnsMarked } from '../../lib/text/invisibleChars';
 import { part } from '../../lib/browser/lazyImport';
 import { configPath } from '../../lib/navigation/paths';

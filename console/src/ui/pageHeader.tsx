@@ -1,0 +1,44 @@
+// The title of a page, and its tabs.
+
+import { type ReactNode, useContext, useEffect, useRef } from 'react';
+import { Link, useLocation } from 'react-router';
+import { SessionContext } from '../session';
+
+export function Head({ path, title, about, children }: { path?: ReactNode; title: ReactNode; about?: ReactNode; children?: ReactNode }) {
+  const session = useContext(SessionContext);
+  const place = session?.clusterName || 'rnacos';
+  useEffect(() => {
+    document.title = typeof title === 'string' ? `${title} · ${place}` : place;
+  }, [title, place]);
+  return (
+    <header className="head">
+      <div className="grow">
+        {path && <p className="path">{path}</p>}
+        <h1>{title}</h1>
+        {about && <p>{about}</p>}
+      </div>
+      {children}
+    </header>
+  );
+}
+
+/** `current`: the path of the active tab, if it differs from the page's path. */
+export function Tabs({ label, tabs, current: chosen }: { label: string; tabs: { to: string; name: string }[]; current?: string }) {
+  const here = useLocation().pathname;
+  const pathname = chosen ?? here;
+  const list = useRef<HTMLElement>(null);
+  useEffect(() => {
+    // On a phone, the list is wider than the window.
+    const [nav, current] = [list.current!, list.current!.querySelector<HTMLElement>('[aria-current]')];
+    if (current) nav.scrollLeft = current.offsetLeft - nav.offsetLeft - (nav.clientWidth - current.offsetWidth) / 2;
+  }, [pathname]);
+  return (
+    <nav className="tabs" aria-label={label} ref={list}>
+      {tabs.map(({ to, name }) => (
+        <Link key={to} to={to} aria-current={decodeURI(pathname) === decodeURI(to.split('?')[0]!) ? 'page' : undefined}>
+          {name}
+        </Link>
+      ))}
+    </nav>
+  );
+}
