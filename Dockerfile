@@ -1,4 +1,4 @@
-# Builds the images from source, for the architecture of this machine. See docs/operations/docker.md.
+# Builds the images from source, for the architecture of this machine. Needs BuildKit. See docs/operations/docker.md.
 #   docker build -t rnacos .
 #   docker build -t rnacos:0.8.0-nacos --target nacos .
 

@@ -5,8 +5,13 @@ services:
     build:
       context: .
       target: rnacos
-      # Optional, and taken from the environment. See docs/operations/docker.md.
-      args: [RUST_IMAGE, DEBIAN_MIRROR, CARGO_MIRROR]
+      args:
+        # For the optimized build, which takes longer: BUILD_PROFILE=release docker compose up --build
+        - PROFILE=${BUILD_PROFILE:-trial}
+        # Optional, and taken from the environment. See docs/operations/docker.md.
+        - RUST_IMAGE
+        - DEBIAN_MIRROR
+        - CARGO_MIRROR
     ports:
       - 127.0.0.1:8848:8848
       - 127.0.0.1:9848:9848

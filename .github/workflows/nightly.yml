@@ -17,12 +17,16 @@ jobs:
       - uses: actions/checkout@v6
       - id: list
         run: echo "steps=$(bash .ci/nightly --list-hosted | jq -cnR '[inputs]')" >> "$GITHUB_OUTPUT"
-  # Fills the cache for all steps.
+  # Builds the binaries for all steps. The cache keeps only dependencies.
   build:
     uses: ./.github/workflows/script.yml
     with:
       command: .ci/nightly build
       cache: nightly
+      artifact: |
+        target/quick/rnacos
+        target/quick/jepsen
+        target/quick/loadtest
   containers:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
@@ -39,6 +43,7 @@ jobs:
     with:
       command: .ci/nightly ${{ matrix.step }}
       cache: nightly
+      prebuilt: true
   advisories:
     uses: ./.github/workflows/script.yml
     with:

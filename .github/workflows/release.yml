@@ -28,7 +28,7 @@ jobs:
     needs: version
     uses: ./.github/workflows/script.yml
     with:
-      command: .ci/run
+      command: .ci/run --conclusive
       cache: checks
   linux:
     needs: version

@@ -15,6 +15,10 @@ on:
         description: Files to keep
         type: string
         default: ''
+      prebuilt:
+        description: Whether to use the binaries that an earlier job has kept
+        type: boolean
+        default: false
 
 permissions:
   contents: read
@@ -53,6 +57,15 @@ jobs:
       - uses: Swatinem/rust-cache@v2
         with:
           shared-key: ${{ inputs.cache }}
+      - if: inputs.prebuilt
+        uses: actions/download-artifact@v8
+        with:
+          name: linux
+          path: target/prebuilt
+      - if: inputs.prebuilt
+        run: |
+          chmod +x target/prebuilt/*
+          echo "RNACOS_BINARIES=$PWD/target/prebuilt" >> "$GITHUB_ENV"
       - run: bash -c "bash $COMMAND"
         env:
           COMMAND: ${{ inputs.command }}

@@ -1,4 +1,4 @@
-"""Writes a multi-architecture image as a directory in the OCI layout. It needs no container engine.
+"""Writes a multi-architecture image as a directory in the OCI layout, which Docker can also load.
 
     image.py VERSION FOLDER layer-PROCESSOR.tar...
 
@@ -29,6 +29,24 @@ def main(version: str, folder: Path, layers: list[Path]) -> None:
     }
     (folder / "index.json").write_bytes(index([both]))
     (folder / "oci-layout").write_bytes(encoded({"imageLayoutVersion": "1.0.0"}))
+    (folder / "manifest.json").write_bytes(encoded([classic_entry(folder, one, version) for one in images]))
+
+
+def classic_entry(folder: Path, descriptor: Json, version: str) -> Json:
+    """Describes an image for Docker's classic image store, in which a tag has only one architecture."""
+    manifest = json.loads((folder / blob_path(descriptor)).read_bytes())
+    architecture = descriptor["platform"]["architecture"]
+    tag = version if architecture == "amd64" else f"{version}-{architecture}"
+    return {
+        "Config": blob_path(manifest["config"]),
+        "Layers": [blob_path(layer) for layer in manifest["layers"]],
+        "RepoTags": [f"rnacos:{tag}"],
+    }
+
+
+def blob_path(descriptor: Json) -> str:
+    digest_path: str = descriptor["digest"].replace(":", "/")
+    return f"blobs/{digest_path}"
 
 
 def image(folder: Path, layer: Path, version: str) -> Json:

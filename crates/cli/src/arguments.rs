@@ -331,7 +331,23 @@ pub enum ArgumentsError {
 
 /// Reads the command line and the settings of this process.
 pub(crate) fn from_process() -> Result<ParsedCommandLine, ArgumentsError> {
-    parse_command_line(std::env::args_os(), settings::environment(), settings::read_file)
+    let arguments = without_nacos_start_script(std::env::args_os().collect());
+    parse_command_line(arguments, settings::environment(), settings::read_file)
+}
+
+/// Dockerfiles that are derived from the Nacos image often name its start script as their command. That image ignores
+/// the command, and starts the server.
+fn without_nacos_start_script(mut arguments: Vec<OsString>) -> Vec<OsString> {
+    let is_shell = |word: &&OsString| {
+        ["sh", "bash", "/bin/sh", "/bin/bash", "-c"]
+            .iter()
+            .any(|shell| *word == shell)
+    };
+    let command = arguments.iter().skip(1).find(|word| !is_shell(word));
+    if command.is_some_and(|command| Path::new(command).ends_with("docker-startup.sh")) {
+        arguments.truncate(1);
+    }
+    arguments
 }
 
 /// Parses a command without loading any settings.

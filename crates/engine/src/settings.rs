@@ -386,9 +386,17 @@ pub fn read(
     if is_new {
         reasons.extend(refusals.without_data);
     }
+    let is_single = settings.cluster.members.len() <= 1 && settings.cluster.join_address.is_none();
+    if is_new && is_single {
+        reasons.extend(refusals.founding);
+    } else if !refusals.founding.is_empty() {
+        let earlier = settings.cluster.founding_refusal.take();
+        let all = Vec::from_iter(earlier.into_iter().chain(refusals.founding.iter().cloned()));
+        settings.cluster.founding_refusal = Some(all.join("\n"));
+        settings.carried.extend(refusals.founding);
+    }
     if settings.storage.requires_volume {
         let mounts = read_file(Path::new("/proc/self/mountinfo")).unwrap_or_default();
-        let is_single = settings.cluster.members.len() <= 1 && settings.cluster.join_address.is_none();
         let imports = settings
             .storage
             .initial_data

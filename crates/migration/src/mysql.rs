@@ -17,8 +17,9 @@ use crate::source::{Result, SourceError};
 /// MySQL error code for a table that does not exist.
 const NO_SUCH_TABLE_CODE: u16 = 1146;
 const PROBE_INTERVAL: Duration = Duration::from_secs(3);
-/// Additional probes of a database without configs, which a separate job may be about to fill.
-const EMPTY_DATABASE_PROBES: u32 = 5;
+/// Additional probes of a database that has no configs or lacks a table, which a separate job may be about to fill.
+const INCOMPLETE_DATABASE_PROBES: u32 = 5;
+const LAST_TABLE_OF_A_DUMP: &str = "users";
 const PROBE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Database credentials.
@@ -53,21 +54,25 @@ pub async fn read(
     Ok(())
 }
 
-/// The number of rows in each table except the history. It changes while a script initializes the database.
+/// The number of rows in each table. It changes while a script initializes the database.
 async fn row_counts(url: &str) -> Result<Vec<(&'static str, Option<u64>)>> {
     let mut connection = connect(url, None).await?;
     let mut counts = Vec::new();
-    for table in TABLES.into_iter().filter(|table| *table != HISTORY_TABLE) {
-        counts.push((
-            table,
-            match connection
-                .query_first(format!("SELECT COUNT(*) FROM {table}"))
-                .await
-            {
-                Err(error) if is_optional_and_missing(table, &error) => None,
-                count => count?,
-            },
-        ));
+    for table in TABLES {
+        // Counting a history of millions of rows is slow, and its highest ID also grows.
+        let measure = if table == HISTORY_TABLE {
+            "COALESCE(MAX(nid), 0)"
+        } else {
+            "COUNT(*)"
+        };
+        let count = match connection
+            .query_first(format!("SELECT {measure} FROM {table}"))
+            .await
+        {
+            Err(error) if is_optional_and_missing(table, &error) => None,
+            count => count?,
+        };
+        counts.push((table, count));
     }
     Ok(counts)
 }
@@ -150,8 +155,10 @@ pub async fn wait_until_initialized(url: &str, mut report: impl FnMut(String)) -
             Ok(Ok(counts)) if counts == before && probes_left == 0 => return Ok(()),
             Ok(Ok(counts)) if counts == before => probes_left -= 1,
             Ok(Ok(counts)) => {
-                probes_left = if counts.contains(&(CONFIG_TABLE, Some(0))) {
-                    EMPTY_DATABASE_PROBES
+                let looks_incomplete = counts.contains(&(CONFIG_TABLE, Some(0)))
+                    || counts.contains(&(LAST_TABLE_OF_A_DUMP, None));
+                probes_left = if looks_incomplete {
+                    INCOMPLETE_DATABASE_PROBES
                 } else {
                     0
                 };

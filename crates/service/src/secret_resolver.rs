@@ -8,6 +8,7 @@ mod listeners;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -40,6 +41,8 @@ pub struct SecretResolver {
     push: Arc<ConfigPush>,
     peers: PeerQuerier,
     cache: Mutex<ResolvedMd5s>,
+    /// Whether this node has had, at some time since its start, every needed key that its peers have.
+    has_passed_key_check: AtomicBool,
 }
 
 /// Cache of the MD5s of content with resolved secrets, which every listen request needs. The content itself is not
@@ -76,6 +79,7 @@ impl SecretResolver {
             push,
             peers: shared.peers.clone(),
             cache: Mutex::default(),
+            has_passed_key_check: AtomicBool::new(false),
         }
     }
 

@@ -6,6 +6,7 @@
 use std::fmt::Display;
 use std::fs::{self, File};
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
 use storage::platform::sync_directory;
@@ -13,9 +14,10 @@ use storage::platform::sync_directory;
 use super::wiring::ServiceBuildContext;
 use crate::server::run_blocking;
 use crate::service::Services;
-use engine::settings::{DataLocation, Storage};
+use engine::settings::{DataLocation, InitialData, Storage};
 
 const MARKER_FILE: &str = "importing";
+const DATABASE_CHECK_INTERVAL: Duration = Duration::from_secs(300);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Records that the cluster that is being bootstrapped needs its initial data.
@@ -28,7 +30,7 @@ pub(crate) fn mark_pending(settings: &Storage) -> io::Result<()> {
 }
 
 pub(super) async fn import_if_pending(
-    services: &Services,
+    services: &Arc<Services>,
     from: &ServiceBuildContext<'_>,
 ) -> anyhow::Result<()> {
     let settings = from.settings;
@@ -40,6 +42,10 @@ pub(super) async fn import_if_pending(
                 "the initial data is not imported, because the cluster already exists: only the node that bootstraps a \
                  cluster reads RNACOS_INIT_DATA or the database of Nacos. To copy it now, use `rnacos import`"
             );
+        }
+        if let Some(data) = settings.storage.initial_data.clone() {
+            from.stopping
+                .spawn_until_shutdown(watch_database(Arc::clone(services), data));
         }
         return Ok(());
     }
@@ -74,6 +80,26 @@ pub(super) async fn import_if_pending(
         .import_initial_data(data, settings.access.first_administrator.as_ref());
     Box::pin(imported).await.map_err(|error| incomplete(&error))?;
     Ok(run_blocking(move || fs::remove_file(marker).and_then(|()| sync_directory(&dir))).await??)
+}
+
+/// Nacos may have been used again since the import, for example after a trial of this server. Compares its database
+/// with this cluster until it has nothing newer.
+async fn watch_database(services: Arc<Services>, data: InitialData) {
+    services.cluster.wait_until_caught_up().await;
+    loop {
+        match services.migration.imports.describe_newer_database(&data).await {
+            Ok(notice) => {
+                let is_done = notice.is_none();
+                services.cluster.notices.set_newer_database(notice);
+                if is_done {
+                    return;
+                }
+            }
+            // The database is usually shut down after a migration.
+            Err(error) => tracing::debug!(%error, "failed to compare the database of Nacos"),
+        }
+        tokio::time::sleep(DATABASE_CHECK_INTERVAL).await;
+    }
 }
 
 fn has_source(settings: &Storage) -> bool {

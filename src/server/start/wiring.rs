@@ -239,6 +239,7 @@ fn build_operator_notices(
             consensus: from.handle.clone(),
             listed_members: from.settings.cluster.members.clone(),
             legacy_settings: from.settings.carried.clone(),
+            newer_database: Default::default(),
         },
         CapacityGauges {
             capacity: Arc::clone(&from.ports.capacity),
@@ -350,6 +351,8 @@ pub(crate) async fn start_service_tasks(
     )?);
     let cluster = Arc::clone(&services.cluster);
     stopping.spawn_until_shutdown(async move { cluster.notices.log_periodically().await });
+    let cluster = Arc::clone(&services.cluster);
+    stopping.spawn_until_shutdown(async move { cluster.check_keys_at_startup().await });
     let checked = Arc::clone(&services.access);
     stopping.spawn_until_shutdown(async move { checked.public_passwords.watch().await });
     start_client_tasks(services, stopping);

@@ -1,9 +1,13 @@
 //! Health of this node, for load balancers, consoles and operators.
 
+use std::time::Duration;
+
 use raft::{DiskSpaceLevel, RoleKind};
 use serde::Serialize;
 
 use super::Cluster;
+
+const CAUGHT_UP_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Raft metrics in the format of r-nacos, for compatibility.
 #[derive(Debug, Serialize)]
@@ -60,7 +64,22 @@ impl Cluster {
     pub fn check_readiness(&self) -> Result<(), String> {
         self.check_data_health()?;
         // A rollout must stop at a node that cannot reach its peers. Otherwise the cluster would lose quorum.
-        self.check_caught_up()
+        self.check_caught_up()?;
+        self.notices.resolver.check_startup_keys()
+    }
+
+    /// Waits until this node has applied all writes that were acknowledged before it started.
+    pub async fn wait_until_caught_up(&self) {
+        while !self.readiness.has_caught_up() {
+            tokio::time::sleep(CAUGHT_UP_POLL_INTERVAL).await;
+        }
+    }
+
+    /// Keeps a starting node unready while it lacks an encryption key that a peer has, so that a rollout that has
+    /// dropped the key stops at the first node.
+    pub async fn check_keys_at_startup(&self) {
+        self.wait_until_caught_up().await;
+        self.notices.resolver.wait_for_keys_of_peers().await;
     }
 
     fn check_caught_up(&self) -> Result<(), String> {

@@ -51,7 +51,7 @@ impl Notice {
 pub struct Notices {
     /// Notices about access control.
     pub(super) access: AccessNotices,
-    resolver: Arc<SecretResolver>,
+    pub(super) resolver: Arc<SecretResolver>,
     /// Connections to other nodes.
     pub(crate) transport: Transport,
     /// The cluster token of this node.
@@ -83,6 +83,11 @@ impl Notices {
             operation,
             gauges,
         }
+    }
+
+    /// Sets or clears the notice about changes in the Nacos database.
+    pub fn set_newer_database(&self, message: Option<String>) {
+        *self.operation.newer_database.lock() = message;
     }
 
     /// All notices of this node.

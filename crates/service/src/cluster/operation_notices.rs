@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use parking_lot::Mutex;
+
 use super::notices::Notice;
 use crate::backup::Backups;
 use crate::webhooks::Webhooks;
@@ -21,11 +23,14 @@ pub struct OperationNotices {
     pub listed_members: Vec<String>,
     /// Messages about settings carried over from Nacos or an earlier version.
     pub legacy_settings: Vec<String>,
+    /// Set while the Nacos database has changes that this cluster lacks.
+    pub newer_database: Mutex<Option<String>>,
 }
 
 impl OperationNotices {
     pub(super) fn all(&self) -> Vec<Notice> {
         let mut messages = self.legacy_settings.clone();
+        messages.extend(self.newer_database.lock().clone());
         messages.extend(self.failing_backups());
         messages.extend(self.outdated_member_list());
         let of_node = messages.into_iter().map(|message| Notice {

@@ -24,24 +24,13 @@ impl ImportJobs {
         administrator: Option<&'a (String, Secret)>,
     ) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
-            let caller = Caller {
-                identity: Identity::LocalCli,
-                ..Caller::default()
-            };
+            let caller = local_caller();
             if let Some(source) = ImportSource::from_initial_data(data)
                 .await
                 .map_err(Error::Invalid)?
             {
                 let name = source.to_string();
-                let options = ImportOptions {
-                    overwrites: true,
-                    message: format!("from {name}"),
-                    registry: source.registry_address().as_deref().map(RegistryAddress::new),
-                    since: None,
-                    ignores_base: false,
-                    caller: caller.clone(),
-                    accounts: Arc::default(),
-                };
+                let options = initial_options(&source);
                 let report = self.run_to_completion(source, options).await?;
                 check_report(&report).map_err(|reason| Error::Invalid(format!("{name}: {reason}")))?;
                 tracing::warn!(
@@ -51,6 +40,36 @@ impl ImportJobs {
                 );
             }
             self.designate_administrator(administrator, &caller).await
+        })
+    }
+
+    /// Compares the Nacos database with what was imported from it. Returns a notice if it has newer configs.
+    ///
+    /// # Errors
+    /// The database cannot be read, or this node has no leader.
+    pub fn describe_newer_database<'a>(
+        &'a self,
+        data: &'a InitialData,
+    ) -> BoxFuture<'a, Result<Option<String>>> {
+        Box::pin(async move {
+            let Some(source) = ImportSource::initial_database(data).map_err(Error::Invalid)? else {
+                return Ok(None);
+            };
+            let name = source.to_string();
+            let options = initial_options(&source);
+            let report = self.preview_unlisted(source, options).await?;
+            let is_written = |outcome| matches!(outcome, Outcome::Created | Outcome::Changed);
+            let written = report
+                .items()
+                .iter()
+                .filter(|(_, result)| is_written(result.outcome));
+            let mut configs = written.filter(|(item, _)| item.starts_with("config "));
+            Ok(configs.next().map(|(first, _)| {
+                format!(
+                    "{name} has changes that were never imported, such as {first}: copy them with `rnacos import mysql URL \
+                     --policy overwrite`, or set RNACOS_INIT_DATA=none to ignore the database"
+                )
+            }))
         })
     }
 
@@ -111,6 +130,25 @@ impl ImportJobs {
             access.accounts.apply_edit(edit, caller).await?;
         }
         Ok(())
+    }
+}
+
+fn local_caller() -> Caller {
+    Caller {
+        identity: Identity::LocalCli,
+        ..Caller::default()
+    }
+}
+
+fn initial_options(source: &ImportSource) -> ImportOptions {
+    ImportOptions {
+        overwrites: true,
+        message: format!("from {source}"),
+        registry: source.registry_address().as_deref().map(RegistryAddress::new),
+        since: None,
+        ignores_base: false,
+        caller: local_caller(),
+        accounts: Arc::default(),
     }
 }
 

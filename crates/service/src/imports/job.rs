@@ -188,14 +188,23 @@ impl ImportJobs {
         }
     }
 
-    /// Registers a job. It runs when the future is polled.
-    fn create_job(
+    /// Runs a dry run that is not shown as a job, and so neither blocks nor replaces those of operators.
+    pub(super) async fn preview_unlisted(
         &self,
         source: ImportSource,
-        wanted: ImportFilter,
-        options: ImportOptions,
-    ) -> Result<(Arc<ImportJob>, impl Future<Output = ()> + use<>)> {
-        let job = Arc::new(ImportJob {
+        mut options: ImportOptions,
+    ) -> Result<Report> {
+        options.caller.release_options.is_dry_run = true;
+        let wanted = ImportFilter::default();
+        let job = self.new_job(&source, &wanted, &options);
+        Box::pin(job.run_import(&self.importer, &self.node, source, &wanted, &options))
+            .await
+            .map_err(Error::Unavailable)?;
+        Ok(job.progress.into_inner().batcher.report)
+    }
+
+    fn new_job(&self, source: &ImportSource, wanted: &ImportFilter, options: &ImportOptions) -> ImportJob {
+        ImportJob {
             source: source.to_string(),
             dry_run: options.caller.release_options.is_dry_run,
             started_ms: clock::wall_ms(),
@@ -209,7 +218,17 @@ impl ImportJobs {
                 differing: 0,
                 ended_ms: 0,
             }),
-        });
+        }
+    }
+
+    /// Registers a job. It runs when the future is polled.
+    fn create_job(
+        &self,
+        source: ImportSource,
+        wanted: ImportFilter,
+        options: ImportOptions,
+    ) -> Result<(Arc<ImportJob>, impl Future<Output = ()> + use<>)> {
+        let job = Arc::new(self.new_job(&source, &wanted, &options));
         self.set_latest_job(&job)?;
         tracing::info!(
             source = job.source,

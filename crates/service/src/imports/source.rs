@@ -152,6 +152,18 @@ impl ImportSource {
         }
     }
 
+    /// The database among the initial data, without waiting for it; `None` for another kind of source.
+    pub(super) fn initial_database(data: &InitialData) -> std::result::Result<Option<ImportSource>, String> {
+        match &data.location {
+            #[cfg(feature = "mysql")]
+            DataLocation::Mysql(url) => {
+                let options = dump_options(data.time_zone.as_deref()).map_err(|error| error.to_string())?;
+                Ok(Some(ImportSource(ImportSourceKind::Mysql(url.clone(), options))))
+            }
+            _ => Ok(None),
+        }
+    }
+
     /// The address of the sync base, as `rnacos import` names it. All uploaded dumps share one, because they have no name.
     pub fn registry_address(&self) -> Option<String> {
         match &self.0 {

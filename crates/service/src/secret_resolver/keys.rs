@@ -1,6 +1,10 @@
 //! Encryption keys for secrets: which ones the members have, and which ones the configs need.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use raft::Member;
 
 use super::SecretResolver;
 use crate::peer_queries::PeerQuery;
@@ -8,6 +12,8 @@ use domain::config::SelectedVersion;
 use domain::model::ConfigKey;
 use domain::secret::{EncryptedValue, KeyFingerprint, SecretId, Secrets};
 use engine::error::{Error, Result};
+
+const KEY_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 impl SecretResolver {
     /// Fingerprints of this node's encryption keys, in the order of its key file.
@@ -119,6 +125,49 @@ impl SecretResolver {
             .iter()
             .flat_map(|version| pinned_secret_key_fingerprints(version, &secrets))
             .collect()
+    }
+
+    /// Fails while this starting node lacks a key that configs need, unless no peer has turned out to have it.
+    pub(crate) fn check_startup_keys(&self) -> std::result::Result<(), String> {
+        if self.has_passed_key_check.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        let own = self.keys.get();
+        match self.required_keys().into_iter().find(|key| !own.contains(*key)) {
+            Some(key) => Err(format!(
+                "this node cannot decrypt the secrets of some configs: add key {key} to RNACOS_SECRETS_KEY_FILE"
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// Waits while a peer has more of the keys that configs need.
+    ///
+    /// A peer counts only if it also has all of those that this node has. So two nodes never wait for each other, and
+    /// a node with the most keys becomes ready.
+    pub(crate) async fn wait_for_keys_of_peers(&self) {
+        while self.check_startup_keys().is_err() {
+            let members = self.peers.query(&PeerQuery::SecretKeys {}).await;
+            if !self.may_peer_have_more_keys(&members) {
+                break;
+            }
+            tokio::time::sleep(KEY_CHECK_INTERVAL).await;
+        }
+        self.has_passed_key_check.store(true, Ordering::Relaxed);
+    }
+
+    fn may_peer_have_more_keys(&self, members: &[(Member, Option<Vec<KeyFingerprint>>)]) -> bool {
+        let own = self.keys.get();
+        let (held, missing): (Vec<_>, Vec<_>) = self
+            .required_keys()
+            .into_iter()
+            .partition(|key| own.contains(*key));
+        let has_more = |theirs: &&Vec<KeyFingerprint>| {
+            held.iter().all(|key| theirs.contains(key)) && missing.iter().any(|key| theirs.contains(key))
+        };
+        let answers = Vec::from_iter(members.iter().filter_map(|(_, keys)| keys.as_ref()));
+        let is_unanswered = !members.is_empty() && answers.is_empty();
+        is_unanswered || answers.iter().any(has_more)
     }
 
     /// The config versions that this node cannot serve, because an encryption key or a secret is missing.

@@ -1,6 +1,8 @@
 //! The Nacos-compatible mode: derives settings from those of a Nacos container, or refuses to start if that would lose
 //! data or protection.
 
+mod protections;
+
 use std::io::ErrorKind;
 
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
@@ -27,6 +29,7 @@ const EQUIVALENTS: &[(&str, &[&str])] = &[
     (
         "RNACOS_API_LOGIN_TIMEOUT",
         &[
+            "nacos.plugin.auth.nacos.token.expire.seconds",
             "nacos.core.auth.plugin.nacos.token.expire.seconds",
             "nacos.core.auth.default.token.expire.seconds",
         ],
@@ -37,6 +40,12 @@ const TOKEN_KEYS: &[&str] = &[
     "NACOS_AUTH_TOKEN",
     "nacos.core.auth.plugin.nacos.token.secret.key",
     "nacos.core.auth.default.token.secret.key",
+];
+/// The names of the database type, from Nacos 3.3 back to Nacos 1.
+const DATABASE_TYPES: &[&str] = &[
+    "nacos.plugin.datasource-dialect.type",
+    "spring.sql.init.platform",
+    "spring.datasource.platform",
 ];
 /// Properties that contain or locate further properties, which are not read.
 const UNREAD_SOURCES: &[&str] = &[
@@ -54,6 +63,8 @@ pub(in crate::settings) const EMPTY_START_WARNING: &str = "no database is config
 pub(in crate::settings) struct Refusals {
     pub(in crate::settings) always: Vec<String>,
     pub(in crate::settings) without_data: Vec<String>,
+    /// Settings that protect or locate data, and have no effect here. They only prevent the creation of a cluster.
+    pub(in crate::settings) founding: Vec<String>,
 }
 
 /// Adds the settings of Nacos to the sources. Outside this mode, only warns about them.
@@ -114,7 +125,9 @@ pub(in crate::settings) fn adopt(sources: &mut Sources, read_file: ReadFile<'_>)
         );
         sources.adopt("RNACOS_REQUIRE_VOLUME", "true", MODE_SETTING);
     }
-    let mut without_data = Vec::from_iter(adopt_database(sources, &nacos, read_file).err());
+    let mut founding = Vec::from_iter(adopt_database(sources, &nacos, read_file).err());
+    founding.extend(protections::find_dropped(sources, &nacos));
+    let mut without_data = Vec::new();
     let auth = auth_refusal(sources, &nacos);
     let topology = topology_refusal(sources, &nacos, read_file);
     if topology.is_none() && !has_explicit_topology(sources, &nacos) {
@@ -132,6 +145,7 @@ pub(in crate::settings) fn adopt(sources: &mut Sources, read_file: ReadFile<'_>)
     Refusals {
         always: nacos.errors.into_iter().chain(auth).chain(topology).collect(),
         without_data,
+        founding,
     }
 }
 
@@ -268,6 +282,16 @@ fn grpc_addresses(list: &str, default_port: u16) -> Vec<String> {
     members.map(address).collect()
 }
 
+/// A property of the first database. Nacos 3.3 has added a prefix to the names.
+fn database_property(nacos: &Properties, name: &str) -> Option<Property> {
+    nacos.get(&[
+        &format!("nacos.plugin.datasource.db.{name}.0"),
+        &format!("nacos.plugin.datasource.db.{name}"),
+        &format!("db.{name}.0"),
+        &format!("db.{name}"),
+    ])
+}
+
 /// Makes the database of Nacos the initial data.
 fn adopt_database(sources: &mut Sources, nacos: &Properties, read_file: ReadFile<'_>) -> Result<(), String> {
     if sources.is_set("RNACOS_INIT_DATA") {
@@ -276,9 +300,9 @@ fn adopt_database(sources: &mut Sources, nacos: &Properties, read_file: ReadFile
     let advice = format!(
         "set RNACOS_INIT_DATA=none, and run `rnacos import nacos URL` against the old server ({GUIDE})"
     );
-    let url = nacos.get(&["db.url.0", "db.url"]);
+    let url = database_property(nacos, "url");
     let derby = nacos.home.join("data/derby-data");
-    match nacos.get(&["spring.sql.init.platform", "spring.datasource.platform"]) {
+    match nacos.get(DATABASE_TYPES) {
         Some(platform) if platform.value.eq_ignore_ascii_case("mysql") => {}
         // In cluster mode, Nacos uses MySQL by default.
         None if url.is_some() && !is_standalone(sources, nacos) && !sources.is_set("EMBEDDED_STORAGE") => {}
@@ -328,8 +352,7 @@ fn adopt_mysql(sources: &mut Sources, nacos: &Properties, url: Option<Property>)
             .map(|it| percent_decode_str(it).decode_utf8_lossy().into_owned())
     };
     let [user, password] = ["user", "password"].map(|name| {
-        let value = nacos
-            .get(&[&format!("db.{name}.0"), &format!("db.{name}")])
+        let value = database_property(nacos, name)
             .map(|it| it.value)
             .or_else(|| parameter(name));
         utf8_percent_encode(&value.unwrap_or_default(), NON_ALPHANUMERIC).to_string()

@@ -178,3 +178,92 @@ fn temporary_volume_is_refused_only_for_initial_data() {
         );
     }
 }
+
+#[test]
+fn database_is_found_under_the_names_of_nacos_3_3() {
+    let properties = "nacos.plugin.datasource-dialect.type=mysql\nnacos.plugin.datasource.db.url.0=jdbc:mysql://db/n\n\
+        nacos.plugin.datasource.db.user=u\nnacos.plugin.datasource.db.password=p";
+    let files = [VOLUME, ("application.properties", properties)];
+    let data = load("MODE=standalone", &files)
+        .settings
+        .storage
+        .initial_data
+        .unwrap();
+    assert!(matches!(data.location, DataLocation::Mysql(url) if url.expose() == "mysql://u:p@db/n"));
+}
+
+#[test]
+fn dropped_protection_prevents_only_the_creation_of_a_cluster() {
+    let grpc_tls = "nacos.remote.server.rpc.tls.enableTls=true";
+    for (properties, remedy) in [
+        ("server.address=127.0.0.1", "RNACOS_SDK_HOST"),
+        ("nacos.remote.grpc.listen.ip=10.0.0.1", "RNACOS_SDK_HOST"),
+        ("nacos.console.address=127.0.0.1", "RNACOS_CONSOLE_HOST"),
+        ("server.ssl.key-store=a.p12", "RNACOS_HTTP_TLS_CERT_FILE"),
+        ("server.ssl.enabled=true", "RNACOS_HTTP_TLS_REQUIRED"),
+        (
+            "server.ssl.enabled=true\nserver.ssl.client-auth=NEED",
+            "RNACOS_TLS_CLIENT_CA_FILE",
+        ),
+        (grpc_tls, "RNACOS_GRPC_TLS_CERT_FILE"),
+        (
+            &format!("{grpc_tls}\nnacos.remote.server.rpc.tls.compatibility=false"),
+            "RNACOS_GRPC_TLS_REQUIRED",
+        ),
+        (
+            &format!("{grpc_tls}\nnacos.remote.server.rpc.tls.mutualAuthEnable=true"),
+            "RNACOS_TLS_CLIENT_CA_FILE",
+        ),
+        ("nacos.remote.peer.rpc.tls.enableTls=true", "RNACOS_PEER_TLS"),
+        (
+            "nacos.plugin.auth.nacos.token.secret.key=a",
+            "RNACOS_ENABLE_OPEN_API_AUTH",
+        ),
+        (
+            "nacos.plugin.datasource-dialect.type=postgresql",
+            "RNACOS_INIT_DATA",
+        ),
+    ] {
+        let file = ("application.properties", properties);
+        let new = load("MODE=standalone", &[VOLUME, file]).settings;
+        assert!(
+            new.cluster.start_refusal.unwrap().contains(remedy),
+            "{properties}"
+        );
+
+        let with_data = load("MODE=standalone", &[VOLUME, file, ("FORMAT", "")]);
+        let joining = load(
+            "RNACOS_RAFT_NODE_ID=2 RNACOS_RAFT_JOIN_ADDR=127.0.0.1:9849",
+            &[VOLUME, file],
+        );
+        for settings in [with_data.settings, joining.settings] {
+            assert_eq!(settings.cluster.start_refusal, None, "{properties}");
+            assert!(
+                settings.cluster.founding_refusal.unwrap().contains(remedy),
+                "{properties}"
+            );
+            assert!(settings.carried.join(" ").contains(remedy), "{properties}");
+        }
+    }
+}
+
+#[test]
+fn properties_without_an_effect_in_nacos_are_accepted() {
+    let properties = "server.address=0.0.0.0\nnacos.remote.grpc.listen.ip=::\nserver.ssl.enabled=false\n\
+        server.ssl.key-store=a.p12\nserver.ssl.client-auth=need\nnacos.remote.server.rpc.tls.mutualAuthEnable=true";
+    let settings = load(
+        "MODE=standalone",
+        &[VOLUME, ("application.properties", properties)],
+    )
+    .settings;
+    assert_eq!(
+        (settings.cluster.start_refusal, settings.carried),
+        (None, Vec::new())
+    );
+
+    let replaced = load(
+        "MODE=standalone SERVER_ADDRESS=127.0.0.1 RNACOS_SDK_HOST=0.0.0.0",
+        &[VOLUME],
+    );
+    assert_eq!(replaced.settings.cluster.start_refusal, None);
+}
