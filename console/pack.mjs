@@ -29,7 +29,7 @@ const firstLoad = loadKib(firstPage);
 const inChinese = loadKib([...firstPage, 'src/i18n/zh.firstPage.ts']);
 console.log(`first load: ${firstLoad.toFixed(1)} KiB, in Chinese ${inChinese.toFixed(1)} KiB`);
 if (Math.max(firstLoad, inChinese) >= FIRST_LOAD_MAX_KIB) {
-  console.error(`the first load must be below ${FIRST_LOAD_MAX_KIB} KiB: load more code on demand with part() from src/lib/browser/lazyImport.ts`);
+  console.error(`the first load must be below ${FIRST_LOAD_MAX_KIB} KiB: load more code on demand with lazyComponent() from src/lib/browser/lazyImport.ts`);
   process.exit(1);
 }
 

@@ -6,8 +6,8 @@ import { keepDraftsOf } from './lib/configs/drafts';
 import { Login, LoginAgain, Setup } from './pages/login';
 import { Pages } from './routes';
 import { SessionContext, useLastSession, useSessionQuery } from './session';
-import { Boundary } from './ui/errorBoundary';
-import { Frame } from './ui/pageLayout';
+import { ErrorBoundary } from './ui/errorBoundary';
+import { PageLayout } from './ui/pageLayout';
 import { Failed } from './ui/queryStates';
 
 /** The placeholder from index.html, shown until the session is loaded. */
@@ -64,11 +64,11 @@ export function App() {
   return (
     <SessionContext value={shown}>
       {/* Reset all UI state when the user changes, for example after a login in another tab. */}
-      <Frame key={shown.user}>
-        <Boundary at={pathname}>
+      <PageLayout key={shown.user}>
+        <ErrorBoundary at={pathname}>
           <Pages />
-        </Boundary>
-      </Frame>
+        </ErrorBoundary>
+      </PageLayout>
       {ended && <LoginAgain user={shown.user} />}
     </SessionContext>
   );

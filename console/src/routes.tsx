@@ -2,35 +2,35 @@
 
 import { Suspense, useEffect, useState } from 'react';
 import { Navigate, matchPath, useLocation, useRoutes } from 'react-router';
-import { OLD_PATHS, movedTo } from './lib/navigation/legacyPaths';
-import { type Part, part } from './lib/browser/lazyImport';
+import { OLD_PATHS, currentPathOf } from './lib/navigation/legacyPaths';
+import { type LazyComponent, lazyComponent } from './lib/browser/lazyImport';
 
-const PAGES: Record<string, Part> = {
-  '': part(() => import('./pages/overview'), 'Overview', { isFirstPage: true }),
-  'configs': part(() => import('./pages/configs'), 'Configs'),
-  'configs/deleted': part(() => import('./pages/deletedConfigs'), 'Deleted'),
-  'configs/stages': part(() => import('./pages/compareNamespaces'), 'Stages'),
-  'secrets': part(() => import('./pages/secrets'), 'Secrets'),
-  'activity': part(() => import('./pages/activity'), 'Activity'),
-  'config/:namespaceId/:groupName/:dataId/:tab?': part(() => import('./pages/config'), 'ConfigPage'),
-  'services': part(() => import('./pages/services'), 'Services'),
-  'service/:namespaceId/:groupName/:name/:tab?': part(() => import('./pages/service'), 'ServicePage'),
-  'ai/*': part(() => import('./pages/ai'), 'Ai'),
-  'machines': part(() => import('./pages/machines'), 'Machines'),
-  'clients/:tab?': part(() => import('./pages/clients'), 'Clients'),
-  'client/:id': part(() => import('./pages/client'), 'ClientPage'),
-  'namespaces/*': part(() => import('./pages/namespaces'), 'Namespaces'),
-  'access/:tab?': part(() => import('./pages/access'), 'AccessPage'),
-  'cluster': part(() => import('./pages/cluster'), 'Cluster'),
-  'backups': part(() => import('./pages/backups'), 'Backups'),
-  'proposals': part(() => import('./pages/proposals'), 'Proposals'),
-  'proposals/:id': part(() => import('./pages/proposals/proposalPage'), 'ProposalPage'),
-  'webhooks': part(() => import('./pages/webhooks'), 'Webhooks'),
-  'migration/:tab?': part(() => import('./pages/migration'), 'Migration'),
-  'settings': part(() => import('./pages/userSettings'), 'Settings'),
+const PAGES: Record<string, LazyComponent> = {
+  '': lazyComponent(() => import('./pages/overview'), 'Overview', { isFirstPage: true }),
+  'configs': lazyComponent(() => import('./pages/configs'), 'Configs'),
+  'configs/deleted': lazyComponent(() => import('./pages/deletedConfigs'), 'Deleted'),
+  'configs/stages': lazyComponent(() => import('./pages/compareNamespaces'), 'CompareNamespaces'),
+  'secrets': lazyComponent(() => import('./pages/secrets'), 'Secrets'),
+  'activity': lazyComponent(() => import('./pages/activity'), 'Activity'),
+  'config/:namespaceId/:groupName/:dataId/:tab?': lazyComponent(() => import('./pages/config'), 'ConfigPage'),
+  'services': lazyComponent(() => import('./pages/services'), 'Services'),
+  'service/:namespaceId/:groupName/:name/:tab?': lazyComponent(() => import('./pages/service'), 'ServicePage'),
+  'ai/*': lazyComponent(() => import('./pages/ai'), 'Ai'),
+  'machines': lazyComponent(() => import('./pages/machines'), 'Machines'),
+  'clients/:tab?': lazyComponent(() => import('./pages/clients'), 'Clients'),
+  'client/:id': lazyComponent(() => import('./pages/client'), 'ClientPage'),
+  'namespaces/*': lazyComponent(() => import('./pages/namespaces'), 'Namespaces'),
+  'access/:tab?': lazyComponent(() => import('./pages/access'), 'AccessPage'),
+  'cluster': lazyComponent(() => import('./pages/cluster'), 'Cluster'),
+  'backups': lazyComponent(() => import('./pages/backups'), 'Backups'),
+  'proposals': lazyComponent(() => import('./pages/proposals'), 'Proposals'),
+  'proposals/:id': lazyComponent(() => import('./pages/proposals/proposalPage'), 'ProposalPage'),
+  'webhooks': lazyComponent(() => import('./pages/webhooks'), 'Webhooks'),
+  'migration/:tab?': lazyComponent(() => import('./pages/migration'), 'Migration'),
+  'settings': lazyComponent(() => import('./pages/userSettings'), 'Settings'),
 };
 
-const Moved = ({ from }: { from: string }) => <Navigate to={movedTo(from, useLocation().search)} replace />;
+const Moved = ({ from }: { from: string }) => <Navigate to={currentPathOf(from, useLocation().search)} replace />;
 
 const ROUTES = [
   ...Object.entries(PAGES).map(([path, Page]) => ({ path: `/${path}`, element: <Page /> })),

@@ -3,9 +3,9 @@
 import { useTranslation } from 'react-i18next';
 import { Link, useParams } from 'react-router';
 import { useSession } from '../session';
-import { Head, Tabs } from '../ui/pageHeader';
-import { Effective } from './access/effectivePermissions';
-import { Refused } from './access/clientAuthentication';
+import { PageHeader, Tabs } from '../ui/pageHeader';
+import { EffectivePermissions } from './access/effectivePermissions';
+import { ClientAuthentication } from './access/clientAuthentication';
 import { Roles } from './access/roles';
 import { Tokens } from './access/tokens';
 import { Users } from './access/users';
@@ -17,8 +17,8 @@ export function AccessPage() {
   if (tab === 'effective' || tab === 'refused') {
     return (
       <>
-        <Head path={<Link to="/access">{t('Access')}</Link>} title={tab === 'effective' ? t('Effective permissions') : t('Client authentication')} />
-        {tab === 'effective' ? <Effective /> : <Refused />}
+        <PageHeader path={<Link to="/access">{t('Access')}</Link>} title={tab === 'effective' ? t('Effective permissions') : t('Client authentication')} />
+        {tab === 'effective' ? <EffectivePermissions /> : <ClientAuthentication />}
       </>
     );
   }
@@ -29,13 +29,13 @@ export function AccessPage() {
   ];
   return (
     <>
-      <Head title={t('Access')}>
+      <PageHeader title={t('Access')}>
         {isAdministrator && (
           <Link className="button" to="/access/refused">
             {t('Client authentication')}
           </Link>
         )}
-      </Head>
+      </PageHeader>
       <Tabs label={t('Access')} tabs={tabs} />
       {tab === 'roles' ? <Roles /> : tab === 'tokens' ? <Tokens /> : <Users />}
     </>

@@ -7,11 +7,11 @@ import { download } from '../api/requests';
 import { ACTIVITY, type ActivityCursor, fetchActivity, paramsOf } from '../lib/audit/activityEvents';
 import { type Span, spanOf } from '../lib/common/timeRanges';
 import { useRights, useSession } from '../session';
-import { useAttempt } from '../ui/backgroundAction';
+import { useBackgroundAction } from '../ui/backgroundAction';
 import { Events } from '../ui/eventList';
 import { Load, useLoad } from '../ui/loadChart';
 import { Empty, Loaded, Missing } from '../ui/queryStates';
-import { Head } from '../ui/pageHeader';
+import { PageHeader } from '../ui/pageHeader';
 import { useFilters } from '../ui/urlFilters';
 import { Filters, useChosen } from './activity/filters';
 
@@ -21,7 +21,7 @@ export function Activity() {
   const { t } = useTranslation();
   const { isAdministrator } = useSession();
   const sees = { losses: useRights().any('r', 'naming'), logins: isAdministrator, nodes: isAdministrator };
-  const attempt = useAttempt();
+  const attempt = useBackgroundAction();
   const [params] = useSearchParams();
   const [filter, setFilters] = useFilters();
   const { range, moments, about } = useChosen();
@@ -43,7 +43,7 @@ export function Activity() {
   const isFiltered = Object.values(about).some(Boolean);
   return (
     <>
-      <Head title={t('Activity')} about={isAdministrator ? t('Changes, service outages and logins.') : t('Changes and service outages for the resources that you can read.')} />
+      <PageHeader title={t('Activity')} about={isAdministrator ? t('Changes, service outages and logins.') : t('Changes and service outages for the resources that you can read.')} />
       <Filters>
         {about.kind !== 'logins' && (
           <button type="button" className="button export" onClick={() => void attempt(() => download(`${ACTIVITY}/export`, paramsOf(wanted()), 'activity.jsonl'))}>

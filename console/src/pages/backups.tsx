@@ -3,12 +3,12 @@ import { useTranslation } from 'react-i18next';
 import { download } from '../api/requests';
 import { localizeMessage } from '../i18n/serverMessages';
 import { useBackups } from '../lib/cluster/backupStatus';
-import { bytes } from '../lib/common/numberAndTimeFormat';
+import { formatBytes } from '../lib/common/numberAndTimeFormat';
 import { punct } from '../lib/common/punctuation';
 import { useSession } from '../session';
-import { useAttempt } from '../ui/backgroundAction';
+import { useBackgroundAction } from '../ui/backgroundAction';
 import { Loaded } from '../ui/queryStates';
-import { Head } from '../ui/pageHeader';
+import { PageHeader } from '../ui/pageHeader';
 import { Time } from '../ui/timestamp';
 
 /** Backup download and the status of scheduled backups. */
@@ -17,7 +17,7 @@ export function Backups() {
   const [users, setUsers] = useState(true);
   const [secrets, setSecrets] = useState(true);
   const [busy, setBusy] = useState(false);
-  const attempt = useAttempt();
+  const attempt = useBackgroundAction();
   const { isAdministrator } = useSession();
   const save = (): void => {
     setBusy(true);
@@ -26,13 +26,13 @@ export function Backups() {
   const query = useBackups();
   return (
     <>
-      <Head title={t('Backups')} about={t('All cluster data in one file.')}>
+      <PageHeader title={t('Backups')} about={t('All cluster data in one file.')}>
         {isAdministrator && (
           <button type="button" className="button main" disabled={busy} onClick={save}>
             {busy ? t('Creating the backup…') : t('Download a backup')}
           </button>
         )}
-      </Head>
+      </PageHeader>
       <div className="pad stack" style={{ maxWidth: 640 }}>
         {isAdministrator && (
           <>
@@ -62,7 +62,7 @@ export function Backups() {
                 <p>
                   {last.goodMs ? (
                     <>
-                      {t('Latest complete backup:')} <Time ms={last.goodMs} />{punct(', ')}{bytes(last.bytes)}
+                      {t('Latest complete backup:')} <Time ms={last.goodMs} />{punct(', ')}{formatBytes(last.bytes)}
                     </>
                   ) : (
                     t('No backup yet.')

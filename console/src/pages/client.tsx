@@ -10,8 +10,8 @@ import { type Registered, useListened, useRegistered } from '../lib/clients/regi
 import { Columns } from '../ui/tableColumns';
 import { Empty, Loaded } from '../ui/queryStates';
 import { NamespaceName } from '../ui/namespaceLabels';
-import { Colons } from '../ui/breakableText';
-import { Head } from '../ui/pageHeader';
+import { BreakableText } from '../ui/breakableText';
+import { PageHeader } from '../ui/pageHeader';
 import { Time } from '../ui/timestamp';
 import { type Found, titleOf } from './clients/connected';
 import { UnreachableNodes } from './clients/unreachableNodes';
@@ -27,7 +27,7 @@ export function ClientPage() {
   if (found) return <Details one={found} />;
   return (
     <>
-      <Head title={t('Client')} path={<Link to="/clients">{t('Clients')}</Link>} />
+      <PageHeader title={t('Client')} path={<Link to="/clients">{t('Clients')}</Link>} />
       <Loaded query={query}>
         {({ silent }) => (
           <>
@@ -47,7 +47,7 @@ function Details({ one }: { one: Process }) {
   const listened = useListened(one.ip);
   return (
     <>
-      <Head
+      <PageHeader
         title={titleOf(one, registered) || one.ip}
         path={<Link to="/clients">{t('Clients')}</Link>}
         about={
@@ -83,7 +83,7 @@ function Details({ one }: { one: Process }) {
           {one.connections.map(connection => (
             <tr key={connection.client.id}>
               <th scope="row" className="mono">
-                <Colons text={connection.client.remote} />
+                <BreakableText text={connection.client.remote} />
               </th>
               <td className="second">{{ naming: t('Services'), config: t('Configs') }[moduleOf(connection)] ?? moduleOf(connection)}</td>
               <td className="second">{connection.node}</td>

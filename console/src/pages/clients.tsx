@@ -1,6 +1,6 @@
 import { useTranslation } from 'react-i18next';
 import { useParams } from 'react-router';
-import { Head, Tabs } from '../ui/pageHeader';
+import { PageHeader, Tabs } from '../ui/pageHeader';
 import { Busiest } from './clients/busiest';
 import { Connected } from './clients/connected';
 import { Limits } from './clients/rateLimits';
@@ -16,7 +16,7 @@ export function Clients() {
   const Page = pages.find(page => page.tab === tab)?.Page ?? Connected;
   return (
     <>
-      <Head title={t('Clients')} />
+      <PageHeader title={t('Clients')} />
       <Tabs label={t('Clients')} tabs={pages.map(page => ({ to: page.tab ? `/clients/${page.tab}` : '/clients', name: page.name }))} />
       <Page />
     </>

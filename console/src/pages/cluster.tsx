@@ -3,21 +3,21 @@ import { Suspense, useMemo, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import type { Member } from '../api/clusterTypes';
 import { get, post, remove } from '../api/requests';
-import { bytes, short } from '../lib/common/numberAndTimeFormat';
+import { formatBytes, formatCount } from '../lib/common/numberAndTimeFormat';
 import { isFailed, toleratedFailures, votersOf } from '../lib/cluster/nodeHealth';
-import { part } from '../lib/browser/lazyImport';
+import { lazyComponent } from '../lib/browser/lazyImport';
 import { useRefresh, useSession } from '../session';
 import { Columns } from '../ui/tableColumns';
 import { Command } from '../ui/copyButton';
 import { Loaded, Missing } from '../ui/queryStates';
-import { Colons } from '../ui/breakableText';
+import { BreakableText } from '../ui/breakableText';
 import { FormDialog } from '../ui/dialogs';
-import { Head } from '../ui/pageHeader';
+import { PageHeader } from '../ui/pageHeader';
 import { useFilters } from '../ui/urlFilters';
 import { useReplicaState, useTolerance, useUnreachableSince } from './cluster/healthTexts';
 import { Notices, useMembers } from './cluster/memberQueryAndNotices';
 
-const Chart = part(() => import('../ui/chart'), 'Chart');
+const Chart = lazyComponent(() => import('../ui/chart'), 'Chart');
 
 export function Cluster() {
   const { t } = useTranslation();
@@ -37,7 +37,7 @@ export function Cluster() {
   const last = Math.max(0, ...all.map(one => one.committed));
   return (
     <>
-      <Head title={t('Cluster')} about={members.data && `${reachable} ${isDegraded ? '' : tolerance}`} />
+      <PageHeader title={t('Cluster')} about={members.data && `${reachable} ${isDegraded ? '' : tolerance}`} />
       {isDegraded && (
         <div className={toleratedFailures(votersOf(all)) > 0 ? 'note warn' : 'note bad'} role="status">
           <p>
@@ -57,7 +57,7 @@ export function Cluster() {
                     <th scope="row">
                       {t('Node {{id}}', { id: one.id })}{' '}
                       <span className="mono under">
-                        <Colons text={one.httpAddress || one.address} />
+                        <BreakableText text={one.httpAddress || one.address} />
                         {!one.httpAddress && ' (gRPC)'}
                       </span>
                     </th>
@@ -67,10 +67,10 @@ export function Cluster() {
                       {space[one.space] && <span className="warn"> {space[one.space]}</span>}
                       {stateOf(one) && <span className={isFailed(one) ? 'under bad' : 'under warn'}>{stateOf(one)}</span>}
                     </td>
-                    <td className="n no-phone">{one.isReachable ? short(last - one.applied) : '–'}</td>
-                    <td className="n no-phone">{one.isReachable ? short(one.clients) : '–'}</td>
-                    <td className="n no-phone">{one.isReachable ? bytes(one.memoryBytes) : '–'}</td>
-                    <td className="n no-phone">{one.isReachable ? bytes(one.freeBytes) : '–'}</td>
+                    <td className="n no-phone">{one.isReachable ? formatCount(last - one.applied) : '–'}</td>
+                    <td className="n no-phone">{one.isReachable ? formatCount(one.clients) : '–'}</td>
+                    <td className="n no-phone">{one.isReachable ? formatBytes(one.memoryBytes) : '–'}</td>
+                    <td className="n no-phone">{one.isReachable ? formatBytes(one.freeBytes) : '–'}</td>
                     <td className="no-phone wide-only second">{one.version}</td>
                     <td className="n nowrap">
                       {one.isReachable && one.role === 'follower' && (
@@ -157,11 +157,11 @@ function Capacity({ members }: { members: Member[] }) {
   const cell = (one: Member, of: string) => {
     const share = one.shares.find(share => share.of === of);
     const used = share ? Math.min(1, share.used / Math.max(1, share.max)) : 0;
-    const amount = of === 'connections' ? short : bytes;
+    const amount = of === 'connections' ? formatCount : formatBytes;
     return (
       <td key={of} className={used > LOW_FROM && of !== 'answers' ? 'n warn' : 'n'}>
         {share ? t('{{percent}} % of {{max}}', { percent: Math.round(used * 100), max: amount(share.max) }) : '–'}
-        {share && of === 'registry' && <span className="under">{t('up to {{number}} instances', { number: short(share.max / INSTANCE_BYTES) })}</span>}
+        {share && of === 'registry' && <span className="under">{t('up to {{number}} instances', { number: formatCount(share.max / INSTANCE_BYTES) })}</span>}
       </td>
     );
   };
@@ -247,7 +247,7 @@ export function Trends() {
     ['pushes', t('Pushes per second')],
     ['clients', t('Connected clients')],
     ['cpu', t('CPU'), percent],
-    ['memory', t('Memory'), bytes],
+    ['memory', t('Memory'), formatBytes],
   ];
   return (
     <>

@@ -4,12 +4,12 @@ import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import type { ConfigName } from '../api/configTypes';
-import { type Row, STAGES_MAX, canPromote, findStages, guessStages, nameOf } from '../lib/environments/comparison';
+import { type Row, ENVIRONMENTS_MAX, canPromote, fetchComparison, guessEnvironments, nameOf } from '../lib/environments/comparison';
 import { useNamespaces, useReadable, useRights } from '../session';
-import { useAttempt } from '../ui/backgroundAction';
+import { useBackgroundAction } from '../ui/backgroundAction';
 import { Empty, Loaded } from '../ui/queryStates';
 import { NamespaceName, useNamespaceName } from '../ui/namespaceLabels';
-import { Head } from '../ui/pageHeader';
+import { PageHeader } from '../ui/pageHeader';
 import { Pager } from '../ui/pager';
 import { SearchField, filterNow, useFilters } from '../ui/urlFilters';
 import { Promote } from './compareNamespaces/promoteDialog';
@@ -19,24 +19,24 @@ import { ListLink } from '../ui/listLink';
 
 const SIZE = 50;
 
-export function Stages() {
+export function CompareNamespaces() {
   const { t } = useTranslation();
   const [filter, setFilters] = useFilters();
   const namespaces = useNamespaces();
   const readable = useReadable('config');
-  const named = filter('stages') ? [...new Set(filter('stages').split(','))] : guessStages(readable);
+  const named = filter('stages') ? [...new Set(filter('stages').split(','))] : guessEnvironments(readable);
   // An address from a colleague may name a namespace that this user cannot read.
-  const stages = named.filter(id => readable.some(one => one.namespace === id)).slice(0, STAGES_MAX);
+  const stages = named.filter(id => readable.some(one => one.namespace === id)).slice(0, ENVIRONMENTS_MAX);
   // An empty list would restore the default namespaces.
   const toggle = (id: string): void => setFilters({ stages: (stages.includes(id) ? stages.filter(one => one !== id) : [...stages, id]).join(',') || ',', show: '' });
   return (
     <>
-      <Head title={t('Compare namespaces')} path={<ListLink to="/configs">{t('Configs')}</ListLink>} about={t('Compare configs across namespaces, and promote them from one to another.')} />
+      <PageHeader title={t('Compare namespaces')} path={<ListLink to="/configs">{t('Configs')}</ListLink>} about={t('Compare configs across namespaces, and promote them from one to another.')} />
       <fieldset className="bar row stages">
         <legend className="hidden">{t('Namespaces, in column order')}</legend>
         {readable.map(({ namespace }) => (
           <label key={namespace} className="pick">
-            <input type="checkbox" checked={stages.includes(namespace)} disabled={stages.length >= STAGES_MAX && !stages.includes(namespace)} onChange={() => toggle(namespace)} />
+            <input type="checkbox" checked={stages.includes(namespace)} disabled={stages.length >= ENVIRONMENTS_MAX && !stages.includes(namespace)} onChange={() => toggle(namespace)} />
             <NamespaceName id={namespace} />
           </label>
         ))}
@@ -56,14 +56,14 @@ function Compared({ stages }: { stages: string[] }) {
   const { t } = useTranslation();
   const [filter, setFilters] = useFilters();
   const place = useNamespaceName();
-  const attempt = useAttempt();
+  const attempt = useBackgroundAction();
   const rights = useRights();
   const state = filter('state') || 'unequal';
   const { from, to } = endsOf(stages, filter);
   const search = { namespaces: stages.join(','), name: filter('name'), state: state === 'all' ? '' : state, withoutAi: !filter('ai') };
   const query = useQuery({
     queryKey: ['stages', search, filter('page')],
-    queryFn: () => findStages({ ...search, withText: true, pageNo: filter('page') || 1, pageSize: SIZE }),
+    queryFn: () => fetchComparison({ ...search, withText: true, pageNo: filter('page') || 1, pageSize: SIZE }),
     placeholderData: keepPreviousData,
   });
   /** The selection is kept across pages. Another search, source or target clears it, so that no unseen config is promoted. */
@@ -81,7 +81,7 @@ function Compared({ stages }: { stages: string[] }) {
   /** All matching configs, across pages. */
   const chooseAll = async (): Promise<void> => {
     const { totalCount, pageItems } = query.data!.configs;
-    const all = totalCount > pageItems.length ? (await findStages({ ...search, pageNo: 1, pageSize: totalCount })).configs.pageItems : pageItems;
+    const all = totalCount > pageItems.length ? (await fetchComparison({ ...search, pageNo: 1, pageSize: totalCount })).configs.pageItems : pageItems;
     choose(all.filter(row => canPromote(row, stages, from, to, rights)), true);
   };
   const [brought, setBrought] = useState<{ names: ConfigName[]; to: string } | null>(null);

@@ -10,7 +10,7 @@ import { changeOf } from '../lib/configs/releases';
 import { ConnectionExamples } from '../ui/connectionExamples';
 import { Empty, Loaded } from '../ui/queryStates';
 import { NamespaceName, UnknownNamespace, useNamespaceName } from '../ui/namespaceLabels';
-import { Head, Tabs } from '../ui/pageHeader';
+import { PageHeader, Tabs } from '../ui/pageHeader';
 import { Time } from '../ui/timestamp';
 import { Release } from '../ui/release';
 import { Content } from './config/content';
@@ -39,7 +39,7 @@ export function ConfigPage() {
   const path = configPath(name);
   return (
     <>
-      <Head
+      <PageHeader
         title={dataId}
         path={
           <>
@@ -55,7 +55,7 @@ export function ConfigPage() {
             {t('Delete…')}
           </button>
         )}
-      </Head>
+      </PageHeader>
       <Tabs
         label={t('This config')}
         tabs={[

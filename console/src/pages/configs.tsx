@@ -12,16 +12,16 @@ import { configPath, inNamespace } from '../lib/navigation/paths';
 import { punct } from '../lib/common/punctuation';
 import { maskedLine } from '../lib/secrets/passwordMasking';
 import { useReadable, useRights, useSession } from '../session';
-import { useAttempt } from '../ui/backgroundAction';
+import { useBackgroundAction } from '../ui/backgroundAction';
 import { Empty, Loaded } from '../ui/queryStates';
 import { FormDialog } from '../ui/dialogs';
 import { Field } from '../ui/formField';
-import { Head } from '../ui/pageHeader';
+import { PageHeader } from '../ui/pageHeader';
 import { Pager } from '../ui/pager';
 import { Time } from '../ui/timestamp';
 import { useFilters } from '../ui/urlFilters';
 import { Release } from '../ui/release';
-import { text } from '../lib/common/formValues';
+import { formText } from '../lib/common/formValues';
 import { NamespaceName, useNamespaceName } from '../ui/namespaceLabels';
 import { allFound, deleteConfigs } from './config/bulkActions';
 import { useExport } from './configs/export';
@@ -44,7 +44,7 @@ export function Configs() {
   const { t } = useTranslation();
   const [filter, setFilters] = useFilters();
   const [asked, setAsked] = useState<Asked>(null);
-  const attempt = useAttempt();
+  const attempt = useBackgroundAction();
   const rights = useRights();
   const namespaces = useReadable('config');
   const place = useNamespaceName();
@@ -101,7 +101,7 @@ export function Configs() {
   );
   return (
     <>
-      <Head title={t('Configs')}>
+      <PageHeader title={t('Configs')}>
         <MoreActions exportLabel={total > 0 ? exportLabel : undefined} onExport={() => void attempt(exportAll)} />
         {canImport && (
           <button type="button" className="button no-phone" onClick={openImport}>
@@ -113,7 +113,7 @@ export function Configs() {
             {t('New config')}
           </button>
         )}
-      </Head>
+      </PageHeader>
       <ConfigFilters />
       <Loaded
         query={query}
@@ -291,8 +291,8 @@ function NewConfig({ onClose }: { onClose: () => void }) {
       action={t('Continue')}
       onClose={onClose}
       onDo={async form => {
-        const name = { namespaceId: text(form, 'namespaceId'), groupName: text(form, 'group'), dataId: text(form, 'dataId') };
-        await go(`${configPath(name)}?type=${text(form, 'type')}`);
+        const name = { namespaceId: formText(form, 'namespaceId'), groupName: formText(form, 'group'), dataId: formText(form, 'dataId') };
+        await go(`${configPath(name)}?type=${formText(form, 'type')}`);
       }}
     >
       <NamespaceField label={t('Namespace')} />

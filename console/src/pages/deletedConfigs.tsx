@@ -7,7 +7,7 @@ import type { Deleted as Gone } from '../api/configTypes';
 import { type Page, get } from '../api/requests';
 import { Columns } from '../ui/tableColumns';
 import { Empty, Loaded } from '../ui/queryStates';
-import { Head } from '../ui/pageHeader';
+import { PageHeader } from '../ui/pageHeader';
 import { Pager } from '../ui/pager';
 import { Time } from '../ui/timestamp';
 import { useFilters } from '../ui/urlFilters';
@@ -29,7 +29,7 @@ export function Deleted() {
   });
   return (
     <>
-      <Head title={t('Deleted configs')} path={<ListLink to="/configs">{t('Configs')}</ListLink>} about={t('Open a config to restore any of its versions.')} />
+      <PageHeader title={t('Deleted configs')} path={<ListLink to="/configs">{t('Configs')}</ListLink>} about={t('Open a config to restore any of its versions.')} />
       <div className="bar row" role="search">
         <AiFilter />
       </div>

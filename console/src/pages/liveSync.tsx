@@ -7,9 +7,9 @@ import { put } from '../api/requests';
 import { localizeMessage } from '../i18n/serverMessages';
 import { type Status, removalsOf } from '../lib/migration/liveSync';
 import { configPath } from '../lib/navigation/paths';
-import { inList, punct } from '../lib/common/punctuation';
+import { joinList, punct } from '../lib/common/punctuation';
 import { useRefresh } from '../session';
-import { useAttempt } from '../ui/backgroundAction';
+import { useBackgroundAction } from '../ui/backgroundAction';
 import { Loaded } from '../ui/queryStates';
 import { NamespaceName, useNamespaceName } from '../ui/namespaceLabels';
 import { Dialog, FormDialog } from '../ui/dialogs';
@@ -42,7 +42,7 @@ type Action = 'pause' | 'resume' | 'confirm' | 'dismiss';
 
 /** Sends actions sequentially, then refreshes the status. */
 function useTurn(): (...actions: Action[]) => void {
-  const attempt = useAttempt();
+  const attempt = useBackgroundAction();
   const refresh = useRefresh();
   return (...actions) =>
     void attempt(async () => {
@@ -120,7 +120,7 @@ function Facts({ status }: { status: Status }) {
       [t('Conflict resolution'), status.decides === 'ours' ? t('this cluster wins') : t('the remote registry wins')],
     );
   }
-  if (status.namespaces.length > 0) facts.push([t('Namespaces'), inList(status.namespaces.map(nameOf))]);
+  if (status.namespaces.length > 0) facts.push([t('Namespaces'), joinList(status.namespaces.map(nameOf))]);
   return (
     <dl className="facts pad" style={{ paddingTop: 4 }}>
       {facts.map(([name, value]) => (

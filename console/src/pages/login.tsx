@@ -9,7 +9,7 @@ import { Dialog } from '../ui/dialogs';
 import { Field } from '../ui/formField';
 import { NewPassword, newPasswordOf } from './access/passwordFields';
 import { Outcome, ProviderUnavailable, LoginMethods } from './externalLogin';
-import { text } from '../lib/common/formValues';
+import { formText } from '../lib/common/formValues';
 
 type Work = (form: FormData) => Promise<unknown>;
 
@@ -63,7 +63,7 @@ function LoginForm({ user = '' }: { user?: string }) {
   const { t } = useTranslation();
   const logIn = async (form: FormData): Promise<void> => {
     try {
-      await login(text(form, 'username'), form.get('password') as string);
+      await login(formText(form, 'username'), form.get('password') as string);
     } catch (error) {
       throw error instanceof ApiError && error.needsLogin ? new Error(t('Incorrect username or password.')) : error;
     }
@@ -110,7 +110,7 @@ export function Setup() {
   const { t } = useTranslation();
   const create = async (form: FormData): Promise<void> => {
     const password = newPasswordOf(form);
-    const made = await post<{ username: string }>('v3/auth/user/admin', { setupCode: text(form, 'code'), password });
+    const made = await post<{ username: string }>('v3/auth/user/admin', { setupCode: formText(form, 'code'), password });
     await login(made.username, password);
   };
   return (

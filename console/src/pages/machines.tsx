@@ -5,18 +5,18 @@ import { Link } from 'react-router';
 import { get } from '../api/requests';
 import type { MachineInstance } from '../api/serviceTypes';
 import { withPort } from '../lib/services/addressFormat';
-import { enable, idOf } from '../lib/services/instanceOverrides';
+import { setInstancesEnabled, idOf } from '../lib/services/instanceOverrides';
 import { punct } from '../lib/common/punctuation';
 import { useRefresh, useRights } from '../session';
-import { useAttempt } from '../ui/backgroundAction';
+import { useBackgroundAction } from '../ui/backgroundAction';
 import { Columns } from '../ui/tableColumns';
 import { Empty, Loaded } from '../ui/queryStates';
-import { Colons } from '../ui/breakableText';
-import { Head } from '../ui/pageHeader';
+import { BreakableText } from '../ui/breakableText';
+import { PageHeader } from '../ui/pageHeader';
 import { SearchField, useFilters } from '../ui/urlFilters';
 import { NamespaceName } from '../ui/namespaceLabels';
 import { useBringOnline } from '../ui/bringOnline';
-import { State } from '../ui/instanceStatus';
+import { InstanceStatus } from '../ui/instanceStatus';
 import { TakeOffline, isLastInstance } from '../ui/takeOfflineDialog';
 import { useNotify } from '../ui/actionNotice';
 import { servicePath } from './services';
@@ -32,7 +32,7 @@ export function Machines() {
   const [asks, setAsks] = useState(false);
   const [busy, setBusy] = useState(false);
   const refresh = useRefresh();
-  const attempt = useAttempt();
+  const attempt = useBackgroundAction();
   const bringOnline = useBringOnline();
   const notify = useNotify();
   const address = filter('address');
@@ -53,7 +53,7 @@ export function Machines() {
     const isNowLast = (shown: MachineInstance): boolean => shown.others > 0 && current.some(one => isOf(one, shown) && isLastInstance(one));
     if (some.some(isNowLast)) throw new Error(t('A service has lost its other instances in the meantime. Check the list again.'));
     try {
-      await enable(some, false, seconds);
+      await setInstancesEnabled(some, false, seconds);
       notify({ text: t('Took {{count}} instances offline.', { count: some.length }) });
     } finally {
       await refresh();
@@ -68,7 +68,7 @@ export function Machines() {
   const configsFirst = filter('first') === 'configs';
   return (
     <>
-      <Head title={t('Machines')} about={t('Instances and config listeners by IP address, in all namespaces.')} />
+      <PageHeader title={t('Machines')} about={t('Instances and config listeners by IP address, in all namespaces.')} />
       <div className="bar row" role="search">
         <div className="search">
           <SearchField name="address" label={t('Full or partial IP address')} autoFocus />
@@ -111,10 +111,10 @@ export function Machines() {
                         </span>
                       </th>
                       <td className="mono">
-                        <Colons text={withPort(one)} />
+                        <BreakableText text={withPort(one)} />
                       </td>
                       <td>
-                        <State one={one} />
+                        <InstanceStatus one={one} />
                       </td>
                       <td className="n no-phone second">{one.others + found.filter(other => isOf(other, one) && other.enabled && other.healthy).length}</td>
                       <td className={one.others === 0 ? 'n no-phone warn' : 'n no-phone second'}>{one.others}</td>

@@ -1,6 +1,6 @@
 import { useTranslation } from 'react-i18next';
 import { useParams } from 'react-router';
-import { Head, Tabs } from '../ui/pageHeader';
+import { PageHeader, Tabs } from '../ui/pageHeader';
 import { LiveSync } from './liveSync';
 import { Import } from './import';
 
@@ -14,7 +14,7 @@ export function Migration() {
   ];
   return (
     <>
-      <Head title={t('Migration')} about={t('Migrate from Nacos or r-nacos to this cluster.')} />
+      <PageHeader title={t('Migration')} about={t('Migrate from Nacos or r-nacos to this cluster.')} />
       <Tabs label={t('Migration')} tabs={tabs} />
       {tab === 'following' ? <LiveSync /> : <Import />}
     </>

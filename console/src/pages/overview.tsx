@@ -16,11 +16,11 @@ import { AuditRows } from '../ui/auditRows';
 import { ListLink } from '../ui/listLink';
 import { Empty, Loaded, Missing } from '../ui/queryStates';
 import { NamespaceName } from '../ui/namespaceLabels';
-import { Head } from '../ui/pageHeader';
+import { PageHeader } from '../ui/pageHeader';
 import { Time } from '../ui/timestamp';
 import { Notices, useMembers } from './cluster/memberQueryAndNotices';
-import { Connect, useIsUnused } from './overview/firstConnection';
-import { Hour } from './overview/lastHourChart';
+import { FirstConnection, useIsUnused } from './overview/firstConnection';
+import { LastHourChart } from './overview/lastHourChart';
 import { type Found, emptiedOf } from './overview/lostServices';
 import { NodeProblems } from './overview/nodeProblems';
 import { FailedBackup, FailingWebhooks, RunningGrayReleases, WaitingProposals } from './overview/notices';
@@ -98,7 +98,7 @@ export function Overview() {
   if (!seesServices && !seesConfigs && !rights.any('r', 'ai')) return rights.listsSecrets() ? <Navigate to="/secrets" replace /> : <NoRights />;
   return (
     <>
-      <Head title={headline()} about={about} />
+      <PageHeader title={headline()} about={about} />
       <ul className="tiles" aria-label={t('Status')}>
         {session.isAdministrator && <NodesTile members={knownMembers} />}
         {seesServices && <ServicesTile found={knownServices} />}
@@ -130,8 +130,8 @@ export function Overview() {
           {out > 0 && <OfflineInstances count={out} />}
         </div>
       </section>
-      {isUnused && <Connect config={configs.data?.pageItems[0]} isEmpty={isEmpty} onHide={hideConnect} />}
-      {session.isAdministrator && <Hour />}
+      {isUnused && <FirstConnection config={configs.data?.pageItems[0]} isEmpty={isEmpty} onHide={hideConnect} />}
+      {session.isAdministrator && <LastHourChart />}
       {!(isEmpty && isUnused) && <Recent configs={seesConfigs ? configs : undefined} />}
     </>
   );
@@ -154,7 +154,7 @@ function NoRights() {
   const { t } = useTranslation();
   return (
     <>
-      <Head title={t('Overview')} />
+      <PageHeader title={t('Overview')} />
       <Empty title={t('You have no permissions yet')} about={t('An administrator can grant you permission under Access.')} />
     </>
   );

@@ -4,13 +4,13 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { localizeMessage } from '../i18n/serverMessages';
 import { formatSchedule, sentence } from '../lib/common/numberAndTimeFormat';
-import { type Proposal, namesOf, namespacesOf } from '../lib/proposals/types';
-import { inList, punct } from '../lib/common/punctuation';
+import { type Proposal, namesOf, namespacesOf } from '../lib/proposals/proposalStatus';
+import { joinList, punct } from '../lib/common/punctuation';
 import { useProposals, useWaiting } from '../lib/proposals/pendingProposals';
 import { Columns } from '../ui/tableColumns';
 import { Empty, Loaded } from '../ui/queryStates';
 import { NamespaceName } from '../ui/namespaceLabels';
-import { Head } from '../ui/pageHeader';
+import { PageHeader } from '../ui/pageHeader';
 import { Pager } from '../ui/pager';
 import { Time } from '../ui/timestamp';
 import { useFilters } from '../ui/urlFilters';
@@ -34,7 +34,7 @@ export function Proposals() {
   const names = { '': t('Needs your attention'), open: t('Open'), all: t('All') };
   return (
     <>
-      <Head title={t('Proposals')} about={t('Changes that are reviewed or scheduled before they are published.')} />
+      <PageHeader title={t('Proposals')} about={t('Changes that are reviewed or scheduled before they are published.')} />
       <div className="bar row">
         <fieldset className="segments">
           <legend className="hidden">{t('View')}</legend>
@@ -115,7 +115,7 @@ function Row({ one }: { one: Proposal }) {
         <Link to={`/proposals/${one.id}`}>{titleOf(one)}</Link>
         {one.reason && (
           <span className="under second">
-            {inList(names.slice(0, 3))} {names.length > 3 && t('and {{count}} more', { count: names.length - 3 })}
+            {joinList(names.slice(0, 3))} {names.length > 3 && t('and {{count}} more', { count: names.length - 3 })}
           </span>
         )}
         <span className="under only-phone">{places}</span>

@@ -11,9 +11,9 @@ import { Columns } from '../ui/tableColumns';
 import { Command, CopyButton } from '../ui/copyButton';
 import { Empty, Loaded } from '../ui/queryStates';
 import { NamespaceName, NamespaceOptions } from '../ui/namespaceLabels';
-import { Colons } from '../ui/breakableText';
+import { BreakableText } from '../ui/breakableText';
 import { Field } from '../ui/formField';
-import { Head } from '../ui/pageHeader';
+import { PageHeader } from '../ui/pageHeader';
 import { Time } from '../ui/timestamp';
 import { useFilters } from '../ui/urlFilters';
 import { type Secret, isInUse, listSecretsIn } from './secrets/api';
@@ -34,13 +34,13 @@ export function Secrets() {
   const query = useQuery({ queryKey: ['secrets', listed], queryFn: () => listSecretsIn(listed), enabled: listed.length > 0 });
   return (
     <>
-      <Head title={t('Secrets')} about={t('Configs contain only a reference to a secret. Applications with read permission for the secret get its value.')}>
+      <PageHeader title={t('Secrets')} about={t('Configs contain only a reference to a secret. Applications with read permission for the secret get its value.')}>
         {query.data?.hasKey && writable.length > 0 && (
           <button type="button" className="button main" onClick={() => setTarget(writable[0])}>
             {t('New secret')}
           </button>
         )}
-      </Head>
+      </PageHeader>
       {listed.length === 0 && !isPending ? (
         <Empty title={t('You have no permission for the secrets of this namespace')} about={t('An administrator can grant it under Access, with the resource type Secrets.')} />
       ) : (
@@ -88,7 +88,7 @@ function Row({ namespaceId, secret }: { namespaceId: string; secret: Secret }) {
   return (
     <tr className="two">
       <th scope="row">
-        <Colons text={secret.name} dots />
+        <BreakableText text={secret.name} dots />
         <span className="under">
           <NamespaceName id={namespaceId} />
         </span>

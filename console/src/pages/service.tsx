@@ -5,25 +5,25 @@ import { Link, useParams } from 'react-router';
 import { type Page, ApiError, get, getAll } from '../api/requests';
 import type { Instance, ServiceHit } from '../api/serviceTypes';
 import { withPort } from '../lib/services/addressFormat';
-import { type ServiceName, change, enable, idOf, matcherFor, summarizeAddresses } from '../lib/services/instanceOverrides';
+import { type ServiceName, overrideInstance, setInstancesEnabled, idOf, matcherFor, summarizeAddresses } from '../lib/services/instanceOverrides';
 import { useRefresh, useRights, useSession } from '../session';
-import { useAttempt } from '../ui/backgroundAction';
+import { useBackgroundAction } from '../ui/backgroundAction';
 import { Columns } from '../ui/tableColumns';
 import { MaskedValue } from '../ui/maskedText';
 import { Empty, Loaded } from '../ui/queryStates';
-import { Colons } from '../ui/breakableText';
+import { BreakableText } from '../ui/breakableText';
 import { FormDialog } from '../ui/dialogs';
 import { Field } from '../ui/formField';
-import { Cells } from '../ui/healthBar';
-import { Head, Tabs } from '../ui/pageHeader';
+import { HealthBar } from '../ui/healthBar';
+import { PageHeader, Tabs } from '../ui/pageHeader';
 import { Pager } from '../ui/pager';
 import { sizeOf, useFilters } from '../ui/urlFilters';
 import { NamespaceName, UnknownNamespace, WriteTarget } from '../ui/namespaceLabels';
-import { State } from '../ui/instanceStatus';
+import { InstanceStatus } from '../ui/instanceStatus';
 import { StatusFilter } from '../ui/statusFilter';
-import { TimeOut, secondsOf } from '../ui/offlineDuration';
+import { OfflineDurationField, secondsOf } from '../ui/offlineDuration';
 import { AffectedCallers, ServiceDependencies } from './service/dependencies';
-import { Cause, failingSince } from './service/failureCause';
+import { FailureCause, failingSince } from './service/failureCause';
 import { Changes } from './service/changes';
 import { DnsName } from './service/dns';
 import { WhenLost } from './service/lostService';
@@ -71,7 +71,7 @@ export function ServicePage() {
   const sinceMs = failingSince(all);
   return (
     <>
-      <Head
+      <PageHeader
         title={name}
         path={
           <>
@@ -92,7 +92,7 @@ export function ServicePage() {
         ]}
       />
       <UnknownNamespace id={namespaceId} pathIn={other => servicePath(other, groupName, name)} />
-      {sinceMs !== undefined && <Cause linksChanges service={service} sinceMs={sinceMs} />}
+      {sinceMs !== undefined && <FailureCause linksChanges service={service} sinceMs={sinceMs} />}
       {instances.data?.totalCount === 0 && <WhenLost service={service} />}
       {tab === 'callers' && <ServiceDependencies service={service} instances={all} />}
       {tab === 'changes' && <Changes service={service} />}
@@ -135,7 +135,7 @@ function groupsOf(shown: Instance[]): Instance[][] {
 function Instances({ service, all }: { service: ServiceName; all: Instance[] }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
-  const attempt = useAttempt();
+  const attempt = useBackgroundAction();
   const [typed, setTyped] = useState('');
   const [edited, setEdited] = useState<Instance | null>(null);
   const [taking, setTaking] = useState<Instance[] | null>(null);
@@ -169,7 +169,7 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
   const isIdle = !all.some(one => taken.has(id(one)) && receivesTraffic(isProtected ? { ...one, healthy: true } : one));
   const selected = matching.filter(one => chosen.has(id(one)));
   const bringSelectedOnline = async (): Promise<void> => {
-    await enable(selected.map(one => ({ ...one, ...service })), true);
+    await setInstancesEnabled(selected.map(one => ({ ...one, ...service })), true);
     setChosen(new Set());
     await refresh();
   };
@@ -205,7 +205,7 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
             <tbody key={`${at} ${place}`}>
               <tr className="group">
                 <th colSpan={7} scope="rowgroup">
-                  <b>{cluster}</b> {site && <>{t('registered at {{site}}', { site })} </>}<Cells fine={some} bad={own.length - some - out} out={out} label={told} /> {told}
+                  <b>{cluster}</b> {site && <>{t('registered at {{site}}', { site })} </>}<HealthBar fine={some} bad={own.length - some - out} out={out} label={told} /> {told}
                 </th>
               </tr>
               {rows.map(one => (
@@ -217,18 +217,18 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
                   </td>
                   <th scope="row" className="mono">
                     <Link to={`/machines?address=${encodeURIComponent(one.ip)}`}>
-                      <Colons text={withPort(one)} />
+                      <BreakableText text={withPort(one)} />
                     </Link>
                   </th>
                   <td>
-                    <State one={one} />
+                    <InstanceStatus one={one} />
                   </td>
                   <td className="n no-phone">{one.weight}</td>
                   <td className="n no-phone wide-only second">{share(one)}</td>
                   <td className="no-phone second mono">
                     {Object.entries(one.metadata).map(([name, value]) => (
                       <span key={name} className="pair">
-                        <Colons text={name} dots />=<MaskedValue name={name} value={value} />
+                        <BreakableText text={name} dots />=<MaskedValue name={name} value={value} />
                       </span>
                     ))}
                   </td>
@@ -238,7 +238,7 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
                         <button type="button" className="button" onClick={() => setEdited(one)}>
                           {t('Edit…')}
                         </button>{' '}
-                        <button type="button" className="button" onClick={() => (one.enabled ? setTaking([one]) : void attempt(() => enable([{ ...one, ...service }], true).then(refresh)))}>
+                        <button type="button" className="button" onClick={() => (one.enabled ? setTaking([one]) : void attempt(() => setInstancesEnabled([{ ...one, ...service }], true).then(refresh)))}>
                           {one.enabled ? t('Take offline…') : t('Bring online')}
                         </button>
                       </>
@@ -277,7 +277,7 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
           danger
           onClose={() => setTaking(null)}
           onDo={async form => {
-            await enable(taking.map(one => ({ ...one, ...service })), false, secondsOf(form));
+            await setInstancesEnabled(taking.map(one => ({ ...one, ...service })), false, secondsOf(form));
             setChosen(new Set());
             await refresh();
           }}
@@ -286,7 +286,7 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
           <p>
             <code>{summarizeAddresses(taking.map(one => withPort(one)))}</code>
           </p>
-          <TimeOut />
+          <OfflineDurationField />
           {isIdle ? (
             <p>{t('These instances currently receive no traffic.', { count: taking.length })}</p>
           ) : (
@@ -320,7 +320,7 @@ function EditInstance({ service, instance, now, onClose }: { service: ServiceNam
       onDo={async form => {
         const weight = Number(form.get('weight'));
         const metadata = metadataOf(form, instance.metadata, now.metadata);
-        await change(service, now, { weight: weight === instance.weight ? undefined : weight, metadata }, restoresLabels);
+        await overrideInstance(service, now, { weight: weight === instance.weight ? undefined : weight, metadata }, restoresLabels);
         await refresh();
       }}
     >
@@ -353,7 +353,7 @@ function Subscribers({ service }: { service: ServiceName }) {
               {found.pageItems.map(one => (
                 <tr key={withPort(one)}>
                   <th scope="row" className="mono">
-                    <Colons text={withPort(one)} />
+                    <BreakableText text={withPort(one)} />
                   </th>
                   <td>{one.appName === 'unknown' ? '–' : one.appName || '–'}</td>
                   <td className="no-phone second">{one.agent}</td>

@@ -9,15 +9,15 @@ import { Columns } from '../ui/tableColumns';
 import { Empty, Loaded } from '../ui/queryStates';
 import { FormDialog } from '../ui/dialogs';
 import { Field } from '../ui/formField';
-import { Cells } from '../ui/healthBar';
-import { Head } from '../ui/pageHeader';
+import { HealthBar } from '../ui/healthBar';
+import { PageHeader } from '../ui/pageHeader';
 import { Pager } from '../ui/pager';
 import { Time } from '../ui/timestamp';
 import { SearchField, useFilters } from '../ui/urlFilters';
 import { NamespaceName, NamespaceOptions, useNamespaceName } from '../ui/namespaceLabels';
-import { text } from '../lib/common/formValues';
+import { formText } from '../lib/common/formValues';
 import { lostNamed } from '../lib/services/lostServiceFilter';
-import { useNotes } from '../lib/services/statusDetails';
+import { useStatusDetails } from '../lib/services/statusDetails';
 import { servicePath } from '../lib/navigation/paths';
 import type { Found } from './overview/lostServices';
 import { LostList } from './service/lostService';
@@ -57,7 +57,7 @@ export function Services() {
     placeholderData: keepPreviousData,
     refetchInterval: 10_000,
   });
-  const told = useNotes(query.data?.pageItems ?? []);
+  const told = useStatusDetails(query.data?.pageItems ?? []);
   const isFiltered = troubled || params.name !== '' || params.instance !== '' || params.namespaceId !== '';
   // A lost service has no instance that a search could find.
   const withLost = params.instance === '' && (troubled || !params.withInstances);
@@ -65,13 +65,13 @@ export function Services() {
   const lost = lostNamed(latest, params.name);
   return (
     <>
-      <Head title={t('Services')}>
+      <PageHeader title={t('Services')}>
         {rights.any('w', 'naming') && (
           <button type="button" className="button" onClick={() => setAsks(true)}>
             {t('New service…')}
           </button>
         )}
-      </Head>
+      </PageHeader>
       <div className="bar row" role="search">
         <div className="search">
           <SearchField name="name" label={t('Name')} />
@@ -125,7 +125,7 @@ export function Services() {
                         <NamespaceName id={one.namespaceId} />
                       </td>
                       <td className={down ? 'bad available' : 'available'}>
-                        <Cells fine={one.healthy} bad={one.failing} out={one.out} label={healthy} /> <span className="nowrap">{healthy}</span>
+                        <HealthBar fine={one.healthy} bad={one.failing} out={one.out} label={healthy} /> <span className="nowrap">{healthy}</span>
                         {notes.length > 0 && (
                           <span className="under">
                             {notes.join(punct(', '))}
@@ -169,7 +169,7 @@ function NewService({ onClose }: { onClose: () => void }) {
       action={t('Create')}
       onClose={onClose}
       onDo={async form => {
-        const [namespaceId, groupName, serviceName] = [text(form, 'namespaceId'), text(form, 'group'), text(form, 'name')];
+        const [namespaceId, groupName, serviceName] = [formText(form, 'namespaceId'), formText(form, 'group'), formText(form, 'name')];
         await post('v3/console/ns/service', { namespaceId, groupName, serviceName, protectThreshold: 0 });
         await refresh();
         await go(servicePath(namespaceId, groupName, serviceName));

@@ -4,11 +4,11 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { login, put } from '../api/requests';
 import { type Language, setLanguage } from '../i18n';
-import { choose, isCompact } from '../lib/browser/theme';
+import { setAppearance, isCompact } from '../lib/browser/theme';
 import { useRefresh, useSession } from '../session';
 import { FormDialog } from '../ui/dialogs';
 import { Field } from '../ui/formField';
-import { Head } from '../ui/pageHeader';
+import { PageHeader } from '../ui/pageHeader';
 import { useFilters } from '../ui/urlFilters';
 import { PasswordFields, passwordFrom } from './access/passwordFields';
 
@@ -23,7 +23,7 @@ export function Settings() {
   const setAsks = (isOpen: boolean): void => setFilters({ change: isOpen ? 'password' : '' });
   return (
     <>
-      <Head title={t('Settings')} about={t('Language and row spacing are stored in this browser.')} />
+      <PageHeader title={t('Settings')} about={t('Language and row spacing are stored in this browser.')} />
       <div className="pad stack" style={{ maxWidth: 420 }}>
         <Field name={t('Language')}>
           <select value={i18n.language} onChange={event => setLanguage(event.target.value as Language)}>
@@ -36,7 +36,7 @@ export function Settings() {
             type="checkbox"
             checked={compact}
             onChange={event => {
-              choose('density', event.target.checked ? 'compact' : 'normal');
+              setAppearance('density', event.target.checked ? 'compact' : 'normal');
               setCompact(event.target.checked);
             }}
           />

@@ -7,14 +7,14 @@ import { localizeMessage } from '../i18n/serverMessages';
 import { punct } from '../lib/common/punctuation';
 import { useRefresh, useSession } from '../session';
 import { Listed } from '../ui/auditCells';
-import { useAttempt } from '../ui/backgroundAction';
+import { useBackgroundAction } from '../ui/backgroundAction';
 import { Columns } from '../ui/tableColumns';
 import { CopyButton } from '../ui/copyButton';
 import { MaskedText } from '../ui/maskedText';
 import { Empty, Loaded } from '../ui/queryStates';
 import { NamespaceName } from '../ui/namespaceLabels';
 import { Dialog, FormDialog } from '../ui/dialogs';
-import { Head } from '../ui/pageHeader';
+import { PageHeader } from '../ui/pageHeader';
 import { Time } from '../ui/timestamp';
 import { Deliveries } from './webhooks/deliveries';
 import { HookForm } from './webhooks/form';
@@ -32,7 +32,7 @@ export function Webhooks() {
   const { isAdministrator } = useSession();
   const formNames = useFormNames();
   const refresh = useRefresh();
-  const attempt = useAttempt();
+  const attempt = useBackgroundAction();
   const [edited, setEdited] = useState<Hook | 'new' | null>(null);
   const [removed, setRemoved] = useState<Hook | null>(null);
   const [secret, setSecret] = useState('');
@@ -42,13 +42,13 @@ export function Webhooks() {
   const change = (work: Promise<unknown>): Promise<unknown> => work.then(refresh);
   return (
     <>
-      <Head title={t('Webhooks')} about={t('Notify a chat or another system of changes. Config content is never sent.')}>
+      <PageHeader title={t('Webhooks')} about={t('Notify a chat or another system of changes. Config content is never sent.')}>
         {isAdministrator && (
           <button type="button" className="button main" onClick={() => setEdited('new')}>
             {t('New webhook')}
           </button>
         )}
-      </Head>
+      </PageHeader>
       <Loaded query={query} empty={found => found.length === 0 && <Empty title={t('No webhooks yet')} />}>
         {found => (
           <table>

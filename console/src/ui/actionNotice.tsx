@@ -4,15 +4,15 @@ import { type ReactNode, Suspense, createContext, useContext, useState } from 'r
 import { useTranslation } from 'react-i18next';
 import { localizeMessage } from '../i18n/serverMessages';
 import { messageOf, sentence } from '../lib/common/numberAndTimeFormat';
-import { part } from '../lib/browser/lazyImport';
+import { lazyComponent } from '../lib/browser/lazyImport';
 import type { CompletedRelease } from '../lib/configs/releases';
 import { useRefresh } from '../session';
 
 /** Number of warnings that a notice shows. */
 const WARNINGS_MAX = 3;
 
-const Arrival = part(() => import('./release/deliveryAndUndo'), 'Arrival');
-const UndoButton = part(() => import('./release/deliveryAndUndo'), 'UndoButton');
+const Arrival = lazyComponent(() => import('./release/deliveryAndUndo'), 'DeliveryProgress');
+const UndoButton = lazyComponent(() => import('./release/deliveryAndUndo'), 'UndoButton');
 
 export interface Done {
   text: string;

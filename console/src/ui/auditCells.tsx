@@ -5,10 +5,10 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import type { AuditRow } from '../api/auditTypes';
 import { type Target, isByServer, notesOf, targetOf } from '../lib/audit/rowFormat';
-import { moment } from '../lib/common/numberAndTimeFormat';
+import { formatTime } from '../lib/common/numberAndTimeFormat';
 import { punct } from '../lib/common/punctuation';
 import { NamespaceName } from './namespaceLabels';
-import { Colons } from './breakableText';
+import { BreakableText } from './breakableText';
 import { Time } from './timestamp';
 
 export const WhenCell = ({ ms }: { ms: number }) => (
@@ -35,15 +35,15 @@ export const WhoCell = ({ who, address }: { who: string; address: string }) => (
 /** The name of a target, with a link to its page. */
 export function TargetName({ target: { name, path, isNamespace, isText } }: { target: Target }) {
   const { t } = useTranslation();
-  const shown = isNamespace ? <NamespaceName id={name} /> : isText ? t(name) : <Colons text={name || '–'} dots />;
+  const shown = isNamespace ? <NamespaceName id={name} /> : isText ? t(name) : <BreakableText text={name || '–'} dots />;
   return path ? <Link to={path}>{shown}</Link> : shown;
 }
 
 /** The target, and below its name its location and the other details of the row. */
-export function useAbout(row: AuditRow): { target: Target; about: ReactNode[] } {
+export function useTargetDetails(row: AuditRow): { target: Target; about: ReactNode[] } {
   const { t, i18n } = useTranslation();
   const target = targetOf(row);
-  const notes = notesOf(target, ms => moment(ms, i18n.language)).map(([text, values]) => (values ? t(text, values) : text));
+  const notes = notesOf(target, ms => formatTime(ms, i18n.language)).map(([text, values]) => (values ? t(text, values) : text));
   const place = target.namespaceId !== undefined && <NamespaceName id={target.namespaceId} />;
   return { target, about: [place, target.groupName, ...notes].filter(Boolean) };
 }

@@ -7,10 +7,10 @@ import { messageOf } from '../lib/common/numberAndTimeFormat';
 
 type Work = () => Promise<unknown>;
 
-export const AttemptContext = createContext<(work: Work) => Promise<void>>(async work => void (await work()));
+export const BackgroundActionContext = createContext<(work: Work) => Promise<void>>(async work => void (await work()));
 
 /** Runs the work. The frame of the page shows a failure. */
-export const useAttempt = () => useContext(AttemptContext);
+export const useBackgroundAction = () => useContext(BackgroundActionContext);
 
 interface Failure {
   work: Work;
@@ -19,7 +19,7 @@ interface Failure {
   path: string;
 }
 
-export function useAttempts(): { attempt: (work: Work) => Promise<void>; failure: Failure | null; forget: () => void } {
+export function useBackgroundActions(): { attempt: (work: Work) => Promise<void>; failure: Failure | null; forget: () => void } {
   const { pathname } = useLocation();
   const [failure, setFailure] = useState<Failure | null>(null);
   if (failure && failure.path !== pathname) setFailure(null);

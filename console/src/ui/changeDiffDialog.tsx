@@ -9,8 +9,8 @@ import type { ConfigName, HistoryRow } from '../api/configTypes';
 import { type Page, get } from '../api/requests';
 import { actionLabelOf, targetOf } from '../lib/audit/rowFormat';
 import { punct } from '../lib/common/punctuation';
-import { PAGE_SIZE, initialVersionOf, version } from '../lib/configs/historyVersions';
-import { part } from '../lib/browser/lazyImport';
+import { PAGE_SIZE, initialVersionOf, fetchVersion } from '../lib/configs/historyVersions';
+import { lazyComponent } from '../lib/browser/lazyImport';
 import { reasonInWords } from '../lib/audit/reasons';
 import { changedPins } from '../lib/secrets/references';
 import type { AttributeChange } from '../lib/configs/releases';
@@ -22,7 +22,7 @@ import { Dialog } from './dialogs';
 import { Time } from './timestamp';
 import { Attributes } from './release/preview';
 
-const Diff = part(() => import('./editor'), 'Diff');
+const Diff = lazyComponent(() => import('./editor'), 'Diff');
 
 /** Rows of the history that are searched for the change; the server returns no more in one page. */
 const ROWS_MAX = 500;
@@ -50,7 +50,7 @@ async function changeAt(name: ConfigName, atMs: number): Promise<Change | null> 
   const at = pageItems.findIndex(one => one.modifyTime === atMs && one.publishType !== 'gray');
   const found = pageItems[at];
   if (!found) return null;
-  const [row, published] = await Promise.all([get<HistoryRow>('v3/console/cs/history', { ...name, nid: found.id }), version(name, found.id)]);
+  const [row, published] = await Promise.all([get<HistoryRow>('v3/console/cs/history', { ...name, nid: found.id }), fetchVersion(name, found.id)]);
   const operation = row.opType.trim();
   return {
     before: operation === 'I' ? '' : (row.content ?? ''),

@@ -1,7 +1,7 @@
 import { useEffect, useRef, useState } from 'react';
 import uPlot from 'uplot';
 import 'uplot/dist/uPlot.min.css';
-import { clock, short } from '../lib/common/numberAndTimeFormat';
+import { formatClockTime, formatCount } from '../lib/common/numberAndTimeFormat';
 import { punct } from '../lib/common/punctuation';
 import { useShownTheme } from '../lib/browser/theme';
 
@@ -16,7 +16,7 @@ const STROKES = ['--text-2', '--link', '--good', '--warn-fill', '--bad-fill'];
 const strokeOf = (at: number): string => STROKES[at % STROKES.length]!;
 
 /** A time series chart. The cursor is synchronized across all charts on a page. */
-export function Chart({ title, times, series, format = short }: { title: string; times: number[]; series: Series[]; format?: (value: number) => string }) {
+export function Chart({ title, times, series, format = formatCount }: { title: string; times: number[]; series: Series[]; format?: (value: number) => string }) {
   const place = useRef<HTMLDivElement>(null);
   const theme = useShownTheme();
   /** The time under the cursor; `null` for the latest. */
@@ -33,7 +33,7 @@ export function Chart({ title, times, series, format = short }: { title: string;
         legend: { show: false },
         scales: { y: { range: (_, __, most) => [0, most > 0 ? most * 1.1 : 1] } },
         axes: [
-          { ...axis, space: 70, values: (_, moments) => moments.map(at => clock(new Date(at * 1000))), incrs: [60, 300, 600, 900, 1800, 3600, 7200, 14_400, 21_600] },
+          { ...axis, space: 70, values: (_, moments) => moments.map(at => formatClockTime(new Date(at * 1000))), incrs: [60, 300, 600, 900, 1800, 3600, 7200, 14_400, 21_600] },
           { ...axis, size: 52, space: 20, values: (_, values) => values.map(format) },
         ],
         series: [{}, ...series.map((_, at) => ({ stroke: colour(strokeOf(at)), width: 1.4, points: { show: false } }))],
@@ -59,7 +59,7 @@ export function Chart({ title, times, series, format = short }: { title: string;
       <figcaption className="row between">
         <span className="second">{title}</span>
         <span className="row">
-          {shown !== null && <span className="quiet">{clock(new Date(times[shown]! * 1000))}</span>}
+          {shown !== null && <span className="quiet">{formatClockTime(new Date(times[shown]! * 1000))}</span>}
           {series.length > 1 &&
             series.map((one, line) => (
               <span key={one.name} className="second nowrap">

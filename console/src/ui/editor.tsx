@@ -19,7 +19,7 @@ import { type RefObject, useEffect, useEffectEvent, useMemo, useRef, useState } 
 import { useTranslation } from 'react-i18next';
 import { localizeMessage } from '../i18n/serverMessages';
 import type { SyntaxIssue } from '../lib/syntax/workerClient';
-import { HIDDEN, markOf } from '../lib/text/invisibleChars';
+import { INVISIBLE_CHARACTERS, markOf } from '../lib/text/invisibleChars';
 import { secretsIn } from '../lib/secrets/passwordMasking';
 import { MaskBar, useShown } from './maskedText';
 import { DIFF_CONFIG, diffTexts } from './editor/diff';
@@ -79,7 +79,7 @@ function usePhrases(): Extension {
 }
 
 const hiddenCharacters = highlightSpecialChars({
-  specialChars: HIDDEN,
+  specialChars: INVISIBLE_CHARACTERS,
   render: code => Object.assign(document.createElement('span'), { className: 'cm-specialChar', textContent: markOf(code) }),
 });
 

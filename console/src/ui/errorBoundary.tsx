@@ -13,7 +13,7 @@ interface State {
 }
 
 /** A page that fails is replaced by its error. The navigation stays. */
-export class Boundary extends Component<Props, State> {
+export class ErrorBoundary extends Component<Props, State> {
   override state: State = { at: this.props.at, error: null };
 
   static getDerivedStateFromProps({ at }: Props, state: State): State | null {

@@ -15,11 +15,11 @@ import { punct } from '../lib/common/punctuation';
 import { reasonInWords } from '../lib/audit/reasons';
 import { PAGE_SIZE } from '../lib/configs/historyVersions';
 import { useSession } from '../session';
-import { EmergencyMark, Listed, TargetName, WhenCell, WhoCell, useAbout, useWho } from './auditCells';
+import { EmergencyMark, Listed, TargetName, WhenCell, WhoCell, useTargetDetails, useWho } from './auditCells';
 import { ChangeDialog, RollBackDialog, useCanRollBack } from './lazyChangeDialogs';
 import { Columns } from './tableColumns';
 import { NamespaceName } from './namespaceLabels';
-import { Colons } from './breakableText';
+import { BreakableText } from './breakableText';
 
 type Asked = { what: 'difference' | 'back'; row: AuditRow } | null;
 
@@ -72,7 +72,7 @@ export function Events({ all, caption, withEffect = false }: { all: ActivityEven
 
 function Act({ row, withEffect, isNewest, onAsk }: { row: AuditRow; withEffect: boolean; isNewest: boolean; onAsk: (what: 'difference' | 'back') => void }) {
   const { t } = useTranslation();
-  const { target, about } = useAbout(row);
+  const { target, about } = useTargetDetails(row);
   const who = useWho(row);
   const canRollBack = useCanRollBack(target.config);
   return (
@@ -175,7 +175,7 @@ function OfLoss({ loss, isBack, atMs }: { loss: Loss; isBack: boolean; atMs: num
       <WhenCell ms={atMs} />
       <th scope="row">
         <Link to={servicePath(loss.namespaceId, loss.groupName, loss.name)}>
-          <Colons text={loss.name} dots />
+          <BreakableText text={loss.name} dots />
         </Link>
         <span className={isBack ? 'under' : 'under bad'}>
           {isBack ? t('Instances recovered') : t('Lost all instances')}{punct(', ')}<NamespaceName id={loss.namespaceId} />{punct(', ')}{loss.groupName}

@@ -2,7 +2,7 @@
 
 import { useTranslation } from 'react-i18next';
 import { type GrayKey, addressesOf, ruleOf } from '../lib/configs/publishedVersions';
-import { inList } from '../lib/common/punctuation';
+import { joinList } from '../lib/common/punctuation';
 
 /** The scope of a gray version: the first addresses, a tag, or labels. */
 export function useGrayScope(): (gray: GrayKey) => string {
@@ -13,6 +13,6 @@ export function useGrayScope(): (gray: GrayKey) => string {
     if (type === 'percent') return t('{{percent}}% of clients', { percent: parseInt(expr) });
     if (type !== 'beta') return expr;
     const all = addressesOf(gray);
-    return `${inList(all.slice(0, 2))}${all.length > 2 ? ` +${all.length - 2}` : ''}`;
+    return `${joinList(all.slice(0, 2))}${all.length > 2 ? ` +${all.length - 2}` : ''}`;
   };
 }

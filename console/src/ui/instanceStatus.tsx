@@ -4,7 +4,7 @@ import { localizeMessage } from '../i18n/serverMessages';
 import { Time } from './timestamp';
 
 /** The status of an instance, with the reason and start time if it is unhealthy. */
-export function State({ one }: { one: Instance }) {
+export function InstanceStatus({ one }: { one: Instance }) {
   const { t } = useTranslation();
   const isFailing = one.enabled && !one.healthy;
   // A persistent instance counts as healthy until a check finds something else, and some are never checked.

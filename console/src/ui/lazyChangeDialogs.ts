@@ -1,11 +1,11 @@
 // The diff and the rollback of a config change. The dialogs load on demand, which keeps the release dialog out of the first load.
 
 import type { ConfigName } from '../api/configTypes';
-import { part } from '../lib/browser/lazyImport';
+import { lazyComponent } from '../lib/browser/lazyImport';
 import { useRights } from '../session';
 
-export const ChangeDialog = part(() => import('./changeDiffDialog'), 'ChangeDialog');
-export const RollBackDialog = part(() => import('./rollbackDialog'), 'RollBackDialog');
+export const ChangeDialog = lazyComponent(() => import('./changeDiffDialog'), 'ChangeDialog');
+export const RollBackDialog = lazyComponent(() => import('./rollbackDialog'), 'RollBackDialog');
 
 export function useCanRollBack(name: ConfigName | undefined): boolean {
   const rights = useRights();

@@ -4,11 +4,11 @@ import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { get } from '../api/requests';
 import { actionLabelOf, targetOf } from '../lib/audit/rowFormat';
-import { clock } from '../lib/common/numberAndTimeFormat';
+import { formatClockTime } from '../lib/common/numberAndTimeFormat';
 import { type ActivityPage, type ActivityEvent, type ActivityFilter, fetchActivity } from '../lib/audit/activityEvents';
-import { sums } from '../lib/cluster/loadSeries';
-import { type Pin, numbered, pins } from '../lib/cluster/axisMarkers';
-import { inList, punct } from '../lib/common/punctuation';
+import { totalLoad } from '../lib/cluster/loadSeries';
+import { type AxisMarker, numbered, axisMarkers } from '../lib/cluster/axisMarkers';
+import { joinList, punct } from '../lib/common/punctuation';
 import { type Range, type Span, spanOf } from '../lib/common/timeRanges';
 import type { NodeMetrics } from '../pages/cluster';
 import { useRights, useSession } from '../session';
@@ -46,9 +46,9 @@ export function Load({ span, nodes, happened, to }: { span: Span; nodes: NodeMet
   const { all, hasMore } = happened;
   const wide = span.toMs - span.fromMs;
   const lanes = nodes && [
-    { name: t('Requests'), values: sums(nodes, ['http', 'grpc'], span.fromMs, wide) },
-    { name: t('Pushes'), values: sums(nodes, ['pushes'], span.fromMs, wide) },
-    { name: t('Server errors'), values: sums(nodes, ['errors'], span.fromMs, wide), countsErrors: true },
+    { name: t('Requests'), values: totalLoad(nodes, ['http', 'grpc'], span.fromMs, wide) },
+    { name: t('Pushes'), values: totalLoad(nodes, ['pushes'], span.fromMs, wide) },
+    { name: t('Server errors'), values: totalLoad(nodes, ['errors'], span.fromMs, wide), countsErrors: true },
   ];
   const notify = (one: ActivityEvent): string => {
     if (one.act) {
@@ -58,7 +58,7 @@ export function Load({ span, nodes, happened, to }: { span: Span; nodes: NodeMet
     if (!one.loss) return '';
     return one.isBack ? t('{{name}} recovered', { name: one.loss.name }) : t('{{name}} lost all instances', { name: one.loss.name });
   };
-  const markOf = (pin: Pin<ActivityEvent>): Mark => {
+  const markOf = (pin: AxisMarker<ActivityEvent>): Mark => {
     const changes = pin.rows.filter(one => one.act).length;
     const losses = pin.rows.filter(one => one.loss && !one.isBack);
     const [lost] = losses;
@@ -67,11 +67,11 @@ export function Load({ span, nodes, happened, to }: { span: Span; nodes: NodeMet
     const named = [...ofServices.slice(0, NAMED_MAX), ...(ofServices.length > NAMED_MAX ? [t('and {{count}} more', { count: ofServices.length - NAMED_MAX })] : [])];
     const ofChanges = changes === 1 && pin.rows.length === 1 ? `${count}${punct(': ')}${notify(pin.rows[0]!)}` : count;
     const hasChanges = changes > 0 || pin.hasMore;
-    const told = [named.length > 0 && `${t('{{count}} services', { count: ofServices.length })}${punct(': ')}${inList(named)}`, hasChanges && ofChanges].filter(Boolean).join(punct('; '));
+    const told = [named.length > 0 && `${t('{{count}} services', { count: ofServices.length })}${punct(': ')}${joinList(named)}`, hasChanges && ofChanges].filter(Boolean).join(punct('; '));
     // A red mark counts lost services, not the changes around them.
     const many = lost || !hasChanges ? String(ofServices.length) : numbered(changes, pin.hasMore);
-    return { atMs: pin.toMs, many, text: `${clock(new Date(lost?.atMs ?? pin.fromMs))} ${told}`, to: to({ fromMs: pin.fromMs, toMs: pin.toMs + 1 }), isBad: lost !== undefined };
+    return { atMs: pin.toMs, many, text: `${formatClockTime(new Date(lost?.atMs ?? pin.fromMs))} ${told}`, to: to({ fromMs: pin.fromMs, toMs: pin.toMs + 1 }), isBad: lost !== undefined };
   };
-  const marksFor = (widthPx: number): Mark[] => pins(all, hasMore ? span.fromMs : undefined, wide, widthPx).map(markOf);
+  const marksFor = (widthPx: number): Mark[] => axisMarkers(all, hasMore ? span.fromMs : undefined, wide, widthPx).map(markOf);
   return <Axis span={span} lanes={lanes ?? []} marksFor={marksFor} count={numbered(all.filter(one => one.act).length, hasMore)} />;
 }

@@ -8,7 +8,7 @@ import { PROMPT_DRAFTS, aiPath } from '../lib/ai/entries';
 import { draftsOf, forgetDrafts } from '../lib/configs/drafts';
 import { configPath } from '../lib/navigation/paths';
 import { punct } from '../lib/common/punctuation';
-import { useAttempt } from './backgroundAction';
+import { useBackgroundAction } from './backgroundAction';
 import { NamespaceName } from './namespaceLabels';
 import { FormDialog } from './dialogs';
 
@@ -22,7 +22,7 @@ async function logOut(user: string): Promise<void> {
 
 export function LogOut({ user }: { user: string }) {
   const { t } = useTranslation();
-  const attempt = useAttempt();
+  const attempt = useBackgroundAction();
   const [drafts, setDrafts] = useState<ReturnType<typeof draftsOf>>([]);
   const close = (): void => setDrafts([]);
   const begin = (): void => {

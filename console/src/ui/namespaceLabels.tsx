@@ -7,7 +7,7 @@ import type { Namespace } from '../api/configTypes';
 import { useNamespaceSettings } from '../lib/namespaces/settings';
 import { useNamespaces } from '../session';
 import '../styles/namespaces.css';
-import { Colons } from './breakableText';
+import { BreakableText } from './breakableText';
 
 /** Nacos accepts configs and instances in a namespace that was never created. Patterns and empty filters are not IDs. */
 const isUnknownIn = (all: Namespace[] | undefined, id: string): boolean => all !== undefined && id !== '' && !id.includes('*') && !all.some(one => one.namespace === id);
@@ -104,7 +104,7 @@ export function Resource({ text }: { text: string }) {
   return (
     <>
       <code>
-        <Colons text={text} />
+        <BreakableText text={text} />
       </code>
       {name !== id && <span className="under">{name}</span>}
     </>

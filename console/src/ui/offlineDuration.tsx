@@ -2,7 +2,7 @@ import { useTranslation } from 'react-i18next';
 import { Field } from './formField';
 
 /** How long instances stay offline; `seconds` is the default. */
-export function TimeOut({ seconds }: { seconds?: number }) {
+export function OfflineDurationField({ seconds }: { seconds?: number }) {
   const { t } = useTranslation();
   return (
     <Field name={t('Duration')}>

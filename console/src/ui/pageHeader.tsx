@@ -4,7 +4,7 @@ import { type ReactNode, useContext, useEffect, useRef } from 'react';
 import { Link, useLocation } from 'react-router';
 import { SessionContext } from '../session';
 
-export function Head({ path, title, about, children }: { path?: ReactNode; title: ReactNode; about?: ReactNode; children?: ReactNode }) {
+export function PageHeader({ path, title, about, children }: { path?: ReactNode; title: ReactNode; about?: ReactNode; children?: ReactNode }) {
   const session = useContext(SessionContext);
   const place = session?.clusterName || 'rnacos';
   useEffect(() => {

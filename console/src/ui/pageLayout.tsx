@@ -5,18 +5,18 @@ import { useTranslation } from 'react-i18next';
 import { Link, NavigationType, useLocation, useNavigationType } from 'react-router';
 import { loadRemainingTranslations, setLanguage } from '../i18n';
 import { useFocusFallback } from '../lib/browser/focusFallback';
-import { part } from '../lib/browser/lazyImport';
+import { lazyComponent } from '../lib/browser/lazyImport';
 import { noteOpened } from '../lib/navigation/recentItems';
 import { hasNamespaces, useWithSelection } from '../lib/navigation/selectedNamespace';
-import { choose, useTheme } from '../lib/browser/theme';
+import { setAppearance, useTheme } from '../lib/browser/theme';
 import { useWaiting } from '../lib/proposals/pendingProposals';
 import { NoPermissions } from '../pages/noPermissions';
 import { clusterOf, useSession, useSessionQuery } from '../session';
-import { AttemptContext, Failure, useAttempts } from './backgroundAction';
+import { BackgroundActionContext, Failure, useBackgroundActions } from './backgroundAction';
 import { Icon } from './icons';
 import { LogOut } from './logout';
 import { type Entry, isIn, tabOf, useMenu } from './menuEntries';
-import { EarlyKeys, NO_KEYS } from './palette/bufferedKeys';
+import { KeyBuffer, NO_KEYS } from './palette/bufferedKeys';
 import { Dialog } from './dialogs';
 import { Tabs } from './pageHeader';
 import { NotifyContext, Notice, useNotice } from './actionNotice';
@@ -24,7 +24,7 @@ import { NamespaceSelector } from './namespaceSelector';
 import { Warning } from './serverWarnings';
 
 const loadPalette = () => import('./palette');
-const Palette = part(loadPalette, 'Palette');
+const Palette = lazyComponent(loadPalette, 'Palette');
 /** Delay before the command palette and its translations are prefetched, ms. */
 const PALETTE_AFTER_MS = 2_000;
 
@@ -38,7 +38,7 @@ const isWrittenIn = (at: HTMLElement): boolean =>
 /** The path in the URL. The router still has the previous one while the next page loads. */
 const pathNow = (): string => location.hash.split('?')[0]!;
 
-export function Frame({ children }: { children: ReactNode }) {
+export function PageLayout({ children }: { children: ReactNode }) {
   const { t } = useTranslation();
   const session = useSession();
   const { pathname } = useLocation();
@@ -49,7 +49,7 @@ export function Frame({ children }: { children: ReactNode }) {
   useTopOfNewPage(pathname);
   const main = useRef<HTMLElement>(null);
   useFocusFallback(main);
-  const attempts = useAttempts();
+  const attempts = useBackgroundActions();
   const done = useNotice();
   useEffect(() => {
     const onKey = (event: KeyboardEvent): void => {
@@ -93,7 +93,7 @@ export function Frame({ children }: { children: ReactNode }) {
     );
   };
   return (
-    <AttemptContext value={attempts.attempt}>
+    <BackgroundActionContext value={attempts.attempt}>
       <NotifyContext value={done.notify}>
         <a
           className="skip"
@@ -173,7 +173,7 @@ export function Frame({ children }: { children: ReactNode }) {
           </div>
         </Dialog>
       </NotifyContext>
-    </AttemptContext>
+    </BackgroundActionContext>
   );
 }
 
@@ -190,7 +190,7 @@ function useTopOfNewPage(pathname: string): void {
 function Search({ onClose }: { onClose: () => void }) {
   const [early, setEarly] = useState(NO_KEYS);
   return (
-    <Suspense fallback={<EarlyKeys onKeys={setEarly} onClose={onClose} />}>
+    <Suspense fallback={<KeyBuffer onKeys={setEarly} onClose={onClose} />}>
       <Palette early={early} onClose={onClose} />
     </Suspense>
   );
@@ -230,7 +230,7 @@ function Own() {
       </div>
       <div>
         <label htmlFor={id}>{t('Theme')}</label>
-        <select id={id} value={chosen} onChange={event => choose('theme', event.target.value)}>
+        <select id={id} value={chosen} onChange={event => setAppearance('theme', event.target.value)}>
           <option value="system">{t('System')}</option>
           <option value="light">{t('Light')}</option>
           <option value="dark">{t('Dark')}</option>

@@ -4,12 +4,12 @@
 import { type KeyboardEvent, useEffect, useId, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useLocation, useNavigate } from 'react-router';
-import { enable } from '../lib/services/instanceOverrides';
+import { setInstancesEnabled } from '../lib/services/instanceOverrides';
 import { FOUND } from '../lib/navigation/paths';
 import { parseQuery } from '../lib/navigation/paletteQuery';
 import { useRefresh } from '../session';
 import { RollBackDialog } from './rollbackDialog';
-import type { Early } from './palette/bufferedKeys';
+import type { BufferedKeys } from './palette/bufferedKeys';
 import { useSearchResults } from './palette/serverSearches';
 import { type Act, type Item, useGroups } from './palette/items';
 import { Dialog } from './dialogs';
@@ -32,7 +32,7 @@ function useLater(text: string, pauseMs: number): string {
   return last;
 }
 
-export function Palette({ early, onClose }: { early: Early; onClose: () => void }) {
+export function Palette({ early, onClose }: { early: BufferedKeys; onClose: () => void }) {
   const [act, setAct] = useState<Act | null>(null);
   if (act?.what === 'back') return <RollBackDialog name={act.name} onClose={onClose} />;
   if (act?.what === 'out') return <TakeOfflineNow act={act} onClose={onClose} />;
@@ -49,15 +49,15 @@ function TakeOfflineNow({ act, onClose }: { act: Extract<Act, { what: 'out' }>; 
       seconds={HALF_HOUR_S}
       onClose={onClose}
       onDo={async (some, seconds) => {
-        await enable(some, false, seconds);
-        notify({ text: t('Took {{count}} instances offline.', { count: some.length }), undo: () => enable(some, true) });
+        await setInstancesEnabled(some, false, seconds);
+        notify({ text: t('Took {{count}} instances offline.', { count: some.length }), undo: () => setInstancesEnabled(some, true) });
         await refresh();
       }}
     />
   );
 }
 
-function Find({ early, onClose, onAct }: { early: Early; onClose: () => void; onAct: (act: Act) => void }) {
+function Find({ early, onClose, onAct }: { early: BufferedKeys; onClose: () => void; onAct: (act: Act) => void }) {
   const { t } = useTranslation();
   const go = useNavigate();
   const withSelection = useWithSelection();

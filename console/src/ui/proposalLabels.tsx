@@ -1,8 +1,8 @@
 // A proposal wherever it is named: its title, and a label for its state.
 
 import { useTranslation } from 'react-i18next';
-import { type Proposal, isEmergencyPublished, namesOf } from '../lib/proposals/types';
-import { inList } from '../lib/common/punctuation';
+import { type Proposal, isEmergencyPublished, namesOf } from '../lib/proposals/proposalStatus';
+import { joinList } from '../lib/common/punctuation';
 import { reasonInWords } from '../lib/audit/reasons';
 import '../styles/release.css';
 
@@ -11,7 +11,7 @@ const NAMED_MAX = 3;
 /** The title of a proposal: its reason, or else its targets. */
 export function useTitleOf(): (one: Proposal) => string {
   const { t } = useTranslation();
-  const named = (names: string[]): string => (names.length > NAMED_MAX ? `${inList(names.slice(0, NAMED_MAX))} ${t('and {{count}} more', { count: names.length - NAMED_MAX })}` : inList(names));
+  const named = (names: string[]): string => (names.length > NAMED_MAX ? `${joinList(names.slice(0, NAMED_MAX))} ${t('and {{count}} more', { count: names.length - NAMED_MAX })}` : joinList(names));
   return one => reasonInWords(one.reason) || (one.rules ? t('Approval rules') : named(namesOf(one)));
 }
 

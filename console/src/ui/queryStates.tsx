@@ -2,7 +2,7 @@ import type { UseQueryResult } from '@tanstack/react-query';
 import type { ReactNode } from 'react';
 import { useTranslation } from 'react-i18next';
 import { ApiError } from '../api/requests';
-import { clock } from '../lib/common/numberAndTimeFormat';
+import { formatClockTime } from '../lib/common/numberAndTimeFormat';
 import { punct } from '../lib/common/punctuation';
 
 /** Loading, error and empty states. */
@@ -18,7 +18,7 @@ export function Loaded<T>({ query, empty, children }: { query: UseQueryResult<T>
       {error && (
         <div className="note warn" role="status">
           <p>
-            <strong>{t('Data may be outdated.')}</strong> {t('Last updated at {{time}}.', { time: clock(new Date(query.dataUpdatedAt)) })}{' '}
+            <strong>{t('Data may be outdated.')}</strong> {t('Last updated at {{time}}.', { time: formatClockTime(new Date(query.dataUpdatedAt)) })}{' '}
             {error.message}
           </p>
           <button type="button" className="button" onClick={() => void query.refetch()}>
@@ -76,7 +76,7 @@ export function Failed({ error, again }: { error: Error; again?: () => void }) {
       )}
       {refusal && refusal.status > 0 && (
         <p className="help">
-          {clock(refusal.at)}{punct(', ')}{refusal.status}
+          {formatClockTime(refusal.at)}{punct(', ')}{refusal.status}
         </p>
       )}
     </div>

@@ -20,7 +20,7 @@ import { checkRelease } from './release/allowedModes';
 import { Preview, syntaxIssuesOf } from './release/preview';
 import { TimeField, type When, atMsOf, isSet } from './release/scheduleField';
 import { FIRST_PERCENT, useFirstStep } from './release/firstGrayStep';
-import { Share } from './release/grayReach';
+import { GrayReach } from './release/grayReach';
 import { WriteTarget } from './namespaceLabels';
 import { useNotify } from './actionNotice';
 
@@ -174,7 +174,7 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
             {t('Gray release to {{percent}}% of clients first', { percent: FIRST_PERCENT })}
           </label>
         )}
-        {step && startsGray && <Share plan={step} />}
+        {step && startsGray && <GrayReach plan={step} />}
         {!onNext && (
           <Field name={t('Reason for change')} help={way === 'propose' ? t('Shown to reviewers.') : t('Shown in the history.')}>
             <input maxLength={512} ref={focusIfFirst} value={typed.why} onChange={event => setGiven({ ...given, why: event.target.value })} />

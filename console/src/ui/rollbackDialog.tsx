@@ -5,7 +5,7 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import type { ConfigName } from '../api/configTypes';
 import { matchesRollback, prepareRollback } from '../lib/configs/rollback';
-import { exact } from '../lib/common/numberAndTimeFormat';
+import { formatTimeWithSeconds } from '../lib/common/numberAndTimeFormat';
 import { configPath } from '../lib/navigation/paths';
 import { punct } from '../lib/common/punctuation';
 import { reasonInWords } from '../lib/audit/reasons';
@@ -54,7 +54,7 @@ export function RollBackDialog({ name, atMs, onClose }: { name: ConfigName; atMs
   }
   const { change, previous, laterChanges, rights } = rollback;
   const goal = previous?.atMs
-    ? t('Restores the version from {{time}} by {{user}}', { time: exact(previous.atMs, i18n.language), user: previous.user || t('another user') })
+    ? t('Restores the version from {{time}} by {{user}}', { time: formatTimeWithSeconds(previous.atMs, i18n.language), user: previous.user || t('another user') })
     : t('Restores the oldest version in the history');
   return (
     <Release

@@ -5,7 +5,7 @@ import type { MachineInstance } from '../api/serviceTypes';
 import { summarizeAddresses } from '../lib/services/instanceOverrides';
 import { WriteTarget } from './namespaceLabels';
 import { FormDialog } from './dialogs';
-import { TimeOut, secondsOf } from './offlineDuration';
+import { OfflineDurationField, secondsOf } from './offlineDuration';
 
 interface Props {
   /** Instances in service, of one machine or of several. */
@@ -37,7 +37,7 @@ export function TakeOffline({ working, seconds, onClose, onDo }: Props) {
       <p>
         {t('Machines:')} <code>{summarizeAddresses(working.map(one => one.ip))}</code>
       </p>
-      <TimeOut seconds={seconds} />
+      <OfflineDurationField seconds={seconds} />
       {last.length > 0 ? (
         <>
           <p className="bad">{t('These services would have no instances left:')}</p>

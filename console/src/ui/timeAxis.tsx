@@ -3,7 +3,7 @@
 import { useLayoutEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { clock, short } from '../lib/common/numberAndTimeFormat';
+import { formatClockTime, formatCount } from '../lib/common/numberAndTimeFormat';
 import { scaleFor } from '../lib/cluster/loadSeries';
 import type { Span } from '../lib/common/timeRanges';
 
@@ -38,7 +38,7 @@ export function Axis({ span, lanes, marksFor, count }: { span: Span; lanes: Lane
   }, []);
   const marks = widthPx > 0 ? marksFor(widthPx) : [];
   const wide = span.toMs - span.fromMs;
-  const labelOf = (at: Date): string => (wide < SECONDS_SHOWN_BELOW_MS ? `${clock(at)}:${String(at.getSeconds()).padStart(2, '0')}` : clock(at));
+  const labelOf = (at: Date): string => (wide < SECONDS_SHOWN_BELOW_MS ? `${formatClockTime(at)}:${String(at.getSeconds()).padStart(2, '0')}` : formatClockTime(at));
   const left = (ms: number): string => `${Math.min(99.5, Math.max(0.5, ((ms - span.fromMs) / wide) * 100))}%`;
   return (
     <div className="lanes">
@@ -79,12 +79,12 @@ function Lane({ name, values, countsErrors = false }: LaneOf) {
   return (
     <div className={countsErrors && now?.value ? 'lane errors' : 'lane'}>
       <dt>
-        {name} <b>{now ? `${short(now.value)} /s` : '–'}</b>
+        {name} <b>{now ? `${formatCount(now.value)} /s` : '–'}</b>
       </dt>
       <dd>
         <span className="scale" aria-hidden="true">
           {[top, top / 2, 0].map(value => (
-            <span key={value}>{short(value)}</span>
+            <span key={value}>{formatCount(value)}</span>
           ))}
         </span>
         <svg viewBox="0 0 600 40" preserveAspectRatio="none" aria-hidden="true">

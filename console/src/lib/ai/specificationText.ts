@@ -11,7 +11,7 @@ function parsed(text: string): unknown {
 }
 
 /** JSON with one value on each line. Any other text stays as it is. */
-export function indented(text: string): string {
+export function readableSpecification(text: string): string {
   if (parsed(text) === undefined) return text;
   let depth = 0;
   const line = (step: number): string => `\n${'  '.repeat((depth += step))}`;

@@ -5,7 +5,7 @@ import type { ConfigName } from '../../api/configTypes';
 import { AI_GROUPS, aiListPath, aiPath, aiVersionsPath, isAiKind } from '../ai/entries';
 import { namespacePath } from '../namespaces/settings';
 import { pathOf, secretsPath } from '../navigation/paths';
-import { inList } from '../common/punctuation';
+import { joinList } from '../common/punctuation';
 
 /** Marks a translation key, so that the translation test finds it. */
 const say = (text: string): string => text;
@@ -259,7 +259,7 @@ function notesOfSetting(value: string): Note[] {
   const notes: Note[] = [MODES[mode], COLOURS[colour ?? '']].flatMap(text => (text ? [[text, {}]] : []));
   if (patterns?.length) notes.push([say('{{count}} exceptions'), { count: patterns.length }]);
   if (quota !== undefined) notes.push([say('at most {{count}} configs'), { count: quota }]);
-  if (mayDiffer?.length) notes.push([say('environment-specific keys: {{keys}}'), { keys: inList(mayDiffer) }]);
+  if (mayDiffer?.length) notes.push([say('environment-specific keys: {{keys}}'), { keys: joinList(mayDiffer) }]);
   return notes;
 }
 

@@ -28,13 +28,13 @@ async function load<Part>(ask: () => Promise<Part>): Promise<Part> {
 
 type PropsOf<Component> = Component extends ComponentType<infer Props extends object> ? Props : never;
 
-export type Part<Props = object> = ComponentType<Props> & { preload: () => Promise<unknown> };
+export type LazyComponent<Props = object> = ComponentType<Props> & { preload: () => Promise<unknown> };
 
 /**
  * A component by the name under which its file exports it. Once React has shown the fallback of a `Suspense`, it keeps
  * it for 300 ms. A part that was preloaded needs none. Every part but the first page also waits for its translations.
  */
-export function part<Module, Name extends keyof Module>(ask: () => Promise<Module>, name: Name, { isFirstPage = false } = {}): Part<PropsOf<Module[Name]>> {
+export function lazyComponent<Module, Name extends keyof Module>(ask: () => Promise<Module>, name: Name, { isFirstPage = false } = {}): LazyComponent<PropsOf<Module[Name]>> {
   type Props = PropsOf<Module[Name]>;
   let loaded: ComponentType<Props> | undefined;
   const translated = async (): Promise<Module> => (await Promise.all([ask(), isFirstPage || loadRemainingTranslations()]))[0];

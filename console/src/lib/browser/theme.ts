@@ -22,7 +22,7 @@ function show(): void {
   for (const listener of listeners) listener();
 }
 
-export function choose(name: 'theme' | 'density', value: string): void {
+export function setAppearance(name: 'theme' | 'density', value: string): void {
   localStorage.setItem(name, value);
   show();
 }

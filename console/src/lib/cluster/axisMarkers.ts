@@ -7,7 +7,7 @@ const PINS_MAX = 24;
 /** Width of a pin labelled `500+`, px. */
 const PIN_PX = 42;
 
-export interface Pin<Row> {
+export interface AxisMarker<Row> {
   fromMs: number;
   toMs: number;
   rows: Row[];
@@ -22,9 +22,9 @@ export const numbered = (count: number, hasMore: boolean): string => `${count}${
  * Newest first, as the audit has them. With `startMs`, the oldest pin represents additional events since then, too. Pins that are at
  * their `toMs` do not overlap on an axis of this width.
  */
-export function pins<Row extends { atMs: number }>(rows: Row[], startMs?: number, spanMs = HOUR_MS, widthPx = Infinity): Pin<Row>[] {
+export function axisMarkers<Row extends { atMs: number }>(rows: Row[], startMs?: number, spanMs = HOUR_MS, widthPx = Infinity): AxisMarker<Row>[] {
   const apartMs = spanMs * Math.max(1 / PINS_MAX, PIN_PX / widthPx);
-  const all: Pin<Row>[] = [];
+  const all: AxisMarker<Row>[] = [];
   for (const row of rows) {
     const last = all.at(-1);
     if (last && last.toMs - row.atMs < apartMs) {

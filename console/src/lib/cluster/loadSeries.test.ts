@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { NodeMetrics } from '../../pages/cluster';
-import { reportedSpan, scaleFor, sums } from './loadSeries';
+import { reportedSpan, scaleFor, totalLoad } from './loadSeries';
 
 const HOUR = { fromMs: 0, toMs: 3_600_000 };
 
@@ -15,7 +15,7 @@ test('nodes that report at different times give a level line over the whole widt
     const nodes = [0, 3_000, 8_000].map(delayMs => nodeSince(HOUR.toMs - ageMs + delayMs));
     const { fromMs, toMs } = reportedSpan(HOUR, nodes);
     expect(toMs - fromMs).toBe(ageMs);
-    expect(new Set(sums(nodes, ['http'], fromMs, toMs - fromMs))).toEqual(new Set([15]));
+    expect(new Set(totalLoad(nodes, ['http'], fromMs, toMs - fromMs))).toEqual(new Set([15]));
   }
 });
 

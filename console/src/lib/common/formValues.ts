@@ -1,5 +1,5 @@
 /** A field of a form as trimmed text. */
-export function text(form: FormData, name: string): string {
+export function formText(form: FormData, name: string): string {
   const value = form.get(name);
   return typeof value === 'string' ? value.trim() : '';
 }

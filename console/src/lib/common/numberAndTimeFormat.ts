@@ -1,7 +1,7 @@
 // Numbers and times as the console writes them, in both languages.
 
 /** `11.2k`, from 10,000 on. */
-export function short(value: number): string {
+export function formatCount(value: number): string {
   if (!Number.isFinite(value)) return '–';
   if (value >= 1e6) return `${(value / 1e6).toFixed(1)}M`;
   if (value >= 1e4) return `${(value / 1e3).toFixed(1)}k`;
@@ -11,7 +11,7 @@ export function short(value: number): string {
 
 const UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
 
-export function bytes(value: number): string {
+export function formatBytes(value: number): string {
   let unit = 0;
   while (value >= 1024 && unit < UNITS.length - 1) {
     value /= 1024;
@@ -22,16 +22,16 @@ export function bytes(value: number): string {
 
 const two = (value: number): string => String(value).padStart(2, '0');
 
-export const clock = (at: Date): string => `${two(at.getHours())}:${two(at.getMinutes())}`;
+export const formatClockTime = (at: Date): string => `${two(at.getHours())}:${two(at.getMinutes())}`;
 
 const MONTHS = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', 'Oct', 'Nov', 'Dec'];
 
 /** A compact timestamp for lists. Older timestamps include the day or the date. */
-export const moment = (ms: number, language: string, now = new Date()): string => (ms ? told(new Date(ms), language, now, clock) : '–');
+export const formatTime = (ms: number, language: string, now = new Date()): string => (ms ? told(new Date(ms), language, now, formatClockTime) : '–');
 
 /** A timestamp with seconds, to distinguish versions within one minute. */
-export const exact = (ms: number, language: string, now = new Date()): string =>
-  ms ? told(new Date(ms), language, now, at => `${clock(at)}:${two(at.getSeconds())}`) : '–';
+export const formatTimeWithSeconds = (ms: number, language: string, now = new Date()): string =>
+  ms ? told(new Date(ms), language, now, at => `${formatClockTime(at)}:${two(at.getSeconds())}`) : '–';
 
 function told(at: Date, language: string, now: Date, time: (at: Date) => string): string {
   const midnight = new Date(now.getFullYear(), now.getMonth(), now.getDate()).getTime();
@@ -40,7 +40,7 @@ function told(at: Date, language: string, now: Date, time: (at: Date) => string)
   if (at.getTime() >= midnight - 86_400_000) return `${isChinese ? '昨天' : 'Yesterday'} ${time(at)}`;
   if (at.getFullYear() !== now.getFullYear()) {
     const day = `${at.getFullYear()}-${two(at.getMonth() + 1)}-${two(at.getDate())}`;
-    return time === clock ? day : `${day} ${time(at)}`;
+    return time === formatClockTime ? day : `${day} ${time(at)}`;
   }
   const day = isChinese ? `${two(at.getMonth() + 1)}-${two(at.getDate())}` : `${at.getDate()} ${MONTHS[at.getMonth()]}`;
   return `${day} ${time(at)}`;
@@ -61,8 +61,8 @@ export function formatSchedule(ms: number, language: string, now = new Date()): 
   const [count, unit] = Math.abs(left) < 120 ? [left, 'minute' as const] : Math.abs(left) < 2_880 ? [left / 60, 'hour' as const] : [left / 1_440, 'day' as const];
   const away = new Intl.RelativeTimeFormat(language).format(Math.round(count), unit);
   const year = at.getFullYear() === now.getFullYear() ? '' : at.getFullYear();
-  if (language.startsWith('zh')) return `${year && `${year}年`}${at.getMonth() + 1}月${at.getDate()}日 周${'日一二三四五六'[at.getDay()]} ${clock(at)}（${zone}，${away}）`;
-  return `${DAYS[at.getDay()]} ${at.getDate()} ${MONTHS[at.getMonth()]}${year && ` ${year}`}, ${clock(at)} (${zone}), ${away}`;
+  if (language.startsWith('zh')) return `${year && `${year}年`}${at.getMonth() + 1}月${at.getDate()}日 周${'日一二三四五六'[at.getDay()]} ${formatClockTime(at)}（${zone}，${away}）`;
+  return `${DAYS[at.getDay()]} ${at.getDate()} ${MONTHS[at.getMonth()]}${year && ` ${year}`}, ${formatClockTime(at)} (${zone}), ${away}`;
 }
 
 /** A message of the server for a page: with a capital letter, unless it begins with a name, and with quotes for its backticks. */

@@ -9,4 +9,4 @@ const isChinese = (): boolean => i18next.language === 'zh-CN';
 export const punct = (english: keyof typeof CHINESE): string => (isChinese() ? CHINESE[english] : english);
 
 /** Names of one kind, for which Chinese has a comma of its own. Not for a field that is read back. */
-export const inList = (names: readonly (string | number)[]): string => names.join(isChinese() ? '、' : ', ');
+export const joinList = (names: readonly (string | number)[]): string => names.join(isChinese() ? '、' : ', ');

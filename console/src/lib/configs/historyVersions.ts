@@ -15,7 +15,7 @@ const ROWS_MAX = 500;
  * A row of the history with the content that was published with it, and with the attributes of this content. The row of a deletion has
  * the deleted content.
  */
-export async function version(name: ConfigName, id: string): Promise<HistoryRow> {
+export async function fetchVersion(name: ConfigName, id: string): Promise<HistoryRow> {
   const row = await whole(name, id);
   if (row.opType.trim() !== 'U') return row;
   // The order matters: a change between the two requests has a row, and its content is taken instead of the current one.

@@ -29,7 +29,7 @@ export const addressesOf = (gray: GrayKey): string[] => partsOf(ruleOf(gray).exp
 export const grayVersionsOf = (name: ConfigName): Promise<GrayVersion[]> => get('v3/console/cs/config/gray', { ...name });
 
 /** The current stable or gray version; `null`: there is none. */
-export async function newest(name: ConfigName, grayName?: string): Promise<Config | GrayVersion | null> {
+export async function fetchNewestVersion(name: ConfigName, grayName?: string): Promise<Config | GrayVersion | null> {
   if (!grayName) return get<Config | null>('v3/console/cs/config', { ...name });
   return (await grayVersionsOf(name)).find(one => one.grayName === grayName) ?? null;
 }
@@ -43,7 +43,7 @@ export interface ConfigRights {
   emergency: boolean;
 }
 
-export const rightsTo = (name: ConfigName): Promise<ConfigRights> => get('v3/console/rnacos/configs/rights', { ...name });
+export const fetchConfigRights = (name: ConfigName): Promise<ConfigRights> => get('v3/console/rnacos/configs/rights', { ...name });
 
 /** A client that listens to a config. */
 export interface Listener {
@@ -123,7 +123,7 @@ export function audienceOf({ listening, onVariant = 0, clients }: Listeners, gra
 }
 
 /** The current listeners that a gray rule would match. */
-export const reach = (name: ConfigName, kind: string, expression: string): Promise<{ listening: number; reached: number; addresses: string[] }> =>
+export const fetchGrayReach = (name: ConfigName, kind: string, expression: string): Promise<{ listening: number; reached: number; addresses: string[] }> =>
   get('v3/console/rnacos/configs/reach', { ...name, grayType: kind, grayRuleExp: expression });
 
 /** The rule for a share of the current listeners. Clients at one address count as one. */

@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest';
 import type { Config, GrayVersion } from '../../api/configTypes';
 import { formatSchedule, sentence } from '../common/numberAndTimeFormat';
 import { type Listener, portOf, deliveryStatusOf, grayKeyFor } from './publishedVersions';
-import { indented } from '../ai/specificationText';
+import { readableSpecification } from '../ai/specificationText';
 import { partsOfReason } from '../audit/reasons';
 import { asGray, changeOf, changedAttributes, inBatches, inverse, stepOf } from './releases';
 
@@ -66,8 +66,8 @@ test('a future time shows its date, time zone and relative time', () => {
 });
 
 test('stored documents are pretty-printed without data loss', () => {
-  expect(indented('{"a":[9223372036854775807,{}],"b":"x,{\\"y"}')).toBe('{\n  "a": [\n    9223372036854775807,\n    {}\n  ],\n  "b": "x,{\\"y"\n}');
-  expect(indented('{ no JSON')).toBe('{ no JSON');
+  expect(readableSpecification('{"a":[9223372036854775807,{}],"b":"x,{\\"y"}')).toBe('{\n  "a": [\n    9223372036854775807,\n    {}\n  ],\n  "b": "x,{\\"y"\n}');
+  expect(readableSpecification('{ no JSON')).toBe('{ no JSON');
 });
 
 test('clients at one address differ by the port of their connection', () => {

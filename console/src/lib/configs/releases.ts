@@ -4,7 +4,7 @@ import i18next from 'i18next';
 import type { Attributes, Config, ConfigName, GrayVersion } from '../../api/configTypes';
 import { type Params, ApiError, post, postJson, remove } from '../../api/requests';
 import { attributesOf } from './attributes';
-import { type GrayKey, nameOf, newest, ruleOf } from './publishedVersions';
+import { type GrayKey, nameOf, fetchNewestVersion, ruleOf } from './publishedVersions';
 
 const RELEASES = 'v3/console/rnacos/releases';
 
@@ -197,7 +197,7 @@ export async function sendChanges(changes: readonly Change[], route: ReleaseOpti
   }
   if (route.propose && !route.dryRun) {
     // The server would open a proposal that is outdated from the start.
-    const isOld = await Promise.all(changes.slice(0, COMPARED_MAX).map(async one => ((await newest(nameOf(one), one.grayName))?.md5 ?? '') !== one.md5));
+    const isOld = await Promise.all(changes.slice(0, COMPARED_MAX).map(async one => ((await fetchNewestVersion(nameOf(one), one.grayName))?.md5 ?? '') !== one.md5));
     if (isOld.includes(true)) throw new ApiError(409, 'somebody has changed it meanwhile');
   }
   return sendSteps(changes.map(stepOf), route);
@@ -218,7 +218,7 @@ export interface Undone extends Released {
   changes: (ConfigName & { grayName?: string; isResource?: boolean; action: 'create' | 'change' | 'remove' | 'keep' | 'final' })[];
 }
 
-export const stays = ({ action }: Undone['changes'][number]): boolean => action === 'keep' || action === 'final';
+export const isSkippedByUndo = ({ action }: Undone['changes'][number]): boolean => action === 'keep' || action === 'final';
 
 /** An undo that would change nothing, however often it is tried. */
 export class NotRevertibleError extends Error {
@@ -235,7 +235,7 @@ export async function undo({ release, changes = [] }: CompletedRelease, route: R
   const undone = release ? await postJson<Undone | null>(RELEASES, {}, { ...route, undo: { releases: [release] } }) : await publishEarlier(changes, route);
   if (!undone) throw new NotRevertibleError(i18next.t('This release is no longer in the history.'), []);
   if (undone.changes.every(one => one.action === 'final')) throw new NotRevertibleError(i18next.t('This change cannot be reverted.'), undone.changes);
-  if (undone.changes.every(stays)) throw new NotRevertibleError(i18next.t('Another version was published in the meantime.'), undone.changes);
+  if (undone.changes.every(isSkippedByUndo)) throw new NotRevertibleError(i18next.t('Another version was published in the meantime.'), undone.changes);
   return undone;
 }
 
@@ -244,7 +244,7 @@ async function publishEarlier(changes: readonly Change[], route: ReleaseOptions)
   const back: Change[] = [];
   const listed: Undone['changes'] = [];
   for (const one of inverse(changes)) {
-    const now = await newest(nameOf(one), one.grayName);
+    const now = await fetchNewestVersion(nameOf(one), one.grayName);
     const isUntouched = now?.content === one.before?.content;
     if (isUntouched) back.push({ ...one, md5: now?.md5 ?? '' });
     listed.push({ ...nameOf(one), grayName: one.grayName, action: isUntouched ? 'change' : 'keep' });

@@ -3,7 +3,7 @@
 import type { Config, ConfigName, HistoryRow } from '../../api/configTypes';
 import { get } from '../../api/requests';
 import { historicalAttributes } from './attributes';
-import { type ConfigRights, nameOf, rightsTo } from './publishedVersions';
+import { type ConfigRights, nameOf, fetchConfigRights } from './publishedVersions';
 import { type Change, changeOf, changedAttributes } from './releases';
 
 export interface PreviousVersion {
@@ -45,7 +45,7 @@ export const matchesRollback = (change: Change): boolean => change.before?.conte
 export async function prepareRollback(config: ConfigName, changedAtMs?: number): Promise<Rollback> {
   const name = nameOf(config);
   // The config is read first: if it changes before the plan is made, the server rejects the rollback as a conflict.
-  const [current, rights] = await Promise.all([get<Config | null>('v3/console/cs/config', { ...name }), rightsTo(name)]);
+  const [current, rights] = await Promise.all([get<Config | null>('v3/console/cs/config', { ...name }), fetchConfigRights(name)]);
   const plan = await fetchRollbackPlan(name, changedAtMs);
   if (plan.outcome === 'created' && changedAtMs !== undefined) return { ...plan, rights, change: changeOf(name, current, null, {}) };
   if (plan.outcome !== 'restore' || !plan.previous) return { ...plan, rights, change: null };

@@ -13,13 +13,13 @@ const rank = ({ namespace, namespaceShowName }: Namespace): number => ORDER.find
 const SHOWN = 5;
 
 /** Namespaces that are named like environments; if there are none, all. */
-export function guessStages(all: Namespace[]): string[] {
+export function guessEnvironments(all: Namespace[]): string[] {
   const named = all.filter(one => rank(one) >= 0).sort((one, other) => rank(one) - rank(other));
   return (named.length > 1 ? named : all).slice(0, SHOWN).map(one => one.namespace);
 }
 
 /** The maximum number of namespaces that the server compares. */
-export const STAGES_MAX = 12;
+export const ENVIRONMENTS_MAX = 12;
 
 export interface Cell {
   md5: string;
@@ -49,7 +49,7 @@ export interface Found {
   configs: Page<Row>;
 }
 
-export const findStages = (params: Params): Promise<Found> => get('v3/console/rnacos/configs/stages', { ...params, overlapping: true });
+export const fetchComparison = (params: Params): Promise<Found> => get('v3/console/rnacos/configs/stages', { ...params, overlapping: true });
 
 export const nameOf = (row: Pick<Row, 'groupName' | 'dataId'>): string => `${row.groupName}/${row.dataId}`;
 

@@ -3,7 +3,7 @@
 import { plainKey } from './keyValueParsing';
 
 /** Whether a key is one of the marks, or below one. In a mark, `[*]` stands for any list item, and `*` for any text. */
-export function isMarked(marks: readonly string[], key: string): boolean {
+export function isEnvironmentKey(marks: readonly string[], key: string): boolean {
   const name = plainKey(key);
   return marks.some(mark => {
     const [first = '', ...rest] = mark.split('*');

@@ -1,7 +1,7 @@
 // The content of a promoted config: that of the source, except for environment-specific keys.
 
 import { entriesOf, formatOf, unescapeProperty } from './keyValueParsing';
-import { isMarked } from './environmentKeys';
+import { isEnvironmentKey } from './environmentKeys';
 import { type Entries, Uncertain, translator, withWholeLists } from './promotedContent/keyAlignment';
 import { type Parsed, type Part, hasSpan, inserted, parse, removed, replaced } from './promotedContent/textSplicing';
 
@@ -36,11 +36,11 @@ function entriesIn({ type, dataId, content }: Text, marks: readonly string[]): E
   if (format !== 'properties' || !entries) return entries;
   // Any text is valid as properties, even if its type is wrong or it starts with a byte order mark.
   const otherKeys = ['properties', 'yaml', 'toml'].flatMap(other => [...(entriesOf(other, content.trimStart())?.keys() ?? [])]);
-  const hasMark = (keys: string[], mark: string): boolean => keys.some(key => isMarked([mark], key));
+  const hasMark = (keys: string[], mark: string): boolean => keys.some(key => isEnvironmentKey([mark], key));
   return marks.some(mark => hasMark(otherKeys, mark) && !hasMark([...entries.keys()], mark)) ? null : entries;
 }
 
-const isMarkedInAnySpelling = (marks: readonly string[], key: string): boolean => isMarked(marks, key) || isMarked(marks.map(unescapeProperty), unescapeProperty(key));
+const isMarkedInAnySpelling = (marks: readonly string[], key: string): boolean => isEnvironmentKey(marks, key) || isEnvironmentKey(marks.map(unescapeProperty), unescapeProperty(key));
 
 /** Returns the marks that a text has. One that cannot be read has a key only if it has each word of it. */
 export function marksIn(text: Text, marks: readonly string[]): string[] {
@@ -60,7 +60,7 @@ export function promotedContent(source: Text, target: Text | null, mayDiffer: re
     return kept.length > 0 ? { text: null, kept, copied: [] } : whole;
   };
   if (!ofSource || !ofTarget) return skipped();
-  if ([...ofSource.keys(), ...ofTarget.keys()].some(key => !isMarked(mayDiffer, key) && isMarkedInAnySpelling(mayDiffer, key))) return skipped();
+  if ([...ofSource.keys(), ...ofTarget.keys()].some(key => !isEnvironmentKey(mayDiffer, key) && isMarkedInAnySpelling(mayDiffer, key))) return skipped();
   try {
     const plan = planOf(ofSource, ofTarget, mayDiffer);
     if (plan.kept.length === 0) return { ...whole, copied: plan.copied };
@@ -92,12 +92,12 @@ function isJson(text: string): boolean {
 function planOf(source: Entries, target: Entries, mayDiffer: readonly string[]) {
   const marks = withWholeLists(mayDiffer, [...source.keys(), ...target.keys()]);
   const [inSource, inTarget] = [translator(target, source, marks), translator(source, target, marks)];
-  const marked = [...source.keys()].filter(key => isMarked(marks, key));
+  const marked = [...source.keys()].filter(key => isEnvironmentKey(marks, key));
   const copied = marked.filter(key => inTarget(key) === null);
-  const wanted = new Map([...source].filter(([key]) => !isMarked(marks, key) || copied.includes(key)));
+  const wanted = new Map([...source].filter(([key]) => !isEnvironmentKey(marks, key) || copied.includes(key)));
   const taken: string[] = [];
   for (const [key, entry] of target) {
-    const own = isMarked(marks, key) && inSource(key);
+    const own = isEnvironmentKey(marks, key) && inSource(key);
     if (!own) continue;
     wanted.set(own, entry);
     taken.push(own);
@@ -110,7 +110,7 @@ function planOf(source: Entries, target: Entries, mayDiffer: readonly string[]) 
 
 /** The text of the source, in which the outermost marked parts are those of the target. */
 function withTargetValues(type: string, source: Parsed, target: Parsed, { marks, inSource, inTarget }: ReturnType<typeof planOf>): string {
-  const isInside = (part: Part | undefined): boolean => hasSpan(part) && isMarked(marks, part.key);
+  const isInside = (part: Part | undefined): boolean => hasSpan(part) && isEnvironmentKey(marks, part.key);
   const outermost = ({ parts }: Parsed): Part[] => [...parts.values()].filter(part => isInside(part) && !isInside(part.parent));
   const ours = new Map(outermost(source).filter(part => inTarget(part.key) !== null).map(part => [part.key, part]));
   const theirs = new Map(outermost(target).map(part => [inSource(part.key), part]));

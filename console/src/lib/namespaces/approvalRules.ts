@@ -1,6 +1,6 @@
 // Approval rules as edited in the console. The server has one rule per AI registry group; the console shows them as one line.
 
-import type { Rule } from '../proposals/types';
+import type { Rule } from '../proposals/proposalStatus';
 
 export const APPROVALS = 'v3/console/rnacos/approvals';
 

@@ -3,7 +3,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { get, put } from '../../api/requests';
 import { pathOf } from '../navigation/paths';
-import type { Rule } from '../proposals/types';
+import type { Rule } from '../proposals/proposalStatus';
 
 export const SETTINGS = 'v3/console/rnacos/namespaces';
 

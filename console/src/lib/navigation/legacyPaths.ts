@@ -21,7 +21,7 @@ const MOVES: Record<string, Move> = {
 export const OLD_PATHS = Object.keys(MOVES);
 
 /** Where one of `OLD_PATHS` leads. */
-export function movedTo(oldPath: string, search: string): string {
+export function currentPathOf(oldPath: string, search: string): string {
   const [path, changes] = MOVES[oldPath]!;
   const params = new URLSearchParams(search);
   for (const [name, value] of Object.entries(changes?.(params) ?? {})) {

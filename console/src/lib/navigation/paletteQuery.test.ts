@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { best, isLikeAddress, parseQuery } from './paletteQuery';
+import { bestMatches, isLikeAddress, parseQuery } from './paletteQuery';
 
 test('action keywords are removed from the search query', () => {
   expect(parseQuery('roll back gateway.yaml')).toEqual({ verb: 'back', text: 'gateway.yaml' });
@@ -11,7 +11,7 @@ test('action keywords are removed from the search query', () => {
 
 test('exact matches rank before prefix matches', () => {
   const names = ['a-gateway', 'gateway-main.yaml', 'gateway.yaml', 'gateway'];
-  expect(best(names, name => name, 'Gateway')).toEqual(['gateway', 'gateway.yaml', 'gateway-main.yaml', 'a-gateway']);
+  expect(bestMatches(names, name => name, 'Gateway')).toEqual(['gateway', 'gateway.yaml', 'gateway-main.yaml', 'a-gateway']);
 });
 
 test('addresses are distinguished from names', () => {

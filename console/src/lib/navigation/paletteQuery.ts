@@ -54,7 +54,7 @@ export function interpretationsOf(text: string, namespaces: Pick<Namespace, 'nam
 export const isLikeAddress = (text: string): boolean => /^\d{1,3}(\.\d{0,3}){1,3}(:\d*)?$/.test(text) || /^[\da-f]*:[\da-f:]+$/i.test(text);
 
 /** The best names for a text first: the same one, then those that begin with it. Others stay in their order. */
-export function best<One>(all: One[], nameOf: (one: One) => string, text: string): One[] {
+export function bestMatches<One>(all: One[], nameOf: (one: One) => string, text: string): One[] {
   const wanted = text.toLowerCase();
   const rank = (one: One): number => {
     const name = nameOf(one).toLowerCase();

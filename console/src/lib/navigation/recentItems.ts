@@ -5,7 +5,7 @@ import { placeOf } from './paths';
 const KEPT = 12;
 const key = (user: string | null): string => `recent:${user ?? ''}`;
 
-export function recent(user: string | null): string[] {
+export function recentItems(user: string | null): string[] {
   try {
     const kept: unknown = JSON.parse(localStorage.getItem(key(user)) ?? '[]');
     if (!Array.isArray(kept)) return [];
@@ -20,7 +20,7 @@ export function noteOpened(user: string | null, path: string): void {
   if (!placeOf(path)) return;
   // All tabs of a page count as one entry.
   const whole = path.split('/').slice(0, 5).join('/');
-  const kept = [whole, ...recent(user).filter(one => one !== whole)].slice(0, KEPT);
+  const kept = [whole, ...recentItems(user).filter(one => one !== whole)].slice(0, KEPT);
   try {
     localStorage.setItem(key(user), JSON.stringify(kept));
   } catch {

@@ -4,7 +4,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useSyncExternalStore } from 'react';
 import { get } from '../../api/requests';
 import { useSession } from '../../session';
-import { PROPOSALS, type Proposal, waitingFor } from './types';
+import { PROPOSALS, type Proposal, waitingFor } from './proposalStatus';
 
 /** `everyMs`: a page that lists them asks more often than the menu. */
 export const useProposals = (everyMs = 30_000) => useQuery({ queryKey: ['proposals'], queryFn: () => get<Proposal[]>(PROPOSALS), refetchInterval: everyMs, staleTime: 2_000 });

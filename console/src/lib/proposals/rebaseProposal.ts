@@ -2,7 +2,7 @@
 
 import { normalizeLineEndings, restoreLineEndings } from '../text/lineEndings';
 import { merge } from '../text/threeWayMerge';
-import type { Proposal, Proposed, ProposedText } from './types';
+import type { Proposal, Proposed, ProposedText } from './proposalStatus';
 import type { Change } from '../configs/releases';
 
 /** A gray step depends on both the stable and the gray version, so merging its changes one by one would revert one of them. */

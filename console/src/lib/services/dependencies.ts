@@ -4,7 +4,7 @@ import { useQuery } from '@tanstack/react-query';
 import type { ConfigName } from '../../api/configTypes';
 import { get } from '../../api/requests';
 import type { ServiceName } from './instanceOverrides';
-import { inList } from '../common/punctuation';
+import { joinList } from '../common/punctuation';
 
 export interface NamedService {
   namespaceId: string;
@@ -23,7 +23,7 @@ export interface Callers {
   configs: ConfigName[];
 }
 
-export interface Neighbours {
+export interface Dependencies {
   /** The total number of subscribers, including those that were not inspected. */
   callerCount: number;
   callers: Callers[];
@@ -34,15 +34,15 @@ export interface Neighbours {
   silent: number[];
 }
 
-export const useNeighbours = (service: ServiceName, isWanted = true) =>
+export const useDependencies = (service: ServiceName, isWanted = true) =>
   useQuery({
     queryKey: ['neighbours', service],
     enabled: isWanted,
-    queryFn: () => get<Neighbours>('v3/console/rnacos/services/neighbours', { ...service }),
+    queryFn: () => get<Dependencies>('v3/console/rnacos/services/neighbours', { ...service }),
     refetchInterval: 15_000,
     retry: false,
   });
 
 /** The display name of callers: their services, application or address, in that order of preference. */
 export const callerName = ({ services, application, addresses }: Callers): string =>
-  inList([...new Set(services.map(one => one.name))]) || application || addresses[0] || '–';
+  joinList([...new Set(services.map(one => one.name))]) || application || addresses[0] || '–';

@@ -4,7 +4,7 @@ import i18next from 'i18next';
 import { put, remove } from '../../api/requests';
 import type { Instance } from '../../api/serviceTypes';
 import { withPort } from './addressFormat';
-import { inList, punct } from '../common/punctuation';
+import { joinList, punct } from '../common/punctuation';
 
 export interface ServiceName {
   namespaceId: string;
@@ -18,7 +18,7 @@ export interface Change {
 }
 
 /** Overrides only the values that differ from those of the instance, so that its application still controls the others. */
-export async function change(service: ServiceName, instance: Instance, { weight, metadata }: Change, restoresLabels: boolean): Promise<void> {
+export async function overrideInstance(service: ServiceName, instance: Instance, { weight, metadata }: Change, restoresLabels: boolean): Promise<void> {
   const address = { ip: instance.ip, port: instance.port, clusterName: instance.clusterName };
   const edited = Object.entries(metadata).filter(([name, value]) => instance.metadata[name] !== value);
   const deleted = Object.entries(instance.metadata).filter(([name]) => !Object.hasOwn(metadata, name));
@@ -40,7 +40,7 @@ export async function change(service: ServiceName, instance: Instance, { weight,
 export type ServiceInstance = ServiceName & Instance;
 
 /** Brings instances online or takes them offline in one request. `seconds` limits the time offline. */
-export async function enable(all: ServiceInstance[], enabled: boolean, seconds = 0): Promise<void> {
+export async function setInstancesEnabled(all: ServiceInstance[], enabled: boolean, seconds = 0): Promise<void> {
   const instances = all.map(({ namespaceId, groupName, serviceName, ip, port, clusterName }) => ({ namespaceId, groupName, serviceName, ip, port, clusterName }));
   const { count } = await put<{ count: number }>('v3/console/rnacos/instances', { enabled, instances: JSON.stringify(instances), seconds: seconds || undefined });
   if (count < all.length) throw new Error(i18next.t('Updated {{some}} of {{all}} instances. The others are no longer registered.', { some: count, all: all.length }));
@@ -67,5 +67,5 @@ export function matcherFor(typed: string): (one: Instance) => boolean {
 export function summarizeAddresses(addresses: string[]): string {
   const all = [...new Set(addresses)].sort();
   const most = 12;
-  return inList(all.slice(0, most)) + (all.length > most ? `${punct(', ')}… (${all.length})` : '');
+  return joinList(all.slice(0, most)) + (all.length > most ? `${punct(', ')}… (${all.length})` : '');
 }

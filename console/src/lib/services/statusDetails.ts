@@ -4,19 +4,19 @@ import { useQuery } from '@tanstack/react-query';
 import { get } from '../../api/requests';
 import type { ServiceHit } from '../../api/serviceTypes';
 
-export interface Note {
+export interface StatusDetails {
   subscribers: number;
   /** When the first unhealthy instance became unhealthy. */
   failingSinceMs: number | null;
 }
 
 /** In the order of the services; `undefined` until they are known. */
-export const useNotes = (services: ServiceHit[]) => {
+export const useStatusDetails = (services: ServiceHit[]) => {
   const names = JSON.stringify(services.map(one => [one.namespaceId, one.groupName, one.name]));
   return useQuery({
     queryKey: ['notes', names],
     enabled: services.length > 0,
-    queryFn: () => get<Note[]>('v3/console/rnacos/services/notes', { services: names }),
+    queryFn: () => get<StatusDetails[]>('v3/console/rnacos/services/notes', { services: names }),
     refetchInterval: 15_000,
     retry: false,
   }).data;

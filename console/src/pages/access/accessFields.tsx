@@ -4,7 +4,7 @@ import i18next from 'i18next';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { type Page, get, post, remove } from '../../api/requests';
-import { text } from '../../lib/common/formValues';
+import { formText } from '../../lib/common/formValues';
 import { useNamespaces } from '../../session';
 import { NamespaceOptions, useNamespaceName } from '../../ui/namespaceLabels';
 import { Field } from '../../ui/formField';
@@ -69,7 +69,7 @@ const rowsOf = <Row,>(list: 'role' | 'permission', role: string, more = {}): Pro
  * permissions would grant too much, and one without any would pass the new permission on to its users.
  */
 async function roleFor(form: FormData): Promise<{ permission: Permission; exists: boolean }> {
-  const [namespaceId, action] = [text(form, 'namespaceId'), text(form, 'action')];
+  const [namespaceId, action] = [formText(form, 'namespaceId'), formText(form, 'action')];
   const resource = `${namespaceId}:*:*`;
   const name = `${namespaceId}-${action === 'r' ? 'read' : 'write'}`;
   for (let number = 1; number <= NAMES_MAX; number += 1) {
@@ -94,7 +94,7 @@ async function createRole(permission: Permission, username: string): Promise<voi
 
 /** Grants a user the access selected in `AccessFields`. */
 export async function grantAccess(username: string, form: FormData): Promise<void> {
-  if (form.get('scope') === 'role') await assignRole(text(form, 'role'), username);
+  if (form.get('scope') === 'role') await assignRole(formText(form, 'role'), username);
   if (form.get('scope') !== 'namespace') return;
   const { permission, exists } = await roleFor(form);
   if (!exists) await createRole(permission, username);
@@ -107,15 +107,15 @@ export function useGrantMessage(): (user: string, form: FormData) => string {
   const namespaceName = useNamespaceName();
   return (user, form) => {
     if (form.get('scope') === 'none') return t('User {{name}} was created, but has no access yet.', { name: user });
-    if (form.get('scope') === 'role') return t('Assigned role {{role}} to {{user}}.', { role: text(form, 'role'), user });
-    const values = { user, place: namespaceName(text(form, 'namespaceId')) };
+    if (form.get('scope') === 'role') return t('Assigned role {{role}} to {{user}}.', { role: formText(form, 'role'), user });
+    const values = { user, place: namespaceName(formText(form, 'namespaceId')) };
     return form.get('action') === 'r' ? t('Granted {{user}} read access to {{place}}.', values) : t('Granted {{user}} read and write access to {{place}}.', values);
   };
 }
 
 /** The role for a token. A new role has the administrator as its user until it has its permission. */
 export async function roleOfToken(administrator: string | null, form: FormData): Promise<string> {
-  if (form.get('scope') === 'role' || administrator === null) return text(form, 'role');
+  if (form.get('scope') === 'role' || administrator === null) return formText(form, 'role');
   const { permission, exists } = await roleFor(form);
   if (!exists) {
     await createRole(permission, administrator);

@@ -35,7 +35,7 @@ function together(rows: Seen[]): Seen[] {
 }
 
 /** The client authentication switch, and the clients that it rejects or would reject. */
-export function Refused() {
+export function ClientAuthentication() {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const [asks, setAsks] = useState(false);

@@ -1,14 +1,14 @@
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { get } from '../../api/requests';
-import { inList, punct } from '../../lib/common/punctuation';
+import { joinList, punct } from '../../lib/common/punctuation';
 import { useNamespaces } from '../../session';
 import { Columns } from '../../ui/tableColumns';
 import { Empty, Loaded } from '../../ui/queryStates';
 import { NamespaceOptions, Resource } from '../../ui/namespaceLabels';
 import { Field } from '../../ui/formField';
 import { useFilters } from '../../ui/urlFilters';
-import { text } from '../../lib/common/formValues';
+import { formText } from '../../lib/common/formValues';
 import { useAllowed } from './grantDialogs';
 import { NameSuggestions } from './nameSuggestions';
 
@@ -29,7 +29,7 @@ interface Found {
 }
 
 /** A user's effective permissions, and the roles that grant them. */
-export function Effective() {
+export function EffectivePermissions() {
   const { t } = useTranslation();
   const [filter, setFilters] = useFilters();
   const namespaces = useNamespaces();
@@ -52,7 +52,7 @@ export function Effective() {
         onSubmit={event => {
           event.preventDefault();
           const form = new FormData(event.currentTarget);
-          setFilters(Object.fromEntries(['user', 'kind', 'namespaceId', 'group', 'name'].map(name => [name, text(form, name)])));
+          setFilters(Object.fromEntries(['user', 'kind', 'namespaceId', 'group', 'name'].map(name => [name, formText(form, name)])));
         }}
       >
         <Field name={t('User')}>
@@ -101,7 +101,7 @@ export function Effective() {
               )}
               <div className="section">
                 <h2>{t('Permissions of {{name}}', { name: found.username })}</h2>
-                <p>{inList(found.roles)}</p>
+                <p>{joinList(found.roles)}</p>
               </div>
               {found.isInactive ? (
                 <Empty title={t('No access')} about={t('The user is locked, or its LDAP account is deleted or disabled.')} />

@@ -4,8 +4,8 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { type Page, get, post } from '../../api/requests';
-import { text } from '../../lib/common/formValues';
-import { inList, punct } from '../../lib/common/punctuation';
+import { formText } from '../../lib/common/formValues';
+import { joinList, punct } from '../../lib/common/punctuation';
 import { useNamespaces, useRefresh } from '../../session';
 import { NamespaceOptions } from '../../ui/namespaceLabels';
 import { useNotify } from '../../ui/actionNotice';
@@ -33,10 +33,10 @@ export function AssignRole({ role, onClose }: { role?: string; onClose: () => vo
   const [results, setResults] = useState<{ user: string; error: string }[]>([]);
   const [typed, setTyped] = useState(role);
   const assign = async (form: FormData): Promise<unknown> => {
-    const users = text(form, 'user').split(',').map(user => user.trim()).filter(Boolean);
+    const users = formText(form, 'user').split(',').map(user => user.trim()).filter(Boolean);
     const done: typeof results = [];
     for (const user of users) {
-      const error = await assignRole(text(form, 'role'), user).then(
+      const error = await assignRole(formText(form, 'role'), user).then(
         () => '',
         (refused: unknown) => (refused instanceof Error ? refused.message : String(refused)),
       );
@@ -45,7 +45,7 @@ export function AssignRole({ role, onClose }: { role?: string; onClose: () => vo
     setResults(done);
     await refresh();
     if (done.length === 0 || done.some(one => one.error !== '')) return STAY;
-    notify({ text: t('Assigned role {{role}} to {{user}}.', { role: text(form, 'role'), user: inList(users) }) });
+    notify({ text: t('Assigned role {{role}} to {{user}}.', { role: formText(form, 'role'), user: joinList(users) }) });
     return undefined;
   };
   return (
@@ -77,10 +77,10 @@ export function AddPermission({ role, onClose }: { role?: string; onClose: () =>
   const allowed = useAllowed();
   const [kind, setKind] = useState('*');
   const add = async (form: FormData): Promise<void> => {
-    const [role, user, name] = [text(form, 'role'), text(form, 'user'), text(form, 'name') || '*'];
+    const [role, user, name] = [formText(form, 'role'), formText(form, 'user'), formText(form, 'name') || '*'];
     if (user) await post('v3/auth/role', { role, username: user }).then(refresh);
-    const resource = `${text(form, 'namespaceId')}:${text(form, 'group') || '*'}:${kind === '*' && name === '*' ? '*' : `${kind}/${name}`}`;
-    await post('v3/auth/permission', { role, resource, action: text(form, 'action') });
+    const resource = `${formText(form, 'namespaceId')}:${formText(form, 'group') || '*'}:${kind === '*' && name === '*' ? '*' : `${kind}/${name}`}`;
+    await post('v3/auth/permission', { role, resource, action: formText(form, 'action') });
     await refresh();
     notify({ text: t('Added the permission to role {{role}}.', { role }) });
   };

@@ -4,10 +4,10 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { type Page, get, put } from '../../api/requests';
-import { text } from '../../lib/common/formValues';
-import { inList, punct } from '../../lib/common/punctuation';
+import { formText } from '../../lib/common/formValues';
+import { joinList, punct } from '../../lib/common/punctuation';
 import { useRefresh } from '../../session';
-import { useAttempt } from '../../ui/backgroundAction';
+import { useBackgroundAction } from '../../ui/backgroundAction';
 import { FormDialog } from '../../ui/dialogs';
 import { Field } from '../../ui/formField';
 import { Time } from '../../ui/timestamp';
@@ -61,8 +61,8 @@ export function RolesOf({ person }: { person: Person }) {
   const { t } = useTranslation();
   return (
     <>
-      <span className="roles">{inList(person.roles)}</span>
-      {person.mappedRoles.length > 0 && <span className="under">{t('From groups: {{roles}}', { roles: inList(person.mappedRoles) })}</span>}
+      <span className="roles">{joinList(person.roles)}</span>
+      {person.mappedRoles.length > 0 && <span className="under">{t('From groups: {{roles}}', { roles: joinList(person.mappedRoles) })}</span>}
       {person.lacksGroups && <span className="under warn">{t('The identity provider did not send the claim “{{claim}}”.', { claim: person.missingClaim ?? '' })}</span>}
     </>
   );
@@ -97,7 +97,7 @@ export function LockButton({ person }: { person: Person }) {
   const { t } = useTranslation();
   const loss = useLossText();
   const refresh = useRefresh();
-  const attempt = useAttempt();
+  const attempt = useBackgroundAction();
   const [asks, setAsks] = useState(false);
   const set = (locked: boolean) => put(`${PATH}/lock`, { username: person.username, locked }).then(refresh);
   return (
@@ -143,7 +143,7 @@ export function UnlinkedAccounts() {
           title={t('Link {{name}} to a user', { name: linked.name || linked.user })}
           action={t('Link')}
           onClose={() => setLinked(null)}
-          onDo={form => put(`${PATH}/link`, { username: text(form, 'user'), source: linked.source, id: linked.id, name: linked.name }).then(refresh)}
+          onDo={form => put(`${PATH}/link`, { username: formText(form, 'user'), source: linked.source, id: linked.id, name: linked.name }).then(refresh)}
         >
           <Field name={t('User')}>
             <input name="user" required autoFocus autoComplete="off" defaultValue={linked.user} />

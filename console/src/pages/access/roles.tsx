@@ -7,7 +7,7 @@ import { Link } from 'react-router';
 import { type Page, get, post, remove } from '../../api/requests';
 import { punct } from '../../lib/common/punctuation';
 import { useRefresh, useSession } from '../../session';
-import { useAttempt } from '../../ui/backgroundAction';
+import { useBackgroundAction } from '../../ui/backgroundAction';
 import { Columns } from '../../ui/tableColumns';
 import { Empty, Loaded } from '../../ui/queryStates';
 import { Resource } from '../../ui/namespaceLabels';
@@ -178,7 +178,7 @@ function Some({ all }: { all: ReactNode[] }) {
 function RevokeAtOnce({ role, username }: { role: string; username: string }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
-  const attempt = useAttempt();
+  const attempt = useBackgroundAction();
   const notify = useNotify();
   const revoke = async (): Promise<void> => {
     await remove('v3/auth/role', { role, username });

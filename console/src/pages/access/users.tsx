@@ -5,7 +5,7 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type Page, get, post, put, remove } from '../../api/requests';
-import { text } from '../../lib/common/formValues';
+import { formText } from '../../lib/common/formValues';
 import { useRefresh, useSession } from '../../session';
 import { Columns } from '../../ui/tableColumns';
 import { Empty, Loaded } from '../../ui/queryStates';
@@ -115,7 +115,7 @@ function NewUser({ onClose }: { onClose: () => void }) {
   /** Set once the user exists: if granting fails, the next try only repeats that. */
   const [created, setCreated] = useState('');
   const create = async (form: FormData): Promise<void> => {
-    const username = created || text(form, 'name');
+    const username = created || formText(form, 'name');
     if (!created) await post('v3/auth/user', { username, password: newPasswordOf(form) });
     try {
       await grantAccess(username, form);

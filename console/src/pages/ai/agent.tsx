@@ -4,7 +4,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { get } from '../../api/requests';
 import type { AiName } from '../../lib/ai/entries';
-import { inList } from '../../lib/common/punctuation';
+import { joinList } from '../../lib/common/punctuation';
 import { masked } from '../../lib/secrets/passwordMasking';
 import { MaskedText, MaskedValue } from '../../ui/maskedText';
 import { Loaded } from '../../ui/queryStates';
@@ -22,9 +22,9 @@ export function Agent({ name, card }: { name: AiName; card: Row }) {
         facts={[
           [t('Protocol'), `A2A ${textOf(card.protocolVersion)}`],
           [t('Provider'), textOf(rowOf(card.provider).organization)],
-          [t('Capabilities'), inList(able.map(([one]) => one))],
-          [t('Input'), inList(textsOf(card.defaultInputModes))],
-          [t('Output'), inList(textsOf(card.defaultOutputModes))],
+          [t('Capabilities'), joinList(able.map(([one]) => one))],
+          [t('Input'), joinList(textsOf(card.defaultInputModes))],
+          [t('Output'), joinList(textsOf(card.defaultOutputModes))],
           [t('Website'), masked(textOf(card.documentationUrl))],
         ]}
       />

@@ -6,7 +6,7 @@ import { useTranslation } from 'react-i18next';
 import { useNavigate } from 'react-router';
 import { type Params, post, remove, upload } from '../../api/requests';
 import { type AiName, aiListPath } from '../../lib/ai/entries';
-import { inList } from '../../lib/common/punctuation';
+import { joinList } from '../../lib/common/punctuation';
 import { FormDialog, STAY } from '../../ui/dialogs';
 import { Change, WithEntry, useNamed } from './changeFlow';
 import { Diffs } from './diffs';
@@ -33,7 +33,7 @@ function Chosen({ entry, version, onClose }: Props & { entry: Entry }) {
   const { t } = useTranslation();
   // Deleting the last version deletes the entry.
   const [one] = useState(entry.versions.every(other => other.version === version) ? undefined : version);
-  const [labels] = useState(one === undefined ? '' : inList(labelsOf(entry, one)));
+  const [labels] = useState(one === undefined ? '' : joinList(labelsOf(entry, one)));
   const [setsLabels, setSetsLabels] = useState(false);
   if (setsLabels) return <Labels name={entry} onClose={onClose} />;
   if (!labels) return <Asking entry={entry} version={one} onClose={onClose} />;

@@ -3,14 +3,14 @@
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import type { AiName } from '../../lib/ai/entries';
-import { bytes } from '../../lib/common/numberAndTimeFormat';
+import { formatBytes } from '../../lib/common/numberAndTimeFormat';
 import { revealed, withReturnsMarked } from '../../lib/text/invisibleChars';
-import { part } from '../../lib/browser/lazyImport';
+import { lazyComponent } from '../../lib/browser/lazyImport';
 import { Loaded } from '../../ui/queryStates';
 import { useContent } from './entryLoading';
 import { type Changed, type Text, changesBetween, textsOfContent } from './comparableTexts';
 
-const Diff = part(() => import('../../ui/editor'), 'Diff');
+const Diff = lazyComponent(() => import('../../ui/editor'), 'Diff');
 
 /** Diffs that are open at first. Each is an editor, and a skill can have 500 files. */
 const OPEN_MAX = 5;
@@ -46,7 +46,7 @@ export function Diffs({ changes, labels }: { changes: Changed[]; labels: [string
 function One({ change: { name, before, after }, labels, isFirst }: { change: Changed; labels: [string, string]; isFirst: boolean }) {
   const { t } = useTranslation();
   const [isOpen, setIsOpen] = useState(isFirst);
-  const sizeOf = (one?: Text): string => (one ? bytes(one.bytes ?? 0) : '–');
+  const sizeOf = (one?: Text): string => (one ? formatBytes(one.bytes ?? 0) : '–');
   const isText = before?.text !== null && after?.text !== null;
   return (
     <details open={isFirst} onToggle={event => setIsOpen(event.currentTarget.open)}>

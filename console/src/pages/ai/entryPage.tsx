@@ -7,10 +7,10 @@ import { type AiKind, type AiName, aiKindName, aiListPath, aiPath, aiVersionsPat
 import { useRights } from '../../session';
 import { Empty, Loaded } from '../../ui/queryStates';
 import { NamespaceName } from '../../ui/namespaceLabels';
-import { Head, Tabs } from '../../ui/pageHeader';
-import { Absent } from './missingEntry';
+import { PageHeader, Tabs } from '../../ui/pageHeader';
+import { MissingEntry } from './missingEntry';
 import { Activity } from './activity';
-import { Shown } from './versionContent';
+import { VersionContent } from './versionContent';
 import { Delete } from './delete';
 import { type Entry, draftOf, useEntry } from './entryLoading';
 import { Labels } from './labels';
@@ -37,7 +37,7 @@ export function EntryPage({ kind }: { kind: AiKind }) {
   if (mayRead) return <Readable key={aiPath(kind, namespaceId, name)} name={{ kind, namespaceId, name }} tab={tab} path={path} />;
   return (
     <>
-      <Head title={name} path={path} />
+      <PageHeader title={name} path={path} />
       <Empty title={t('Access denied')} about={t('An administrator can grant you permission under Access.')} />
     </>
   );
@@ -61,7 +61,7 @@ function Readable({ name, tab, path }: { name: AiName; tab: string; path: React.
   );
   return (
     <>
-      <Head title={name.name} path={path} about={entry?.description || undefined}>
+      <PageHeader title={name.name} path={path} about={entry?.description || undefined}>
         {entry && canWrite && (
           <div className="row">
             {kind === 'skill' && button('upload', t('Upload a new version…'), 'button main')}
@@ -70,7 +70,7 @@ function Readable({ name, tab, path }: { name: AiName; tab: string; path: React.
             {button('delete', t('Delete…'), 'button danger')}
           </div>
         )}
-      </Head>
+      </PageHeader>
       <Tabs
         label={aiKindName(t, kind)}
         tabs={[
@@ -93,8 +93,8 @@ function Readable({ name, tab, path }: { name: AiName; tab: string; path: React.
         <Loaded query={query}>
           {found => {
             if (kind === 'prompt' && tab !== 'versions') return <PromptPage name={name} entry={found} />;
-            if (!found || found.versions.length === 0) return <Absent name={name} />;
-            return tab === 'versions' ? <Versions entry={found} /> : <Shown entry={found} />;
+            if (!found || found.versions.length === 0) return <MissingEntry name={name} />;
+            return tab === 'versions' ? <Versions entry={found} /> : <VersionContent entry={found} />;
           }}
         </Loaded>
       )}

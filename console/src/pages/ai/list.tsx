@@ -5,7 +5,7 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useNavigate } from 'react-router';
 import { AI_KINDS, type AiKind, aiListPath, aiPath, findAi } from '../../lib/ai/entries';
-import { text } from '../../lib/common/formValues';
+import { formText } from '../../lib/common/formValues';
 import { FOUND } from '../../lib/navigation/paths';
 import { useRights } from '../../session';
 import { Columns } from '../../ui/tableColumns';
@@ -13,7 +13,7 @@ import { Empty, Loaded } from '../../ui/queryStates';
 import { NamespaceName } from '../../ui/namespaceLabels';
 import { FormDialog } from '../../ui/dialogs';
 import { Field } from '../../ui/formField';
-import { Head, Tabs } from '../../ui/pageHeader';
+import { PageHeader, Tabs } from '../../ui/pageHeader';
 import { Pager } from '../../ui/pager';
 import { SearchField, useFilters } from '../../ui/urlFilters';
 import { NewServer } from './newMcpServer';
@@ -45,13 +45,13 @@ export function List({ kind }: { kind: AiKind }) {
   }[kind];
   return (
     <>
-      <Head title="AI" about={about}>
+      <PageHeader title="AI" about={about}>
         {canAdd && kind !== 'agent' && (
           <button type="button" className="button main" onClick={() => setAdds(true)}>
             {{ mcpServer: t('New MCP server'), prompt: t('New prompt'), skill: t('Upload a skill') }[kind]}
           </button>
         )}
-      </Head>
+      </PageHeader>
       <Tabs label="AI" tabs={AI_KINDS.map(one => ({ to: aiListPath(one, namespaceId), name: kindsName(one) }))} />
       <div className="bar row" role="search">
         <div className="search">
@@ -128,7 +128,7 @@ function NewPrompt({ namespaceId, onClose }: { namespaceId: string; onClose: () 
       action={t('Continue')}
       onClose={onClose}
       onDo={async form => {
-        const [place, name] = [text(form, 'namespaceId'), text(form, 'name').trim()];
+        const [place, name] = [formText(form, 'namespaceId'), formText(form, 'name').trim()];
         if (name === '' || new TextEncoder().encode(name).length > NAME_BYTES_MAX) throw new Error(t('The name must be 1 to 128 bytes long. A Chinese character is 3 bytes.'));
         if (!rights.ai('w', place, name)) throw new Error(t('You do not have permission for the name {{name}}.', { name }));
         await go(`${aiPath('prompt', place, name)}?new=true`, { state: FOUND });

@@ -4,7 +4,7 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { servicePath } from '../../lib/navigation/paths';
-import { inList, punct } from '../../lib/common/punctuation';
+import { joinList, punct } from '../../lib/common/punctuation';
 import { masked } from '../../lib/secrets/passwordMasking';
 import { useRights } from '../../session';
 import { Columns } from '../../ui/tableColumns';
@@ -24,7 +24,7 @@ export function Server({ server }: { server: Row }) {
       <Facts
         facts={[
           [t('Protocol'), [...new Set([server.frontProtocol, server.protocol].map(textOf).filter(Boolean))].map(protocolName).join(' → ')],
-          [t('Packages'), inList(packages)],
+          [t('Packages'), joinList(packages)],
           [t('Source code'), masked(textOf(rowOf(server.repository).url))],
           [t('Website'), masked(textOf(server.websiteUrl))],
           ['ID', <code key="id">{textOf(server.id)}</code>],
@@ -158,7 +158,7 @@ function Tool({ tool, isOff }: { tool: Row; isOff: boolean }) {
                 </th>
                 <td className="second">
                   {one.description}
-                  {one.choices.length > 0 && <span className="under">{t('One of: {{values}}', { values: inList(one.choices) })}</span>}
+                  {one.choices.length > 0 && <span className="under">{t('One of: {{values}}', { values: joinList(one.choices) })}</span>}
                   {one.defaultValue && (
                     <span className="under">
                       {t('Default value')}{punct(': ')}<MaskedValue name={one.name} value={one.defaultValue} />

@@ -13,7 +13,7 @@ import { Empty, Missing } from '../../ui/queryStates';
 import { Release } from '../../ui/release';
 import { isResource } from './entryLoading';
 
-export function Absent({ name }: { name: AiName }) {
+export function MissingEntry({ name }: { name: AiName }) {
   const { t } = useTranslation();
   const canWrite = useRights().ai('w', name.namespaceId, name.name);
   const [restores, setRestores] = useState(false);

@@ -5,7 +5,7 @@ import { useTranslation } from 'react-i18next';
 import { useNavigate } from 'react-router';
 import { post } from '../../api/requests';
 import { type AiName, aiPath } from '../../lib/ai/entries';
-import { text } from '../../lib/common/formValues';
+import { formText } from '../../lib/common/formValues';
 import { useRights } from '../../session';
 import { FormDialog, STAY } from '../../ui/dialogs';
 import { Field } from '../../ui/formField';
@@ -29,13 +29,13 @@ export function NewServer({ namespaceId, onClose }: { namespaceId: string; onClo
   const [server, setServer] = useState<Server | null>(null);
   if (server) return <Review server={server} onClose={onClose} />;
   const check = async (form: FormData): Promise<string> => {
-    const name: AiName = { kind: 'mcpServer', namespaceId: text(form, 'namespaceId'), name: text(form, 'name') };
-    const [url, version] = [new URL(text(form, 'url')), text(form, 'version')];
+    const name: AiName = { kind: 'mcpServer', namespaceId: formText(form, 'namespaceId'), name: formText(form, 'name') };
+    const [url, version] = [new URL(formText(form, 'url')), formText(form, 'version')];
     if (!/^https?:$/.test(url.protocol) || url.username || url.password) throw new Error(t('Enter an http or https URL without a username or password.'));
     if (!isVersion(version)) throw new Error(t('Enter a version such as 1.2.0.'));
     if (!rights.ai('w', name.namespaceId, name.name)) throw new Error(t('You do not have permission for the name {{name}}.', { name: name.name }));
     if (await entryOf(name)) throw new Error(t('The MCP server {{name}} already exists.', { name: name.name }));
-    setServer({ name, version, url, description: text(form, 'description'), protocol: text(form, 'protocol') });
+    setServer({ name, version, url, description: formText(form, 'description'), protocol: formText(form, 'protocol') });
     return STAY;
   };
   return (

@@ -9,24 +9,24 @@ import { loadDraft } from '../../lib/configs/drafts';
 import { normalizeLineEndings } from '../../lib/text/lineEndings';
 import { resolveConflicts, merge } from '../../lib/text/threeWayMerge';
 import { useNamespaceSettings } from '../../lib/namespaces/settings';
-import { part } from '../../lib/browser/lazyImport';
+import { lazyComponent } from '../../lib/browser/lazyImport';
 import { FOUND } from '../../lib/navigation/paths';
 import { matches } from '../../lib/access/permissions';
 import { isSecretKey } from '../../lib/secrets/passwordMasking';
 import { scrollIntoViewRef } from '../../lib/browser/scrollIntoView';
 import { useRefresh, useRights } from '../../session';
-import { useAttempt } from '../../ui/backgroundAction';
+import { useBackgroundAction } from '../../ui/backgroundAction';
 import { Empty, Loaded } from '../../ui/queryStates';
 import { Field } from '../../ui/formField';
 import { useFilters } from '../../ui/urlFilters';
 import { useNamed } from './changeFlow';
-import { Shown } from './versionContent';
+import { VersionContent } from './versionContent';
 import { type Draft, type Published, baseOf, publishedOf, useDraft, useDraftName } from './promptDraft';
 import type { Entry, Prompt } from './entryLoading';
 import { Publish } from './publishPrompt';
 import type { About } from './rollback';
 
-const Editor = part(() => import('../../ui/editor'), 'Editor');
+const Editor = lazyComponent(() => import('../../ui/editor'), 'Editor');
 
 export function PromptPage({ name, entry }: { name: AiName; entry: Entry | null }) {
   const { t } = useTranslation();
@@ -41,11 +41,11 @@ export function PromptPage({ name, entry }: { name: AiName; entry: Entry | null 
   if (entry && entry.versions.length > 0) {
     if (!filter('version') && (canWrite || wants)) return <Writable name={name} />;
     return (
-      <Shown entry={entry}>
+      <VersionContent entry={entry}>
         <button type="button" className="button" onClick={write}>
           {canWrite ? t('Edit the latest version') : t('Propose a change')}
         </button>
-      </Shown>
+      </VersionContent>
     );
   }
   if (wants) return <Writable name={name} />;
@@ -71,7 +71,7 @@ function Writable({ name }: { name: AiName }) {
 function Writing({ name, published }: { name: AiName; published: Published }) {
   const { t } = useTranslation();
   const client = useQueryClient();
-  const attempt = useAttempt();
+  const attempt = useBackgroundAction();
   const refresh = useRefresh();
   const { state: opened } = useLocation() as { state: unknown };
   const draft = useDraft(name, published);

@@ -1,7 +1,7 @@
 // A version of a skill: its files, one of them open.
 
 import { useTranslation } from 'react-i18next';
-import { bytes } from '../../lib/common/numberAndTimeFormat';
+import { formatBytes } from '../../lib/common/numberAndTimeFormat';
 import { revealed } from '../../lib/text/invisibleChars';
 import { MaskedText } from '../../ui/maskedText';
 import { useFilters } from '../../ui/urlFilters';
@@ -21,7 +21,7 @@ export function Skill({ files }: { files: Files }) {
             <li key={path}>
               <button type="button" aria-current={path === open} onClick={() => setFilters({ file: path === MAIN ? '' : path })}>
                 <code className="grow">{revealed(path)}</code>
-                <span className="second nowrap">{bytes(file.bytes)}</span>
+                <span className="second nowrap">{formatBytes(file.bytes)}</span>
               </button>
             </li>
           ))}

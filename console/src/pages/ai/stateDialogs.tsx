@@ -3,7 +3,7 @@
 import { useTranslation } from 'react-i18next';
 import { post, put } from '../../api/requests';
 import type { AiName } from '../../lib/ai/entries';
-import { inList } from '../../lib/common/punctuation';
+import { joinList } from '../../lib/common/punctuation';
 import { Change, WithEntry, useNamed } from './changeFlow';
 import { Compared } from './diffs';
 import { type Entry, routeOf } from './entryLoading';
@@ -28,7 +28,7 @@ function Turning({ entry, version, isOn, onClose }: Props & { entry: Entry; vers
   const { t } = useTranslation();
   const facts = { ...useNamed(entry), version };
   const isDraft = entry.versions.some(one => one.version === version && one.state === 'draft');
-  const labels = inList(labelsOf(entry, version));
+  const labels = joinList(labelsOf(entry, version));
   const [title, action] = !isOn
     ? [t('Take version {{version}} of {{name}} in {{place}} offline?', facts), t('Take {{version}} offline', facts)]
     : isDraft

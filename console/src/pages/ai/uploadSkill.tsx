@@ -7,7 +7,7 @@ import { useTranslation } from 'react-i18next';
 import { useNavigate } from 'react-router';
 import { upload } from '../../api/requests';
 import { type AiName, aiPath } from '../../lib/ai/entries';
-import { text } from '../../lib/common/formValues';
+import { formText } from '../../lib/common/formValues';
 import { useRights } from '../../session';
 import { Loaded } from '../../ui/queryStates';
 import { FormDialog, STAY } from '../../ui/dialogs';
@@ -64,7 +64,7 @@ export function Upload({ namespaceId, name, onClose }: { namespaceId: string; na
       onClose={onClose}
       onDo={async form => {
         const skill = await read(t, form.get('file') as File);
-        const named: AiName = { kind: 'skill', namespaceId: name ? namespaceId : text(form, 'namespaceId'), name: skill.name };
+        const named: AiName = { kind: 'skill', namespaceId: name ? namespaceId : formText(form, 'namespaceId'), name: skill.name };
         if (name && skill.name !== name) throw new Error(t('This file contains the skill {{other}}, not {{name}}.', { other: skill.name, name }));
         if (!rights.ai('w', named.namespaceId, skill.name)) throw new Error(t('You do not have permission for the name {{name}}.', { name: skill.name }));
         setChosen({ name: named, skill, first: await entryOf(named) });

@@ -3,8 +3,8 @@
 import type { ReactNode } from 'react';
 import { useTranslation } from 'react-i18next';
 import { download } from '../../api/requests';
-import { inList, punct } from '../../lib/common/punctuation';
-import { useAttempt } from '../../ui/backgroundAction';
+import { joinList, punct } from '../../lib/common/punctuation';
+import { useBackgroundAction } from '../../ui/backgroundAction';
 import { Columns } from '../../ui/tableColumns';
 import { MaskedText, MaskedValue } from '../../ui/maskedText';
 import { Loaded } from '../../ui/queryStates';
@@ -18,10 +18,10 @@ import { Skill } from './skill';
 import { variablesOf } from './promptVariables';
 
 /** `children`: additional buttons. */
-export function Shown({ entry, children }: { entry: Entry; children?: ReactNode }) {
+export function VersionContent({ entry, children }: { entry: Entry; children?: ReactNode }) {
   const { t } = useTranslation();
   const [filter, setFilters] = useFilters();
-  const attempt = useAttempt();
+  const attempt = useBackgroundAction();
   const wanted = filter('version') || mainVersion(entry);
   const shown = entry.versions.find(one => one.version === wanted) ?? entry.versions.find(one => one.version === mainVersion(entry))!;
   const { version } = shown;
@@ -50,7 +50,7 @@ export function Shown({ entry, children }: { entry: Entry; children?: ReactNode 
         </span>
         <span className="row">
           {entry.isPublic && <span className="tag">{t('scope: public')}</span>}
-          {entry.tags.length > 0 && <span className="second">{`${t('Tags')}${punct(': ')}${inList(entry.tags)}`}</span>}
+          {entry.tags.length > 0 && <span className="second">{`${t('Tags')}${punct(': ')}${joinList(entry.tags)}`}</span>}
           {isResource(entry) && (
             <button type="button" className="button" onClick={() => void attempt(save)}>
               {t('Download')}

@@ -4,7 +4,7 @@ import { Link } from 'react-router';
 import { get } from '../../api/requests';
 import { withPort } from '../../lib/services/addressFormat';
 import { type Process, idOf, labelsOf } from '../../lib/clients/processes';
-import { inList, punct } from '../../lib/common/punctuation';
+import { joinList, punct } from '../../lib/common/punctuation';
 import { type Registered, useRegistered } from '../../lib/clients/registrations';
 import { Columns } from '../../ui/tableColumns';
 import { Empty, Loaded } from '../../ui/queryStates';
@@ -26,7 +26,7 @@ const NAMED_BY = 3;
 
 /** The display name of a process: its services, or else its application. */
 export const titleOf = (one: Process, registered: Registered[] | undefined): string =>
-  inList([...new Set(registered?.map(found => found.serviceName))]) || one.application;
+  joinList([...new Set(registered?.map(found => found.serviceName))]) || one.application;
 
 /** Applications that are connected over gRPC, on all nodes. */
 export function Connected() {

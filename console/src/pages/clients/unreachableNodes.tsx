@@ -1,5 +1,5 @@
 import { useTranslation } from 'react-i18next';
-import { inList } from '../../lib/common/punctuation';
+import { joinList } from '../../lib/common/punctuation';
 
 /** Names the nodes that did not respond, so that the list is not mistaken for complete. */
 export function UnreachableNodes({ ids }: { ids: number[] }) {
@@ -7,7 +7,7 @@ export function UnreachableNodes({ ids }: { ids: number[] }) {
   if (ids.length === 0) return null;
   return (
     <div className="note warn" role="status">
-      <p>{t('Clients of nodes {{nodes}} are not listed because the nodes did not respond.', { count: ids.length, nodes: inList(ids) })}</p>
+      <p>{t('Clients of nodes {{nodes}} are not listed because the nodes did not respond.', { count: ids.length, nodes: joinList(ids) })}</p>
     </div>
   );
 }

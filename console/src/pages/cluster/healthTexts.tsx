@@ -2,7 +2,7 @@
 
 import { useTranslation } from 'react-i18next';
 import type { Member } from '../../api/clusterTypes';
-import { moment } from '../../lib/common/numberAndTimeFormat';
+import { formatTime } from '../../lib/common/numberAndTimeFormat';
 import { toleratedFailures, votersOf } from '../../lib/cluster/nodeHealth';
 
 /** How many more node failures the cluster survives. */
@@ -32,7 +32,7 @@ export function useUnreachableSince(): (member: Member) => string {
   return member => {
     const silence = member.silences?.find(one => one.toMs === null);
     if (!silence) return '';
-    const time = moment(silence.fromMs, i18n.language);
+    const time = formatTime(silence.fromMs, i18n.language);
     return silence.mayBeOlder ? t('unreachable since {{time}} or earlier', { time }) : t('unreachable since {{time}}', { time });
   };
 }

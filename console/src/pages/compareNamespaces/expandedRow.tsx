@@ -7,7 +7,7 @@ import { promotedContent } from '../../lib/environments/promotedContent';
 import { withReturnsMarked } from '../../lib/text/invisibleChars';
 import { type Keys, formatOf } from '../../lib/environments/keyValueParsing';
 import { useNamespaceSettings } from '../../lib/namespaces/settings';
-import { part } from '../../lib/browser/lazyImport';
+import { lazyComponent } from '../../lib/browser/lazyImport';
 import { type Row, canPromote } from '../../lib/environments/comparison';
 import { useRights } from '../../session';
 import { Loaded } from '../../ui/queryStates';
@@ -15,8 +15,8 @@ import { useNamespaceName } from '../../ui/namespaceLabels';
 import { bothOf } from './promoteDialog';
 import { ByKey } from './differingKeys';
 
-const Diff = part(() => import('../../ui/editor'), 'Diff');
-const Editor = part(() => import('../../ui/editor'), 'Editor');
+const Diff = lazyComponent(() => import('../../ui/editor'), 'Diff');
+const Editor = lazyComponent(() => import('../../ui/editor'), 'Editor');
 
 interface Props {
   row: Row;

@@ -4,10 +4,10 @@ import { useQueryClient } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { setEnvironmentKeys, useNamespaceSettings } from '../../lib/namespaces/settings';
-import { inList } from '../../lib/common/punctuation';
+import { joinList } from '../../lib/common/punctuation';
 import { forgetKeysOfBrowser, keysOfBrowser } from '../../lib/environments/comparison';
 import { useRights, useSession } from '../../session';
-import { useAttempt } from '../../ui/backgroundAction';
+import { useBackgroundAction } from '../../ui/backgroundAction';
 import { useNamespaceName } from '../../ui/namespaceLabels';
 
 /** The environments whose keys this user may choose, and how to do that in all of them. */
@@ -30,7 +30,7 @@ export function EnvironmentKeyToggle({ name, stages }: { name: string; stages: s
   const { t } = useTranslation();
   const settings = useNamespaceSettings();
   const place = useNamespaceName();
-  const attempt = useAttempt();
+  const attempt = useBackgroundAction();
   const [writable, set] = useChoice(stages);
   /** The optimistic checkbox state. */
   const [wanted, setWanted] = useState<boolean | null>(null);
@@ -50,7 +50,7 @@ export function EnvironmentKeyToggle({ name, stages }: { name: string; stages: s
       ) : (
         (keeping.length === 0 || keeping.length === stages.length) && <span className="second">{isKept ? t('yes') : t('no')}</span>
       )}
-      {keeping.length > 0 && keeping.length < stages.length && wanted === null && <span className="under">{t('only for {{names}}', { names: inList(keeping.map(place)) })}</span>}
+      {keeping.length > 0 && keeping.length < stages.length && wanted === null && <span className="under">{t('only for {{names}}', { names: joinList(keeping.map(place)) })}</span>}
     </>
   );
 }
@@ -60,7 +60,7 @@ export function KeysOfBrowser({ stages }: { stages: string[] }) {
   const { t } = useTranslation();
   const { cluster } = useSession();
   const place = useNamespaceName();
-  const attempt = useAttempt();
+  const attempt = useBackgroundAction();
   const [writable, set] = useChoice(stages);
   const [keys, setKeys] = useState(() => keysOfBrowser(cluster));
   if (keys.length === 0) return null;
@@ -76,7 +76,7 @@ export function KeysOfBrowser({ stages }: { stages: string[] }) {
       </p>
       {writable.length > 0 && (
         <button type="button" className="button wraps" onClick={() => void attempt(() => set(keys, true).then(forget))}>
-          {t('Save for {{names}}', { names: inList(writable.map(place)) })}
+          {t('Save for {{names}}', { names: joinList(writable.map(place)) })}
         </button>
       )}
       <button type="button" className="button" onClick={forget}>

@@ -11,7 +11,7 @@ import { storesAiEntry } from '../../lib/ai/entries';
 import { attributesOf } from '../../lib/configs/attributes';
 import { type Promoted, marksIn, promotedContent } from '../../lib/environments/promotedContent';
 import { namespacePath, readSettings, settingsIn } from '../../lib/namespaces/settings';
-import { inList, punct } from '../../lib/common/punctuation';
+import { joinList, punct } from '../../lib/common/punctuation';
 import { type Change, changeOf, changedAttributes } from '../../lib/configs/releases';
 import { nameOf } from '../../lib/environments/comparison';
 import { Loaded } from '../../ui/queryStates';
@@ -94,7 +94,7 @@ export function Promote({ names, to, onlyNew = false, onDone, onClose }: Props) 
     const differ = taken.some(one => changedAttributes(changeFor(one, to, true)).length > changedAttributes(changeFor(one, to, false)).length);
     return [taken.map(one => changeFor(one, to, withAttributes)).filter(changesSomething), differ];
   }, [plans, to, withAttributes, isForced]);
-  const from = inList([...new Set(names.map(one => place(one.namespaceId)))]);
+  const from = joinList([...new Set(names.map(one => place(one.namespaceId)))]);
   const facts = { from, to: place(to), place: place(to), name: (changes[0] ?? names[0])?.dataId, count: changes.length || names.length };
   const title = facts.count === 1 ? t('Promote {{name}} from {{from}} to {{to}}?', facts) : t('Promote {{count}} configs from {{from}} to {{to}}?', facts);
   const stuck = plans?.filter(one => one.text === null) ?? [];
@@ -105,7 +105,7 @@ export function Promote({ names, to, onlyNew = false, onDone, onClose }: Props) 
   const byConfig = (keysOf: (plan: Plan) => string[]): string[] =>
     (plans ?? []).flatMap(one => {
       const keys = keysOf(one);
-      return names.length > 1 && keys.length > 0 ? [`${nameOf(one.source)} (${inList(keys)})`] : keys;
+      return names.length > 1 && keys.length > 0 ? [`${nameOf(one.source)} (${joinList(keys)})`] : keys;
     });
   const notes = plans && (
     <>
@@ -132,7 +132,7 @@ export function Promote({ names, to, onlyNew = false, onDone, onClose }: Props) 
       <Keys about={t('These keys are environment-specific, but new configs and list items get the values from {{from}}:', facts)} keys={byConfig(one => one.copied)} isWarning />
       {stuck.length > 0 && (
         <>
-          <Keys about={t('These configs are skipped because their environment-specific keys cannot be preserved:')} keys={stuck.map(one => `${nameOf(one.source)} (${inList(one.kept)})`)} isWarning />
+          <Keys about={t('These configs are skipped because their environment-specific keys cannot be preserved:')} keys={stuck.map(one => `${nameOf(one.source)} (${joinList(one.kept)})`)} isWarning />
           {stuck.some(one => one.kept.some(key => key.includes('['))) && <p className="second">{t('List items are matched by their id or name. Mark a key for all items, as in routes[*].uri.')}</p>}
           <label className="pick">
             <input type="checkbox" checked={isForced} onChange={event => setIsForced(event.target.checked)} />

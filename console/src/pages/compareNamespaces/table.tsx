@@ -4,7 +4,7 @@ import { useMemo } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { differingKeys, formatOf, keysOf } from '../../lib/environments/keyValueParsing';
-import { isMarked } from '../../lib/environments/environmentKeys';
+import { isEnvironmentKey } from '../../lib/environments/environmentKeys';
 import { useNamespaceSettings } from '../../lib/namespaces/settings';
 import { configPath } from '../../lib/navigation/paths';
 import { punct } from '../../lib/common/punctuation';
@@ -82,7 +82,7 @@ function OneConfig({ row, isPromotable, stages, from, to, chosen, onChoose, onPr
   }, [row, differs]);
   const differing = keys ? differingKeys(keys) : [];
   // A key differs as expected if the namespaces in which it may not differ agree.
-  const open = differing.filter(key => new Set(keys!.flatMap((one, at) => (one && !isMarked(settings(stages[at]!).mayDiffer, key) ? [one.get(key)] : []))).size > 1);
+  const open = differing.filter(key => new Set(keys!.flatMap((one, at) => (one && !isEnvironmentKey(settings(stages[at]!).mayDiffer, key) ? [one.get(key)] : []))).size > 1);
   return (
     <>
       <tr>

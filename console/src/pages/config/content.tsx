@@ -11,12 +11,12 @@ import { type DraftName, FLUSH_DRAFTS, discardDraftContent, loadDraft } from '..
 import { normalizeLineEndings } from '../../lib/text/lineEndings';
 import { resolveConflicts, hasConflictMarkers } from '../../lib/text/threeWayMerge';
 import { FOUND, configPath } from '../../lib/navigation/paths';
-import { part } from '../../lib/browser/lazyImport';
+import { lazyComponent } from '../../lib/browser/lazyImport';
 import { audienceOf, listenersOf } from '../../lib/configs/publishedVersions';
 import { punct } from '../../lib/common/punctuation';
 import { scrollIntoViewRef } from '../../lib/browser/scrollIntoView';
 import { useRights, useSession } from '../../session';
-import { useAttempt } from '../../ui/backgroundAction';
+import { useBackgroundAction } from '../../ui/backgroundAction';
 import { useNamespaceColour, useNamespaceName } from '../../ui/namespaceLabels';
 import { Field } from '../../ui/formField';
 import { Release } from '../../ui/release';
@@ -24,8 +24,8 @@ import { SyntaxIssueText } from '../../ui/release/preview';
 import { FIRST_PERCENT, useFirstStep } from '../../ui/release/firstGrayStep';
 import { useGrayScope } from '../../ui/grayAudience';
 import type { Published } from '../config';
-import { Absent } from './missingConfig';
-import { Arrived } from './deliveryStatus';
+import { MissingConfig } from './missingConfig';
+import { PublishedNotice } from './deliveryStatus';
 import { type Checked, useChecked } from './syntaxCheck';
 import { type DraftState, useDraftState } from './draft';
 import { usePublishing } from './publishing';
@@ -33,8 +33,8 @@ import { useClientCount } from './runningGrayRelease';
 import { ConvertToSecret, LiteralReferences } from './secrets';
 import { NewGrayRelease, GrayActions } from './grayReleaseDialogs';
 
-const Editor = part(() => import('../../ui/editor'), 'Editor');
-const Diff = part(() => import('../../ui/editor'), 'Diff');
+const Editor = lazyComponent(() => import('../../ui/editor'), 'Editor');
+const Diff = lazyComponent(() => import('../../ui/editor'), 'Diff');
 
 const STABLE = '';
 
@@ -49,7 +49,7 @@ export function Content({ name, published }: { name: ConfigName; published: Publ
   const [isNew, setIsNew] = useState(() => params.has('type') || loadDraft({ ...name, user, gray: STABLE }) !== null);
   const { config, grayVersions, canWrite } = published;
   const shown = grayVersions.find(one => one.grayName === gray);
-  if (!config && grayVersions.length === 0 && !(isNew && canWrite)) return <Absent name={name} canWrite={canWrite} onWrite={() => setIsNew(true)} />;
+  if (!config && grayVersions.length === 0 && !(isNew && canWrite)) return <MissingConfig name={name} canWrite={canWrite} onWrite={() => setIsNew(true)} />;
   const choice = grayVersions.length > 0 && <VersionChoice name={name} grayVersions={grayVersions} chosen={shown?.grayName ?? STABLE} onChoose={setGray} />;
   const addGrayRelease = (): void => {
     // The dialog offers the draft, which must include the last keystrokes.
@@ -153,7 +153,7 @@ function Draft({ name, published, gray, addition }: DraftProps) {
   const { theirs, newer, isMarked, dialog } = publishing;
   const checked = useChecked(publishing.syntax, text);
   const formatting = useFormat(publishing.syntax, writing);
-  const attempt = useAttempt();
+  const attempt = useBackgroundAction();
   /** The side that was chosen to resolve conflicts. */
   const [taken, setTaken] = useState<'mine' | 'theirs' | null>(null);
   /** The line of the cursor while the dialog "Convert to secret" is open. */
@@ -238,7 +238,7 @@ function Draft({ name, published, gray, addition }: DraftProps) {
         </div>
       )}
       {canUseSecrets && source && <LiteralReferences name={name} source={source} />}
-      {publishing.sent && <Arrived sent={publishing.sent} hasDraft={writing.isChanged} onUndone={publishing.onUndone} />}
+      {publishing.sent && <PublishedNotice sent={publishing.sent} hasDraft={writing.isChanged} onUndone={publishing.onUndone} />}
       {publishing.isUndone && (
         <div className="note good" role="status" ref={scrollIntoViewRef}>
           <p>{t('Reverted to the previous version. Your changes are kept as a draft.')}</p>

@@ -6,7 +6,7 @@ import { sentence } from '../../lib/common/numberAndTimeFormat';
 import { type Change, type Released, grayKeyOf } from '../../lib/configs/releases';
 import { scrollIntoViewRef } from '../../lib/browser/scrollIntoView';
 import { useNamespaceName } from '../../ui/namespaceLabels';
-import { Arrival, UndoButton } from '../../ui/release/deliveryAndUndo';
+import { DeliveryProgress, UndoButton } from '../../ui/release/deliveryAndUndo';
 import { useGrayScope } from '../../ui/grayAudience';
 
 export interface Sent extends Released {
@@ -14,7 +14,7 @@ export interface Sent extends Released {
 }
 
 /** `hasDraft`: the user has edited the config again. */
-export function Arrived({ sent: { change, release, warnings = [] }, hasDraft, onUndone }: { sent: Sent; hasDraft: boolean; onUndone: () => unknown }) {
+export function PublishedNotice({ sent: { change, release, warnings = [] }, hasDraft, onUndone }: { sent: Sent; hasDraft: boolean; onUndone: () => unknown }) {
   const { t } = useTranslation();
   const who = useGrayScope();
   const place = useNamespaceName()(change.namespaceId);
@@ -22,7 +22,7 @@ export function Arrived({ sent: { change, release, warnings = [] }, hasDraft, on
   return (
     <div className={`note ${warnings.length > 0 ? 'warn' : hasDraft ? '' : 'good'}`} role="status" ref={scrollIntoViewRef}>
       <p>
-        <strong>{gray ? t('Published to {{place}} as a gray version for {{who}}.', { place, who: who(gray) }) : t('Published to {{place}}.', { place })}</strong> <Arrival targets={[change]} />{' '}
+        <strong>{gray ? t('Published to {{place}} as a gray version for {{who}}.', { place, who: who(gray) }) : t('Published to {{place}}.', { place })}</strong> <DeliveryProgress targets={[change]} />{' '}
         {warnings.map(one => sentence(localizeMessage(one))).join(' ')} {hasDraft && <strong>{t('Your later changes are not published yet.')}</strong>}
       </p>
       {change.before && <UndoButton made={{ release, changes: [change] }} onUndone={onUndone} />}

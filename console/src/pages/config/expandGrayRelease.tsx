@@ -9,7 +9,7 @@ import { type ConfigRights, planPercent, ruleOf } from '../../lib/configs/publis
 import { type GrayStep, changeOf } from '../../lib/configs/releases';
 import { Field } from '../../ui/formField';
 import { Release } from '../../ui/release';
-import { Share } from '../../ui/release/grayReach';
+import { GrayReach } from '../../ui/release/grayReach';
 import { MissingChange, MissingChangeText, grayStateOf } from './mergeStableIntoGray';
 
 export const canExpand = (gray: GrayVersion): boolean => ruleOf(gray).type === 'percent' && parseInt(ruleOf(gray).expr) < 100;
@@ -28,7 +28,7 @@ export function usePercentField(name: ConfigName, initial: number, { grayName = 
       <Field name={t('Percentage of clients')} error={problem ?? ''}>
         <input type="number" min={least} max={100} required autoFocus aria-invalid={Boolean(problem)} value={typed} onChange={event => setTyped(event.target.value)} />
       </Field>
-      {plan && <Share plan={plan} />}
+      {plan && <GrayReach plan={plan} />}
       {plan?.exceedsShare && (
         <label className="pick warn">
           <input type="checkbox" required checked={isAccepted} onChange={event => setIsAccepted(event.target.checked)} />

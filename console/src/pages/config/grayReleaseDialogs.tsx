@@ -8,8 +8,8 @@ import { isAddress, partsOf } from '../../lib/common/ipAddresses';
 import { loadDraft } from '../../lib/configs/drafts';
 import { normalizeLineEndings, restoreLineEndings } from '../../lib/text/lineEndings';
 import { hasConflictMarkers, merge } from '../../lib/text/threeWayMerge';
-import { addressesOf, listenersOf, newest, reach, ruleOf, grayKeyFor } from '../../lib/configs/publishedVersions';
-import { inList } from '../../lib/common/punctuation';
+import { addressesOf, listenersOf, fetchNewestVersion, fetchGrayReach, ruleOf, grayKeyFor } from '../../lib/configs/publishedVersions';
+import { joinList } from '../../lib/common/punctuation';
 import { type Change, asGray, changeOf } from '../../lib/configs/releases';
 import { useRefresh, useSession } from '../../session';
 import { Field } from '../../ui/formField';
@@ -37,7 +37,7 @@ function useRuleCheck(name: ConfigName, kind: string, expression: string) {
     if (kind !== 'beta') return '';
     // Clients can be configured to send their host name instead of an address.
     const names = parts.filter(part => !isAddress(part));
-    const known = names.length > 0 ? (await reach(name, kind, names.join(','))).addresses : [];
+    const known = names.length > 0 ? (await fetchGrayReach(name, kind, names.join(','))).addresses : [];
     const wrong = parts.length === 0 ? expression : names.find(part => !known.includes(part));
     return wrong ? t('“{{text}}” is not an IP address. Enter addresses such as 10.0.0.7, separated by commas.', { text: wrong }) : '';
   };
@@ -60,7 +60,7 @@ function Reach({ name, kind, expression }: { name: ConfigName; kind: string; exp
     queryKey: ['reach', name, kind, asked],
     enabled: asked !== '',
     retry: false,
-    queryFn: () => reach(name, kind, asked),
+    queryFn: () => fetchGrayReach(name, kind, asked),
   });
   const silent = useQuery({ queryKey: ['readers', name], queryFn: () => listenersOf(name) }).data?.silent ?? [];
   if (asked === '' || !query.data) return null;
@@ -68,7 +68,7 @@ function Reach({ name, kind, expression }: { name: ConfigName; kind: string; exp
   return (
     <>
       <p role="status" className={reached === 0 ? 'warn' : 'second'}>
-        {t('Matches {{reached}} of {{listening}} current listeners.', { reached, listening })} {inList(addresses.slice(0, 5))}
+        {t('Matches {{reached}} of {{listening}} current listeners.', { reached, listening })} {joinList(addresses.slice(0, 5))}
         {reached > 5 && ' …'}
       </p>
       <UnreachableNodes ids={silent} />
@@ -100,7 +100,7 @@ export function NewGrayRelease({ name, published, onClose, onDone, onDraftUsed }
   const hasConflicts = content !== undefined && (merged!.conflicts > 0 || (hasConflictMarkers(content) && !hasConflictMarkers(draft!.base)));
   const [wasOutdated, setWasOutdated] = useState(false);
   const isCurrent = async (): Promise<boolean> => {
-    if ((await newest(name))?.md5 === config?.md5) return true;
+    if ((await fetchNewestVersion(name))?.md5 === config?.md5) return true;
     setWasOutdated(true);
     await refresh();
     return false;
@@ -153,7 +153,7 @@ export function NewGrayRelease({ name, published, onClose, onDone, onDraftUsed }
           <Reach name={name} kind={kind} expression={expression.trim()} />
         </>
       )}
-      {ofAddresses && <p className="second">{t('A gray release is already running on {{addresses}}. The new addresses are added to it.', { addresses: inList(addressesOf(ofAddresses)) })}</p>}
+      {ofAddresses && <p className="second">{t('A gray release is already running on {{addresses}}. The new addresses are added to it.', { addresses: joinList(addressesOf(ofAddresses)) })}</p>}
       {!ofAddresses && draft && (
         <label className="pick">
           <input type="checkbox" checked={usesDraft} onChange={event => setUsesDraft(event.target.checked)} />

@@ -8,10 +8,10 @@ import { type Page, get } from '../../api/requests';
 import { attributesOf, historicalAttributes } from '../../lib/configs/attributes';
 import { type RollbackPlan, fetchRollbackPlan } from '../../lib/configs/rollback';
 import { normalizeLineEndings } from '../../lib/text/lineEndings';
-import { exact } from '../../lib/common/numberAndTimeFormat';
-import { replaced, sameBefore } from '../../lib/configs/historyMatch';
-import { PAGE_SIZE, initialVersion, initialVersionOf, version } from '../../lib/configs/historyVersions';
-import { part } from '../../lib/browser/lazyImport';
+import { formatTimeWithSeconds } from '../../lib/common/numberAndTimeFormat';
+import { replaced, earlierVersionWithSameContent } from '../../lib/configs/historyMatch';
+import { PAGE_SIZE, initialVersion, initialVersionOf, fetchVersion } from '../../lib/configs/historyVersions';
+import { lazyComponent } from '../../lib/browser/lazyImport';
 import type { GrayKey } from '../../lib/configs/publishedVersions';
 import { reasonInWords } from '../../lib/audit/reasons';
 import { changedPins } from '../../lib/secrets/references';
@@ -25,8 +25,8 @@ import { useGrayScope } from '../../ui/grayAudience';
 import type { Published } from '../config';
 import { NOW, Versions } from './versionList';
 
-const Diff = part(() => import('../../ui/editor'), 'Diff');
-const Editor = part(() => import('../../ui/editor'), 'Editor');
+const Diff = lazyComponent(() => import('../../ui/editor'), 'Diff');
+const Editor = lazyComponent(() => import('../../ui/editor'), 'Editor');
 
 /** Greater than any row ID; IDs increase over time. */
 const NEWEST = 2n ** 64n;
@@ -57,7 +57,7 @@ export function History({ name, published }: { name: ConfigName; published: Publ
         const formal = rows.filter(one => one.publishType !== 'gray');
         const now = pageNo === 1 && published.config && formal[0]?.opType.trim() !== 'D' ? formal[0] : undefined;
         const mistakes = now ? replaced(formal, published.config?.md5) : new Set<string>();
-        const same = now && formal[sameBefore(formal, published.config?.md5)];
+        const same = now && formal[earlierVersionWithSameContent(formal, published.config?.md5)];
         const { plan } = found;
         const initial = pageNo >= found.pagesAvailable ? initialVersionOf(rows) : undefined;
         const previous = (now && (formal[1] ?? initial)) ?? rows[0];
@@ -125,14 +125,14 @@ const useVersion = (name: ConfigName, id: string, storedIn: string | undefined) 
     queryKey: ['version', name, id],
     enabled: id !== NOW && id !== '',
     staleTime: Infinity,
-    queryFn: () => (storedIn ? initialVersion(name, id, storedIn) : version(name, id)),
+    queryFn: () => (storedIn ? initialVersion(name, id, storedIn) : fetchVersion(name, id)),
   });
 
 /** Returns a function that formats when a version was published. */
 function useVersionTime(): (row: HistoryRow) => string {
   const { t, i18n } = useTranslation();
   return row => {
-    const time = exact(row.modifyTime, i18n.language);
+    const time = formatTimeWithSeconds(row.modifyTime, i18n.language);
     return row.storedIn ? t('before {{time}}', { time }) : time;
   };
 }

@@ -9,10 +9,10 @@ import { applicationNamed } from '../../lib/clients/processes';
 import { type Listener, type Listeners as Found, portOf, listenersOf } from '../../lib/configs/publishedVersions';
 import { punct } from '../../lib/common/punctuation';
 import { useRefresh } from '../../session';
-import { useAttempt } from '../../ui/backgroundAction';
+import { useBackgroundAction } from '../../ui/backgroundAction';
 import { Columns } from '../../ui/tableColumns';
 import { Empty, Loaded } from '../../ui/queryStates';
-import { Cells } from '../../ui/healthBar';
+import { HealthBar } from '../../ui/healthBar';
 import { Time } from '../../ui/timestamp';
 import { useFilters } from '../../ui/urlFilters';
 import { StatusFilter } from '../../ui/statusFilter';
@@ -121,7 +121,7 @@ function Marks({ found: { clients, listening, current }, label }: { found: Found
   if (listening > CELLS_MAX || clients.length < listening) {
     return (
       <div className="bar">
-        <Cells fine={current} bad={listening - current} label={label} />
+        <HealthBar fine={current} bad={listening - current} label={label} />
       </div>
     );
   }
@@ -161,7 +161,7 @@ function Has({ one, published }: { one: Listener; published: Published }) {
 
 function Late({ name, published, late, count, atMs }: { name: ConfigName; published: Published; late: Listener[]; count: number; atMs: number }) {
   const { t } = useTranslation();
-  const attempt = useAttempt();
+  const attempt = useBackgroundAction();
   const refresh = useRefresh();
   const notify = useNotify();
   const notifyAgain = async (): Promise<void> => {

@@ -6,14 +6,14 @@ import type { Config, ConfigName, GrayVersion } from '../../api/configTypes';
 import { get } from '../../api/requests';
 import { normalizeLineEndings, restoreLineEndings } from '../../lib/text/lineEndings';
 import { hasConflictMarkers, merge } from '../../lib/text/threeWayMerge';
-import { part } from '../../lib/browser/lazyImport';
-import { type ConfigRights, newest } from '../../lib/configs/publishedVersions';
+import { lazyComponent } from '../../lib/browser/lazyImport';
+import { type ConfigRights, fetchNewestVersion } from '../../lib/configs/publishedVersions';
 import { type GrayStep, changeOf } from '../../lib/configs/releases';
 import { Dialog } from '../../ui/dialogs';
 import { Release } from '../../ui/release';
 
-const Diff = part(() => import('../../ui/editor'), 'Diff');
-const Editor = part(() => import('../../ui/editor'), 'Editor');
+const Diff = lazyComponent(() => import('../../ui/editor'), 'Diff');
+const Editor = lazyComponent(() => import('../../ui/editor'), 'Editor');
 
 export interface GrayState {
   config: Config | null;
@@ -24,7 +24,7 @@ export interface GrayState {
 
 /** Reads both versions again, because another user may have published since the page was loaded. */
 export async function grayStateOf(name: ConfigName, grayName: string): Promise<GrayState> {
-  const config = (await newest(name)) as Config | null;
+  const config = (await fetchNewestVersion(name)) as Config | null;
   const { base, ...gray } = await get<GrayVersion & Pick<GrayState, 'base'>>('v3/console/cs/config/gray', { ...name, grayName, withBase: true });
   return { config, gray, base };
 }

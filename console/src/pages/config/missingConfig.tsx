@@ -5,11 +5,11 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import type { ConfigName, HistoryRow } from '../../api/configTypes';
 import { type Page, get } from '../../api/requests';
-import { moment } from '../../lib/common/numberAndTimeFormat';
+import { formatTime } from '../../lib/common/numberAndTimeFormat';
 import { Empty, Loaded } from '../../ui/queryStates';
 import { configPath } from '../../lib/navigation/paths';
 
-export function Absent({ name, canWrite, onWrite }: { name: ConfigName; canWrite: boolean; onWrite: () => void }) {
+export function MissingConfig({ name, canWrite, onWrite }: { name: ConfigName; canWrite: boolean; onWrite: () => void }) {
   const { t, i18n } = useTranslation();
   const query = useQuery({
     queryKey: ['history', name, 'last'],
@@ -18,7 +18,7 @@ export function Absent({ name, canWrite, onWrite }: { name: ConfigName; canWrite
   return (
     <Loaded query={query}>
       {({ pageItems: [last] }) => {
-        const deleted = last && { user: last.srcUser ?? last.srcIp ?? t('another user'), time: moment(last.modifyTime, i18n.language) };
+        const deleted = last && { user: last.srcUser ?? last.srcIp ?? t('another user'), time: formatTime(last.modifyTime, i18n.language) };
         return (
           <Empty
             title={deleted ? t('This config was deleted') : t('Config not found')}

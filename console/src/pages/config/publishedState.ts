@@ -3,14 +3,14 @@
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import type { Config, ConfigName, HistoryRow } from '../../api/configTypes';
 import { type Page, get } from '../../api/requests';
-import { rightsTo, grayVersionsOf } from '../../lib/configs/publishedVersions';
+import { fetchConfigRights, grayVersionsOf } from '../../lib/configs/publishedVersions';
 import type { Published } from '../config';
 
 export const usePublished = (name: ConfigName, refetchInterval: number | false = false) =>
   useQuery({
     queryKey: ['config', name],
     queryFn: async (): Promise<Published> => {
-      const [config, grayVersions, rights] = await Promise.all([get<Config | null>('v3/console/cs/config', { ...name }), grayVersionsOf(name), rightsTo(name)]);
+      const [config, grayVersions, rights] = await Promise.all([get<Config | null>('v3/console/cs/config', { ...name }), grayVersionsOf(name), fetchConfigRights(name)]);
       return { config, grayVersions, canWrite: rights.write, rights };
     },
     refetchInterval,

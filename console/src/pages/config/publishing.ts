@@ -8,7 +8,7 @@ import { Superseded, check, syntaxOf } from '../../lib/syntax/workerClient';
 import { normalizeLineEndings, restoreLineEndings } from '../../lib/text/lineEndings';
 import { messageOf } from '../../lib/common/numberAndTimeFormat';
 import { hasConflictMarkers, merge } from '../../lib/text/threeWayMerge';
-import { newest } from '../../lib/configs/publishedVersions';
+import { fetchNewestVersion } from '../../lib/configs/publishedVersions';
 import { type Change, type Released, changeOf, deniesListeners, isConflict, needsApproval, sendChanges } from '../../lib/configs/releases';
 import { useRefresh } from '../../session';
 import { useNotify } from '../../ui/actionNotice';
@@ -63,7 +63,7 @@ export function usePublishing({ name, source, gray, writing, isReviewing, onRevi
   const [typed, setTyped] = useState<Begin>({});
   const { base, original, fields } = writing;
   const syntax = syntaxOf(fields.type, name.dataId, Boolean(source?.encryptedDataKey));
-  const published = () => newest(name, gray?.grayName);
+  const published = () => fetchNewestVersion(name, gray?.grayName);
 
   /** A version published after the draft began, unless this page published or merged it. */
   const newer = source && source.md5 !== base.md5 && !theirs && !state.busy && !state.sent ? source : null;

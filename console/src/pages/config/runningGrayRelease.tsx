@@ -4,7 +4,7 @@ import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import type { ConfigName, GrayVersion } from '../../api/configTypes';
-import { part } from '../../lib/browser/lazyImport';
+import { lazyComponent } from '../../lib/browser/lazyImport';
 import { type Audience, type Listeners, audienceOf } from '../../lib/configs/publishedVersions';
 import { Time } from '../../ui/timestamp';
 import { useGrayScope } from '../../ui/grayAudience';
@@ -14,7 +14,7 @@ import { usePublished } from './publishedState';
 import { Expand, canExpand } from './expandGrayRelease';
 import { MissingChange, MissingChangeText, grayStateOf } from './mergeStableIntoGray';
 
-const Diff = part(() => import('../../ui/editor'), 'Diff');
+const Diff = lazyComponent(() => import('../../ui/editor'), 'Diff');
 
 /** How often the page checks for a new stable version, ms. */
 const WATCH_MS = 5_000;

@@ -4,7 +4,7 @@ import { useMemo, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import type { Config, ConfigName, GrayVersion } from '../../api/configTypes';
 import { normalizeLineEndings, restoreLineEndings } from '../../lib/text/lineEndings';
-import { inList } from '../../lib/common/punctuation';
+import { joinList } from '../../lib/common/punctuation';
 import { referenceTo, referencedNames } from '../../lib/secrets/references';
 import { changeOf, deniesListeners } from '../../lib/configs/releases';
 import { withMasks } from '../../lib/secrets/passwordMasking';
@@ -51,7 +51,7 @@ export function ConvertToSecret({ name, writing, line, onClose }: { name: Config
           <WriteTarget />
           <Field name={t('Password to convert')}>
             <select autoFocus value={selected} onChange={event => select(Number(event.target.value))}>
-              {passwords.map(({ key, lines }, at) => <option key={at} value={at}>{t('{{key}} in lines {{lines}}', { key, lines: inList(lines.map(String)), count: lines.length })}</option>)}
+              {passwords.map(({ key, lines }, at) => <option key={at} value={at}>{t('{{key}} in lines {{lines}}', { key, lines: joinList(lines.map(String)), count: lines.length })}</option>)}
             </select>
           </Field>
           <NameField suggestion={suggestName(dataId, password.key, existing)} />

@@ -3,7 +3,7 @@
 import { useTranslation } from 'react-i18next';
 import type { HistoryRow } from '../../api/configTypes';
 import type { Page } from '../../api/requests';
-import { exact } from '../../lib/common/numberAndTimeFormat';
+import { formatTimeWithSeconds } from '../../lib/common/numberAndTimeFormat';
 import { reasonInWords } from '../../lib/audit/reasons';
 import { PAGE_SIZE } from '../../lib/configs/historyVersions';
 import { Columns } from '../../ui/tableColumns';
@@ -89,7 +89,7 @@ export function Versions({ found, initial, published, now, same, pair: [chosen, 
                 <th scope="row" style={{ fontWeight: 400 }}>
                   {one.srcUser ?? one.srcIp ?? '–'} {operationOf(one)}
                   {one === now && <span className="tag">{t('current')}</span>}
-                  {one === now && same && <span className="tag gray">{t('same content as {{time}}', { time: exact(same.modifyTime, i18n.language) })}</span>}
+                  {one === now && same && <span className="tag gray">{t('same content as {{time}}', { time: formatTimeWithSeconds(same.modifyTime, i18n.language) })}</span>}
                   {one.publishType === 'gray' && <span className="under">{t('Gray version for {{who}}', { who: clientsOf(one) })}</span>}
                   <span className="under">{reasonInWords(one.changeMessage)}</span>
                 </th>
@@ -111,7 +111,7 @@ export function Versions({ found, initial, published, now, same, pair: [chosen, 
                   <span className="under">{t('Its own history entry has expired.')}</span>
                 </th>
                 <td className="n">
-                  {t('before {{time}}', { time: exact(initial.modifyTime, i18n.language) })}
+                  {t('before {{time}}', { time: formatTimeWithSeconds(initial.modifyTime, i18n.language) })}
                   <span className="under">#{initial.id}</span>
                 </td>
               </>,

@@ -4,8 +4,8 @@ import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import type { ConfigName } from '../../api/configTypes';
 import { attributesOf } from '../../lib/configs/attributes';
-import { nameOf, newest } from '../../lib/configs/publishedVersions';
-import { inList } from '../../lib/common/punctuation';
+import { nameOf, fetchNewestVersion } from '../../lib/configs/publishedVersions';
+import { joinList } from '../../lib/common/punctuation';
 import { type Change, changeOf } from '../../lib/configs/releases';
 import { Failed } from '../../ui/queryStates';
 import { useNamespaceName } from '../../ui/namespaceLabels';
@@ -19,7 +19,7 @@ export interface Renaming {
 async function plan(all: Renaming[]): Promise<{ changes: Change[]; skipped: string[] }> {
   const [changes, skipped]: [Change[], string[]] = [[], []];
   for (const { from, to } of all) {
-    const [source, target] = await Promise.all([newest(nameOf(from)), newest(to)]);
+    const [source, target] = await Promise.all([fetchNewestVersion(nameOf(from)), fetchNewestVersion(to)]);
     if (source && !target) changes.push(changeOf(to, null, source.content, attributesOf(source)));
     else skipped.push(`${to.groupName} / ${to.dataId}`);
   }
@@ -42,7 +42,7 @@ export function RenamedClone({ all, onBack, onClose }: { all: Renaming[]; onBack
       onClose={onClose}
     >
       {query.error && <Failed error={query.error} again={() => void query.refetch()} />}
-      {skipped.length > 0 && <p className="warn">{t('Skipped, because the name is taken or the source was deleted: {{names}}', { names: inList(skipped) })}</p>}
+      {skipped.length > 0 && <p className="warn">{t('Skipped, because the name is taken or the source was deleted: {{names}}', { names: joinList(skipped) })}</p>}
       {(query.error || skipped.length > 0) && (
         <p>
           <button type="button" className="button" onClick={onBack}>

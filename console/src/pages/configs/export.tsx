@@ -4,7 +4,7 @@ import { type ReactNode, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import type { ConfigHit } from '../../api/configTypes';
-import { text } from '../../lib/common/formValues';
+import { formText } from '../../lib/common/formValues';
 import { useSession } from '../../session';
 import { useNamespaceName } from '../../ui/namespaceLabels';
 import { useNotify } from '../../ui/actionNotice';
@@ -53,7 +53,7 @@ function ChooseNamespace({ offered, onExport, onClose }: ChoiceProps) {
   const { isAdministrator } = useSession();
   const ids = [...offered.keys()].sort((one, other) => place(one).localeCompare(place(other), undefined, { numeric: true }));
   return (
-    <FormDialog title={t('Export configs')} action={t('Export')} onClose={onClose} onDo={form => onExport(text(form, 'namespaceId'))}>
+    <FormDialog title={t('Export configs')} action={t('Export')} onClose={onClose} onDo={form => onExport(formText(form, 'namespaceId'))}>
       <p>{t('These configs are in {{number}} namespaces. A zip file contains one namespace.', { number: offered.size })}</p>
       <Field name={t('Namespace')}>
         <select name="namespaceId">

@@ -11,9 +11,9 @@ import { AI_GROUPS } from '../../lib/ai/entries';
 import { configIn, encryptedConfigsWithoutKey } from '../../lib/configs/zipArchive';
 import { attributesOf } from '../../lib/configs/attributes';
 import { useNamespaceSettings } from '../../lib/namespaces/settings';
-import { part } from '../../lib/browser/lazyImport';
-import { nameOf, newest } from '../../lib/configs/publishedVersions';
-import { inList, punct } from '../../lib/common/punctuation';
+import { lazyComponent } from '../../lib/browser/lazyImport';
+import { nameOf, fetchNewestVersion } from '../../lib/configs/publishedVersions';
+import { joinList, punct } from '../../lib/common/punctuation';
 import { type Released, type Version, changeOf, isApprovalText, isDeniedListenersText } from '../../lib/configs/releases';
 import { inNamespace } from '../../lib/navigation/paths';
 import { useNamespaces, useRights, useSession } from '../../session';
@@ -27,7 +27,7 @@ import { Preview } from '../../ui/release/preview';
 import { NewNamespace } from '../namespaces/createAndRename';
 import { RenamedClone } from './cloneWithNewName';
 
-const Promote = part(() => import('../compareNamespaces/promoteDialog'), 'Promote');
+const Promote = lazyComponent(() => import('../compareNamespaces/promoteDialog'), 'Promote');
 
 /** Namespaces into which this user may write something, or with `whole` everything, and the one to begin with. */
 function useWritable(whole = false) {
@@ -115,7 +115,7 @@ function Overwritten({ item, incoming: { namespaceId, read } }: { item: Item; in
   const [shows, setShows] = useState(false);
   const name = { namespaceId, groupName: item.group, dataId: item.dataId };
   const queryFn = async () => {
-    const [now, { content, attributes }] = await Promise.all([newest(name), read(item)]);
+    const [now, { content, attributes }] = await Promise.all([fetchNewestVersion(name), read(item)]);
     return [changeOf(name, now, content, attributes)];
   };
   const query = useQuery({ queryKey: ['overwritten', id, name], queryFn, enabled: shows, staleTime: 'static', gcTime: 0, retry: false });
@@ -224,7 +224,7 @@ function MissingDataKeys({ zip }: { zip: File }) {
   const id = useId();
   const { data: names = [] } = useQuery({ queryKey: ['without data keys', id], queryFn: () => encryptedConfigsWithoutKey(zip), staleTime: 'static', gcTime: 0, retry: false });
   if (names.length === 0) return null;
-  return <p className="warn">{t('These configs look encrypted, but the file has no data key for them, so clients may be unable to decrypt them: {{names}}', { names: inList(names) })}</p>;
+  return <p className="warn">{t('These configs look encrypted, but the file has no data key for them, so clients may be unable to decrypt them: {{names}}', { names: joinList(names) })}</p>;
 }
 
 /** Imports a zip file. Without `zip`, the dialog asks for one. */
@@ -274,7 +274,7 @@ export function Import({ zip, preset, onClose }: { zip?: File; preset?: Goal; on
         </p>
       )}
       {file && !isDump && <MissingDataKeys key={turn} zip={file} />}
-      {goal.policy === 'OVERWRITE' && mayDiffer.length > 0 && <p className="warn">{t('An import also overwrites environment-specific keys: {{keys}}', { keys: inList(mayDiffer) })}</p>}
+      {goal.policy === 'OVERWRITE' && mayDiffer.length > 0 && <p className="warn">{t('An import also overwrites environment-specific keys: {{keys}}', { keys: joinList(mayDiffer) })}</p>}
     </Transfer>
   );
 }
@@ -311,7 +311,7 @@ export function Copy({ chosen, onClose }: { chosen: ConfigHit[]; onClose: () => 
   // The next step shows the diffs, keeps the environment-specific keys, and proposes what the user may not write.
   const goesOn = !hasAi && (isRenamed || goal.policy === 'OVERWRITE' || !isOwn || (goal.policy === 'SKIP' && marks.length > 0));
   const read = async ({ group, dataId }: Item): Promise<Version> => {
-    const source = await newest(nameOf(chosen.findLast(one => one.groupName === group && one.dataId === dataId)!));
+    const source = await fetchNewestVersion(nameOf(chosen.findLast(one => one.groupName === group && one.dataId === dataId)!));
     return { content: source?.content ?? '', attributes: attributesOf(source) };
   };
   if (brings && isRenamed) return <RenamedClone all={renamings} onBack={() => setBrings(false)} onClose={onClose} />;
@@ -338,7 +338,7 @@ export function Copy({ chosen, onClose }: { chosen: ConfigHit[]; onClose: () => 
       <GoalFields label={t('Target namespace')} among={among} canStop={isOwn} onlyNew={isRenamed} goal={goal} onChange={setGoal} />
       {!hasAi && chosen.length === 1 && rename('dataId', t('New Data ID'))}
       {!hasAi && rename('groupName', t('New group'))}
-      {marks.length > 0 && (isRenamed || !goesOn) && <p className="warn">{t('The clones get the values of the source for these environment-specific keys: {{keys}}', { keys: inList(marks) })}</p>}
+      {marks.length > 0 && (isRenamed || !goesOn) && <p className="warn">{t('The clones get the values of the source for these environment-specific keys: {{keys}}', { keys: joinList(marks) })}</p>}
       {twice && <p className="bad" role="alert">{t('Several selected configs would become {{name}}. Select only one of them.', { name: twice })}</p>}
     </Transfer>
   );

@@ -5,10 +5,10 @@ import { Link } from 'react-router';
 import { remove } from '../../api/requests';
 import { localizeMessage } from '../../i18n/serverMessages';
 import { type ItemKind, type Job, type Outcome, type Row, byKind, pathOfItem, percentOf } from '../../lib/migration/importJobs';
-import { inList, punct } from '../../lib/common/punctuation';
+import { joinList, punct } from '../../lib/common/punctuation';
 import { isApprovalText } from '../../lib/configs/releases';
 import { useRefresh } from '../../session';
-import { useAttempt } from '../../ui/backgroundAction';
+import { useBackgroundAction } from '../../ui/backgroundAction';
 import { Time } from '../../ui/timestamp';
 import { JOB } from './jobQuery';
 
@@ -21,7 +21,7 @@ const NAMES_MAX = 20;
 
 export function Progress({ job }: { job: Job }) {
   const { t } = useTranslation();
-  const attempt = useAttempt();
+  const attempt = useBackgroundAction();
   const refresh = useRefresh();
   const percent = percentOf(job);
   return (
@@ -74,7 +74,7 @@ export function Report({ job }: { job: Job }) {
           <p>
             <strong>{localizeMessage(passwords.text)}</strong>
             <br />
-            {inList(passwords.names.map(localizeMessage))}
+            {joinList(passwords.names.map(localizeMessage))}
           </p>
         </div>
       )}
@@ -120,7 +120,7 @@ function Notices({ notices }: { notices: NonNullable<Job['report']['notices']> }
             {localizeMessage(text)}
             {count > 0 && (
               <p className="help">
-                {inList(names.slice(0, NAMES_MAX).map(localizeMessage))}
+                {joinList(names.slice(0, NAMES_MAX).map(localizeMessage))}
                 {count > NAMES_MAX && <> · {t('{{count}} more', { count: count - NAMES_MAX })}</>}
               </p>
             )}

@@ -5,7 +5,7 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { get, put } from '../../api/requests';
 import { localizeMessage } from '../../i18n/serverMessages';
-import { inList } from '../../lib/common/punctuation';
+import { joinList } from '../../lib/common/punctuation';
 import { useRefresh } from '../../session';
 import { MaskedText } from '../../ui/maskedText';
 import { FormDialog } from '../../ui/dialogs';
@@ -26,7 +26,7 @@ export function Undecided({ registry, items }: { registry: string; items: string
   const refresh = useRefresh();
   const [choice, setChoice] = useState<{ item: string; keep: (typeof SIDES)[number] } | null>(null);
   const { data } = useQuery({ queryKey: ['undecided', registry, items], queryFn: () => get<Details[]>(`${FOLLOW}/undecided`, { registry }), enabled: items.length > 0 });
-  const describe = (one?: Details) => one && (!one.ours ? t('missing locally') : !one.theirs ? t('missing remotely') : t('differs in: {{fields}}', { fields: inList(one.differences) }));
+  const describe = (one?: Details) => one && (!one.ours ? t('missing locally') : !one.theirs ? t('missing remotely') : t('differs in: {{fields}}', { fields: joinList(one.differences) }));
   if (items.length === 0) return null;
   const labels = { ours: t('Keep the local version'), theirs: t('Keep the remote version') };
   const resolve = async () => {

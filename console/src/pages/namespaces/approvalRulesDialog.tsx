@@ -6,7 +6,7 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import type { Namespace } from '../../api/configTypes';
 import { ApiError, get, postJson, put } from '../../api/requests';
-import { PROPOSALS, type Rule } from '../../lib/proposals/types';
+import { PROPOSALS, type Rule } from '../../lib/proposals/proposalStatus';
 import type { Released, ReleaseOptions } from '../../lib/configs/releases';
 import { APPROVALS, type Line, type RulesPreview, linesOf, relaxesRules, rulesOf, strictest } from '../../lib/namespaces/approvalRules';
 import { useRefresh, useSession } from '../../session';

@@ -8,14 +8,14 @@ import { get } from '../../api/requests';
 import { localizeMessage } from '../../i18n/serverMessages';
 import { sentence } from '../../lib/common/numberAndTimeFormat';
 import { revealed } from '../../lib/text/invisibleChars';
-import type { Rule } from '../../lib/proposals/types';
-import { rightsTo } from '../../lib/configs/publishedVersions';
-import { inList, punct } from '../../lib/common/punctuation';
+import type { Rule } from '../../lib/proposals/proposalStatus';
+import { fetchConfigRights } from '../../lib/configs/publishedVersions';
+import { joinList, punct } from '../../lib/common/punctuation';
 import { AI_RULE_GROUPS, APPROVALS, type Line, type RulesPreview, approversOf, isForAll, linesOf, strictest } from '../../lib/namespaces/approvalRules';
 import '../../styles/namespaces.css';
 
 /** Whether the user has the emergency role. The server reports this for any config. */
-export const canSkipApprovalIn = async (namespaceId: string): Promise<boolean> => (await rightsTo({ namespaceId, groupName: 'DEFAULT_GROUP', dataId: 'any' })).emergency;
+export const canSkipApprovalIn = async (namespaceId: string): Promise<boolean> => (await fetchConfigRights({ namespaceId, groupName: 'DEFAULT_GROUP', dataId: 'any' })).emergency;
 
 /** Previews the rules. The result includes them as `about`, because the previous result is kept while loading. */
 export const useRulesPreview = (namespaceId: string, rules: readonly Rule[], enabled = true) =>
@@ -71,7 +71,7 @@ export function RuleList({ rules, below }: { rules: readonly Rule[]; below?: (li
 const NAMED = 12;
 const LISTED_MAX = 100;
 
-export const truncatedList = (names: readonly string[]): string => inList(names.length > NAMED ? [...names.slice(0, NAMED), '…'] : names);
+export const truncatedList = (names: readonly string[]): string => joinList(names.length > NAMED ? [...names.slice(0, NAMED), '…'] : names);
 
 type Known = RulesPreview & { about: readonly Rule[] };
 
@@ -130,7 +130,7 @@ export function Consequences({ outlook, saysLocked = true, onCoverAi }: { outloo
             {!rules.some(isForAll) && <li>{t('Configs that match no rule')}</li>}
             {openOfAi.length > 0 && (
               <li>
-                {openOfAi.length === AI_RULE_GROUPS.length ? t('MCP servers, agents, prompts and skills') : t('AI entries in groups {{groups}}', { groups: inList(openOfAi) })}{' '}
+                {openOfAi.length === AI_RULE_GROUPS.length ? t('MCP servers, agents, prompts and skills') : t('AI entries in groups {{groups}}', { groups: joinList(openOfAi) })}{' '}
                 <button type="button" className="button" onClick={onCoverAi}>
                   {t('Require approval for these too')}
                 </button>

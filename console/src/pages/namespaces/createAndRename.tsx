@@ -6,8 +6,8 @@ import { useTranslation } from 'react-i18next';
 import type { ConfigHit, Namespace } from '../../api/configTypes';
 import { type Page, get, post, postJson, put } from '../../api/requests';
 import { localizeMessage } from '../../i18n/serverMessages';
-import { text } from '../../lib/common/formValues';
-import { field } from '../../lib/common/concurrentEdits';
+import { formText } from '../../lib/common/formValues';
+import { mergeField } from '../../lib/common/concurrentEdits';
 import { useReadable, useRefresh } from '../../session';
 import { NamespaceOptions } from '../../ui/namespaceLabels';
 import { FormDialog } from '../../ui/dialogs';
@@ -44,8 +44,8 @@ export function EditNames({ namespace, onClose }: { namespace: Namespace; onClos
         const now = (await listed()).find(one => one.namespace === shown.namespace) ?? shown;
         await put(PATH, {
           namespaceId: shown.namespace,
-          namespaceName: field(shown.namespaceShowName, text(form, 'name'), now.namespaceShowName),
-          namespaceDesc: field(shown.namespaceDesc ?? '', text(form, 'about'), now.namespaceDesc ?? ''),
+          namespaceName: mergeField(shown.namespaceShowName, formText(form, 'name'), now.namespaceShowName),
+          namespaceDesc: mergeField(shown.namespaceDesc ?? '', formText(form, 'about'), now.namespaceDesc ?? ''),
         });
         await refresh();
       }}
@@ -62,9 +62,9 @@ export function NewNamespace({ suggestedId, onCreated, onClose }: { suggestedId?
   /** If copying fails, the next try only copies. */
   const [made, setMade] = useState<string | null>(null);
   const create = async (form: FormData): Promise<string> => {
-    const [id, namespaceName] = [text(form, 'id'), text(form, 'name')];
+    const [id, namespaceName] = [formText(form, 'id'), formText(form, 'name')];
     const known = new Set(id ? [] : (await listed()).map(one => one.namespace));
-    await post(PATH, { customNamespaceId: id, namespaceName, namespaceDesc: text(form, 'about') });
+    await post(PATH, { customNamespaceId: id, namespaceName, namespaceDesc: formText(form, 'about') });
     // The response does not include the generated ID.
     return id || (await listed()).find(one => !known.has(one.namespace) && one.namespaceShowName === namespaceName)!.namespace;
   };
@@ -76,7 +76,7 @@ export function NewNamespace({ suggestedId, onCreated, onClose }: { suggestedId?
       onDo={async form => {
         const id = made ?? (await create(form));
         try {
-          if (text(form, 'from')) await copy(text(form, 'from'), id);
+          if (formText(form, 'from')) await copy(formText(form, 'from'), id);
         } catch (error) {
           setMade(id);
           throw error;

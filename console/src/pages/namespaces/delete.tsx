@@ -8,7 +8,7 @@ import type { ConfigHit, Namespace } from '../../api/configTypes';
 import { type Page, get, remove } from '../../api/requests';
 import type { ServiceHit } from '../../api/serviceTypes';
 import { AI_KINDS } from '../../lib/ai/entries';
-import { text } from '../../lib/common/formValues';
+import { formText } from '../../lib/common/formValues';
 import { APPROVALS, type RulesPreview, strictest } from '../../lib/namespaces/approvalRules';
 import { useRefresh } from '../../session';
 import { Loaded } from '../../ui/queryStates';
@@ -71,7 +71,7 @@ export function Delete({ namespace, onRemoveRules, onClose }: { namespace: Names
       onClose={onClose}
       onDo={async form => {
         if (!query.data) return STAY;
-        await remove('v3/console/core/namespace', { namespaceId, emergencyReason: text(form, 'emergency') || undefined }).catch(async (error: unknown) => {
+        await remove('v3/console/core/namespace', { namespaceId, emergencyReason: formText(form, 'emergency') || undefined }).catch(async (error: unknown) => {
           // An approval rule may have been added in the meantime.
           await query.refetch();
           throw error;

@@ -10,7 +10,7 @@ import { useNamespaces, useReadable, useRights, useSession } from '../../session
 import { Columns } from '../../ui/tableColumns';
 import { Empty, Loaded, Missing } from '../../ui/queryStates';
 import { NamespaceName } from '../../ui/namespaceLabels';
-import { Head } from '../../ui/pageHeader';
+import { PageHeader } from '../../ui/pageHeader';
 import { type Asked, Dialogs } from './dialogs';
 import { NewNamespace } from './createAndRename';
 import { useRulesInShort } from './approvalRulesSummary';
@@ -81,7 +81,7 @@ export function List() {
   };
   return (
     <>
-      <Head title={t('Namespaces')} about={t('Isolate configs and services by environment or team.')}>
+      <PageHeader title={t('Namespaces')} about={t('Isolate configs and services by environment or team.')}>
         {readable.filter(one => rights.any('r', 'config', one.namespace)).length > 1 && (
           <Link to="/configs/stages" className="button">
             {t('Compare')}
@@ -92,7 +92,7 @@ export function List() {
             {t('New namespace')}
           </button>
         )}
-      </Head>
+      </PageHeader>
       <div className="bar row" role="search">
         <div className="search">
           <input type="search" value={typed} aria-label={t('Filter namespaces')} placeholder={t('Name or ID')} onChange={event => setTyped(event.target.value)} />

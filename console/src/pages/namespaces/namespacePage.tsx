@@ -13,10 +13,10 @@ import { punct } from '../../lib/common/punctuation';
 import { strictest } from '../../lib/namespaces/approvalRules';
 import { useProposals } from '../../lib/proposals/pendingProposals';
 import { useNamespaces, useReadable, useRefresh, useRights, useSession } from '../../session';
-import { useAttempt } from '../../ui/backgroundAction';
+import { useBackgroundAction } from '../../ui/backgroundAction';
 import { Empty, Loaded, Missing } from '../../ui/queryStates';
 import { NamespaceName } from '../../ui/namespaceLabels';
-import { Head } from '../../ui/pageHeader';
+import { PageHeader } from '../../ui/pageHeader';
 import { useTitleOf } from '../../ui/proposalLabels';
 import { TooFewApproversHelp } from './approvalRulesDialog';
 import { type Asked, Dialogs } from './dialogs';
@@ -32,7 +32,7 @@ export function NamespacePage() {
   if (namespace) return <One key={id} namespace={namespace} />;
   return (
     <>
-      <Head title={id} path={<Link to="/namespaces">{t('Namespaces')}</Link>} />
+      <PageHeader title={id} path={<Link to="/namespaces">{t('Namespaces')}</Link>} />
       <Loaded query={query}>
         {() => (
           <Empty title={t('Namespace not found')} about={t('It does not exist, or you do not have access to it.')}>
@@ -62,13 +62,13 @@ function One({ namespace }: { namespace: Namespace }) {
     );
   return (
     <>
-      <Head title={namespace.namespaceShowName} path={<Link to="/namespaces">{t('Namespaces')}</Link>} about={namespace.namespaceDesc}>
+      <PageHeader title={namespace.namespaceShowName} path={<Link to="/namespaces">{t('Namespaces')}</Link>} about={namespace.namespaceDesc}>
         <Link to={`/activity?${new URLSearchParams({ namespaceId: id })}`} className="button">
           {t('Activity')}
         </Link>
         {id !== 'public' && button('names', t('Edit…'))}
         {id !== 'public' && button('delete', t('Delete…'), 'button danger')}
-      </Head>
+      </PageHeader>
       {settings.errors?.map(error => (
         <div key={error} className="note bad" role="alert">
           <p>{sentence(localizeMessage(error))}</p>
@@ -149,7 +149,7 @@ function Approvals({ settings: { namespaceId, rules }, onAsk }: { settings: Name
 function Keys({ settings: { namespaceId, mayDiffer } }: { settings: NamespaceSettings }) {
   const { t } = useTranslation();
   const canWrite = useRights().all('w', 'config', namespaceId);
-  const attempt = useAttempt();
+  const attempt = useBackgroundAction();
   const refresh = useRefresh();
   const [typed, setTyped] = useState('');
   const add = (event: FormEvent): void => {
@@ -193,7 +193,7 @@ function Keys({ settings: { namespaceId, mayDiffer } }: { settings: NamespaceSet
 
 function Colours({ settings: { namespaceId, colour } }: { settings: NamespaceSettings }) {
   const { t } = useTranslation();
-  const attempt = useAttempt();
+  const attempt = useBackgroundAction();
   const refresh = useRefresh();
   /** The optimistic value. Arrow keys change it in quick succession, so requests are serialized. */
   const [pending, setPending] = useState<{ colour: Colour | ''; saved: Promise<void> } | null>(null);

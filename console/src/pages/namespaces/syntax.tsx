@@ -4,7 +4,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import type { Namespace } from '../../api/configTypes';
 import { get, put } from '../../api/requests';
-import { text } from '../../lib/common/formValues';
+import { formText } from '../../lib/common/formValues';
 import type { NamespaceSettings, SyntaxMode as Mode } from '../../lib/namespaces/settings';
 import { useRefresh } from '../../session';
 import { Loaded } from '../../ui/queryStates';
@@ -56,7 +56,7 @@ export function SyntaxDialog({ namespace, onClose }: { namespace: Namespace; onC
       onClose={onClose}
       onDo={async form => {
         if (!query.data) return STAY;
-        await put(PATH, { namespaceId, mode: text(form, 'mode'), patterns: JSON.stringify(read(text(form, 'patterns'))) });
+        await put(PATH, { namespaceId, mode: formText(form, 'mode'), patterns: JSON.stringify(read(formText(form, 'patterns'))) });
         return refresh();
       }}
     >

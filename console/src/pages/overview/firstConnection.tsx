@@ -49,7 +49,7 @@ export function useIsUnused(services: number | undefined, configs: ConfigName[] 
 }
 
 /** `config`: an existing config for the examples. `isEmpty`: the server has neither configs nor services. */
-export function Connect({ config, isEmpty, onHide }: { config?: ConfigName; isEmpty: boolean; onHide: () => void }) {
+export function FirstConnection({ config, isEmpty, onHide }: { config?: ConfigName; isEmpty: boolean; onHide: () => void }) {
   const { t } = useTranslation();
   const session = useSession();
   const namespaceId = useReadable('config')[0]?.namespace ?? FIRST_CONFIG.namespaceId;

@@ -5,7 +5,7 @@ import { Link } from 'react-router';
 import { reportedSpan } from '../../lib/cluster/loadSeries';
 import { Load, useLoad } from '../../ui/loadChart';
 
-export function Hour() {
+export function LastHourChart() {
   const { t } = useTranslation();
   const { data } = useLoad('hour', {});
   if (!data) return null;

@@ -3,7 +3,7 @@
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import type { Member } from '../../api/clusterTypes';
-import { bytes } from '../../lib/common/numberAndTimeFormat';
+import { formatBytes } from '../../lib/common/numberAndTimeFormat';
 import { hasProblem, isFailed, isLowOnDisk, isStale } from '../../lib/cluster/nodeHealth';
 import { punct } from '../../lib/common/punctuation';
 import { useReplicaState, useTolerance, useUnreachableSince } from '../cluster/healthTexts';
@@ -25,7 +25,7 @@ export function NodeProblems({ members }: { members: Member[] }) {
       key={one.id}
       title={titleOf(one)}
       isWarning={!isFailed(one) && one.space !== 'critical'}
-      facts={[one.httpAddress || `${one.address} (gRPC)`, !one.isReachable && sinceOf(one), isLowOnDisk(one) && `${t('Free disk')}${punct(': ')}${bytes(one.freeBytes)}`].filter(Boolean).join(punct(', '))}
+      facts={[one.httpAddress || `${one.address} (gRPC)`, !one.isReachable && sinceOf(one), isLowOnDisk(one) && `${t('Free disk')}${punct(': ')}${formatBytes(one.freeBytes)}`].filter(Boolean).join(punct(', '))}
       actions={
         <Link className="button" to="/cluster">
           {t('Open cluster')}

@@ -7,7 +7,7 @@ import type { ConfigName } from '../../api/configTypes';
 import { get } from '../../api/requests';
 import { localizeMessage } from '../../i18n/serverMessages';
 import { configPath } from '../../lib/navigation/paths';
-import { namesOf } from '../../lib/proposals/types';
+import { namesOf } from '../../lib/proposals/proposalStatus';
 import { punct } from '../../lib/common/punctuation';
 import { useWaiting } from '../../lib/proposals/pendingProposals';
 import { Missing } from '../../ui/queryStates';

@@ -6,7 +6,7 @@ import { Link } from 'react-router';
 import { get } from '../../api/requests';
 import type { MachineInstance } from '../../api/serviceTypes';
 import { useRights } from '../../session';
-import { useAttempt } from '../../ui/backgroundAction';
+import { useBackgroundAction } from '../../ui/backgroundAction';
 import { useBringOnline } from '../../ui/bringOnline';
 
 /** Fetch limit: more instances are unlikely to be on one machine. */
@@ -15,7 +15,7 @@ const OF_MACHINE_MAX = 100;
 export function OfflineInstances({ count }: { count: number }) {
   const { t } = useTranslation();
   const rights = useRights();
-  const attempt = useAttempt();
+  const attempt = useBackgroundAction();
   const bringOnline = useBringOnline();
   // On failure, hide the button; the instance list reports the error.
   const { data: all = [] } = useQuery({

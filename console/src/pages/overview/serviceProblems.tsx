@@ -4,14 +4,14 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import type { Lost, ServiceHit } from '../../api/serviceTypes';
-import { useNotes } from '../../lib/services/statusDetails';
+import { useStatusDetails } from '../../lib/services/statusDetails';
 import { servicePath } from '../../lib/navigation/paths';
 import { punct } from '../../lib/common/punctuation';
 import { useRefresh, useRights } from '../../session';
-import { useAttempt } from '../../ui/backgroundAction';
+import { useBackgroundAction } from '../../ui/backgroundAction';
 import { NamespaceName } from '../../ui/namespaceLabels';
 import { Time } from '../../ui/timestamp';
-import { Cause } from '../service/failureCause';
+import { FailureCause } from '../service/failureCause';
 import { type Emptied, EmptiedFacts, LostFacts, dismiss, dismissAll, idOf, isDown } from './lostServices';
 import { Problem } from './problemCard';
 
@@ -32,7 +32,7 @@ function OpenService({ service }: { service: ServiceHit | Lost }) {
 function Dismiss({ service }: { service: Lost }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
-  const attempt = useAttempt();
+  const attempt = useBackgroundAction();
   if (!useRights().one('w', 'naming', service.namespaceId, service.groupName, service.name)) return null;
   return (
     <button type="button" className="button" aria-label={t('Dismiss {{name}}', { name: service.name })} onClick={() => void attempt(() => dismiss(service).then(refresh))}>
@@ -45,7 +45,7 @@ function Dismiss({ service }: { service: Lost }) {
 export function LostServices({ lost, count }: { lost: Lost[]; count: number }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
-  const attempt = useAttempt();
+  const attempt = useBackgroundAction();
   const rights = useRights();
   const [showsAll, setShowsAll] = useState(false);
   const canDismiss = (one: Lost): boolean => rights.one('w', 'naming', one.namespaceId, one.groupName, one.name);
@@ -65,7 +65,7 @@ export function LostServices({ lost, count }: { lost: Lost[]; count: number }) {
             </>
           }
         >
-          {at < FEW && <Cause linksChanges service={nameOf(one)} sinceMs={one.atMs} read={one.configs} />}
+          {at < FEW && <FailureCause linksChanges service={nameOf(one)} sinceMs={one.atMs} read={one.configs} />}
         </Problem>
       ))}
       {count > 1 && (
@@ -105,7 +105,7 @@ export function EmptiedServices({ services }: { services: Emptied[] }) {
         </>
       }
     >
-      <Cause linksChanges service={nameOf(one)} sinceMs={one.atMs} read={one.configs} />
+      <FailureCause linksChanges service={nameOf(one)} sinceMs={one.atMs} read={one.configs} />
     </Problem>
   ));
 }
@@ -114,7 +114,7 @@ export function EmptiedServices({ services }: { services: Emptied[] }) {
 export function UnhealthyServices({ services, count }: { services: ServiceHit[]; count: number }) {
   const { t } = useTranslation();
   const shown = services.slice(0, FEW);
-  const notes = useNotes(shown);
+  const notes = useStatusDetails(shown);
   return (
     <>
       {shown.map((one, at) => {
@@ -139,7 +139,7 @@ export function UnhealthyServices({ services, count }: { services: ServiceHit[];
             }
             actions={<OpenService service={one} />}
           >
-            {!!sinceMs && <Cause linksChanges service={nameOf(one)} sinceMs={sinceMs} />}
+            {!!sinceMs && <FailureCause linksChanges service={nameOf(one)} sinceMs={sinceMs} />}
           </Problem>
         );
       })}

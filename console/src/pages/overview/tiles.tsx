@@ -5,7 +5,7 @@ import { Link } from 'react-router';
 import type { Member } from '../../api/clusterTypes';
 import type { ConfigHit } from '../../api/configTypes';
 import type { Page } from '../../api/requests';
-import { moment, short } from '../../lib/common/numberAndTimeFormat';
+import { formatTime, formatCount } from '../../lib/common/numberAndTimeFormat';
 import { hasProblem, isFailed, toleratedFailures, votersOf } from '../../lib/cluster/nodeHealth';
 import { Icon, type IconName } from '../../ui/icons';
 import { type Found, emptiedOf, isDown } from './lostServices';
@@ -34,7 +34,7 @@ function Tile({ name, icon, to, count, status }: TileProps) {
           <Icon name={icon} />
           {name}
         </span>
-        <b>{count === undefined ? '–' : short(count)}</b>
+        <b>{count === undefined ? '–' : formatCount(count)}</b>
         <span className="tile-status">{status?.text ?? t('No data')}</span>
       </Link>
     </li>
@@ -87,7 +87,7 @@ export function InstancesTile({ found }: { found: Found | undefined }) {
 export function ConfigsTile({ found, lacksLeader }: { found: Page<ConfigHit> | undefined; lacksLeader: boolean }) {
   const { t, i18n } = useTranslation();
   const statusOf = ({ pageItems: [newest] }: Page<ConfigHit>): Status =>
-    newest ? { level: 'good', text: t('Last change {{time}}', { time: moment(newest.modifiedMs, i18n.language) }) } : { level: 'none', text: t('None yet') };
+    newest ? { level: 'good', text: t('Last change {{time}}', { time: formatTime(newest.modifiedMs, i18n.language) }) } : { level: 'none', text: t('None yet') };
   const status: Status | undefined = lacksLeader ? { level: 'bad', text: t('Cannot be changed') } : found && statusOf(found);
   return <Tile name={t('Configs')} icon="configs" to="/configs" count={found?.totalCount} status={status} />;
 }

@@ -1,6 +1,6 @@
 import type { TFunction } from 'i18next';
 import { expect, test } from 'vitest';
-import type { Resource } from '../../lib/proposals/types';
+import type { Resource } from '../../lib/proposals/proposalStatus';
 import { changedFacts, comparedVersions } from './aiEntryDifferences';
 
 const t = ((text: string, values: Record<string, string> = {}) => text.replace(/{{(\w+)}}/, (_, name: string) => values[name]!)) as TFunction;

@@ -1,7 +1,7 @@
 // Finds the attributes of a prompt or skill that a proposal changes, and the versions to compare.
 
 import type { TFunction } from 'i18next';
-import type { Resource } from '../../lib/proposals/types';
+import type { Resource } from '../../lib/proposals/proposalStatus';
 import type { AttributeChange } from '../../lib/configs/releases';
 
 /** Attributes by display name. A missing resource counts as disabled and empty. */

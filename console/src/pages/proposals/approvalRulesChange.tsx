@@ -3,7 +3,7 @@
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { namespacePath } from '../../lib/namespaces/settings';
-import type { Proposal, Rule } from '../../lib/proposals/types';
+import type { Proposal, Rule } from '../../lib/proposals/proposalStatus';
 import { NamespaceName } from '../../ui/namespaceLabels';
 import { RuleList } from '../namespaces/approvalRulesSummary';
 

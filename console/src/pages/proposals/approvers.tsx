@@ -1,8 +1,8 @@
 // Who can approve a proposal. The server lists users only to administrators; other users see the required permission.
 
 import { useTranslation } from 'react-i18next';
-import { type Proposal, namespacesOf } from '../../lib/proposals/types';
-import { inList } from '../../lib/common/punctuation';
+import { type Proposal, namespacesOf } from '../../lib/proposals/proposalStatus';
+import { joinList } from '../../lib/common/punctuation';
 import { rulesOf } from '../../lib/namespaces/approvalRules';
 import { useSession } from '../../session';
 import { useNamespaceName } from '../../ui/namespaceLabels';
@@ -26,7 +26,7 @@ export function ProposalApprovers({ proposal }: { proposal: Proposal }) {
   return (
     <>
       <p className="help">
-        {rules ? t('Approvers must be administrators.') : t('Approvers need write access to everything that this proposal changes in {{place}}.', { place: inList(namespaces.map(id => namespaceName(id))) })}{' '}
+        {rules ? t('Approvers must be administrators.') : t('Approvers need write access to everything that this proposal changes in {{place}}.', { place: joinList(namespaces.map(id => namespaceName(id))) })}{' '}
         {t('A user cannot approve it if their account or password is newer than the proposal.')}{' '}
         {!rules && !isAdministrator && t('An administrator can tell you who has it.')}
       </p>

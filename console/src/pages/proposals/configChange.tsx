@@ -8,12 +8,12 @@ import { localizeMessage } from '../../i18n/serverMessages';
 import { AI_GROUPS, type AiName, aiKindName, aiPath } from '../../lib/ai/entries';
 import { sentence } from '../../lib/common/numberAndTimeFormat';
 import { revealed, withReturnsMarked } from '../../lib/text/invisibleChars';
-import { part } from '../../lib/browser/lazyImport';
+import { lazyComponent } from '../../lib/browser/lazyImport';
 import { configPath } from '../../lib/navigation/paths';
-import { type Proposal, type Proposed, type ProposedText, isEmergencyPublished } from '../../lib/proposals/types';
+import { type Proposal, type Proposed, type ProposedText, isEmergencyPublished } from '../../lib/proposals/proposalStatus';
 import { nameOf, listenersOf } from '../../lib/configs/publishedVersions';
 import { punct } from '../../lib/common/punctuation';
-import { indented } from '../../lib/ai/specificationText';
+import { readableSpecification } from '../../lib/ai/specificationText';
 import type { AttributeChange } from '../../lib/configs/releases';
 import '../../styles/ai.css';
 import { NamespaceName } from '../../ui/namespaceLabels';
@@ -21,8 +21,8 @@ import { UnaffectedClients, Attributes } from '../../ui/release/preview';
 import { stableContentAt } from './diffBase';
 import { ResourceChange } from './promptOrSkillChange';
 
-const Diff = part(() => import('../../ui/editor'), 'Diff');
-const Editor = part(() => import('../../ui/editor'), 'Editor');
+const Diff = lazyComponent(() => import('../../ui/editor'), 'Diff');
+const Editor = lazyComponent(() => import('../../ui/editor'), 'Editor');
 
 /** The AI entry that a change belongs to; `null` for a config. */
 export function entryOf({ namespaceId, groupName, dataId, resourceRevision, subject }: Proposed): AiName | null {
@@ -89,7 +89,7 @@ export function Change({ proposal, name, text, isShown }: { proposal: Proposal; 
   const endedMs = isOpen ? undefined : proposal.endedMs;
   const general = useQuery({ queryKey: ['config of a new variant', proposal.id, nameOf(name), endedMs], queryFn: () => stableContentAt(nameOf(name), endedMs), enabled: isNewGray && shows });
   const before = (isNewGray ? general.data : undefined) ?? madeFrom(text, name, proposal);
-  const readable = (one: string): string => withReturnsMarked(AI_GROUPS[name.groupName] ? indented(one) : one);
+  const readable = (one: string): string => withReturnsMarked(AI_GROUPS[name.groupName] ? readableSpecification(one) : one);
   const resource = name.resourceRevision === undefined ? null : entry;
   const changed = entry ? [] : attributesIn(text, name, proposal.phase === 'published' || isEmergencyPublished(proposal));
   const ending = proposal.configs.filter(one => one.namespaceId === name.namespaceId && one.groupName === name.groupName && one.dataId === name.dataId).map(one => one.grayName);

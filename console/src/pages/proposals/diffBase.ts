@@ -3,7 +3,7 @@
 import type { Config, ConfigName, HistoryRow } from '../../api/configTypes';
 import { type Page, get } from '../../api/requests';
 import type { AiName } from '../../lib/ai/entries';
-import type { Proposal, Resource } from '../../lib/proposals/types';
+import type { Proposal, Resource } from '../../lib/proposals/proposalStatus';
 import { entryOf } from '../ai/entryLoading';
 import { compare } from '../ai/versionNumbers';
 

@@ -5,8 +5,8 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { get, put } from '../../api/requests';
 import { normalizeLineEndings } from '../../lib/text/lineEndings';
-import { EMERGENCY, EMERGENCY_RULES, PROPOSALS, type Proposal, type ProposedText } from '../../lib/proposals/types';
-import { nameOf, rightsTo } from '../../lib/configs/publishedVersions';
+import { EMERGENCY, EMERGENCY_RULES, PROPOSALS, type Proposal, type ProposedText } from '../../lib/proposals/proposalStatus';
+import { nameOf, fetchConfigRights } from '../../lib/configs/publishedVersions';
 import { type Change, revise, sendChanges } from '../../lib/configs/releases';
 import { changesOf } from '../../lib/proposals/rebaseProposal';
 import { APPROVALS } from '../../lib/namespaces/approvalRules';
@@ -34,7 +34,7 @@ export function EmergencyPublish({ proposal: { id, revision, configs, author, re
   const { user } = useSession();
   const [changes, setChanges] = useState<Change[] | null>(null);
   const name = nameOf(configs[0]!);
-  const { data: rights } = useQuery({ queryKey: ['rights', name], queryFn: () => rightsTo(name) });
+  const { data: rights } = useQuery({ queryKey: ['rights', name], queryFn: () => fetchConfigRights(name) });
   if (!rights?.emergency) return null;
   return (
     <>

@@ -7,16 +7,16 @@ import type { HistoryRow } from '../../api/configTypes';
 import { type Page, get } from '../../api/requests';
 import { localizeMessage } from '../../i18n/serverMessages';
 import { aiVersionsPath } from '../../lib/ai/entries';
-import { formatSchedule, moment, sentence } from '../../lib/common/numberAndTimeFormat';
+import { formatSchedule, formatTime, sentence } from '../../lib/common/numberAndTimeFormat';
 import { namespacePath, readSettings, settingsIn } from '../../lib/namespaces/settings';
 import { configPath } from '../../lib/navigation/paths';
-import { type Proposal, type ProposedText, isEmergencyPublished, closingComment } from '../../lib/proposals/types';
+import { type Proposal, type ProposedText, isEmergencyPublished, closingComment } from '../../lib/proposals/proposalStatus';
 import { nameOf } from '../../lib/configs/publishedVersions';
 import { relaxesRules } from '../../lib/namespaces/approvalRules';
 import { useRights } from '../../session';
-import { Arrival, UndoButton } from '../../ui/release/deliveryAndUndo';
+import { DeliveryProgress, UndoButton } from '../../ui/release/deliveryAndUndo';
 import { entryOf } from './configChange';
-import { useWasTimed } from './publishedOnSchedule';
+import { useWasPublishedOnSchedule } from './publishedOnSchedule';
 
 /** Rows of the history among which the release is looked for. */
 const ROWS_MAX = 100;
@@ -107,12 +107,12 @@ function Published({ proposal, texts }: { proposal: Proposal; texts: ProposedTex
   const targets = configs.filter((one, at) => isLive(at) && one.newMd5 !== '');
   const { data } = useQuery({ queryKey: ['release of', id], queryFn: () => releaseOf(proposal), enabled: !rotation && stands && canPublish && !isEmergencyPublished(proposal) });
   const release = rotation ? rights.one('w', 'secret', rotation.namespaceId, 'DEFAULT_GROUP', rotation.name) && rotation.release : stands && data;
-  const facts = { user: endedBy || t('another user'), time: moment(endedMs, i18n.language) };
-  const ordinary = useWasTimed(proposal) ? t('Published automatically, {{time}}, as scheduled by {{user}}.', facts) : t('Published by {{user}}, {{time}}.', facts);
+  const facts = { user: endedBy || t('another user'), time: formatTime(endedMs, i18n.language) };
+  const ordinary = useWasPublishedOnSchedule(proposal) ? t('Published automatically, {{time}}, as scheduled by {{user}}.', facts) : t('Published by {{user}}, {{time}}.', facts);
   return (
     <div className="note good" role="status">
       <p>
-        <strong>{isEmergencyPublished(proposal) ? t('Published in an emergency by {{user}}, {{time}}.', facts) : ordinary}</strong> {stands && <Arrival targets={targets} />}
+        <strong>{isEmergencyPublished(proposal) ? t('Published in an emergency by {{user}}, {{time}}.', facts) : ordinary}</strong> {stands && <DeliveryProgress targets={targets} />}
         {!entry && !rotation && !stands && Boolean(texts?.length) && t('A newer version has replaced it.')}
       </p>
       {release ? (

@@ -3,7 +3,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import type { AiName } from '../../lib/ai/entries';
-import type { Proposal, ProposedText, Resource } from '../../lib/proposals/types';
+import type { Proposal, ProposedText, Resource } from '../../lib/proposals/proposalStatus';
 import { Loaded } from '../../ui/queryStates';
 import { Attributes } from '../../ui/release/preview';
 import { Compared, Diffs } from '../ai/diffs';

@@ -7,13 +7,13 @@ import { Link, useParams } from 'react-router';
 import { get } from '../../api/requests';
 import { aiPath } from '../../lib/ai/entries';
 import { configPath } from '../../lib/navigation/paths';
-import { PROPOSALS, type Proposal, type Proposed, type ProposedText, isEmergencyPublished, successorOf } from '../../lib/proposals/types';
+import { PROPOSALS, type Proposal, type Proposed, type ProposedText, isEmergencyPublished, successorOf } from '../../lib/proposals/proposalStatus';
 import { isRevisable } from '../../lib/proposals/rebaseProposal';
 import { markRead, useProposals } from '../../lib/proposals/pendingProposals';
 import { useRefresh, useSession } from '../../session';
 import { Empty, Loaded } from '../../ui/queryStates';
 import { useNamespaceName } from '../../ui/namespaceLabels';
-import { Head } from '../../ui/pageHeader';
+import { PageHeader } from '../../ui/pageHeader';
 import { ProposalState, useTitleOf } from '../../ui/proposalLabels';
 import { SHOWN_MAX } from '../../ui/release/preview';
 import { Change, Named, Title, entryOf } from './configChange';
@@ -21,7 +21,7 @@ import { EmergencyPublish, EmergencyRules } from './emergency';
 import { Notes } from './notices';
 import { Revise } from './revise';
 import { Rules } from './approvalRulesChange';
-import { Side } from './sidePanel';
+import { SidePanel } from './sidePanel';
 import { ListLink } from '../../ui/listLink';
 
 const find = async (id: string): Promise<Proposal | null> => (/^\d+$/.test(id) && (await get<Proposal[]>(PROPOSALS, { id })).find(one => String(one.id) === id)) || null;
@@ -37,7 +37,7 @@ export function ProposalPage() {
   if (query.data) return <One key={`${id}/${readings}`} proposal={query.data} onReadAgain={readAgain} />;
   return (
     <>
-      <Head title={t('Proposal {{number}}', { number: id })} path={<ListLink to="/proposals">{t('Proposals')}</ListLink>} />
+      <PageHeader title={t('Proposal {{number}}', { number: id })} path={<ListLink to="/proposals">{t('Proposals')}</ListLink>} />
       <Loaded query={query}>{() => <Empty title={t('Proposal not found')} about={t('It was closed long ago, or you do not have access to its configs.')} />}</Loaded>
     </>
   );
@@ -88,7 +88,7 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
   const canRevise = isReplaceable && texts?.length === configs.length && !isOfAi && isRevisable(proposal);
   return (
     <>
-      <Head
+      <PageHeader
         title={titleOf(proposal)}
         path={<ListLink to="/proposals">{t('Proposals')}</ListLink>}
         about={
@@ -110,7 +110,7 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
             {t('Superseded by proposal {{number}}', { number: successor.id })}
           </Link>
         )}
-      </Head>
+      </PageHeader>
       <Notes proposal={proposal} texts={texts} />
       {proposal.rotation && (
         <p className="pad second">
@@ -143,7 +143,7 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
             </Loaded>
           )}
         </div>
-        <Side proposal={proposal} seen={seen} isShown={!isChanged && (rules !== null || texts !== undefined)} buildsOnEarlier={texts?.some(one => one.earlier) ?? false} hasSyntaxError={texts?.some(one => one.syntaxError) ?? false} onReadAgain={onReadAgain} />
+        <SidePanel proposal={proposal} seen={seen} isShown={!isChanged && (rules !== null || texts !== undefined)} buildsOnEarlier={texts?.some(one => one.earlier) ?? false} hasSyntaxError={texts?.some(one => one.syntaxError) ?? false} onReadAgain={onReadAgain} />
       </div>
       {revised && <Revise {...revised} onRevised={onReadAgain} onClose={() => setRevised(null)} />}
     </>

@@ -5,9 +5,9 @@ import type { AuditRow } from '../../api/auditTypes';
 import { get } from '../../api/requests';
 import { isByServer } from '../../lib/audit/rowFormat';
 import { ACTIVITY } from '../../lib/audit/activityEvents';
-import type { Proposal } from '../../lib/proposals/types';
+import type { Proposal } from '../../lib/proposals/proposalStatus';
 
-export function useWasTimed({ id, phase, endedMs }: Proposal): boolean {
+export function useWasPublishedOnSchedule({ id, phase, endedMs }: Proposal): boolean {
   const { data } = useQuery({
     queryKey: ['was timed', id],
     enabled: phase === 'published',

@@ -4,15 +4,15 @@ import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { resolveConflicts, hasConflictMarkers } from '../../lib/text/threeWayMerge';
 import { partsOf } from '../../lib/common/dateInput';
-import { part } from '../../lib/browser/lazyImport';
-import { type Proposal, type ProposedText, isEmergencyPublished, closingComment } from '../../lib/proposals/types';
+import { lazyComponent } from '../../lib/browser/lazyImport';
+import { type Proposal, type ProposedText, isEmergencyPublished, closingComment } from '../../lib/proposals/proposalStatus';
 import { type Change, revise } from '../../lib/configs/releases';
 import { changesOf, rebasedContent } from '../../lib/proposals/rebaseProposal';
 import type { Read } from '../../ui/editor';
 import { FormDialog, STAY } from '../../ui/dialogs';
 import { Release } from '../../ui/release';
 
-const Editor = part(() => import('../../ui/editor'), 'Editor');
+const Editor = lazyComponent(() => import('../../ui/editor'), 'Editor');
 
 /** Maximum number of configs that can be edited in one dialog. */
 const EDITED_MAX = 20;

@@ -3,10 +3,10 @@
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { put } from '../../api/requests';
-import { text } from '../../lib/common/formValues';
+import { formText } from '../../lib/common/formValues';
 import { formatSchedule } from '../../lib/common/numberAndTimeFormat';
 import { partsOf } from '../../lib/common/dateInput';
-import { PROPOSALS, type Proposal, canApprove, isEmergencyPublished, closingComment } from '../../lib/proposals/types';
+import { PROPOSALS, type Proposal, canApprove, isEmergencyPublished, closingComment } from '../../lib/proposals/proposalStatus';
 import { useRefresh, useSession } from '../../session';
 import { FormDialog } from '../../ui/dialogs';
 import { Field } from '../../ui/formField';
@@ -15,7 +15,7 @@ import { NamespaceName } from '../../ui/namespaceLabels';
 import { TimeField, atMsOf } from '../../ui/release/scheduleField';
 import { ProposalApprovers } from './approvers';
 import { Named } from './configChange';
-import { useWasTimed } from './publishedOnSchedule';
+import { useWasPublishedOnSchedule } from './publishedOnSchedule';
 
 const ACTIONS = ['approve', 'publish', 'schedule', 'reject', 'withdraw'] as const;
 
@@ -46,7 +46,7 @@ function isPossible(action: Action, proposal: Proposal, user: string | null): bo
 }
 
 /** `isShown`: the contents of that revision are on the page. */
-export function Side({ isShown, ...reading }: Reading & { isShown: boolean }) {
+export function SidePanel({ isShown, ...reading }: Reading & { isShown: boolean }) {
   const { t } = useTranslation();
   const { user } = useSession();
   const [asked, setAsked] = useState<Action | null>(null);
@@ -101,7 +101,7 @@ function Ask({ proposal, seen, hasSyntaxError, buildsOnEarlier, onReadAgain, act
     const atMs = action === 'schedule' ? atMsOf(when) : undefined;
     setIsBusy(true);
     try {
-      await put(PROPOSALS, { id, revision: seen, action, text: text(form, 'text') || undefined, atMs });
+      await put(PROPOSALS, { id, revision: seen, action, text: formText(form, 'text') || undefined, atMs });
       if (publishes) await put(PROPOSALS, { id, revision: seen, action: 'publish' });
     } catch (error) {
       await refresh();
@@ -189,7 +189,7 @@ function Events({ proposal }: { proposal: Proposal }) {
   const by = (user: string) => ({ user: user || t('another user') });
   const hurried = isEmergencyPublished(proposal);
   const reason = phase === 'rejected' || hurried ? closingComment(proposal) : undefined;
-  const published = useWasTimed(proposal) ? t('Published automatically on schedule') : t('{{user}} published it', by(endedBy));
+  const published = useWasPublishedOnSchedule(proposal) ? t('Published automatically on schedule') : t('{{user}} published it', by(endedBy));
   const ends = { published, rejected: t('{{user}} rejected it', by(endedBy)), withdrawn: endedBy ? t('{{user}} withdrew it', by(endedBy)) : t('Closed automatically') };
   const timed = [
     ...comments.filter(one => one !== reason).map(one => ({ what: t('{{user}} commented', by(one.user)), atMs: one.atMs, words: one.text })),
@@ -218,7 +218,7 @@ function Events({ proposal }: { proposal: Proposal }) {
         {t('Add comment…')}
       </button>
       {asks && (
-        <FormDialog title={t('Comment')} action={t('Send')} onClose={() => setAsks(false)} onDo={form => put(PROPOSALS, { id, action: 'comment', text: text(form, 'text') }).then(refresh)}>
+        <FormDialog title={t('Comment')} action={t('Send')} onClose={() => setAsks(false)} onDo={form => put(PROPOSALS, { id, action: 'comment', text: formText(form, 'text') }).then(refresh)}>
           <Field name={t('Comment')}>
             <textarea name="text" rows={4} maxLength={1_000} required autoFocus />
           </Field>

@@ -7,7 +7,7 @@ import { configPath } from '../../lib/navigation/paths';
 import { useRefresh } from '../../session';
 import { useNamespaceName } from '../../ui/namespaceLabels';
 import { useNotify } from '../../ui/actionNotice';
-import { Colons } from '../../ui/breakableText';
+import { BreakableText } from '../../ui/breakableText';
 import { FormDialog, STAY } from '../../ui/dialogs';
 import { Field } from '../../ui/formField';
 import { Release } from '../../ui/release';
@@ -25,7 +25,7 @@ export function UsedBy({ namespaceId, secret }: Omit<Props, 'onClose'>) {
     <ul>
       {secret.configs.map(({ groupName, dataId, grayName, version }) => (
         <li key={[groupName, dataId, grayName].join('/')}>
-          <Link className="in-text" to={configPath({ namespaceId, groupName, dataId })}><Colons text={dataId} dots /></Link>
+          <Link className="in-text" to={configPath({ namespaceId, groupName, dataId })}><BreakableText text={dataId} dots /></Link>
           <span className="under">{[groupName, grayName && t('gray version {{name}}', { name: grayName }), version !== secret.version && t('Version {{version}}', { version })].filter(Boolean).join(' · ')}</span>
         </li>
       ))}

@@ -6,13 +6,13 @@ import type { ConfigName } from '../../api/configTypes';
 import type { Instance } from '../../api/serviceTypes';
 import { withPort } from '../../lib/services/addressFormat';
 import type { ServiceName } from '../../lib/services/instanceOverrides';
-import { type Callers, type Neighbours, callerName, useNeighbours } from '../../lib/services/dependencies';
+import { type Callers, type Dependencies, callerName, useDependencies } from '../../lib/services/dependencies';
 import { configPath, servicePath } from '../../lib/navigation/paths';
-import { inList, punct } from '../../lib/common/punctuation';
+import { joinList, punct } from '../../lib/common/punctuation';
 import { Loaded } from '../../ui/queryStates';
 import { NamespaceName } from '../../ui/namespaceLabels';
-import { Cells } from '../../ui/healthBar';
-import { State } from '../../ui/instanceStatus';
+import { HealthBar } from '../../ui/healthBar';
+import { InstanceStatus } from '../../ui/instanceStatus';
 import { UnreachableNodes } from '../clients/unreachableNodes';
 
 /** Maximum number of configs of a caller that are named. */
@@ -22,7 +22,7 @@ const INSTANCES_MAX = 12;
 
 export function ServiceDependencies({ service, instances }: { service: ServiceName; instances: Instance[] }) {
   const { t } = useTranslation();
-  const query = useNeighbours(service);
+  const query = useDependencies(service);
   return (
     <Loaded query={query}>
       {found => (
@@ -53,7 +53,7 @@ export function ServiceDependencies({ service, instances }: { service: ServiceNa
   );
 }
 
-function CalledBy({ found }: { found: Neighbours }) {
+function CalledBy({ found }: { found: Dependencies }) {
   const { t } = useTranslation();
   if (found.callerCount === 0) return <p className="second">{t('No subscribers. Clients that query without subscribing are not listed.')}</p>;
   const shown = found.callers.reduce((sum, one) => sum + one.count, 0);
@@ -77,7 +77,7 @@ function Caller({ one }: { one: Callers }) {
     <>
       {first ? <Link to={`${servicePath(first.namespaceId, first.groupName, first.name)}/callers`}>{name}</Link> : <strong>{name}</strong>}{' '}
       <span className="quiet">{t('{{count}} clients', { count: one.count })}</span>
-      {one.addresses[0] !== name && <span className="under mono">{inList(one.addresses) + (one.count > one.addresses.length ? ' …' : '')}</span>}
+      {one.addresses[0] !== name && <span className="under mono">{joinList(one.addresses) + (one.count > one.addresses.length ? ' …' : '')}</span>}
       {one.configs.length > 0 && (
         <span className="under">
           {t('reads')}{' '}
@@ -102,7 +102,7 @@ function Own({ instances }: { instances: Instance[] }) {
   return (
     <>
       <p>
-        <Cells fine={fine.length} bad={bad.length} out={out.length} label={told} /> {told}
+        <HealthBar fine={fine.length} bad={bad.length} out={out.length} label={told} /> {told}
       </p>
       <ul className="stack">
         {[...bad, ...out, ...fine].slice(0, INSTANCES_MAX).map(one => (
@@ -110,7 +110,7 @@ function Own({ instances }: { instances: Instance[] }) {
             <Link to={`/machines?address=${encodeURIComponent(one.ip)}`} className="mono">
               {withPort(one)}
             </Link>{' '}
-            <State one={one} />
+            <InstanceStatus one={one} />
           </li>
         ))}
         {instances.length > INSTANCES_MAX && <li className="second">{t('and {{count}} more', { count: instances.length - INSTANCES_MAX })}</li>}
@@ -139,7 +139,7 @@ function Configs({ all }: { all: ConfigName[] }) {
   );
 }
 
-function Calls({ found }: { found: Neighbours }) {
+function Calls({ found }: { found: Dependencies }) {
   const { t } = useTranslation();
   return (
     <>
@@ -163,8 +163,8 @@ function Calls({ found }: { found: Neighbours }) {
 /** The callers affected if a service loses its last instances. */
 export function AffectedCallers({ service, isCutOff }: { service: ServiceName; isCutOff: boolean }) {
   const { t } = useTranslation();
-  const { data } = useNeighbours(service);
+  const { data } = useDependencies(service);
   if (!data || data.callerCount === 0) return null;
-  const names = inList(data.callers.slice(0, CONFIGS_MAX).map(callerName));
+  const names = joinList(data.callers.slice(0, CONFIGS_MAX).map(callerName));
   return <p className={isCutOff ? 'bad' : 'second'}>{t('Called by {{count}} clients: {{names}}', { count: data.callerCount, names })}</p>;
 }

@@ -12,7 +12,7 @@ import { matchesRollback, prepareRollback } from '../../lib/configs/rollback';
 import { findSuspect } from '../../lib/services/failureCause';
 import { ACTIVITY } from '../../lib/audit/activityEvents';
 import type { ServiceName } from '../../lib/services/instanceOverrides';
-import { useNeighbours } from '../../lib/services/dependencies';
+import { useDependencies } from '../../lib/services/dependencies';
 import { configPath } from '../../lib/navigation/paths';
 import { punct } from '../../lib/common/punctuation';
 import { reasonInWords } from '../../lib/audit/reasons';
@@ -37,11 +37,11 @@ interface Failing {
   linksChanges?: boolean;
 }
 
-export function Cause({ service, sinceMs, read: remembered, linksChanges }: Failing) {
+export function FailureCause({ service, sinceMs, read: remembered, linksChanges }: Failing) {
   const { t } = useTranslation();
   const seesConfigs = useRights().any('r', 'config');
   const [asked, setAsked] = useState<'difference' | 'back' | null>(null);
-  const neighbours = useNeighbours(service, seesConfigs && !remembered);
+  const neighbours = useDependencies(service, seesConfigs && !remembered);
   const changes = useQuery({
     queryKey: ['changes before', sinceMs],
     enabled: seesConfigs,

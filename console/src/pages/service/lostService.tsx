@@ -10,7 +10,7 @@ import { punct } from '../../lib/common/punctuation';
 import { Missing } from '../../ui/queryStates';
 import { Time } from '../../ui/timestamp';
 import { EmptiedFacts, type Found, LastInstance, LostLine, emptiedOf, idOf } from '../overview/lostServices';
-import { Cause } from './failureCause';
+import { FailureCause } from './failureCause';
 
 /** A notice above the service list. `unnamed`: the number of lost services that the server did not list. */
 export function LostList({ lost, unnamed }: { lost: Lost[]; unnamed: number }) {
@@ -49,7 +49,7 @@ export function WhenLost({ service }: { service: ServiceName }) {
             <strong>{t('No instances since')}</strong> <EmptiedFacts one={emptied} />
           </p>
         </div>
-        <Cause linksChanges service={service} sinceMs={emptied.atMs} read={emptied.configs} />
+        <FailureCause linksChanges service={service} sinceMs={emptied.atMs} read={emptied.configs} />
       </>
     );
   }
@@ -64,7 +64,7 @@ export function WhenLost({ service }: { service: ServiceName }) {
           {t('The last instance was not deregistered. The application crashed or cannot reach the cluster.')} <LastInstance of={last} />
         </p>
       </div>
-      <Cause linksChanges service={service} sinceMs={last.atMs} read={last.configs} />
+      <FailureCause linksChanges service={service} sinceMs={last.atMs} read={last.configs} />
     </>
   );
 }

@@ -4,7 +4,7 @@ import { type FormEvent, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useNavigate } from 'react-router';
 import { ApiError, get, put, remove } from '../../api/requests';
-import { text } from '../../lib/common/formValues';
+import { formText } from '../../lib/common/formValues';
 import type { ServiceName } from '../../lib/services/instanceOverrides';
 import * as together from '../../lib/common/concurrentEdits';
 import { useRefresh, useSession } from '../../session';
@@ -58,7 +58,7 @@ export function metadataOf(form: FormData, shown: Record<string, string>, now: R
   const untouched = lines(shown).split(LINE_END);
   const wrong = typed.split(LINE_END).findIndex(line => line.trim() !== '' && line.trim().indexOf('=') < 1 && !untouched.includes(line));
   if (wrong >= 0) throw new Error(i18next.t('Line {{number}} of the metadata is not name=value. Nothing was saved.', { number: wrong + 1 }));
-  return together.metadata(fromLines(lines(shown)), fromLines(typed), now);
+  return together.mergeMetadata(fromLines(lines(shown)), fromLines(typed), now);
 }
 
 export function MetadataField({ metadata }: { metadata: Record<string, string> }) {
@@ -163,8 +163,8 @@ function EditCluster({ service, name, set, onClose }: { service: ServiceName; na
       onDo={async form => {
         // Keep the expected status if the type is unchanged.
         const kept = kind === set.healthChecker.type ? set.healthChecker : { type: kind };
-        const headers = text(form, 'headers').split(LINE_END).filter(line => line.trim() !== '');
-        const healthChecker = kind === 'HTTP' ? { ...kept, path: text(form, 'path'), headers: headers.join('|') } : kept;
+        const headers = formText(form, 'headers').split(LINE_END).filter(line => line.trim() !== '');
+        const healthChecker = kind === 'HTTP' ? { ...kept, path: formText(form, 'path'), headers: headers.join('|') } : kept;
         await put('v3/console/ns/service/cluster', {
           ...service,
           clusterName: name,
@@ -213,7 +213,7 @@ function Values({ service, found, canWrite }: { service: ServiceName; found: Des
   const [told, setTold] = useState('');
   const save = async (form: FormData): Promise<void> => {
     const now = await get<Described>('v3/console/ns/service', { ...service });
-    const protectThreshold = together.field(shown.protectThreshold, Number(form.get('threshold')), now.protectThreshold);
+    const protectThreshold = together.mergeField(shown.protectThreshold, Number(form.get('threshold')), now.protectThreshold);
     const metadata = metadataOf(form, shown.metadata, now.metadata);
     // The server removes a selector that is not sent. It adds `contextType` by itself.
     const selector = now.selector?.type === 'label' ? JSON.stringify({ ...now.selector, contextType: undefined }) : undefined;

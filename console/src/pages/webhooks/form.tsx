@@ -3,8 +3,8 @@
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { get, post, put } from '../../api/requests';
-import { text } from '../../lib/common/formValues';
-import { field } from '../../lib/common/concurrentEdits';
+import { formText } from '../../lib/common/formValues';
+import { mergeField } from '../../lib/common/concurrentEdits';
 import { useNamespaces, useRefresh } from '../../session';
 import { NamespaceOptions } from '../../ui/namespaceLabels';
 import { FormDialog } from '../../ui/dialogs';
@@ -18,7 +18,7 @@ const changed = <Value,>(shown: Value, typed: Value): Value | undefined => (type
 /** The server takes a filter as a whole, so what was left alone gets its newest value. */
 async function filterAfter(shown: Hook, typed: Filter): Promise<Filter> {
   const now = (await get<Hook[]>(HOOKS)).find(one => one.number === shown.number) ?? shown;
-  const of = <Name extends keyof Filter>(name: Name): Filter[Name] => field<Filter[Name]>(shown[name], typed[name], now[name]);
+  const of = <Name extends keyof Filter>(name: Name): Filter[Name] => mergeField<Filter[Name]>(shown[name], typed[name], now[name]);
   return { kinds: of('kinds'), namespaceId: of('namespaceId'), groupName: of('groupName'), dataId: of('dataId') };
 }
 
@@ -32,9 +32,9 @@ export function HookForm({ hook, onSecret, onClose }: { hook: Hook | null; onSec
   const [kinds, setKinds] = useState<string[] | null>(hook?.kinds ?? []);
   const save = async (form: FormData): Promise<void> => {
     if (!kinds) throw new Error(t('Select at least one event type.'));
-    const given = (name: string): string | undefined => text(form, name) || undefined;
-    const [name, language, on] = [text(form, 'name'), given('language'), form.has('on')];
-    const filter = { kinds, namespaceId: text(form, 'namespace'), groupName: text(form, 'group'), dataId: text(form, 'dataId') };
+    const given = (name: string): string | undefined => formText(form, name) || undefined;
+    const [name, language, on] = [formText(form, 'name'), given('language'), form.has('on')];
+    const filter = { kinds, namespaceId: formText(form, 'namespace'), groupName: formText(form, 'group'), dataId: formText(form, 'dataId') };
     const hidden = { url: given('url'), secret: given('secret') };
     if (hook) {
       const changes = { name: changed(hook.name, name), form: changed(hook.form, format), language: changed(hook.language ?? 'en', language), on: changed(hook.isOn, on) };

@@ -2,15 +2,15 @@
 
 import { useLayoutEffect } from 'react';
 
-export interface Early {
+export interface BufferedKeys {
   text: string;
   isEntered: boolean;
 }
 
-export const NO_KEYS: Early = { text: '', isEntered: false };
+export const NO_KEYS: BufferedKeys = { text: '', isEntered: false };
 
 /** A placeholder while the palette loads. */
-export function EarlyKeys({ onKeys, onClose }: { onKeys: (change: (before: Early) => Early) => void; onClose: () => void }) {
+export function KeyBuffer({ onKeys, onClose }: { onKeys: (change: (before: BufferedKeys) => BufferedKeys) => void; onClose: () => void }) {
   useLayoutEffect(() => {
     const onKey = (event: KeyboardEvent): void => {
       const { key } = event;

@@ -7,8 +7,8 @@ import type { MachineInstance } from '../../api/serviceTypes';
 import { aiKindName, aiPath } from '../../lib/ai/entries';
 import { namespacePath } from '../../lib/namespaces/settings';
 import { type Place, configPath, pathOfPlace, placeOf, servicePath } from '../../lib/navigation/paths';
-import { inList, punct } from '../../lib/common/punctuation';
-import { recent } from '../../lib/navigation/recentItems';
+import { joinList, punct } from '../../lib/common/punctuation';
+import { recentItems } from '../../lib/navigation/recentItems';
 import { maskedLine } from '../../lib/secrets/passwordMasking';
 import { useProposals } from '../../lib/proposals/pendingProposals';
 import { type Verb, beginsWords, hasWords, isLikeAddress, interpretationsOf } from '../../lib/navigation/paletteQuery';
@@ -118,7 +118,7 @@ export function useGroups({ verb, text, finds, here }: Wanted): Group[] {
   const ofPlace = (one: Place): Item => ({ id: `recent ${pathOfPlace(one)}`, title: one.name, hint: where(one.namespaceId, one.groupName), to: pathOfPlace(one) });
   const open = placeOf(here);
   const openConfig = open?.kind === 'config' ? [{ ...open, dataId: open.name }] : [];
-  const opened = recent(user).flatMap(path => placeOf(path) ?? []);
+  const opened = recentItems(user).flatMap(path => placeOf(path) ?? []);
   const lastConfigs = opened.filter(one => one.kind === 'config').map(one => ({ ...one, dataId: one.name }));
   if (verb === 'back') {
     const names = text === '' ? lastConfigs : finds.configs;
@@ -165,7 +165,7 @@ export function useGroups({ verb, text, finds, here }: Wanted): Group[] {
     const items = addresses.slice(0, SHOWN).map(ip => ({
       id: `machine ${ip}`,
       title: ip,
-      hint: inList([...new Set(finds.machines.filter(one => one.ip === ip).map(one => one.serviceName))].slice(0, 4)),
+      hint: joinList([...new Set(finds.machines.filter(one => one.ip === ip).map(one => one.serviceName))].slice(0, 4)),
       to: `/machines?address=${encodeURIComponent(ip)}`,
     }));
     return { name: t('Machines'), items };

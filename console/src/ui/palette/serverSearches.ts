@@ -6,7 +6,7 @@ import { type Page, type Params, get } from '../../api/requests';
 import type { Lost, MachineInstance, ServiceHit } from '../../api/serviceTypes';
 import { type AiHit, findAi } from '../../lib/ai/entries';
 import { lostNamed } from '../../lib/services/lostServiceFilter';
-import { best, hasWords, isLikeAddress, interpretationsOf } from '../../lib/navigation/paletteQuery';
+import { bestMatches, hasWords, isLikeAddress, interpretationsOf } from '../../lib/navigation/paletteQuery';
 import { useReadable, useRights, useSession } from '../../session';
 import { useNamespaceName } from '../namespaceLabels';
 
@@ -57,7 +57,7 @@ export function useSearchResults(text: string, isRested: boolean): SearchResults
     const found = (await Promise.all(readings.map(reading => ask({ ...reading, pageNo: 1, pageSize: ASKED })))).flat();
     const once = new Map(found.map(one => [JSON.stringify([one.namespaceId, namesOf(one)]), one]));
     const fitting = [...once.values()].filter(one => hasWords(text, [...namesOf(one), one.namespaceId, place(one.namespaceId)]));
-    return best(fitting, one => namesOf(one)[0]!, readings[0]!.name);
+    return bestMatches(fitting, one => namesOf(one)[0]!, readings[0]!.name);
   };
   const found = useQueries({
     queries: [

@@ -9,12 +9,12 @@ import { type Page, get } from '../../api/requests';
 import { AI_GROUPS, aiKindName } from '../../lib/ai/entries';
 import { configPath } from '../../lib/navigation/paths';
 import { type DeliveryStatus, nameOf, listenersOf, deliveryStatusOf } from '../../lib/configs/publishedVersions';
-import { inList } from '../../lib/common/punctuation';
-import { type Change, type CompletedRelease, NotRevertibleError, type ReleaseOptions, type Undone, inverse, stays, undo } from '../../lib/configs/releases';
+import { joinList } from '../../lib/common/punctuation';
+import { type Change, type CompletedRelease, NotRevertibleError, type ReleaseOptions, type Undone, inverse, isSkippedByUndo, undo } from '../../lib/configs/releases';
 import { useRefresh } from '../../session';
 import { NamespaceName } from '../namespaceLabels';
 import { Dialog } from '../dialogs';
-import { Cells } from '../healthBar';
+import { HealthBar } from '../healthBar';
 import { Release } from '../release';
 import { useNotify } from '../actionNotice';
 import { useGrayScope } from '../grayAudience';
@@ -31,10 +31,10 @@ const LISTED_MAX = 50;
 
 const isComplete = ({ have, all, apart }: DeliveryStatus): boolean => have + apart.count >= all;
 
-const some = (addresses: string[]): string => inList(addresses.slice(0, 3)) + (addresses.length > 3 ? ' …' : '');
+const some = (addresses: string[]): string => joinList(addresses.slice(0, 3)) + (addresses.length > 3 ? ' …' : '');
 
 /** How many clients are updated, as a part of a paragraph. */
-export function Arrival({ targets }: { targets: readonly Target[] }) {
+export function DeliveryProgress({ targets }: { targets: readonly Target[] }) {
   const { t } = useTranslation();
   const watched = targets.slice(0, WATCHED_MAX).map(one => ({ name: nameOf(one), grayName: one.grayName }));
   const { data } = useQuery({
@@ -58,7 +58,7 @@ export function Arrival({ targets }: { targets: readonly Target[] }) {
     return (
       read.length > 0 && (
         <>
-          <Cells fine={facts.done} out={facts.all - facts.done} label={counted} /> {counted}{' '}
+          <HealthBar fine={facts.done} out={facts.all - facts.done} label={counted} /> {counted}{' '}
           {read.some(one => one.apart.count > 0) && t('Some clients stay on their gray version.')} {targets.length > WATCHED_MAX && t('Only the first {{most}} configs were checked.', { most: WATCHED_MAX })}
         </>
       )
@@ -69,7 +69,7 @@ export function Arrival({ targets }: { targets: readonly Target[] }) {
   const counted = t('{{current}} of {{all}} clients updated.', { current: have, all });
   return (
     <>
-      <Cells fine={have} out={all - have} label={counted} /> {counted}{' '}
+      <HealthBar fine={have} out={all - have} label={counted} /> {counted}{' '}
       {apart.count > 0 && (
         <strong className="warn">
           {apart.addresses.length > 0 ? t('These clients stay on their gray version: {{who}}.', { who: some(apart.addresses) }) : t('Some clients stay on their gray version.')}{' '}
@@ -109,7 +109,7 @@ export function Undoing({ made, asks = false, onUndone, onClose }: { made: Compl
   const send = async (route: ReleaseOptions): Promise<Undone> => {
     try {
       const undone = await undo(made, route);
-      setStaying(undone.changes.filter(stays));
+      setStaying(undone.changes.filter(isSkippedByUndo));
       return undone;
     } catch (error) {
       if (error instanceof NotRevertibleError) setEnd(error);
@@ -129,7 +129,7 @@ export function Undoing({ made, asks = false, onUndone, onClose }: { made: Compl
       atOnce={!asks}
       changes={made.changes && inverse(made.changes).filter(one => !staying.some(other => isSameText(one, other)))}
       send={send}
-      preview={dry => <Listed changes={dry.changes.filter(one => !isKnown || stays(one) || one.grayName)} all={dry.changes} />}
+      preview={dry => <Listed changes={dry.changes.filter(one => !isKnown || isSkippedByUndo(one) || one.grayName)} all={dry.changes} />}
       onDone={({ answer, isProposed }) => !isProposed && (onUndone ? onUndone() : leadOn(answer))}
       onClose={onClose}
     />

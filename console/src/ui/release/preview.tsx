@@ -9,15 +9,15 @@ import { type SyntaxIssue, check, syntaxOf } from '../../lib/syntax/workerClient
 import { normalizeLineEndings } from '../../lib/text/lineEndings';
 import { sentence, formatMessage } from '../../lib/common/numberAndTimeFormat';
 import { revealed, withReturnsMarked } from '../../lib/text/invisibleChars';
-import { part } from '../../lib/browser/lazyImport';
-import { isUsualPriority, ruleText, nameOf, newest, grayVersionsOf } from '../../lib/configs/publishedVersions';
+import { lazyComponent } from '../../lib/browser/lazyImport';
+import { isUsualPriority, ruleText, nameOf, fetchNewestVersion, grayVersionsOf } from '../../lib/configs/publishedVersions';
 import { punct } from '../../lib/common/punctuation';
 import { type AttributeChange, type Change, changedAttributes, grayKeyOf } from '../../lib/configs/releases';
 import '../../styles/release.css';
 import { NamespaceName } from '../namespaceLabels';
 import { useGrayScope } from '../grayAudience';
 
-const Diff = part(() => import('../editor'), 'Diff');
+const Diff = lazyComponent(() => import('../editor'), 'Diff');
 
 /** Diffs that are shown without a click. */
 export const SHOWN_MAX = 5;
@@ -114,7 +114,7 @@ function ChangeDiff({ change }: { change: Change }) {
 /** The clients of a stopped gray release get the stable version, so the diff is against that, if there is one. */
 function BackToStable({ change }: { change: Change }) {
   const { t } = useTranslation();
-  const { data: stable, isPending } = useQuery({ queryKey: ['stable version', nameOf(change)], queryFn: () => newest(nameOf(change)), gcTime: 0, retry: false });
+  const { data: stable, isPending } = useQuery({ queryKey: ['stable version', nameOf(change)], queryFn: () => fetchNewestVersion(nameOf(change)), gcTime: 0, retry: false });
   if (isPending) return <div className="editor" />;
   if (!stable) return <ChangeDiff change={change} />;
   const gray = change.before?.content ?? '';

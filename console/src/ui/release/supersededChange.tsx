@@ -6,14 +6,14 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import type { ConfigName } from '../../api/configTypes';
 import { revealed, withReturnsMarked } from '../../lib/text/invisibleChars';
-import { part } from '../../lib/browser/lazyImport';
+import { lazyComponent } from '../../lib/browser/lazyImport';
 import { configPath } from '../../lib/navigation/paths';
-import { newest } from '../../lib/configs/publishedVersions';
+import { fetchNewestVersion } from '../../lib/configs/publishedVersions';
 import type { Change } from '../../lib/configs/releases';
 import { Failed } from '../queryStates';
 import { NamespaceName } from '../namespaceLabels';
 
-const Diff = part(() => import('../editor'), 'Diff');
+const Diff = lazyComponent(() => import('../editor'), 'Diff');
 
 interface Props {
   name: ConfigName;
@@ -26,7 +26,7 @@ interface Props {
 
 export function SupersededChange({ name, grayName, released, isShown, onLeave }: Props) {
   const { t } = useTranslation();
-  const query = useQuery({ queryKey: ['published instead', name, grayName], queryFn: () => newest(name, grayName), enabled: isShown && released !== undefined, gcTime: 0 });
+  const query = useQuery({ queryKey: ['published instead', name, grayName], queryFn: () => fetchNewestVersion(name, grayName), enabled: isShown && released !== undefined, gcTime: 0 });
   const [before, after] = [released?.after?.content ?? '', query.data?.content ?? ''];
   return (
     <section className="release-change">

@@ -2,7 +2,7 @@
 // documents can be inserted and moved.
 
 import { type Entry, documentOf, keyIn, plainKey } from '../keyValueParsing';
-import { isMarked } from '../environmentKeys';
+import { isEnvironmentKey } from '../environmentKeys';
 
 export type Entries = Map<string, Entry>;
 
@@ -22,7 +22,7 @@ function itemsOf(entries: Entries, list: string, marks: readonly string[]): Map<
     const [, index, rest = ''] = (key.startsWith(prefix) && documentOf(key) === documentOf(list) && /^(\[\d+\])(.*)/s.exec(plainKey(key).slice(prefix.length))) || [];
     if (index === undefined) continue;
     if (!items.has(index)) items.set(index, new Map());
-    if (!isMarked(marks, key)) items.get(index)!.set(rest, value);
+    if (!isEnvironmentKey(marks, key)) items.get(index)!.set(rest, value);
   }
   return items;
 }
@@ -30,8 +30,8 @@ function itemsOf(entries: Entries, list: string, marks: readonly string[]): Map<
 /** Adds the lists in which every value is marked. They are kept as a whole. */
 export function withWholeLists(marks: readonly string[], keys: string[]): string[] {
   const listsOf = (key: string): string[] => [...key.matchAll(/\[\d+\]/g)].map(found => key.slice(0, found.index));
-  const mixed = new Set(keys.filter(key => !isMarked(marks, key)).flatMap(listsOf));
-  return [...marks, ...[...new Set(keys.flatMap(listsOf))].filter(list => list && !mixed.has(list) && !isMarked(marks, list))];
+  const mixed = new Set(keys.filter(key => !isEnvironmentKey(marks, key)).flatMap(listsOf));
+  return [...marks, ...[...new Set(keys.flatMap(listsOf))].filter(list => list && !mixed.has(list) && !isEnvironmentKey(marks, list))];
 }
 
 /** The index of each item of one list in the other, unless only the first has it. */
@@ -55,7 +55,7 @@ function documentsIn(entries: Entries, marks: readonly string[]): Map<number, { 
   const all = new Map<number, { condition: string; names: string[] }>();
   for (const [key, { value }] of entries) {
     const one = all.get(documentOf(key)) ?? { condition: '', names: [] };
-    if (ACTIVATION.test(plainKey(key))) one.condition += JSON.stringify(isMarked(marks, key) || value);
+    if (ACTIVATION.test(plainKey(key))) one.condition += JSON.stringify(isEnvironmentKey(marks, key) || value);
     one.names.push(plainKey(key));
     all.set(documentOf(key), one);
   }
@@ -70,8 +70,8 @@ export function translator(own: Entries, other: Entries, marks: readonly string[
     // Documents with the same condition are distinguished by their keys: first the marked one, and then all others.
     const { condition, names } = ours.get(documentOf(key))!;
     const head = [plainKey(key).split('[')[0]!];
-    const unmarked = (all: string[]): string => JSON.stringify(all.filter(name => !isMarked(marks, name)));
-    const tests = [() => true, (all: string[]) => all.some(name => isMarked(head, name)), (all: string[]) => unmarked(all) === unmarked(names)];
+    const unmarked = (all: string[]): string => JSON.stringify(all.filter(name => !isEnvironmentKey(marks, name)));
+    const tests = [() => true, (all: string[]) => all.some(name => isEnvironmentKey(head, name)), (all: string[]) => unmarked(all) === unmarked(names)];
     for (const test of tests) {
       const [here = [], there = []] = [ours, theirs].map(all => [...all].filter(([, one]) => one.condition === condition && test(one.names)));
       if (here.length === 1 && there.length === 1) return there[0]![0];
@@ -84,18 +84,18 @@ export function translator(own: Entries, other: Entries, marks: readonly string[
     let [from, to] = ['', ''];
     for (const part of plainKey(key).split(/(\[\d+\])/)) {
       let translated: string | undefined = part;
-      if (/^\[\d+\]$/.test(part) && !isMarked(marks, from)) {
+      if (/^\[\d+\]$/.test(part) && !isEnvironmentKey(marks, from)) {
         const list = keyIn(documentOf(key), from);
         if (!lists.has(list)) lists.set(list, matchItems(itemsOf(own, list, marks), itemsOf(other, keyIn(document, to), marks)));
         translated = lists.get(list)!.get(part);
         // An item that is marked as a whole must be neither added nor removed.
-        if (translated === undefined && isMarked(marks, from + part)) throw new Uncertain();
+        if (translated === undefined && isEnvironmentKey(marks, from + part)) throw new Uncertain();
       }
       if (translated === undefined) return null;
       [from, to] = [from + part, to + translated];
     }
     // The mark names a position that the item has left, so the next promotion would overwrite its value.
-    if (!isMarked(marks, to)) throw new Uncertain();
+    if (!isEnvironmentKey(marks, to)) throw new Uncertain();
     return keyIn(document, to);
   };
 }

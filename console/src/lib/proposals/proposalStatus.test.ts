@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { type Proposal, type Proposed, type ProposedText, namesOf, successorOf, waitingFor, waitsFor } from './types';
+import { type Proposal, type Proposed, type ProposedText, namesOf, successorOf, waitingFor, waitsFor } from './proposalStatus';
 import { stepOf } from '../configs/releases';
 import { changesOf, isRevisable, rebasedContent } from './rebaseProposal';
 
