@@ -18,7 +18,19 @@ export default ts.config(
   {
     files: ['*.mjs', 'tests/**/*.mjs'],
     languageOptions: {
-      globals: { AbortController: 'readonly', process: 'readonly', console: 'readonly', URL: 'readonly', fetch: 'readonly', document: 'readonly', window: 'readonly', setTimeout: 'readonly', localStorage: 'readonly', Buffer: 'readonly', URLSearchParams: 'readonly' },
+      globals: {
+        AbortController: 'readonly',
+        process: 'readonly',
+        console: 'readonly',
+        URL: 'readonly',
+        fetch: 'readonly',
+        document: 'readonly',
+        window: 'readonly',
+        setTimeout: 'readonly',
+        localStorage: 'readonly',
+        Buffer: 'readonly',
+        URLSearchParams: 'readonly',
+      },
     },
   },
 );

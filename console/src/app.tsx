@@ -47,7 +47,8 @@ export function App() {
   const wasSilent = useRef(false);
   useEffect(() => {
     // Refetch queries when the node is reachable again.
-    if (wasSilent.current && !session.error) void client.invalidateQueries({ predicate: query => query.queryKey[0] !== 'session' });
+    if (wasSilent.current && !session.error)
+      void client.invalidateQueries({ predicate: query => query.queryKey[0] !== 'session' });
     wasSilent.current = session.error !== null;
   }, [session.error, client]);
   const { shown, ended } = useLastSession(session.data);

@@ -22,7 +22,8 @@ export const clusterOf = (session: Session): string => session.clusterName || se
 
 /** When the user last interacted with the page. The server extends a session that is used, not one that is only open. */
 let touchedMs = Date.now();
-for (const event of ['pointerdown', 'keydown', 'wheel']) addEventListener(event, () => (touchedMs = Date.now()), { capture: true, passive: true });
+for (const event of ['pointerdown', 'keydown', 'wheel'])
+  addEventListener(event, () => (touchedMs = Date.now()), { capture: true, passive: true });
 const USED_MS = 60_000;
 
 /** Polls the session, which also detects an unreachable node. */
@@ -78,7 +79,12 @@ function loggedIn(client: QueryClient): Promise<Session> {
 
 /** `isFresh`: for a page that shows more than their names, such as how many configs they have. */
 export const useNamespaces = (isFresh = false) =>
-  useQuery({ queryKey: ['namespaces'], queryFn: () => get<Namespace[]>('v3/console/core/namespace/list'), staleTime: isFresh ? 0 : 30_000, refetchInterval: isFresh && 10_000 });
+  useQuery({
+    queryKey: ['namespaces'],
+    queryFn: () => get<Namespace[]>('v3/console/core/namespace/list'),
+    staleTime: isFresh ? 0 : 30_000,
+    refetchInterval: isFresh && 10_000,
+  });
 
 /** Namespaces in which this user may read something, or something of one kind. */
 export function useReadable(kind?: Kind): Namespace[] {

@@ -18,11 +18,13 @@ const server = await makeNode(folder, { RNACOS_INIT_ADMIN_PASSWORD: PASSWORD });
 const [slow, impossible] = [[], []];
 try {
   await server.start();
-  const logIn = () => server.call('POST', '/v3/auth/user/login', { username: 'nacos', password: PASSWORD }, { 'X-Rnacos-Console': '1' });
+  const logIn = () =>
+    server.call('POST', '/v3/auth/user/login', { username: 'nacos', password: PASSWORD }, { 'X-Rnacos-Console': '1' });
   await until('the administrator can log in', async () => (await logIn()).status === 200);
   await fill(server);
   console.log('clicks  limit  task');
-  for (const { name, limit, options, work } of tasks) if (name.includes(wanted)) await measure(name, limit, work, options);
+  for (const { name, limit, options, work } of tasks)
+    if (name.includes(wanted)) await measure(name, limit, work, options);
 } finally {
   await browser.close();
   await server.end('SIGKILL');
@@ -44,7 +46,9 @@ async function measure(name, limit, work, options) {
   }
   await context.close();
   if (steps.length > limit) slow.push(name);
-  console.log(`${String(steps.length).padStart(6)}  ${String(limit).padStart(5)}  ${name}\n               ${steps.join(' > ')}`);
+  console.log(
+    `${String(steps.length).padStart(6)}  ${String(limit).padStart(5)}  ${name}\n               ${steps.join(' > ')}`,
+  );
 }
 
 /** What somebody does with a mouse and a keyboard; `steps` gets what counts. */
@@ -60,7 +64,10 @@ function hand(page, steps) {
   };
   /** `part`: where to look, if several have the name. */
   const click = async (role, label, part = page) => {
-    const found = part.getByRole(role, { name: label, exact: typeof label === 'string' }).filter({ visible: true }).first();
+    const found = part
+      .getByRole(role, { name: label, exact: typeof label === 'string' })
+      .filter({ visible: true })
+      .first();
     const name = typeof label === 'string' ? label : await found.innerText();
     await found.click();
     steps.push(name.replace(/\s*\/$/, '') || label.source);

@@ -27,7 +27,10 @@ const folder = mkdtempSync(join(tmpdir(), 'rnacos-diff-'));
 function linesMarkedByGit(before, after) {
   writeFileSync(join(folder, 'before'), `${before.join('\n')}\n`);
   writeFileSync(join(folder, 'after'), `${after.join('\n')}\n`);
-  const { stdout } = spawnSync('git', ['diff', '--no-index', '--numstat', 'before', 'after'], { cwd: folder, encoding: 'utf8' });
+  const { stdout } = spawnSync('git', ['diff', '--no-index', '--numstat', 'before', 'after'], {
+    cwd: folder,
+    encoding: 'utf8',
+  });
   const [added = 0, removed = 0] = stdout.split('\t').map(Number);
   return added + removed;
 }
@@ -39,7 +42,8 @@ function measured(work) {
   return [result, Math.round((user + system) / 1_000)];
 }
 
-const linesBetween = (doc, from, to) => (from < to ? doc.lineAt(Math.min(to - 1, doc.length)).number - doc.lineAt(from).number + 1 : 0);
+const linesBetween = (doc, from, to) =>
+  from < to ? doc.lineAt(Math.min(to - 1, doc.length)).number - doc.lineAt(from).number + 1 : 0;
 
 const worst = { ratio: 0, diffMs: 0, mergeMs: 0 };
 let approximate = 0;
@@ -51,7 +55,10 @@ for (let seed = 0; seed < SETS; seed += 1) {
 
   const [before, after] = [Text.of([...base, '']), Text.of([...mine, ''])];
   const [chunks, diffMs] = measured(() => Chunk.build(before, after, DIFF_CONFIG));
-  const marked = chunks.reduce((sum, chunk) => sum + linesBetween(before, chunk.fromA, chunk.toA) + linesBetween(after, chunk.fromB, chunk.toB), 0);
+  const marked = chunks.reduce(
+    (sum, chunk) => sum + linesBetween(before, chunk.fromA, chunk.toA) + linesBetween(after, chunk.fromB, chunk.toB),
+    0,
+  );
   if (diffTexts(before.toString(), after.toString()).isApproximate) approximate += 1;
 
   const withMixedEndings = theirs.map((line, at) => line + (at % 3 ? '\n' : '\r\n')).join('');

@@ -11,8 +11,24 @@ const below = (random: Random, count: number): number => Math.floor(random() * c
 
 /** The lines of one item in each kind of config. Most of them are the same in all items. */
 const ITEMS: ((number: number) => string[])[] = [
-  number => [`  - id: service-${number}`, `    uri: lb://service-${number}`, '    predicates:', `      - Path=/api/service-${number}/**`, '    metadata:', '      response-timeout: 3000'],
-  number => ['  {', `    "resource": "/api/r${number}",`, '    "limitApp": "default",', '    "grade": 1,', '    "count": 100,', '    "strategy": 0,', '    "clusterMode": false', '  },'],
+  number => [
+    `  - id: service-${number}`,
+    `    uri: lb://service-${number}`,
+    '    predicates:',
+    `      - Path=/api/service-${number}/**`,
+    '    metadata:',
+    '      response-timeout: 3000',
+  ],
+  number => [
+    '  {',
+    `    "resource": "/api/r${number}",`,
+    '    "limitApp": "default",',
+    '    "grade": 1,',
+    '    "count": 100,',
+    '    "strategy": 0,',
+    '    "clusterMode": false',
+    '  },',
+  ],
   number => [`shop.feature.${number}.enabled=${number % 3 === 0}`],
   number => ['  <rule>', `    <weight>${number % 7}</weight>`, `    <zone>${number % 11}</zone>`, '  </rule>', ''],
 ];

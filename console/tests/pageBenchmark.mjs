@@ -100,10 +100,17 @@ function watch(page) {
   const answered = request => {
     if (!open.has(request)) return;
     seen.last = Date.now();
-    if (process.env.REQUESTS) console.log(`  ${open.get(request) - begun} to ${seen.last - begun} ms: ${request.url().slice(server.address.length)}`);
+    if (process.env.REQUESTS)
+      console.log(
+        `  ${open.get(request) - begun} to ${seen.last - begun} ms: ${request.url().slice(server.address.length)}`,
+      );
     open.delete(request);
   };
-  const listeners = Object.entries({ request: sent, response: answer => answered(answer.request()), requestfailed: answered });
+  const listeners = Object.entries({
+    request: sent,
+    response: answer => answered(answer.request()),
+    requestfailed: answered,
+  });
   for (const [event, listener] of listeners) page.on(event, listener);
   return Object.assign(seen, { end: () => listeners.forEach(([event, listener]) => page.off(event, listener)) });
 }
@@ -114,7 +121,11 @@ async function time(page, path) {
   const seen = watch(page);
   await page.goto(`${server.address}/nacos/#/${path}`);
   const isComplete = async () => seen.open.size === 0 && Date.now() - seen.last > QUIET;
-  await until(() => `${path} is complete; open: ${[...seen.open.keys()].map(request => request.url()).join(' ')}`, isComplete, 20);
+  await until(
+    () => `${path} is complete; open: ${[...seen.open.keys()].map(request => request.url()).join(' ')}`,
+    isComplete,
+    20,
+  );
   seen.end();
   return seen.last - seen.begun;
 }
@@ -158,13 +169,33 @@ const over = [];
 try {
   await server.start();
   await load('run', '--work', 'write', '--keys', String(CONFIGS), '--connections', '32', '--seconds', '30');
-  void load('fill', '--over', 'grpc', '--instances', String(10 * SERVICES), '--services', String(SERVICES), '--rest', '1800');
+  void load(
+    'fill',
+    '--over',
+    'grpc',
+    '--instances',
+    String(10 * SERVICES),
+    '--services',
+    String(SERVICES),
+    '--rest',
+    '1800',
+  );
   void load('idle', '--clients', String(CLIENTS), '--seconds', '1800');
-  const metric = async name => Number((await server.call('GET', '/metrics')).text.split('\n').find(line => line.startsWith(`${name} `))?.split(' ')[1]);
-  const instances = async () => (await server.ask('GET', '/v3/admin/ns/ops/metrics', { onlyStatus: 'false' })).instanceCount;
+  const metric = async name =>
+    Number(
+      (await server.call('GET', '/metrics')).text
+        .split('\n')
+        .find(line => line.startsWith(`${name} `))
+        ?.split(' ')[1],
+    );
+  const instances = async () =>
+    (await server.ask('GET', '/v3/admin/ns/ops/metrics', { onlyStatus: 'false' })).instanceCount;
   const seen = { instances: 0, clients: 0 };
   const isThere = async () => {
-    Object.assign(seen, { instances: await instances(), clients: await metric('rnacos_grpc_connections{kind="client"}') });
+    Object.assign(seen, {
+      instances: await instances(),
+      clients: await metric('rnacos_grpc_connections{kind="client"}'),
+    });
     return seen.instances === 10 * SERVICES && seen.clients >= CLIENTS;
   };
   await until(() => `all instances and clients are there: ${JSON.stringify(seen)}`, isThere, 180);

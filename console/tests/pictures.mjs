@@ -63,8 +63,15 @@ const browser = await startBrowser();
 try {
   for (const [name, [path, prepare]] of Object.entries(PICTURES)) {
     if (wanted.length > 0 && !wanted.includes(name)) continue;
-    const { page, context } = await openPage(browser, address, { viewport: size, colorScheme: 'light', locale: name.endsWith('-zh') ? 'zh-CN' : 'en-US' });
-    const answer = await context.request.post(`${address}/v3/auth/user/login`, { headers: { 'X-Rnacos-Console': '1' }, form: { username: 'nacos', password } });
+    const { page, context } = await openPage(browser, address, {
+      viewport: size,
+      colorScheme: 'light',
+      locale: name.endsWith('-zh') ? 'zh-CN' : 'en-US',
+    });
+    const answer = await context.request.post(`${address}/v3/auth/user/login`, {
+      headers: { 'X-Rnacos-Console': '1' },
+      form: { username: 'nacos', password },
+    });
     if (!answer.ok()) throw new Error(await answer.text());
     const protocol = await context.newCDPSession(page);
     await page.goto(`${address}/nacos/#/${path}`);

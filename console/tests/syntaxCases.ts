@@ -15,35 +15,82 @@ const emit = (fields: object): void => console.log(JSON.stringify(fields));
 
 /** Another environment of a file: some values differ, and some lines are missing. Names and profiles stay. */
 const varied = (text: string): string =>
-  text.replace(/^( *"?([\w.-]+)"? *[:=] *)("[^"\\\n]*"|[\w:/.-]+)(,?\r?\n)/gm, (line, head: string, key: string, _, end: string) => {
-    const choice = /(id|name|key|profiles?)$/i.test(key) ? 9 : random(9);
-    return choice === 0 ? '' : choice < 4 ? head + [head.includes('"') ? '1.50' : '0089', '1745623987654321153', '"prod"'][choice - 1] + end : line;
-  });
+  text.replace(
+    /^( *"?([\w.-]+)"? *[:=] *)("[^"\\\n]*"|[\w:/.-]+)(,?\r?\n)/gm,
+    (line, head: string, key: string, _, end: string) => {
+      const choice = /(id|name|key|profiles?)$/i.test(key) ? 9 : random(9);
+      return choice === 0
+        ? ''
+        : choice < 4
+          ? head + [head.includes('"') ? '1.50' : '0089', '1745623987654321153', '"prod"'][choice - 1] + end
+          : line;
+    },
+  );
 
 for (const name of readdirSync(directory).sort()) {
   const [type, text] = [formatOf(null, name), readFileSync(`${directory}/${name}`, 'utf8')];
   if (!['yaml', 'json', 'properties'].includes(type)) continue;
-  if (type !== 'properties') emit({ kind: 'format', name, type, source: text, target: text, marks: [], result: formatted(type, text) });
-  const keys = [...(keysOf(type, text)?.keys() ?? [])].map(key => plainKey(key).replace(/\[\d+\]/g, '[*]').split('.'));
+  if (type !== 'properties')
+    emit({ kind: 'format', name, type, source: text, target: text, marks: [], result: formatted(type, text) });
+  const keys = [...(keysOf(type, text)?.keys() ?? [])].map(key =>
+    plainKey(key)
+      .replace(/\[\d+\]/g, '[*]')
+      .split('.'),
+  );
   for (let round = 0; round < 4 && keys.length > 0; round += 1) {
-    const marks = [0, 0, 1].map(up => keys[random(keys.length)]!.filter((_, at, all) => at === 0 || at < all.length - up).join('.'));
+    const marks = [0, 0, 1].map(up =>
+      keys[random(keys.length)]!.filter((_, at, all) => at === 0 || at < all.length - up).join('.'),
+    );
     const [source, target] = round % 2 ? [text, varied(text)] : [varied(text), text];
-    emit({ kind: 'promotion', name, type, source, target, marks, result: promotedContent({ dataId: name, type, content: source }, { dataId: name, type, content: target }, marks).text });
+    emit({
+      kind: 'promotion',
+      name,
+      type,
+      source,
+      target,
+      marks,
+      result: promotedContent({ dataId: name, type, content: source }, { dataId: name, type, content: target }, marks)
+        .text,
+    });
   }
 }
 
 const TEMPLATES = [
-  ['yaml', 'k: "%|json}"'], ['json', '{"k": "%|json}"}'], ['toml', 'k = "%|json}"'], ['properties', 'k=%|properties}'], ['xml', '<a>%|xml}</a>'], ['xml', '<a k="%|xml}"/>'],
-  ['yaml', 'k: %}'], ['yaml', "k: '%}'"], ['yaml', 'k: "%}"'], ['yaml', '{k: %}}'], ['json', '{"k": "%}"}'], ['toml', 'k = "%}"'], ['toml', "k = '%}'"], ['properties', 'k=%}'], ['xml', '<a>%}</a>'],
+  ['yaml', 'k: "%|json}"'],
+  ['json', '{"k": "%|json}"}'],
+  ['toml', 'k = "%|json}"'],
+  ['properties', 'k=%|properties}'],
+  ['xml', '<a>%|xml}</a>'],
+  ['xml', '<a k="%|xml}"/>'],
+  ['yaml', 'k: %}'],
+  ['yaml', "k: '%}'"],
+  ['yaml', 'k: "%}"'],
+  ['yaml', '{k: %}}'],
+  ['json', '{"k": "%}"}'],
+  ['toml', 'k = "%}"'],
+  ['toml', "k = '%}'"],
+  ['properties', 'k=%}'],
+  ['xml', '<a>%}</a>'],
 ] as const;
-const ALPHABETS = [`${String.fromCharCode(...Array.from({ length: 95 }, (_, at) => 32 + at))}密码安全测试`, '0178._:e-x'];
+const ALPHABETS = [
+  `${String.fromCharCode(...Array.from({ length: 95 }, (_, at) => 32 + at))}密码安全测试`,
+  '0178._:e-x',
+];
 
 const server = spawn(binary, ['dev', '--free-ports', '--json'], { stdio: ['pipe', 'pipe', 'inherit'] });
 try {
   const { serverAddr } = JSON.parse(String((await once(server.stdout, 'data'))[0])) as { serverAddr: string };
   const call = async (path: string, body?: Record<string, string>): Promise<string> => {
     const isJson = path.includes('secrets');
-    const response = await fetch(`http://${serverAddr}/nacos/${path}`, body && { method: 'POST', ...(isJson ? { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } } : { body: new URLSearchParams(body) }) });
+    const response = await fetch(
+      `http://${serverAddr}/nacos/${path}`,
+      body && {
+        method: 'POST',
+        ...(isJson
+          ? { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } }
+          : { body: new URLSearchParams(body) }),
+      },
+    );
     if (!response.ok) throw new Error(`${path}: ${await response.text()}`);
     return response.text();
   };
@@ -51,16 +98,34 @@ try {
   const login = { username: 'app', password: 'correct horse' };
   await call('v1/auth/users', login);
   await call('v1/auth/roles', { username: 'app', role: 'app' });
-  for (const resource of ['*:*:*', '*:*:secret/*']) await call('v1/auth/permissions', { role: 'app', action: 'r', resource });
+  for (const resource of ['*:*:*', '*:*:secret/*'])
+    await call('v1/auth/permissions', { role: 'app', action: 'r', resource });
   const { accessToken } = JSON.parse(await call('v1/auth/login', login)) as { accessToken: string };
   await set('first');
-  for (const [at, [type, template]] of TEMPLATES.entries()) await call('v1/cs/configs', { group: 'g', dataId: `${at}.${type}`, content: template.replace('%', '${rnacos.secret.s') });
-  const passwords = Array.from({ length: 600 }, (_, at) => ALPHABETS[Number(at % 4 === 0)]!).map(all => Array.from({ length: 1 + random(16) }, () => all[random(all.length)]).join(''));
-  for (const value of [String(generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey.export({ type: 'pkcs8', format: 'pem' })), ...passwords]) {
+  for (const [at, [type, template]] of TEMPLATES.entries())
+    await call('v1/cs/configs', {
+      group: 'g',
+      dataId: `${at}.${type}`,
+      content: template.replace('%', '${rnacos.secret.s'),
+    });
+  const passwords = Array.from({ length: 600 }, (_, at) => ALPHABETS[Number(at % 4 === 0)]!).map(all =>
+    Array.from({ length: 1 + random(16) }, () => all[random(all.length)]).join(''),
+  );
+  for (const value of [
+    String(generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey.export({ type: 'pkcs8', format: 'pem' })),
+    ...passwords,
+  ]) {
     const response = await set(value);
     for (const [at, [type, name]] of TEMPLATES.entries()) {
       const result = await call(`v1/cs/configs?group=g&dataId=${at}.${type}&accessToken=${accessToken}`);
-      emit({ kind: name.includes('|') ? 'escaped' : 'raw', name, type, value, result, isWarned: response.includes(`g/${at}.`) });
+      emit({
+        kind: name.includes('|') ? 'escaped' : 'raw',
+        name,
+        type,
+        value,
+        result,
+        isWarned: response.includes(`g/${at}.`),
+      });
     }
   }
 } finally {

@@ -80,7 +80,8 @@ const browser = await startBrowser();
 const server = await makeNode(folder, { RNACOS_INIT_ADMIN_PASSWORD: PASSWORD });
 try {
   await server.start();
-  const logIn = () => server.call('POST', '/v3/auth/user/login', { username: 'nacos', password: PASSWORD }, { 'X-Rnacos-Console': '1' });
+  const logIn = () =>
+    server.call('POST', '/v3/auth/user/login', { username: 'nacos', password: PASSWORD }, { 'X-Rnacos-Console': '1' });
   await until('the administrator can log in', async () => (await logIn()).status === 200);
   console.log(['ms', 'open', 'opening', 'a key', 'worst key', 'the 5 s after'].map(one => one.padStart(12)).join(''));
   for (const kib of sizes.length > 0 ? sizes : [20, 240, 2_048]) await measure(browser, server, kib);

@@ -23,7 +23,11 @@ export class ApiError extends Error {
   ) {
     const needsLogin = status === 401 || (status === 403 && ENDED.test(said));
     const isForbidden = status === 403 && /authorization failed/i.test(said);
-    super(isForbidden ? i18next.t('You do not have permission to do this. An administrator can grant it under Access.') : localizeMessage(said));
+    super(
+      isForbidden
+        ? i18next.t('You do not have permission to do this. An administrator can grant it under Access.')
+        : localizeMessage(said),
+    );
     this.needsLogin = needsLogin;
     this.isForbidden = isForbidden;
   }
@@ -58,7 +62,14 @@ function form(params: Params): URLSearchParams {
 }
 
 /** A request that fails because the session expired is retried after the next login. */
-async function send(method: string, path: string, params: Params, body?: BodyInit, type?: string, isRepeated = false): Promise<Response> {
+async function send(
+  method: string,
+  path: string,
+  params: Params,
+  body?: BodyInit,
+  type?: string,
+  isRepeated = false,
+): Promise<Response> {
   const isForm = (method === 'POST' || method === 'PUT') && body === undefined;
   const query = isForm ? '' : `?${form(params)}`;
   const headers: HeadersInit = type ? { ...MARK, 'Content-Type': type } : MARK;
@@ -77,7 +88,8 @@ async function send(method: string, path: string, params: Params, body?: BodyIni
     return response;
   }
   const refused = await refusal(response);
-  if (refused.needsLogin && !isRepeated && !OF_LOGINS.test(path) && (await logInAgain())) return send(method, path, params, body, type, true);
+  if (refused.needsLogin && !isRepeated && !OF_LOGINS.test(path) && (await logInAgain()))
+    return send(method, path, params, body, type, true);
   throw refused;
 }
 
@@ -102,18 +114,22 @@ async function ask<T>(method: string, path: string, params: Params = {}, body?: 
   if (told.code !== undefined && told.code !== 0 && told.code !== 200) {
     await loadServerMessages();
     const reason = (told.data as { reason?: string } | null)?.reason;
-    throw new ApiError(response.status, [told.message ?? String(told.code), reason].filter(Boolean).join(': '), told.code);
+    throw new ApiError(
+      response.status,
+      [told.message ?? String(told.code), reason].filter(Boolean).join(': '),
+      told.code,
+    );
   }
   return told.data;
 }
 
-export const get = <T,>(path: string, params?: Params): Promise<T> => ask('GET', path, params);
-export const post = <T,>(path: string, params?: Params): Promise<T> => ask('POST', path, params);
-export const put = <T,>(path: string, params?: Params): Promise<T> => ask('PUT', path, params);
-export const remove = <T,>(path: string, params?: Params): Promise<T> => ask('DELETE', path, params);
-export const postJson = <T,>(path: string, params: Params, value: unknown): Promise<T> =>
+export const get = <T>(path: string, params?: Params): Promise<T> => ask('GET', path, params);
+export const post = <T>(path: string, params?: Params): Promise<T> => ask('POST', path, params);
+export const put = <T>(path: string, params?: Params): Promise<T> => ask('PUT', path, params);
+export const remove = <T>(path: string, params?: Params): Promise<T> => ask('DELETE', path, params);
+export const postJson = <T>(path: string, params: Params, value: unknown): Promise<T> =>
   ask('POST', path, params, JSON.stringify(value), 'application/json');
-export const upload = <T,>(path: string, params: Params, file: File): Promise<T> => {
+export const upload = <T>(path: string, params: Params, file: File): Promise<T> => {
   const body = new FormData();
   body.append('file', file);
   return ask('POST', path, params, body);
@@ -155,7 +171,7 @@ export interface Page<T> {
 
 /** All rows of a paged list, from one response. */
 export async function getAll<Row>(path: string, params: Params = {}): Promise<Page<Row>> {
-  for (let pageSize = 500; ; ) {
+  for (let pageSize = 500; ;) {
     const page = await get<Page<Row>>(path, { ...params, pageNo: 1, pageSize });
     if (page.totalCount <= pageSize) return page;
     pageSize = page.totalCount + 500;

@@ -23,16 +23,19 @@ const joining: PostProcessorModule = {
   },
 };
 
-void i18next.use(initReactI18next).use(joining).init({
-  postProcess: joining.name,
-  lng: 'en',
-  fallbackLng: false,
-  keySeparator: false,
-  nsSeparator: false,
-  resources: { en: { translation: en } },
-  interpolation: { escapeValue: false },
-  showSupportNotice: false,
-} as Parameters<typeof i18next.init>[0]);
+void i18next
+  .use(initReactI18next)
+  .use(joining)
+  .init({
+    postProcess: joining.name,
+    lng: 'en',
+    fallbackLng: false,
+    keySeparator: false,
+    nsSeparator: false,
+    resources: { en: { translation: en } },
+    interpolation: { escapeValue: false },
+    showSupportNotice: false,
+  } as Parameters<typeof i18next.init>[0]);
 
 const allChinese = () => import('./zh');
 

@@ -10,7 +10,24 @@ import { server } from './zh/server';
 const SHOWN = [
   'crates/http/src',
   'crates/service/src',
-  ...['access', 'ai/resource.rs', 'ai/skill.rs', 'archive', 'config', 'kinds/document.rs', 'model', 'namespace.rs', 'naming', 'overload/limit.rs', 'proposal', 'secret', 'state/reader/proposal.rs', 'state/reader/release.rs', 'state/row_codec/proposal.rs', 'syntax'].map(name => `crates/domain/src/${name}`),
+  ...[
+    'access',
+    'ai/resource.rs',
+    'ai/skill.rs',
+    'archive',
+    'config',
+    'kinds/document.rs',
+    'model',
+    'namespace.rs',
+    'naming',
+    'overload/limit.rs',
+    'proposal',
+    'secret',
+    'state/reader/proposal.rs',
+    'state/reader/release.rs',
+    'state/row_codec/proposal.rs',
+    'syntax',
+  ].map(name => `crates/domain/src/${name}`),
   'crates/engine/src/capacity/usage.rs',
   'crates/engine/src/error.rs',
   'crates/engine/src/consensus/handle.rs',
@@ -59,7 +76,12 @@ const said = new Set(
     .filter(path => !OF_OTHERS.test(path))
     .map(path => readFileSync(path, 'utf8').split('#[cfg(test)]')[0]!)
     .flatMap(source => MESSAGES.flatMap(pattern => [...source.matchAll(pattern)]))
-    .map(found => found[1]!.replace(/\\\n\s*/g, '').replaceAll('\\"', '"').replace(/\{[^{}]*\}/g, '{}'))
+    .map(found =>
+      found[1]!
+        .replace(/\\\n\s*/g, '')
+        .replaceAll('\\"', '"')
+        .replace(/\{[^{}]*\}/g, '{}'),
+    )
     // Settings of the raft core.
     .filter(text => !/_ticks|^\{\} must be at least/.test(text))
     // A message with only placeholders needs no translation.
@@ -67,7 +89,12 @@ const said = new Set(
 );
 
 beforeAll(async () => {
-  await i18next.init({ lng: 'zh-CN', keySeparator: false, nsSeparator: false, resources: { 'zh-CN': { translation: zh } } });
+  await i18next.init({
+    lng: 'zh-CN',
+    keySeparator: false,
+    nsSeparator: false,
+    resources: { 'zh-CN': { translation: zh } },
+  });
   await loadChineseMessages();
 });
 
@@ -81,23 +108,34 @@ test('every message of the server that a page can show is translated', () => {
 
 test('every translation has a message, or is a part of one', () => {
   const sources = SHOWN.flatMap(path => files(`../${path}`))
-    .map(path => readFileSync(path, 'utf8').replace(/\\\n\s*/g, '').replaceAll('\\"', '"'))
+    .map(path =>
+      readFileSync(path, 'utf8')
+        .replace(/\\\n\s*/g, '')
+        .replaceAll('\\"', '"'),
+    )
     .join('\n');
   const parts = (text: string) => text.split('{}').filter(part => /[a-z]{3}/i.test(part));
-  expect(Object.keys(server).filter(text => !parts(text).every(part => sources.includes(part.replace(/^[^a-z]+|[^a-z]+$/gi, ''))))).toEqual([]);
+  expect(
+    Object.keys(server).filter(
+      text => !parts(text).every(part => sources.includes(part.replace(/^[^a-z]+|[^a-z]+$/gi, ''))),
+    ),
+  ).toEqual([]);
 });
 
 test('placeholder values are preserved, and nested messages are translated', () => {
   expect(localizeMessage("user 'ann' already bound to the role 'shop'!")).toBe('用户 ann 已拥有角色 shop');
-  expect(localizeMessage('node 2: certificate CN=a in /a b.pem has expired (2026-01-02 03:04:05 UTC): renew the certificate; the new files are loaded without a restart')).toBe(
-    '节点 2：/a b.pem 中的证书 CN=a 已于 2026-01-02 03:04:05 UTC 过期：请更新证书，新文件无需重启即可生效',
-  );
+  expect(
+    localizeMessage(
+      'node 2: certificate CN=a in /a b.pem has expired (2026-01-02 03:04:05 UTC): renew the certificate; the new files are loaded without a restart',
+    ),
+  ).toBe('节点 2：/a b.pem 中的证书 CN=a 已于 2026-01-02 03:04:05 UTC 过期：请更新证书，新文件无需重启即可生效');
   expect(localizeMessage('Code: 403, Message: token expired!.')).toBe('登录已过期');
   expect(localizeMessage('something new')).toBe('Something new');
 });
 
 test('server syntax errors are fully translated', () => {
-  const told = (why: string) => localizeMessage(`no valid YAML, line 1, column 2: ${why}`).replace('YAML 语法错误，第 1 行第 2 列：', '');
+  const told = (why: string) =>
+    localizeMessage(`no valid YAML, line 1, column 2: ${why}`).replace('YAML 语法错误，第 1 行第 2 列：', '');
   expect(told('expected a value, found the end of the content')).toBe('此处应为值，而不是文本结尾');
   expect(told('expected `,` or `]`, found a key')).toBe('此处应为 “,” 或 “]”，而不是键');
   expect(told('expected the end of the document, found a mapping')).toBe('文档已结束，但后面还有映射');

@@ -20,7 +20,10 @@ const WORDS: [RegExp, string][] = [
   [/^too many failed logins/, say('Too many failed logins. Try again in a minute.')],
   [/^the setup code .*is missing or wrong/, say('The setup code is incorrect. Copy it from the log of any node.')],
   [/^Failed to parse data/, say('This file is not a valid zip file. Choose an export from Nacos, r-nacos or rnacos.')],
-  [/^Imported file data is empty/, say('This file contains no configs. Choose an export from Nacos, r-nacos or rnacos.')],
+  [
+    /^Imported file data is empty/,
+    say('This file contains no configs. Choose an export from Nacos, r-nacos or rnacos.'),
+  ],
   [/^Imported metadata is invalid: (?<reason>.*)/s, say('The metadata in this zip file is invalid: {{reason}}')],
 ];
 
@@ -53,7 +56,9 @@ function inChinese(said: string): string {
       const value = found[Number(number)] ?? '';
       const words = inChinese(value);
       // Spaces set off names and numbers, not Chinese words.
-      return words === value ? before + value + after : (/^\p{Script=Han}/u.test(words) ? '' : before) + words + (/\p{Script=Han}$/u.test(words) ? '' : after);
+      return words === value
+        ? before + value + after
+        : (/^\p{Script=Han}/u.test(words) ? '' : before) + words + (/\p{Script=Han}$/u.test(words) ? '' : after);
     });
   }
   return said;
@@ -64,7 +69,10 @@ export function localizeMessage(said: string): string {
   const plain = said.replace(/^Code: \d+, Message: (.*?)\.?$/s, '$1').trim();
   for (const [pattern, text] of WORDS) {
     const found = pattern.exec(plain);
-    const values = Object.entries(found?.groups ?? {}).map(([name, value]) => [name, name === 'reason' ? localizeMessage(value) : value]);
+    const values = Object.entries(found?.groups ?? {}).map(([name, value]) => [
+      name,
+      name === 'reason' ? localizeMessage(value) : value,
+    ]);
     if (found) return i18next.t(text, Object.fromEntries(values) as Record<string, string>);
   }
   void loadServerMessages();

@@ -17,7 +17,10 @@ export function AccessPage() {
   if (tab === 'effective' || tab === 'refused') {
     return (
       <>
-        <PageHeader path={<Link to="/access">{t('Access')}</Link>} title={tab === 'effective' ? t('Effective permissions') : t('Client authentication')} />
+        <PageHeader
+          path={<Link to="/access">{t('Access')}</Link>}
+          title={tab === 'effective' ? t('Effective permissions') : t('Client authentication')}
+        />
         {tab === 'effective' ? <EffectivePermissions /> : <ClientAuthentication />}
       </>
     );

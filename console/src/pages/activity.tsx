@@ -27,7 +27,9 @@ export function Activity() {
   const { range, moments, about } = useChosen();
   /** A range moves with the clock. A custom start and end replace it. */
   const wanted = () => ({ ...about, ...(moments ?? (range && spanOf(range))) });
-  const from: ActivityCursor | undefined = filter('below') ? { below: Number(filter('below')), beforeMs: filter('before') ? Number(filter('before')) : undefined } : undefined;
+  const from: ActivityCursor | undefined = filter('below')
+    ? { below: Number(filter('below')), beforeMs: filter('before') ? Number(filter('before')) : undefined }
+    : undefined;
   const query = useQuery({
     queryKey: ['activity', range, moments, about, from],
     queryFn: () => fetchActivity(wanted(), sees, SIZE, from),
@@ -43,10 +45,21 @@ export function Activity() {
   const isFiltered = Object.values(about).some(Boolean);
   return (
     <>
-      <PageHeader title={t('Activity')} about={isAdministrator ? t('Changes, service outages and logins.') : t('Changes and service outages for the resources that you can read.')} />
+      <PageHeader
+        title={t('Activity')}
+        about={
+          isAdministrator
+            ? t('Changes, service outages and logins.')
+            : t('Changes and service outages for the resources that you can read.')
+        }
+      />
       <Filters>
         {about.kind !== 'logins' && (
-          <button type="button" className="button export" onClick={() => void attempt(() => download(`${ACTIVITY}/export`, paramsOf(wanted()), 'activity.jsonl'))}>
+          <button
+            type="button"
+            className="button export"
+            onClick={() => void attempt(() => download(`${ACTIVITY}/export`, paramsOf(wanted()), 'activity.jsonl'))}
+          >
             {t('Export')}
           </button>
         )}
@@ -60,8 +73,16 @@ export function Activity() {
               <Events all={all} caption={t('Activity')} withEffect />
             ) : isFiltered || moments || older ? (
               <Empty
-                title={about.part && !moments ? t('No events match “{{text}}”', { text: about.part }) : t('No matching events')}
-                about={older ? t('Only the most recent changes were searched. Select “Older” to continue.') : t('Change the filter or the time range.')}
+                title={
+                  about.part && !moments
+                    ? t('No events match “{{text}}”', { text: about.part })
+                    : t('No matching events')
+                }
+                about={
+                  older
+                    ? t('Only the most recent changes were searched. Select “Older” to continue.')
+                    : t('Change the filter or the time range.')
+                }
               />
             ) : (
               <Empty title={t('No activity')} about={t('There were no changes or service outages.')} />
@@ -75,7 +96,11 @@ export function Activity() {
                   </button>
                 )}
                 {older && (
-                  <button type="button" className="button" onClick={() => setFilters({ below: String(older.below), before: String(older.beforeMs) })}>
+                  <button
+                    type="button"
+                    className="button"
+                    onClick={() => setFilters({ below: String(older.below), before: String(older.beforeMs) })}
+                  >
                     {t('Older')}
                   </button>
                 )}

@@ -41,12 +41,21 @@ export function Backups() {
               {t('Include users, permissions and the audit log')}
             </label>
             <label className="pick">
-              <input type="checkbox" checked={users && secrets} disabled={!users} onChange={event => setSecrets(event.target.checked)} />
-              {t('Include password hashes and the token signing key. Without them, every user needs a new password after a restore.')}
+              <input
+                type="checkbox"
+                checked={users && secrets}
+                disabled={!users}
+                onChange={event => setSecrets(event.target.checked)}
+              />
+              {t(
+                'Include password hashes and the token signing key. Without them, every user needs a new password after a restore.',
+              )}
             </label>
             <p className="second">
               {users && secrets
-                ? t('Anyone with this file can read all configs and log in as any user. Protect it like an administrator password.')
+                ? t(
+                    'Anyone with this file can read all configs and log in as any user. Protect it like an administrator password.',
+                  )
                 : t('Anyone with this file can read all configs.')}
             </p>
             <p className="second">
@@ -58,11 +67,20 @@ export function Backups() {
           {({ node, plan, last }) =>
             plan ? (
               <section className="stack" aria-label={t('Scheduled backups on this node')}>
-                <p>{t('Node {{node}} writes a backup to {{dir}} every {{hours}} h and keeps the latest {{keep}}.', { node, keep: plan.keep, dir: plan.dir, hours: Number((plan.everyMs / 3_600_000).toFixed(2)) })}</p>
+                <p>
+                  {t('Node {{node}} writes a backup to {{dir}} every {{hours}} h and keeps the latest {{keep}}.', {
+                    node,
+                    keep: plan.keep,
+                    dir: plan.dir,
+                    hours: Number((plan.everyMs / 3_600_000).toFixed(2)),
+                  })}
+                </p>
                 <p>
                   {last.goodMs ? (
                     <>
-                      {t('Latest complete backup:')} <Time ms={last.goodMs} />{punct(', ')}{formatBytes(last.bytes)}
+                      {t('Latest complete backup:')} <Time ms={last.goodMs} />
+                      {punct(', ')}
+                      {formatBytes(last.bytes)}
                     </>
                   ) : (
                     t('No backup yet.')

@@ -22,7 +22,11 @@ import { servicePath } from './services';
 export function ClientPage() {
   const { t } = useTranslation();
   const { id = '' } = useParams();
-  const query = useQuery({ queryKey: ['client', id], queryFn: () => get<Found>('v3/console/rnacos/clients/processes', { id }), refetchInterval: 10_000 });
+  const query = useQuery({
+    queryKey: ['client', id],
+    queryFn: () => get<Found>('v3/console/rnacos/clients/processes', { id }),
+    refetchInterval: 10_000,
+  });
   const found = query.data?.processes[0];
   if (found) return <Details one={found} />;
   return (
@@ -32,7 +36,10 @@ export function ClientPage() {
         {({ silent }) => (
           <>
             <UnreachableNodes ids={silent} />
-            <Empty title={t('This client is no longer connected')} about={t('A restarted application has a new connection, which is listed separately.')} />
+            <Empty
+              title={t('This client is no longer connected')}
+              about={t('A restarted application has a new connection, which is listed separately.')}
+            />
           </>
         )}
       </Loaded>
@@ -52,8 +59,15 @@ function Details({ one }: { one: Process }) {
         path={<Link to="/clients">{t('Clients')}</Link>}
         about={
           <>
-            {one.sdk}{punct(', ')}<Link to={`/machines?address=${encodeURIComponent(one.ip)}`}>{one.ip}</Link>
-            {one.count > 1 && `${punct(', ')}${t('{{count}} processes', { count: one.count })}`} {labelsOf(one).map(label => <span key={label} className="tag">{label}</span>)}
+            {one.sdk}
+            {punct(', ')}
+            <Link to={`/machines?address=${encodeURIComponent(one.ip)}`}>{one.ip}</Link>
+            {one.count > 1 && `${punct(', ')}${t('{{count}} processes', { count: one.count })}`}{' '}
+            {labelsOf(one).map(label => (
+              <span key={label} className="tag">
+                {label}
+              </span>
+            ))}
           </>
         }
       />
@@ -78,14 +92,24 @@ function Details({ one }: { one: Process }) {
         <h2>{t('Connections')}</h2>
       </div>
       <table>
-        <Columns names={[t('Source address'), t('Module'), t('Node'), [t('Last message'), 'no-phone'], [t('Connected since'), 'n']]} />
+        <Columns
+          names={[
+            t('Source address'),
+            t('Module'),
+            t('Node'),
+            [t('Last message'), 'no-phone'],
+            [t('Connected since'), 'n'],
+          ]}
+        />
         <tbody>
           {one.connections.map(connection => (
             <tr key={connection.client.id}>
               <th scope="row" className="mono">
                 <BreakableText text={connection.client.remote} />
               </th>
-              <td className="second">{{ naming: t('Services'), config: t('Configs') }[moduleOf(connection)] ?? moduleOf(connection)}</td>
+              <td className="second">
+                {{ naming: t('Services'), config: t('Configs') }[moduleOf(connection)] ?? moduleOf(connection)}
+              </td>
               <td className="second">{connection.node}</td>
               <td className="second no-phone">
                 <Time ms={connection.client.heardMs} />
@@ -105,19 +129,19 @@ function Services({ all, none }: { all: Registered[] | undefined; none: string }
   if (!all) return null;
   if (all.length === 0) return <p className="second">{none}</p>;
   // Equal processes call the same services.
-  const unique = new Map(all.map(one => [JSON.stringify([one.namespaceId, one.groupName, one.serviceName, one.publisherInfo]), one]));
+  const unique = new Map(
+    all.map(one => [JSON.stringify([one.namespaceId, one.groupName, one.serviceName, one.publisherInfo]), one]),
+  );
   return (
     <ul className="stack">
       {[...unique].map(([key, one]) => (
         <li key={key}>
           <Link to={servicePath(one.namespaceId, one.groupName, one.serviceName)}>{one.serviceName}</Link>{' '}
-          {one.publisherInfo && (
-            <code>
-              {withPort(one.publisherInfo)}
-            </code>
-          )}
+          {one.publisherInfo && <code>{withPort(one.publisherInfo)}</code>}
           <span className="under">
-            <NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}
+            <NamespaceName id={one.namespaceId} />
+            {punct(', ')}
+            {one.groupName}
           </span>
         </li>
       ))}
@@ -132,7 +156,9 @@ function Configs({ all }: { all: ConfigName[] }) {
         <li key={configPath(one)}>
           <Link to={configPath(one)}>{one.dataId}</Link>
           <span className="under">
-            <NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}
+            <NamespaceName id={one.namespaceId} />
+            {punct(', ')}
+            {one.groupName}
           </span>
         </li>
       ))}

@@ -17,7 +17,10 @@ export function Clients() {
   return (
     <>
       <PageHeader title={t('Clients')} />
-      <Tabs label={t('Clients')} tabs={pages.map(page => ({ to: page.tab ? `/clients/${page.tab}` : '/clients', name: page.name }))} />
+      <Tabs
+        label={t('Clients')}
+        tabs={pages.map(page => ({ to: page.tab ? `/clients/${page.tab}` : '/clients', name: page.name }))}
+      />
       <Page />
     </>
   );

@@ -25,13 +25,21 @@ export function Cluster() {
   const members = useMembers();
   const [removed, setRemoved] = useState<Member | null>(null);
   const [leader, setLeader] = useState<Member | null>(null);
-  const roles: Record<string, string> = { leader: t('Leader'), follower: t('Follower'), candidate: t('Candidate'), learner: t('Learner (catching up)') };
+  const roles: Record<string, string> = {
+    leader: t('Leader'),
+    follower: t('Follower'),
+    candidate: t('Candidate'),
+    learner: t('Learner (catching up)'),
+  };
   const space: Record<string, string> = { low: t('disk almost full'), critical: t('disk full: writes are rejected') };
   const stateOf = useReplicaState();
   const sinceOf = useUnreachableSince();
   const all = members.data ?? [];
   const up = all.filter(one => one.isReachable).length;
-  const reachable = up === all.length ? t('All {{count}} nodes are reachable.', { count: all.length }) : t('{{up}} of {{all}} nodes are reachable.', { up, all: all.length });
+  const reachable =
+    up === all.length
+      ? t('All {{count}} nodes are reachable.', { count: all.length })
+      : t('{{up}} of {{all}} nodes are reachable.', { up, all: all.length });
   const tolerance = useTolerance(all);
   const isDegraded = all.some(isFailed);
   const last = Math.max(0, ...all.map(one => one.committed));
@@ -50,7 +58,18 @@ export function Cluster() {
         {found => (
           <div className="scroll">
             <table>
-              <Columns names={[t('Node'), t('Status'), [t('Lag (log entries)'), 'n no-phone'], [t('Clients'), 'n no-phone'], [t('Memory'), 'n no-phone'], [t('Free disk'), 'n no-phone'], [t('Version'), 'no-phone wide-only'], [t('Action'), 'hidden']]} />
+              <Columns
+                names={[
+                  t('Node'),
+                  t('Status'),
+                  [t('Lag (log entries)'), 'n no-phone'],
+                  [t('Clients'), 'n no-phone'],
+                  [t('Memory'), 'n no-phone'],
+                  [t('Free disk'), 'n no-phone'],
+                  [t('Version'), 'no-phone wide-only'],
+                  [t('Action'), 'hidden'],
+                ]}
+              />
               <tbody>
                 {found.map(one => (
                   <tr key={one.id}>
@@ -65,7 +84,9 @@ export function Cluster() {
                       {one.isReachable ? (roles[one.role] ?? one.role) : t('not responding')}
                       {!one.isReachable && <span className="under">{sinceOf(one)}</span>}
                       {space[one.space] && <span className="warn"> {space[one.space]}</span>}
-                      {stateOf(one) && <span className={isFailed(one) ? 'under bad' : 'under warn'}>{stateOf(one)}</span>}
+                      {stateOf(one) && (
+                        <span className={isFailed(one) ? 'under bad' : 'under warn'}>{stateOf(one)}</span>
+                      )}
                     </td>
                     <td className="n no-phone">{one.isReachable ? formatCount(last - one.applied) : '–'}</td>
                     <td className="n no-phone">{one.isReachable ? formatCount(one.clients) : '–'}</td>
@@ -99,9 +120,13 @@ export function Cluster() {
             <h2>{t('Add a node')}</h2>
           </div>
           <p className="pad second" style={{ paddingTop: 0 }}>
-            {t('Start the node with an unused ID and the address of any member. It joins the cluster and replicates all data.')}
+            {t(
+              'Start the node with an unused ID and the address of any member. It joins the cluster and replicates all data.',
+            )}
           </p>
-          <Command text={`RNACOS_RAFT_NODE_ID=${Math.max(...all.map(one => one.id)) + 1} RNACOS_RAFT_JOIN_ADDR=${all[0]!.address} RNACOS_CLUSTER_TOKEN=… rnacos`} />
+          <Command
+            text={`RNACOS_RAFT_NODE_ID=${Math.max(...all.map(one => one.id)) + 1} RNACOS_RAFT_JOIN_ADDR=${all[0]!.address} RNACOS_CLUSTER_TOKEN=… rnacos`}
+          />
         </>
       )}
       {leader && (
@@ -161,7 +186,11 @@ function Capacity({ members }: { members: Member[] }) {
     return (
       <td key={of} className={used > LOW_FROM && of !== 'answers' ? 'n warn' : 'n'}>
         {share ? t('{{percent}} % of {{max}}', { percent: Math.round(used * 100), max: amount(share.max) }) : '–'}
-        {share && of === 'registry' && <span className="under">{t('up to {{number}} instances', { number: formatCount(share.max / INSTANCE_BYTES) })}</span>}
+        {share && of === 'registry' && (
+          <span className="under">
+            {t('up to {{number}} instances', { number: formatCount(share.max / INSTANCE_BYTES) })}
+          </span>
+        )}
       </td>
     );
   };
@@ -194,15 +223,34 @@ function Consequences({ removed, all }: { removed: Member; all: Member[] }) {
   const session = useSession();
   const voters = votersOf(all);
   const [before, after] = [toleratedFailures(voters), toleratedFailures(voters.filter(one => one.id !== removed.id))];
-  if (after < 0 && voters.some(isFailed)) return <p className="bad">{t('This node cannot be removed now because the remaining nodes would have no quorum. Start or remove the unreachable nodes first.')}</p>;
+  if (after < 0 && voters.some(isFailed))
+    return (
+      <p className="bad">
+        {t(
+          'This node cannot be removed now because the remaining nodes would have no quorum. Start or remove the unreachable nodes first.',
+        )}
+      </p>
+    );
   return (
     <ul className="stack bullets">
       <li>{t('The node stops and cannot rejoin with its data directory.')}</li>
-      {removed.role === 'leader' && <li className="warn">{t('This node is the leader. Writes are briefly delayed while the other nodes elect a new one.')}</li>}
-      {removed.id === session.node && <li className="warn">{t('This page is served by this node and will stop working. Open the console of another node.')}</li>}
-      {removed.clients > 0 && <li>{t('{{count}} connected clients will switch to other nodes.', { count: removed.clients })}</li>}
+      {removed.role === 'leader' && (
+        <li className="warn">
+          {t('This node is the leader. Writes are briefly delayed while the other nodes elect a new one.')}
+        </li>
+      )}
+      {removed.id === session.node && (
+        <li className="warn">
+          {t('This page is served by this node and will stop working. Open the console of another node.')}
+        </li>
+      )}
+      {removed.clients > 0 && (
+        <li>{t('{{count}} connected clients will switch to other nodes.', { count: removed.clients })}</li>
+      )}
       <li className={after <= 0 ? 'bad' : ''}>
-        {after <= 0 ? t('After the removal, one more node failure stops all writes.') : t('Tolerated node failures after the removal: {{after}} (now {{before}}).', { after, before })}
+        {after <= 0
+          ? t('After the removal, one more node failure stops all writes.')
+          : t('Tolerated node failures after the removal: {{after}} (now {{before}}).', { after, before })}
       </li>
     </ul>
   );
@@ -258,7 +306,12 @@ export function Trends() {
             <legend className="hidden">{t('Time')}</legend>
             {['hour', 'day'].map(one => (
               <label key={one}>
-                <input type="radio" name="range" checked={range === one} onChange={() => setFilters({ range: one === 'hour' ? '' : one })} />
+                <input
+                  type="radio"
+                  name="range"
+                  checked={range === one}
+                  onChange={() => setFilters({ range: one === 'hour' ? '' : one })}
+                />
                 {one === 'hour' ? t('Last hour') : t('Last 24 hours')}
               </label>
             ))}
@@ -267,7 +320,11 @@ export function Trends() {
       </div>
       <Missing query={query}>{t('Load data is unavailable.')}</Missing>
       {query.error && charts.times.length < 2 ? null : charts.times.length < 2 ? (
-        <p className="pad second">{t('The nodes have just started. Charts appear after a few seconds, or after a few minutes for the 24-hour range.')}</p>
+        <p className="pad second">
+          {t(
+            'The nodes have just started. Charts appear after a few seconds, or after a few minutes for the 24-hour range.',
+          )}
+        </p>
       ) : (
         <Suspense fallback={null}>
           <div className="charts">
@@ -282,7 +339,11 @@ export function Trends() {
 }
 
 /** Points of all nodes on one axis; their clocks and moments differ by some seconds. */
-function chart(nodes: NodeMetrics[], range: string, nameOf: (node: number) => string): { times: number[]; series: Record<Measure, { name: string; values: (number | null)[] }[]> } {
+function chart(
+  nodes: NodeMetrics[],
+  range: string,
+  nameOf: (node: number) => string,
+): { times: number[]; series: Record<Measure, { name: string; values: (number | null)[] }[]> } {
   const step = range === 'day' ? 300 : 10;
   const place = (point: Point): number => Math.round(point.atMs / 1000 / step) * step;
   const times = [...new Set(nodes.flatMap(one => (one.points ?? []).map(place)))].sort((one, other) => one - other);
@@ -292,5 +353,11 @@ function chart(nodes: NodeMetrics[], range: string, nameOf: (node: number) => st
       return { name: nameOf(one.node), values: times.map(at => known.get(at) ?? null) };
     });
   const measures: Measure[] = ['http', 'grpc', 'pushes', 'changes', 'cpu', 'clients', 'memory'];
-  return { times, series: Object.fromEntries(measures.map(measure => [measure, of(measure)])) as Record<Measure, ReturnType<typeof of>> };
+  return {
+    times,
+    series: Object.fromEntries(measures.map(measure => [measure, of(measure)])) as Record<
+      Measure,
+      ReturnType<typeof of>
+    >,
+  };
 }

@@ -43,7 +43,8 @@ export function ConfigPage() {
         title={dataId}
         path={
           <>
-            <ListLink to="/configs">{t('Configs')}</ListLink> / <Link to={inNamespace('/configs', namespaceId)}>
+            <ListLink to="/configs">{t('Configs')}</ListLink> /{' '}
+            <Link to={inNamespace('/configs', namespaceId)}>
               <NamespaceName id={namespaceId} />
             </Link>{' '}
             / {groupName}
@@ -80,7 +81,15 @@ export function ConfigPage() {
   );
 }
 
-function Delete({ name, published: { config, grayVersions, rights }, onClose }: { name: ConfigName; published: Published; onClose: () => void }) {
+function Delete({
+  name,
+  published: { config, grayVersions, rights },
+  onClose,
+}: {
+  name: ConfigName;
+  published: Published;
+  onClose: () => void;
+}) {
   const { t } = useTranslation();
   const go = useNavigate();
   const facts = { name: name.dataId, place: useNamespaceName()(name.namespaceId) };
@@ -119,14 +128,14 @@ function Details({ config }: { config: Config | null }) {
   return (
     <>
       <div className="pad stack">
-      <dl className="facts">
-        {facts.map(([name, value]) => (
-          <div key={name} style={{ display: 'contents' }}>
-            <dt>{name}</dt>
-            <dd>{value}</dd>
-          </div>
-        ))}
-      </dl>
+        <dl className="facts">
+          {facts.map(([name, value]) => (
+            <div key={name} style={{ display: 'contents' }}>
+              <dt>{name}</dt>
+              <dd>{value}</dd>
+            </div>
+          ))}
+        </dl>
       </div>
       <div className="section">
         <h2>{t('Read it from an application')}</h2>

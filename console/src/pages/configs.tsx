@@ -36,7 +36,9 @@ const SIZE = 50;
 export { configPath };
 
 /** Masking scans the whole content, so it is not repeated when the selection changes. */
-const FoundLine = ({ hit, part }: { hit: ConfigHit; part: string }) => <Marked text={useMemo(() => maskedLine(hit), [hit])} part={part} />;
+const FoundLine = ({ hit, part }: { hit: ConfigHit; part: string }) => (
+  <Marked text={useMemo(() => maskedLine(hit), [hit])} part={part} />
+);
 
 type Asked = 'new' | 'import' | 'copy' | 'delete' | null;
 
@@ -72,11 +74,15 @@ export function Configs() {
   const isFiltered = filters.some(name => name !== 'namespaceId');
   // A selection goes over all pages of a search. Another search begins again, so that no unseen config is deleted.
   const search = JSON.stringify([...filters, 'ai'].map(name => [name, filter(name)]));
-  const [choice, setChoice] = useState<{ search: string; hits: ReadonlyMap<string, ConfigHit> }>({ search, hits: new Map() });
+  const [choice, setChoice] = useState<{ search: string; hits: ReadonlyMap<string, ConfigHit> }>({
+    search,
+    hits: new Map(),
+  });
   const chosen = choice.search === search ? choice.hits : new Map<string, ConfigHit>();
   const selected = [...chosen.values()];
   const choose = (hits: ConfigHit[]): void => setChoice({ search, hits: new Map(hits.map(hit => [hit.id, hit])) });
-  const toggle = (hit: ConfigHit): void => choose(chosen.has(hit.id) ? selected.filter(one => one.id !== hit.id) : [...selected, hit]);
+  const toggle = (hit: ConfigHit): void =>
+    choose(chosen.has(hit.id) ? selected.filter(one => one.id !== hit.id) : [...selected, hit]);
   const canDelete = selected.every(hit => rights.one('w', 'config', hit.namespaceId, hit.groupName, hit.dataId));
   const { exportNamespace, exportHits, dialog: exportDialog } = useExport();
   const exportAll = async (): Promise<void> => {
@@ -90,7 +96,8 @@ export function Configs() {
   const go = useNavigate();
   const { isAdministrator } = useSession();
   // Other users may import only zip files.
-  const openImport = (): void => (isAdministrator ? void go(inNamespace('/migration', params.namespaceId), { state: FROM_FILE }) : setAsked('import'));
+  const openImport = (): void =>
+    isAdministrator ? void go(inNamespace('/migration', params.namespaceId), { state: FROM_FILE }) : setAsked('import');
   const clearFilters = (): void => {
     setFilters({ name: '', content: '', group: '', tag: '', type: '' });
   };
@@ -121,7 +128,13 @@ export function Configs() {
           found.totalCount === 0 && (
             <Empty
               title={isFiltered ? t('No matching configs') : t('No configs yet')}
-              about={params.namespaceId ? t('Only the namespace {{name}} was searched.', { name: place(params.namespaceId) }) : isFiltered || !canCreate ? t('The search covers all configs that you can read.') : t('Create one, or import your configs from Nacos.')}
+              about={
+                params.namespaceId
+                  ? t('Only the namespace {{name}} was searched.', { name: place(params.namespaceId) })
+                  : isFiltered || !canCreate
+                    ? t('The search covers all configs that you can read.')
+                    : t('Create one, or import your configs from Nacos.')
+              }
             >
               {params.namespaceId && filters.length > 1 && <SearchAllNamespaces isMain />}
               {isFiltered ? (
@@ -170,7 +183,11 @@ export function Configs() {
                     <th scope="col" className="no-phone wide-only">
                       {t('Description')}
                     </th>
-                    <th scope="col" className="no-phone" aria-sort={params.order === 'changed' ? 'descending' : undefined}>
+                    <th
+                      scope="col"
+                      className="no-phone"
+                      aria-sort={params.order === 'changed' ? 'descending' : undefined}
+                    >
                       {sort('changed', t('Last modified'))}
                     </th>
                   </tr>
@@ -184,22 +201,31 @@ export function Configs() {
                           checked={chosen.has(hit.id)}
                           disabled={query.isPlaceholderData}
                           onChange={() => toggle(hit)}
-                          aria-label={t('Select {{name}}', { name: `${hit.dataId}${punct(', ')}${hit.groupName}${punct(', ')}${hit.namespaceId}` })}
+                          aria-label={t('Select {{name}}', {
+                            name: `${hit.dataId}${punct(', ')}${hit.groupName}${punct(', ')}${hit.namespaceId}`,
+                          })}
                         />
                       </td>
                       <th scope="row" className="clip">
-                        <Link to={configPath(hit)}>{hit.dataId}</Link> {hit.variants > 0 && <span className="tag gray">{t('Gray release')}</span>}
+                        <Link to={configPath(hit)}>{hit.dataId}</Link>{' '}
+                        {hit.variants > 0 && <span className="tag gray">{t('Gray release')}</span>}
                         {hit.line && (
                           <span className="under mono">
                             {hit.line.number}: <FoundLine hit={hit} part={params.content} />
                           </span>
                         )}
                         <span className="under only-phone">
-                          <NamespaceName id={hit.namespaceId} />{punct(', ')}{hit.groupName}
+                          <NamespaceName id={hit.namespaceId} />
+                          {punct(', ')}
+                          {hit.groupName}
                         </span>
                       </th>
                       <td className="no-phone nowrap second">
-                        <button type="button" title={t('Filter by this group')} onClick={() => setFilters({ group: hit.groupName })}>
+                        <button
+                          type="button"
+                          title={t('Filter by this group')}
+                          onClick={() => setFilters({ group: hit.groupName })}
+                        >
                           {hit.groupName}
                         </button>
                       </td>
@@ -228,7 +254,11 @@ export function Configs() {
               <div className="foot on" role="region" aria-label={t('Selected configs')} style={{ marginTop: 0 }}>
                 <strong>{t('{{count}} selected', { count: selected.length })}</strong>
                 {selected.length < found.totalCount && (
-                  <button type="button" className="button plain" onClick={() => void attempt(async () => choose(await allFound(params)))}>
+                  <button
+                    type="button"
+                    className="button plain"
+                    onClick={() => void attempt(async () => choose(await allFound(params)))}
+                  >
                     {t('Select all {{count}} matches', { count: found.totalCount })}
                   </button>
                 )}
@@ -284,26 +314,52 @@ function NewConfig({ onClose }: { onClose: () => void }) {
   const [dataId, setDataId] = useState('');
   /** Until the user selects a type, it follows the extension of the Data ID. */
   const [selected, setSelected] = useState<string | null>(null);
-  const byExtension = TYPES.find(type => dataId.toLowerCase().replace(/\.txt$/, '.text').endsWith(`.${type}`));
+  const byExtension = TYPES.find(type =>
+    dataId
+      .toLowerCase()
+      .replace(/\.txt$/, '.text')
+      .endsWith(`.${type}`),
+  );
   return (
     <FormDialog
       title={t('New config')}
       action={t('Continue')}
       onClose={onClose}
       onDo={async form => {
-        const name = { namespaceId: formText(form, 'namespaceId'), groupName: formText(form, 'group'), dataId: formText(form, 'dataId') };
+        const name = {
+          namespaceId: formText(form, 'namespaceId'),
+          groupName: formText(form, 'group'),
+          dataId: formText(form, 'dataId'),
+        };
         await go(`${configPath(name)}?type=${formText(form, 'type')}`);
       }}
     >
       <NamespaceField label={t('Namespace')} />
       <Field name={t('Group')}>
-        <input name="group" required defaultValue="DEFAULT_GROUP" pattern="[\w.:\-]+" title={t('Letters, digits and . : _ - without spaces')} />
+        <input
+          name="group"
+          required
+          defaultValue="DEFAULT_GROUP"
+          pattern="[\w.:\-]+"
+          title={t('Letters, digits and . : _ - without spaces')}
+        />
       </Field>
       <Field name={t('Data ID')} help={t('The name that applications request, such as shop.yaml.')}>
-        <input name="dataId" required autoFocus onChange={event => setDataId(event.target.value)} pattern="[\w.:\-]+" title={t('Letters, digits and . : _ - without spaces')} />
+        <input
+          name="dataId"
+          required
+          autoFocus
+          onChange={event => setDataId(event.target.value)}
+          pattern="[\w.:\-]+"
+          title={t('Letters, digits and . : _ - without spaces')}
+        />
       </Field>
       <Field name={t('Type')}>
-        <select name="type" value={selected ?? byExtension ?? 'yaml'} onChange={event => setSelected(event.target.value)}>
+        <select
+          name="type"
+          value={selected ?? byExtension ?? 'yaml'}
+          onChange={event => setSelected(event.target.value)}
+        >
           {TYPES.map(type => (
             <option key={type}>{type}</option>
           ))}
@@ -331,7 +387,10 @@ function Delete({ chosen, onClose, onDone }: { chosen: ConfigHit[]; onClose: () 
       onDone={onDone}
       onClose={onClose}
     >
-      <p className="second">{t('Clients can no longer fetch these configs. You can restore each one from its history.')} {t('Their gray releases are also stopped.')}</p>
+      <p className="second">
+        {t('Clients can no longer fetch these configs. You can restore each one from its history.')}{' '}
+        {t('Their gray releases are also stopped.')}
+      </p>
       <ul className="mono">
         {all.slice(0, 20).map(hit => (
           <li key={hit.id}>

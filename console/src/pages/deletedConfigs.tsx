@@ -21,7 +21,13 @@ const SIZE = 50;
 export function Deleted() {
   const { t } = useTranslation();
   const [filter] = useFilters();
-  const params = { namespaceId: filter('namespaceId'), uncreated: true, withoutAi: !filter('ai'), pageNo: filter('page') || 1, pageSize: SIZE };
+  const params = {
+    namespaceId: filter('namespaceId'),
+    uncreated: true,
+    withoutAi: !filter('ai'),
+    pageNo: filter('page') || 1,
+    pageSize: SIZE,
+  };
   const query = useQuery({
     queryKey: ['deleted', params],
     queryFn: () => get<Page<Gone>>('v3/console/rnacos/configs/deleted', params),
@@ -29,11 +35,25 @@ export function Deleted() {
   });
   return (
     <>
-      <PageHeader title={t('Deleted configs')} path={<ListLink to="/configs">{t('Configs')}</ListLink>} about={t('Open a config to restore any of its versions.')} />
+      <PageHeader
+        title={t('Deleted configs')}
+        path={<ListLink to="/configs">{t('Configs')}</ListLink>}
+        about={t('Open a config to restore any of its versions.')}
+      />
       <div className="bar row" role="search">
         <AiFilter />
       </div>
-      <Loaded query={query} empty={found => found.totalCount === 0 && <Empty title={t('No deleted configs')} about={t('Only deletions within the history retention period are listed.')} />}>
+      <Loaded
+        query={query}
+        empty={found =>
+          found.totalCount === 0 && (
+            <Empty
+              title={t('No deleted configs')}
+              about={t('Only deletions within the history retention period are listed.')}
+            />
+          )
+        }
+      >
         {found => (
           <>
             <table>

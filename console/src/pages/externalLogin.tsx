@@ -72,7 +72,8 @@ export function Outcome() {
   if (word !== 'out' || !data?.loginOffer.withProvider) return null;
   return (
     <p className="second">
-      {t('You are still logged in at your identity provider.')} <a href={`${base()}v3/auth/oidc/logout`}>{t('Log out of the identity provider')}</a>
+      {t('You are still logged in at your identity provider.')}{' '}
+      <a href={`${base()}v3/auth/oidc/logout`}>{t('Log out of the identity provider')}</a>
     </p>
   );
 }
@@ -92,7 +93,12 @@ export function LoginMethods({ keepsPage = false, children }: { keepsPage?: bool
   const withForm = offer.withForm || isOpen;
   return (
     <>
-      <a className={withForm ? 'button' : 'button main'} href={`${base()}v3/auth/oidc/login?page=${encodeURIComponent(page)}`} target={keepsPage ? '_blank' : undefined} rel="noreferrer">
+      <a
+        className={withForm ? 'button' : 'button main'}
+        href={`${base()}v3/auth/oidc/login?page=${encodeURIComponent(page)}`}
+        target={keepsPage ? '_blank' : undefined}
+        rel="noreferrer"
+      >
         {offer.button ?? t('Log in with SSO')}
       </a>
       {withForm ? (

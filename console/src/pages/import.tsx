@@ -36,7 +36,19 @@ interface Choices {
   decrypt: boolean;
 }
 
-const NOTHING: Choices = { from: 'nacos', url: '', user: '', password: '', token: '', file: null, timezone: '', policy: 'SKIP', namespaces: '', users: true, decrypt: false };
+const NOTHING: Choices = {
+  from: 'nacos',
+  url: '',
+  user: '',
+  password: '',
+  token: '',
+  file: null,
+  timezone: '',
+  policy: 'SKIP',
+  namespaces: '',
+  users: true,
+  decrypt: false,
+};
 
 function begin(choices: Choices, dryRun: boolean): Promise<unknown> {
   const { from, url, user, password, token, file, policy, namespaces, users, decrypt } = choices;
@@ -98,20 +110,29 @@ export function Import() {
   return (
     <div className="pad beside">
       <p className="second">
-        {t('Copies data from another registry without changing the source. You can repeat the import; unchanged items are skipped.')} {t('To migrate applications one at a time, use')}{' '}
-        <Link to="/migration/following">{t('Live sync')}</Link>
+        {t(
+          'Copies data from another registry without changing the source. You can repeat the import; unchanged items are skipped.',
+        )}{' '}
+        {t('To migrate applications one at a time, use')} <Link to="/migration/following">{t('Live sync')}</Link>
       </p>
       <form className="stack" ref={form} onSubmit={submit} aria-label={t('Import')}>
         <Sources from={choices.from} onChoose={from => choose({ from, file: null })} />
         <Registry choices={choices} choose={choose} onZip={setZip} about={about} said={words} />
         <Field name={t('If an item exists with different content')}>
-          <select value={choices.policy} onChange={event => choose({ policy: event.target.value as Choices['policy'] })}>
+          <select
+            value={choices.policy}
+            onChange={event => choose({ policy: event.target.value as Choices['policy'] })}
+          >
             <option value="SKIP">{t('Skip')}</option>
             <option value="OVERWRITE">{t('Overwrite')}</option>
           </select>
         </Field>
         <Field name={t('Only these namespaces')} help={t('IDs, separated by commas. Leave empty for all.')}>
-          <input className="mono" value={choices.namespaces} onChange={event => choose({ namespaces: event.target.value })} />
+          <input
+            className="mono"
+            value={choices.namespaces}
+            onChange={event => choose({ namespaces: event.target.value })}
+          />
         </Field>
         <label className="pick">
           <input type="checkbox" checked={choices.users} onChange={event => choose({ users: event.target.checked })} />
@@ -119,7 +140,11 @@ export function Import() {
         </label>
         {choices.from === 'nacos' && (
           <label className="pick">
-            <input type="checkbox" checked={choices.decrypt} onChange={event => choose({ decrypt: event.target.checked })} />
+            <input
+              type="checkbox"
+              checked={choices.decrypt}
+              onChange={event => choose({ decrypt: event.target.checked })}
+            />
             {t('Store encrypted configs in plain text')}
           </label>
         )}
@@ -140,9 +165,19 @@ export function Import() {
         </div>
       </form>
       <div>
-        <Loaded query={query}>{now => now && (now.state === 'running' ? <Progress job={now} /> : said && isMine ? null : <Report job={now} />)}</Loaded>
+        <Loaded query={query}>
+          {now =>
+            now && (now.state === 'running' ? <Progress job={now} /> : said && isMine ? null : <Report job={now} />)
+          }
+        </Loaded>
       </div>
-      {zip && <ZipImport zip={zip} preset={{ namespaceId: choices.namespaces.trim() || filterNow('namespaceId'), policy: choices.policy }} onClose={() => setZip(null)} />}
+      {zip && (
+        <ZipImport
+          zip={zip}
+          preset={{ namespaceId: choices.namespaces.trim() || filterNow('namespaceId'), policy: choices.policy }}
+          onClose={() => setZip(null)}
+        />
+      )}
     </div>
   );
 }
@@ -189,20 +224,46 @@ function Registry({ choices, choose, onZip, about, said }: Fields) {
   if (choices.from === 'dump') {
     return (
       <>
-        <Field name={t('Dump of the Nacos database, or exported configs')} help={t('A .sql file from your project or from mysqldump, or a .zip file from Nacos, r-nacos or rnacos.')} error={said}>
-          <input key="dump" type="file" required aria-invalid={about === 'address'} onChange={event => chooseFile(event.target)} />
+        <Field
+          name={t('Dump of the Nacos database, or exported configs')}
+          help={t('A .sql file from your project or from mysqldump, or a .zip file from Nacos, r-nacos or rnacos.')}
+          error={said}
+        >
+          <input
+            key="dump"
+            type="file"
+            required
+            aria-invalid={about === 'address'}
+            onChange={event => chooseFile(event.target)}
+          />
         </Field>
         <Field name={t('Time zone of the history')} help={t('For example, Asia/Shanghai. Leave empty for UTC.')}>
-          <input className="mono" value={choices.timezone} onChange={event => choose({ timezone: event.target.value })} />
+          <input
+            className="mono"
+            value={choices.timezone}
+            onChange={event => choose({ timezone: event.target.value })}
+          />
         </Field>
       </>
     );
   }
   if (choices.from === 'file') {
     return (
-      <Field name={t('r-nacos export file')} help={t('Export it from the r-nacos console. For a SQLite file or data directory, run rnacos import r-nacos FILE.')} error={said}>
+      <Field
+        name={t('r-nacos export file')}
+        help={t(
+          'Export it from the r-nacos console. For a SQLite file or data directory, run rnacos import r-nacos FILE.',
+        )}
+        error={said}
+      >
         {/* With a key: a file field keeps no value from another field. */}
-        <input key="file" type="file" required aria-invalid={about === 'address'} onChange={event => choose({ file: event.target.files?.[0] ?? null })} />
+        <input
+          key="file"
+          type="file"
+          required
+          aria-invalid={about === 'address'}
+          onChange={event => choose({ file: event.target.files?.[0] ?? null })}
+        />
       </Field>
     );
   }
@@ -210,13 +271,36 @@ function Registry({ choices, choose, onZip, about, said }: Fields) {
   const loginError = about === 'login' ? said : '';
   return (
     <>
-      <Field name={t('Address')} help={t('For example, http://10.0.0.1:8848. It must be reachable from this cluster.')} error={about === 'address' ? said : ''}>
-        <input className="mono" required inputMode="url" value={choices.url} aria-invalid={about === 'address'} onChange={event => choose({ url: event.target.value })} />
+      <Field
+        name={t('Address')}
+        help={t('For example, http://10.0.0.1:8848. It must be reachable from this cluster.')}
+        error={about === 'address' ? said : ''}
+      >
+        <input
+          className="mono"
+          required
+          inputMode="url"
+          value={choices.url}
+          aria-invalid={about === 'address'}
+          onChange={event => choose({ url: event.target.value })}
+        />
       </Field>
       {!isBackup && <Login {...choices} choose={choose} error={loginError} />}
       {choices.from === 'r-nacos' && (
-        <Field name={t('Backup token')} help={t('RNACOS_BACKUP_TOKEN of r-nacos. With this token, users, history and descriptions are also imported.')} error={isBackup ? loginError : ''}>
-          <input type="password" autoComplete="off" value={choices.token} aria-invalid={isBackup && about === 'login'} onChange={event => choose({ token: event.target.value })} />
+        <Field
+          name={t('Backup token')}
+          help={t(
+            'RNACOS_BACKUP_TOKEN of r-nacos. With this token, users, history and descriptions are also imported.',
+          )}
+          error={isBackup ? loginError : ''}
+        >
+          <input
+            type="password"
+            autoComplete="off"
+            value={choices.token}
+            aria-invalid={isBackup && about === 'login'}
+            onChange={event => choose({ token: event.target.value })}
+          />
         </Field>
       )}
     </>

@@ -30,7 +30,9 @@ function Intro() {
   return (
     <div className="pad stack" style={{ maxWidth: 720, gap: 20 }}>
       <p className="second">
-        {t('Keeps configs, services and instances in sync with another registry, so that you can migrate applications one at a time.')}
+        {t(
+          'Keeps configs, services and instances in sync with another registry, so that you can migrate applications one at a time.',
+        )}
       </p>
       <p>{t('Changes are synced in both directions, so the remote registry is also modified.')}</p>
       <SyncForm />
@@ -78,7 +80,10 @@ function Followed({ status }: { status: Status }) {
         )}
       </div>
       <Facts status={status} />
-      <Undecided registry={status.url} items={[...(status.undecided ?? []), ...(status.heldDeletions ?? []).map(held => held.item)]} />
+      <Undecided
+        registry={status.url}
+        items={[...(status.undecided ?? []), ...(status.heldDeletions ?? []).map(held => held.item)]}
+      />
       <LeftOut all={status.leftOut ?? []} />
       {status.lost.length + (status.instanceConflicts?.length ?? 0) > 0 && <Lost status={status} />}
       {phase !== 'ending' && !status.isReadOnly && <Remaining status={status} />}
@@ -110,13 +115,25 @@ function Facts({ status }: { status: Status }) {
                 : t('In sync');
   const facts: [string, string][] = [
     [t('Status'), state],
-    [t('Last compared'), lagMs === null ? t('not yet') : t('{{seconds}} s ago', { seconds: Math.round(lagMs / 1_000) })],
+    [
+      t('Last compared'),
+      lagMs === null ? t('not yet') : t('{{seconds}} s ago', { seconds: Math.round(lagMs / 1_000) }),
+    ],
     [t('Configs in sync'), status.configs.toLocaleString('en-US')],
-    [t('Instances in the remote registry'), t('{{count}}, synced to this cluster: {{copies}}', { count: status.registeredThere, copies: status.copiesHere })],
+    [
+      t('Instances in the remote registry'),
+      t('{{count}}, synced to this cluster: {{copies}}', { count: status.registeredThere, copies: status.copiesHere }),
+    ],
   ];
   if (!status.isReadOnly) {
     facts.push(
-      [t('Instances in this cluster'), t('{{count}}, synced to the remote registry: {{copies}}', { count: status.registeredHere, copies: status.copiesThere })],
+      [
+        t('Instances in this cluster'),
+        t('{{count}}, synced to the remote registry: {{copies}}', {
+          count: status.registeredHere,
+          copies: status.copiesThere,
+        }),
+      ],
       [t('Conflict resolution'), status.decides === 'ours' ? t('this cluster wins') : t('the remote registry wins')],
     );
   }
@@ -161,7 +178,8 @@ function Problems({ status }: { status: Status }) {
       {status.haltReason && (
         <div className="note bad" role="alert">
           <p>
-            <strong>{t('Configs and persistent instances are not synced.')}</strong> {localizeMessage(status.haltReason.split(';')[0] ?? '')}
+            <strong>{t('Configs and persistent instances are not synced.')}</strong>{' '}
+            {localizeMessage(status.haltReason.split(';')[0] ?? '')}
           </p>
           <button type="button" className="button danger" onClick={() => setAsks('takeOver')}>
             {t('Take over…')}
@@ -174,7 +192,10 @@ function Problems({ status }: { status: Status }) {
       {status.isRestored && (
         <div className="note bad" role="alert">
           <p>
-            <strong>{t('Paused: the remote site has a different cluster ID, probably after a restore from a backup.')}</strong> {t('This site may have the only copy of newer data. Export it before you continue.')}
+            <strong>
+              {t('Paused: the remote site has a different cluster ID, probably after a restore from a backup.')}
+            </strong>{' '}
+            {t('This site may have the only copy of newer data. Export it before you continue.')}
           </p>
           <button type="button" className="button danger" onClick={() => setAsks('accept')}>
             {t('Sync anyway…')}
@@ -182,8 +203,16 @@ function Problems({ status }: { status: Status }) {
         </div>
       )}
       {asks === 'accept' && (
-        <FormDialog title={t('Sync with the restored site?')} action={t('Resume')} danger onClose={() => setAsks(null)} onDo={() => Promise.resolve(turn('resume'))}>
-          <p className="second">{t('Its configs replace the local ones, and newer local configs are deleted. They remain in the history.')}</p>
+        <FormDialog
+          title={t('Sync with the restored site?')}
+          action={t('Resume')}
+          danger
+          onClose={() => setAsks(null)}
+          onDo={() => Promise.resolve(turn('resume'))}
+        >
+          <p className="second">
+            {t('Its configs replace the local ones, and newer local configs are deleted. They remain in the history.')}
+          </p>
         </FormDialog>
       )}
       {(status.differenceCount ?? 0) > 0 && (
@@ -202,7 +231,12 @@ function Problems({ status }: { status: Status }) {
       {status.error && (
         <div className="note bad" role="alert">
           <p>
-            <strong>{status.needsOperator ? t('Sync cannot continue until this is fixed.') : t('Sync is temporarily unavailable.')}</strong> {localizeMessage(status.error)}
+            <strong>
+              {status.needsOperator
+                ? t('Sync cannot continue until this is fixed.')
+                : t('Sync is temporarily unavailable.')}
+            </strong>{' '}
+            {localizeMessage(status.error)}
           </p>
         </div>
       )}
@@ -214,7 +248,11 @@ function Problems({ status }: { status: Status }) {
       {unconfirmed > 0 && (
         <div className="note warn" role="alert">
           <p>
-            <strong>{t('More than half of the data is missing on one side.')}</strong> {t('Deletion of {{count}} configs and instances needs confirmation. To keep them, choose a version below.', { count: unconfirmed })}
+            <strong>{t('More than half of the data is missing on one side.')}</strong>{' '}
+            {t(
+              'Deletion of {{count}} configs and instances needs confirmation. To keep them, choose a version below.',
+              { count: unconfirmed },
+            )}
           </p>
           <button type="button" className="button danger" onClick={() => setAsks('remove')}>
             {t('Confirm deletions…')}
@@ -222,11 +260,26 @@ function Problems({ status }: { status: Status }) {
         </div>
       )}
       {asks === 'remove' && (
-        <FormDialog title={t('Delete {{count}} configs and instances?', { count: unconfirmed })} action={t('Confirm deletions')} danger onClose={() => setAsks(null)} onDo={() => Promise.resolve(turn('confirm', 'resume'))}>
-          <p className="second">{t('They are missing on one side and will be deleted on the other. Configs can be restored from their history.')}</p>
+        <FormDialog
+          title={t('Delete {{count}} configs and instances?', { count: unconfirmed })}
+          action={t('Confirm deletions')}
+          danger
+          onClose={() => setAsks(null)}
+          onDo={() => Promise.resolve(turn('confirm', 'resume'))}
+        >
+          <p className="second">
+            {t(
+              'They are missing on one side and will be deleted on the other. Configs can be restored from their history.',
+            )}
+          </p>
           <ul className="bullets">
-            {[...(status.heldDeletions ?? []), ...(status.heldMirrors ?? []).map(item => ({ item, isLocal: true }))].map(({ item, isLocal }) => (
-              <li key={item}>{isLocal ? t('In this cluster: {{item}}', { item }) : t('In the remote registry: {{item}}', { item })}</li>
+            {[
+              ...(status.heldDeletions ?? []),
+              ...(status.heldMirrors ?? []).map(item => ({ item, isLocal: true })),
+            ].map(({ item, isLocal }) => (
+              <li key={item}>
+                {isLocal ? t('In this cluster: {{item}}', { item }) : t('In the remote registry: {{item}}', { item })}
+              </li>
             ))}
           </ul>
         </FormDialog>
@@ -271,14 +324,20 @@ function Lost({ status }: { status: Status }) {
         {status.lost.map(({ namespaceId, groupName, dataId }) => (
           <li key={[namespaceId, groupName, dataId].join('/')}>
             <span>
-              <Link to={`${configPath({ namespaceId: namespaceId || 'public', groupName, dataId })}/history`}>{dataId}</Link>
+              <Link to={`${configPath({ namespaceId: namespaceId || 'public', groupName, dataId })}/history`}>
+                {dataId}
+              </Link>
               <span className="under">
-                <NamespaceName id={namespaceId || 'public'} />{punct(', ')}{groupName}
+                <NamespaceName id={namespaceId || 'public'} />
+                {punct(', ')}
+                {groupName}
               </span>
             </span>
           </li>
         ))}
-        {status.instanceConflicts?.map(instance => <li key={instance}>{instance}</li>)}
+        {status.instanceConflicts?.map(instance => (
+          <li key={instance}>{instance}</li>
+        ))}
       </ul>
     </>
   );

@@ -23,7 +23,9 @@ function Entrance({ action, onDo, children }: { action: string; onDo: Work; chil
     setState({ busy: true, error: '' });
     onDo(new FormData(event.currentTarget))
       .then(refresh)
-      .catch((error: unknown) => setState({ busy: false, error: error instanceof Error ? error.message : String(error) }));
+      .catch((error: unknown) =>
+        setState({ busy: false, error: error instanceof Error ? error.message : String(error) }),
+      );
   };
   return (
     <form onSubmit={submit} className="stack">
@@ -48,7 +50,12 @@ function LoginLayout({ title, about, children }: { title: string; about?: string
       <main>
         <div className="row between">
           <h1>{title}</h1>
-          <button type="button" className="button plain" lang={isChinese ? 'en' : 'zh-CN'} onClick={() => setLanguage(isChinese ? 'en' : 'zh-CN')}>
+          <button
+            type="button"
+            className="button plain"
+            lang={isChinese ? 'en' : 'zh-CN'}
+            onClick={() => setLanguage(isChinese ? 'en' : 'zh-CN')}
+          >
             {isChinese ? 'English' : '中文'}
           </button>
         </div>
@@ -110,17 +117,24 @@ export function Setup() {
   const { t } = useTranslation();
   const create = async (form: FormData): Promise<void> => {
     const password = newPasswordOf(form);
-    const made = await post<{ username: string }>('v3/auth/user/admin', { setupCode: formText(form, 'code'), password });
+    const made = await post<{ username: string }>('v3/auth/user/admin', {
+      setupCode: formText(form, 'code'),
+      password,
+    });
     await login(made.username, password);
   };
   return (
-    <LoginLayout
-      title={t('Initial setup')}
-      about={t('Create the first administrator. The username is nacos.')}
-    >
+    <LoginLayout title={t('Initial setup')} about={t('Create the first administrator. The username is nacos.')}>
       <Entrance action={t('Create administrator')} onDo={create}>
         <Field name={t('Setup code')} help={t('Every node prints this code in its log.')}>
-          <input name="code" className="mono" autoComplete="off" required autoFocus defaultValue={new URLSearchParams(location.hash.split('?')[1]).get('code') ?? ''} />
+          <input
+            name="code"
+            className="mono"
+            autoComplete="off"
+            required
+            autoFocus
+            defaultValue={new URLSearchParams(location.hash.split('?')[1]).get('code') ?? ''}
+          />
         </Field>
         <NewPassword name={t('Password')} isOwn />
       </Entrance>

@@ -10,7 +10,11 @@ export function NoPermissions({ user, outsider }: { user: string; outsider: NonN
     <>
       <PageHeader title={t('{{name}} has no permissions yet', { name: user })} />
       <p>{t('Ask an administrator for a role: {{names}}.', { names: joinList(outsider.administrators) })}</p>
-      {outsider.lacksGroups && <p className="second">{t('The identity provider did not send the group claim “{{claim}}”.', { claim: outsider.missingClaim ?? '' })}</p>}
+      {outsider.lacksGroups && (
+        <p className="second">
+          {t('The identity provider did not send the group claim “{{claim}}”.', { claim: outsider.missingClaim ?? '' })}
+        </p>
+      )}
     </>
   );
 }

@@ -55,14 +55,27 @@ export function Overview() {
   const services = useQuery({
     queryKey: ['services', 'troubled'],
     enabled: seesServices,
-    queryFn: () => get<Found>('v3/console/rnacos/services', { withInstances: true, uncreated: true, pageNo: 1, pageSize: TROUBLED_MAX }),
+    queryFn: () =>
+      get<Found>('v3/console/rnacos/services', {
+        withInstances: true,
+        uncreated: true,
+        pageNo: 1,
+        pageSize: TROUBLED_MAX,
+      }),
     refetchInterval: 10_000,
     retry: false,
   });
   const configs = useQuery({
     queryKey: ['configs', 'newest'],
     enabled: seesConfigs,
-    queryFn: () => get<Page<ConfigHit>>('v3/console/rnacos/configs', { order: 'changed', withoutAi: true, uncreated: true, pageNo: 1, pageSize: 10 }),
+    queryFn: () =>
+      get<Page<ConfigHit>>('v3/console/rnacos/configs', {
+        order: 'changed',
+        withoutAi: true,
+        uncreated: true,
+        pageNo: 1,
+        pageSize: 10,
+      }),
     refetchInterval: 60_000,
     retry: false,
   });
@@ -73,14 +86,21 @@ export function Overview() {
   const troubled = found.pageItems?.slice(0, troubledCount) ?? [];
   const emptied = emptiedOf(found);
   const isEmpty = services.data?.totalCount === 0 && configs.data?.totalCount === 0 && lost.length === 0;
-  const [isUnused, hideConnect] = useIsUnused(services.data && services.data.totalCount + lostCount, configs.data?.pageItems);
+  const [isUnused, hideConnect] = useIsUnused(
+    services.data && services.data.totalCount + lostCount,
+    configs.data?.pageItems,
+  );
   const members = useMembers(session.isAdministrator);
   const nodes = (!members.error && members.data) || [];
   const backupFailure = useBackups(session.isAdministrator).data?.last.failure;
-  const problems = nodes.filter(hasProblem).length + lostCount + troubledCount + emptied.length + (backupFailure ? 1 : 0);
+  const problems =
+    nodes.filter(hasProblem).length + lostCount + troubledCount + emptied.length + (backupFailure ? 1 : 0);
   const isKnown = (services.data || !seesServices) && isReady && !members.error;
   // Only administrators know more than the state of the services.
-  const isRestHealthy = session.loginsRequired && !hooks.data?.some(isFailing) && members.data?.every(member => member.notices.length === 0);
+  const isRestHealthy =
+    session.loginsRequired &&
+    !hooks.data?.some(isFailing) &&
+    members.data?.every(member => member.notices.length === 0);
   const headline = (): string => {
     if (lacksLeader) return t('No leader: writes are rejected');
     if (reason) return t('Node {{node}} is not ready', { node: session.node });
@@ -93,9 +113,14 @@ export function Overview() {
   // After a failed request, a tile must not show its last state as current.
   const knownMembers = members.error ? undefined : members.data;
   const knownServices = services.error ? undefined : services.data;
-  const scope = session.permissions ? t('Everything that is visible to you, in all namespaces.') : t('The whole cluster, in all namespaces.');
-  const about = lacksLeader ? t('A majority of the nodes must be reachable. Start the nodes that are down.') : reason || scope;
-  if (!seesServices && !seesConfigs && !rights.any('r', 'ai')) return rights.listsSecrets() ? <Navigate to="/secrets" replace /> : <NoRights />;
+  const scope = session.permissions
+    ? t('Everything that is visible to you, in all namespaces.')
+    : t('The whole cluster, in all namespaces.');
+  const about = lacksLeader
+    ? t('A majority of the nodes must be reachable. Start the nodes that are down.')
+    : reason || scope;
+  if (!seesServices && !seesConfigs && !rights.any('r', 'ai'))
+    return rights.listsSecrets() ? <Navigate to="/secrets" replace /> : <NoRights />;
   return (
     <>
       <PageHeader title={headline()} about={about} />
@@ -155,7 +180,10 @@ function NoRights() {
   return (
     <>
       <PageHeader title={t('Overview')} />
-      <Empty title={t('You have no permissions yet')} about={t('An administrator can grant you permission under Access.')} />
+      <Empty
+        title={t('You have no permissions yet')}
+        about={t('An administrator can grant you permission under Access.')}
+      />
     </>
   );
 }
@@ -171,7 +199,14 @@ function Newest({ configs }: { configs: UseQueryResult<Page<ConfigHit>> }) {
           <ListLink to="/configs">{t('All configs')}</ListLink>
         </div>
       </div>
-      <Loaded query={configs} empty={found => found.totalCount === 0 && <Empty title={t('No configs yet')} about={t('Create one, or import a zip file from Nacos.')} />}>
+      <Loaded
+        query={configs}
+        empty={found =>
+          found.totalCount === 0 && (
+            <Empty title={t('No configs yet')} about={t('Create one, or import a zip file from Nacos.')} />
+          )
+        }
+      >
         {found => (
           <table>
             <caption className="hidden">{t('Recently changed configs')}</caption>
@@ -184,7 +219,9 @@ function Newest({ configs }: { configs: UseQueryResult<Page<ConfigHit>> }) {
                   <th scope="row">
                     <Link to={configPath(hit)}>{hit.dataId}</Link>
                     <span className="under">
-                      <NamespaceName id={hit.namespaceId} />{punct(', ')}{hit.groupName}
+                      <NamespaceName id={hit.namespaceId} />
+                      {punct(', ')}
+                      {hit.groupName}
                     </span>
                   </th>
                   <td className="second no-phone">{hit.user}</td>
@@ -201,7 +238,12 @@ function Newest({ configs }: { configs: UseQueryResult<Page<ConfigHit>> }) {
 /** Recent changes. Imported configs have no audit rows, so the configs themselves are the fallback. */
 function Recent({ configs }: { configs?: UseQueryResult<Page<ConfigHit>> }) {
   const { t } = useTranslation();
-  const query = useQuery({ queryKey: ['activity', 'newest'], queryFn: () => get<{ items: AuditRow[] }>(ACTIVITY, { pageSize: 10 }), refetchInterval: 10_000, retry: false });
+  const query = useQuery({
+    queryKey: ['activity', 'newest'],
+    queryFn: () => get<{ items: AuditRow[] }>(ACTIVITY, { pageSize: 10 }),
+    refetchInterval: 10_000,
+    retry: false,
+  });
   if (query.data?.items.length === 0) return configs && <Newest configs={configs} />;
   return (
     <>

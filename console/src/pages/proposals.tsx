@@ -27,14 +27,19 @@ export function Proposals() {
   const query = useProposals(10_000);
   const waiting = useWaiting();
   const shown = SHOWN.find(one => one === filter('show')) ?? '';
-  const isInView = (one: Proposal): boolean => shown === 'all' || (shown === 'open' ? one.phase === 'open' : waiting.includes(one));
+  const isInView = (one: Proposal): boolean =>
+    shown === 'all' || (shown === 'open' ? one.phase === 'open' : waiting.includes(one));
   const namespaceId = filter('namespaceId');
-  const isShown = (one: Proposal): boolean => isInView(one) && (namespaceId === '' || namespacesOf(one).includes(namespaceId));
+  const isShown = (one: Proposal): boolean =>
+    isInView(one) && (namespaceId === '' || namespacesOf(one).includes(namespaceId));
   const elsewhere = query.data?.filter(one => isInView(one) && !isShown(one)).length ?? 0;
   const names = { '': t('Needs your attention'), open: t('Open'), all: t('All') };
   return (
     <>
-      <PageHeader title={t('Proposals')} about={t('Changes that are reviewed or scheduled before they are published.')} />
+      <PageHeader
+        title={t('Proposals')}
+        about={t('Changes that are reviewed or scheduled before they are published.')}
+      />
       <div className="bar row">
         <fieldset className="segments">
           <legend className="hidden">{t('View')}</legend>
@@ -57,7 +62,13 @@ export function Proposals() {
         empty={found =>
           !found.some(isShown) && (
             <Empty
-              title={shown === '' ? t('Nothing needs your attention') : shown === 'open' ? t('No open proposals') : t('No proposals yet')}
+              title={
+                shown === ''
+                  ? t('Nothing needs your attention')
+                  : shown === 'open'
+                    ? t('No open proposals')
+                    : t('No proposals yet')
+              }
               about={
                 found.some(one => one.phase === 'open')
                   ? t('Open proposals, including your own, are listed under “Open”.')
@@ -123,7 +134,9 @@ function Row({ one }: { one: Proposal }) {
       <td className="no-phone second">{places}</td>
       <td>
         <ProposalState proposal={one} />
-        {one.phase === 'open' && one.schedule && !one.isOutdated && <span className="under">{formatSchedule(one.schedule.atMs, i18n.language)}</span>}
+        {one.phase === 'open' && one.schedule && !one.isOutdated && (
+          <span className="under">{formatSchedule(one.schedule.atMs, i18n.language)}</span>
+        )}
         {one.scheduleWarning && <span className="under bad">{sentence(localizeMessage(one.scheduleWarning))}</span>}
         {one.phase === 'open' && one.error && (
           <span className="under bad">

@@ -19,7 +19,8 @@ import { useFilters } from '../ui/urlFilters';
 import { type Secret, isInUse, listSecretsIn } from './secrets/api';
 import { Delete, SetValue, UsedBy } from './secrets/dialogs';
 
-const CREATE_KEY = '(umask 077; rnacos secret new-key > /etc/rnacos/secrets.key)\nexport RNACOS_SECRETS_KEY_FILE=/etc/rnacos/secrets.key';
+const CREATE_KEY =
+  '(umask 077; rnacos secret new-key > /etc/rnacos/secrets.key)\nexport RNACOS_SECRETS_KEY_FILE=/etc/rnacos/secrets.key';
 
 export function Secrets() {
   const { t } = useTranslation();
@@ -31,10 +32,19 @@ export function Secrets() {
   const selected = filter('namespaceId') ? [filter('namespaceId')] : namespaces.map(one => one.namespace);
   const listed = selected.filter(id => rights.listsSecrets(id));
   const writable = listed.filter(id => rights.any('w', 'secret', id));
-  const query = useQuery({ queryKey: ['secrets', listed], queryFn: () => listSecretsIn(listed), enabled: listed.length > 0 });
+  const query = useQuery({
+    queryKey: ['secrets', listed],
+    queryFn: () => listSecretsIn(listed),
+    enabled: listed.length > 0,
+  });
   return (
     <>
-      <PageHeader title={t('Secrets')} about={t('Configs contain only a reference to a secret. Applications with read permission for the secret get its value.')}>
+      <PageHeader
+        title={t('Secrets')}
+        about={t(
+          'Configs contain only a reference to a secret. Applications with read permission for the secret get its value.',
+        )}
+      >
         {query.data?.hasKey && writable.length > 0 && (
           <button type="button" className="button main" onClick={() => setTarget(writable[0])}>
             {t('New secret')}
@@ -42,20 +52,51 @@ export function Secrets() {
         )}
       </PageHeader>
       {listed.length === 0 && !isPending ? (
-        <Empty title={t('You have no permission for the secrets of this namespace')} about={t('An administrator can grant it under Access, with the resource type Secrets.')} />
+        <Empty
+          title={t('You have no permission for the secrets of this namespace')}
+          about={t('An administrator can grant it under Access, with the resource type Secrets.')}
+        />
       ) : (
         <Loaded query={query}>
           {({ rows, hasKey, warnings }) => (
             <>
-              {warnings.map(warning => <div key={warning} className="note warn" role="status"><p>{sentence(localizeMessage(warning))}</p></div>)}
-              {!hasKey && <Empty title={t('This node has no encryption key')} about={t('To use secrets, create a key file, copy it to all nodes, and restart each node with this setting.')} />}
+              {warnings.map(warning => (
+                <div key={warning} className="note warn" role="status">
+                  <p>{sentence(localizeMessage(warning))}</p>
+                </div>
+              ))}
+              {!hasKey && (
+                <Empty
+                  title={t('This node has no encryption key')}
+                  about={t(
+                    'To use secrets, create a key file, copy it to all nodes, and restart each node with this setting.',
+                  )}
+                />
+              )}
               {!hasKey && <Command text={CREATE_KEY} />}
-              {hasKey && rows.length === 0 && <Empty title={t('No secrets yet')} about={t('Create one here, or convert a password in the config editor.')} />}
+              {hasKey && rows.length === 0 && (
+                <Empty
+                  title={t('No secrets yet')}
+                  about={t('Create one here, or convert a password in the config editor.')}
+                />
+              )}
               {rows.length > 0 && (
                 <div className="scroll">
                   <table>
-                    <Columns names={[t('Name'), [t('Version'), 'no-phone'], [t('Last modified'), 'no-phone'], t('Used by'), [t('Actions'), 'hidden']]} />
-                    <tbody>{rows.map(row => <Row key={`${row.namespaceId} ${row.secret.name}`} {...row} />)}</tbody>
+                    <Columns
+                      names={[
+                        t('Name'),
+                        [t('Version'), 'no-phone'],
+                        [t('Last modified'), 'no-phone'],
+                        t('Used by'),
+                        [t('Actions'), 'hidden'],
+                      ]}
+                    />
+                    <tbody>
+                      {rows.map(row => (
+                        <Row key={`${row.namespaceId} ${row.secret.name}`} {...row} />
+                      ))}
+                    </tbody>
                   </table>
                 </div>
               )}
@@ -95,7 +136,9 @@ function Row({ namespaceId, secret }: { namespaceId: string; secret: Secret }) {
       </th>
       <td className="no-phone">
         {secret.version}
-        {newest > secret.version && <span className="under">{t('Version {{version}} is not released', { version: newest })}</span>}
+        {newest > secret.version && (
+          <span className="under">{t('Version {{version}} is not released', { version: newest })}</span>
+        )}
       </td>
       <td className="no-phone">
         <Time ms={released?.createdMs ?? 0} />
@@ -104,8 +147,16 @@ function Row({ namespaceId, secret }: { namespaceId: string; secret: Secret }) {
       <td>{isInUse(secret) ? <UsedBy namespaceId={namespaceId} secret={secret} /> : '–'}</td>
       <td className="n nowrap">
         <CopyButton text={referenceTo(secret.name)} label={t('Copy reference')} />
-        {canWrite && <button type="button" className="button" onClick={() => setDialog('set')}>{t('Set value…')}</button>}
-        {canWrite && <button type="button" className="button danger" onClick={() => setDialog('delete')}>{t('Delete…')}</button>}
+        {canWrite && (
+          <button type="button" className="button" onClick={() => setDialog('set')}>
+            {t('Set value…')}
+          </button>
+        )}
+        {canWrite && (
+          <button type="button" className="button danger" onClick={() => setDialog('delete')}>
+            {t('Delete…')}
+          </button>
+        )}
         {dialog === 'set' && <SetValue {...props} />}
         {dialog === 'delete' && <Delete {...props} />}
       </td>

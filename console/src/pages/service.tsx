@@ -5,7 +5,14 @@ import { Link, useParams } from 'react-router';
 import { type Page, ApiError, get, getAll } from '../api/requests';
 import type { Instance, ServiceHit } from '../api/serviceTypes';
 import { withPort } from '../lib/services/addressFormat';
-import { type ServiceName, overrideInstance, setInstancesEnabled, idOf, matcherFor, summarizeAddresses } from '../lib/services/instanceOverrides';
+import {
+  type ServiceName,
+  overrideInstance,
+  setInstancesEnabled,
+  idOf,
+  matcherFor,
+  summarizeAddresses,
+} from '../lib/services/instanceOverrides';
 import { useRefresh, useRights, useSession } from '../session';
 import { useBackgroundAction } from '../ui/backgroundAction';
 import { Columns } from '../ui/tableColumns';
@@ -46,13 +53,16 @@ function statusOf(one: Instance): (typeof STATUSES)[number] {
 }
 
 /** Exceptions come first. Instances of a remote registry follow those of this cluster. */
-const compare = (one: Instance, other: Instance): number => STATUSES.indexOf(statusOf(one)) - STATUSES.indexOf(statusOf(other)) || placeOf(one).localeCompare(placeOf(other));
+const compare = (one: Instance, other: Instance): number =>
+  STATUSES.indexOf(statusOf(one)) - STATUSES.indexOf(statusOf(other)) || placeOf(one).localeCompare(placeOf(other));
 
-const useCanWrite = ({ namespaceId, groupName, serviceName }: ServiceName): boolean => useRights().one('w', 'naming', namespaceId, groupName, serviceName);
+const useCanWrite = ({ namespaceId, groupName, serviceName }: ServiceName): boolean =>
+  useRights().one('w', 'naming', namespaceId, groupName, serviceName);
 
 /** The server forgets a service a minute after its last instance. */
 function emptyIfUnknown(error: unknown): Page<Instance> {
-  if (error instanceof ApiError && error.status === 404) return { totalCount: 0, pageNumber: 1, pagesAvailable: 0, pageItems: [] };
+  if (error instanceof ApiError && error.status === 404)
+    return { totalCount: 0, pageNumber: 1, pagesAvailable: 0, pageItems: [] };
   throw error;
 }
 
@@ -78,7 +88,13 @@ export function ServicePage() {
             <ListLink to="/services">{t('Services')}</ListLink> / <NamespaceName id={namespaceId} /> / {groupName}
           </>
         }
-        about={all.length > 0 && t('{{some}} of {{all}} instances receive traffic.', { some: all.filter(receivesTraffic).length, all: all.length })}
+        about={
+          all.length > 0 &&
+          t('{{some}} of {{all}} instances receive traffic.', {
+            some: all.filter(receivesTraffic).length,
+            all: all.length,
+          })
+        }
       />
       <DnsName service={service} saysOff={tab === 'settings'} />
       <Tabs
@@ -99,7 +115,14 @@ export function ServicePage() {
       {tab === 'subscribers' && <Subscribers service={service} />}
       {tab === 'settings' && <ServiceSettings service={service} isEmpty={all.length === 0} canWrite={canWrite} />}
       {tab === '' && (
-        <Loaded query={instances} empty={found => found.totalCount === 0 && <Empty title={t('No instances')} about={t('Callers of this service get an empty list.')} />}>
+        <Loaded
+          query={instances}
+          empty={found =>
+            found.totalCount === 0 && (
+              <Empty title={t('No instances')} about={t('Callers of this service get an empty list.')} />
+            )
+          }
+        >
           {() => <Instances service={service} all={all} />}
         </Loaded>
       )}
@@ -109,7 +132,12 @@ export function ServicePage() {
 
 function useIsProtected({ namespaceId, groupName, serviceName }: ServiceName, enabled: boolean): boolean {
   const params = { namespaceId, name: serviceName };
-  const { data } = useQuery({ queryKey: ['services', params], queryFn: () => getAll<ServiceHit>('v3/console/rnacos/services', params), enabled, retry: false });
+  const { data } = useQuery({
+    queryKey: ['services', params],
+    queryFn: () => getAll<ServiceHit>('v3/console/rnacos/services', params),
+    enabled,
+    retry: false,
+  });
   return !!data?.pageItems.some(one => one.groupName === groupName && one.name === serviceName && one.isProtected);
 }
 
@@ -159,7 +187,8 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
   };
   const weights = all.filter(receivesTraffic).reduce((sum, one) => sum + one.weight, 0);
   /** Callers choose by weight. */
-  const share = (one: Instance): string => `${receivesTraffic(one) ? Math.round((one.weight / weights) * 100) || '< 1' : 0} %`;
+  const share = (one: Instance): string =>
+    `${receivesTraffic(one) ? Math.round((one.weight / weights) * 100) || '< 1' : 0} %`;
   const id = (one: Instance): string => idOf(service, one);
   // Stored as IDs, because the list is refetched while the dialog is open.
   const taken = new Set(taking?.map(id));
@@ -169,7 +198,10 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
   const isIdle = !all.some(one => taken.has(id(one)) && receivesTraffic(isProtected ? { ...one, healthy: true } : one));
   const selected = matching.filter(one => chosen.has(id(one)));
   const bringSelectedOnline = async (): Promise<void> => {
-    await setInstancesEnabled(selected.map(one => ({ ...one, ...service })), true);
+    await setInstancesEnabled(
+      selected.map(one => ({ ...one, ...service })),
+      true,
+    );
     setChosen(new Set());
     await refresh();
   };
@@ -182,9 +214,18 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
     <>
       <div className="bar row" role="search">
         <div className="search">
-          <input type="search" value={typed} aria-label={t('Filter instances')} placeholder={t('Address or metadata, such as version=2.8.1')} size={sizeOf(t('Address or metadata, such as version=2.8.1'))} onChange={event => search(event.target.value)} />
+          <input
+            type="search"
+            value={typed}
+            aria-label={t('Filter instances')}
+            placeholder={t('Address or metadata, such as version=2.8.1')}
+            size={sizeOf(t('Address or metadata, such as version=2.8.1'))}
+            onChange={event => search(event.target.value)}
+          />
         </div>
-        <StatusFilter choices={STATUSES.map(status => ({ status, name: statusNames[status], count: withStatus(status).length }))} />
+        <StatusFilter
+          choices={STATUSES.map(status => ({ status, name: statusNames[status], count: withStatus(status).length }))}
+        />
         {canWrite && matching.length > 1 && (
           <button type="button" className="button" onClick={() => setChosen(new Set(matching.map(id)))}>
             {t('Select all {{count}} matches', { count: matching.length })}
@@ -193,7 +234,17 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
       </div>
       <table>
         <caption className="hidden">{t('Instances by cluster')}</caption>
-        <Columns names={[[t('Select'), 'hidden'], t('Address'), t('Status'), [t('Weight'), 'n no-phone'], [t('Traffic'), 'n no-phone wide-only'], [t('Metadata'), 'no-phone'], [t('Action'), 'hidden']]} />
+        <Columns
+          names={[
+            [t('Select'), 'hidden'],
+            t('Address'),
+            t('Status'),
+            [t('Weight'), 'n no-phone'],
+            [t('Traffic'), 'n no-phone wide-only'],
+            [t('Metadata'), 'no-phone'],
+            [t('Action'), 'hidden'],
+          ]}
+        />
         {groupsOf(shown).map((rows, at) => {
           const { site, clusterName: cluster } = rows[0]!;
           const place = placeOf(rows[0]!);
@@ -205,14 +256,20 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
             <tbody key={`${at} ${place}`}>
               <tr className="group">
                 <th colSpan={7} scope="rowgroup">
-                  <b>{cluster}</b> {site && <>{t('registered at {{site}}', { site })} </>}<HealthBar fine={some} bad={own.length - some - out} out={out} label={told} /> {told}
+                  <b>{cluster}</b> {site && <>{t('registered at {{site}}', { site })} </>}
+                  <HealthBar fine={some} bad={own.length - some - out} out={out} label={told} /> {told}
                 </th>
               </tr>
               {rows.map(one => (
                 <tr key={id(one)}>
                   <td style={{ width: 1 }}>
                     {canWrite && (
-                      <input type="checkbox" checked={chosen.has(id(one))} onChange={() => toggle(one)} aria-label={t('Select {{name}}', { name: withPort(one) })} />
+                      <input
+                        type="checkbox"
+                        checked={chosen.has(id(one))}
+                        onChange={() => toggle(one)}
+                        aria-label={t('Select {{name}}', { name: withPort(one) })}
+                      />
                     )}
                   </td>
                   <th scope="row" className="mono">
@@ -238,7 +295,15 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
                         <button type="button" className="button" onClick={() => setEdited(one)}>
                           {t('Edit…')}
                         </button>{' '}
-                        <button type="button" className="button" onClick={() => (one.enabled ? setTaking([one]) : void attempt(() => setInstancesEnabled([{ ...one, ...service }], true).then(refresh)))}>
+                        <button
+                          type="button"
+                          className="button"
+                          onClick={() =>
+                            one.enabled
+                              ? setTaking([one])
+                              : void attempt(() => setInstancesEnabled([{ ...one, ...service }], true).then(refresh))
+                          }
+                        >
                           {one.enabled ? t('Take offline…') : t('Bring online')}
                         </button>
                       </>
@@ -269,7 +334,14 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
           </div>
         )}
       </div>
-      {edited && <EditInstance service={service} instance={edited} now={all.find(one => id(one) === id(edited)) ?? edited} onClose={() => setEdited(null)} />}
+      {edited && (
+        <EditInstance
+          service={service}
+          instance={edited}
+          now={all.find(one => id(one) === id(edited)) ?? edited}
+          onClose={() => setEdited(null)}
+        />
+      )}
       {taking && (
         <FormDialog
           title={t('Take {{count}} instances offline?', { count: taking.length })}
@@ -277,7 +349,11 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
           danger
           onClose={() => setTaking(null)}
           onDo={async form => {
-            await setInstancesEnabled(taking.map(one => ({ ...one, ...service })), false, secondsOf(form));
+            await setInstancesEnabled(
+              taking.map(one => ({ ...one, ...service })),
+              false,
+              secondsOf(form),
+            );
             setChosen(new Set());
             await refresh();
           }}
@@ -293,9 +369,14 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
             <>
               <p>
                 {staying === 0 ? (
-                  <strong className="bad">{t('No instances will remain. Callers of this service will get an empty list.')}</strong>
+                  <strong className="bad">
+                    {t('No instances will remain. Callers of this service will get an empty list.')}
+                  </strong>
                 ) : (
-                  t('{{count}} other instances will receive the traffic. Offline instances stay registered, and you can bring them online again.', { count: staying })
+                  t(
+                    '{{count}} other instances will receive the traffic. Offline instances stay registered, and you can bring them online again.',
+                    { count: staying },
+                  )
                 )}
               </p>
               <AffectedCallers service={service} isCutOff={staying === 0} />
@@ -308,7 +389,17 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
 }
 
 /** `now`: the instance as it is when the dialog is sent. */
-function EditInstance({ service, instance, now, onClose }: { service: ServiceName; instance: Instance; now: Instance; onClose: () => void }) {
+function EditInstance({
+  service,
+  instance,
+  now,
+  onClose,
+}: {
+  service: ServiceName;
+  instance: Instance;
+  now: Instance;
+  onClose: () => void;
+}) {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const { restoresLabels = false } = useSession();
@@ -320,7 +411,12 @@ function EditInstance({ service, instance, now, onClose }: { service: ServiceNam
       onDo={async form => {
         const weight = Number(form.get('weight'));
         const metadata = metadataOf(form, instance.metadata, now.metadata);
-        await overrideInstance(service, now, { weight: weight === instance.weight ? undefined : weight, metadata }, restoresLabels);
+        await overrideInstance(
+          service,
+          now,
+          { weight: weight === instance.weight ? undefined : weight, metadata },
+          restoresLabels,
+        );
         await refresh();
       }}
     >
@@ -329,7 +425,11 @@ function EditInstance({ service, instance, now, onClose }: { service: ServiceNam
         <input name="weight" type="number" min={0} max={10000} step="any" defaultValue={instance.weight} required />
       </Field>
       <MetadataField metadata={instance.metadata} />
-      <p className="help">{t('Metadata registered by the instance can be overridden but not removed. Deleting a line restores the registered value.')}</p>
+      <p className="help">
+        {t(
+          'Metadata registered by the instance can be overridden but not removed. Deleting a line restores the registered value.',
+        )}
+      </p>
     </FormDialog>
   );
 }
@@ -340,11 +440,26 @@ function Subscribers({ service }: { service: ServiceName }) {
   const pageNo = filter('page') || 1;
   const query = useQuery({
     queryKey: ['subscribers', service, pageNo],
-    queryFn: () => get<Page<{ ip: string; port: number; agent: string; appName: string }>>('v3/console/ns/service/subscribers', { ...service, pageNo, pageSize: 100 }),
+    queryFn: () =>
+      get<Page<{ ip: string; port: number; agent: string; appName: string }>>('v3/console/ns/service/subscribers', {
+        ...service,
+        pageNo,
+        pageSize: 100,
+      }),
     refetchInterval: 10_000,
   });
   return (
-    <Loaded query={query} empty={found => found.totalCount === 0 && <Empty title={t('No subscribers')} about={t('Clients that query the service without subscribing are not listed.')} />}>
+    <Loaded
+      query={query}
+      empty={found =>
+        found.totalCount === 0 && (
+          <Empty
+            title={t('No subscribers')}
+            about={t('Clients that query the service without subscribing are not listed.')}
+          />
+        )
+      }
+    >
       {found => (
         <>
           <table>

@@ -53,7 +53,8 @@ export function Services() {
   const troubled = filter('state') === 'troubled';
   const query = useQuery({
     queryKey: ['services', params, troubled],
-    queryFn: () => (troubled ? withProblems(params, Number(params.pageNo)) : get<Found>('v3/console/rnacos/services', params)),
+    queryFn: () =>
+      troubled ? withProblems(params, Number(params.pageNo)) : get<Found>('v3/console/rnacos/services', params),
     placeholderData: keepPreviousData,
     refetchInterval: 10_000,
   });
@@ -80,11 +81,19 @@ export function Services() {
           <SearchField name="instance" label={t('Instance IP address')} />
         </div>
         <label className="pick">
-          <input type="checkbox" checked={params.withInstances} onChange={event => setFilters({ empty: event.target.checked ? 'hidden' : '' })} />
+          <input
+            type="checkbox"
+            checked={params.withInstances}
+            onChange={event => setFilters({ empty: event.target.checked ? 'hidden' : '' })}
+          />
           {t('Only with instances')}
         </label>
         <label className="pick">
-          <input type="checkbox" checked={troubled} onChange={event => setFilters({ state: event.target.checked ? 'troubled' : '' })} />
+          <input
+            type="checkbox"
+            checked={troubled}
+            onChange={event => setFilters({ state: event.target.checked ? 'troubled' : '' })}
+          />
           {t('Only with problems')}
         </label>
       </div>
@@ -94,8 +103,24 @@ export function Services() {
         empty={found =>
           found.totalCount === 0 && (
             <Empty
-              title={lost.length > 0 ? t('No other matching services') : troubled ? t('No services with unhealthy instances') : isFiltered ? t('No matching services') : permissions ? t('No services visible to you') : t('No services yet')}
-              about={params.namespaceId ? t('Only the namespace {{name}} was searched.', { name: nameOf(params.namespaceId) }) : isFiltered ? t('The search covers all services that you can read.') : t('A service appears when its first instance registers.')}
+              title={
+                lost.length > 0
+                  ? t('No other matching services')
+                  : troubled
+                    ? t('No services with unhealthy instances')
+                    : isFiltered
+                      ? t('No matching services')
+                      : permissions
+                        ? t('No services visible to you')
+                        : t('No services yet')
+              }
+              about={
+                params.namespaceId
+                  ? t('Only the namespace {{name}} was searched.', { name: nameOf(params.namespaceId) })
+                  : isFiltered
+                    ? t('The search covers all services that you can read.')
+                    : t('A service appears when its first instance registers.')
+              }
             >
               {params.namespaceId && <SearchAllNamespaces />}
             </Empty>
@@ -106,18 +131,31 @@ export function Services() {
           <>
             <table>
               <caption className="hidden">{t('Services')}</caption>
-              <Columns names={[t('Name'), [t('Group'), 'no-phone'], [t('Namespace'), 'no-phone'], t('Available instances'), [t('Subscribers'), 'n no-phone']]} />
+              <Columns
+                names={[
+                  t('Name'),
+                  [t('Group'), 'no-phone'],
+                  [t('Namespace'), 'no-phone'],
+                  t('Available instances'),
+                  [t('Subscribers'), 'n no-phone'],
+                ]}
+              />
               <tbody>
                 {found.pageItems.map((one, at) => {
                   const down = one.failing > 0 || (one.healthy === 0 && one.instances > 0);
                   const healthy = t('{{healthy}} of {{all}}', { healthy: one.healthy, all: one.instances });
-                  const notes = [one.failing > 0 && t('{{count}} unhealthy', { count: one.failing }), one.out > 0 && t('{{count}} offline', { count: one.out })].filter(Boolean);
+                  const notes = [
+                    one.failing > 0 && t('{{count}} unhealthy', { count: one.failing }),
+                    one.out > 0 && t('{{count}} offline', { count: one.out }),
+                  ].filter(Boolean);
                   return (
                     <tr key={`${one.namespaceId}/${one.groupName}/${one.name}`}>
                       <th scope="row" className="clip">
                         <Link to={servicePath(one.namespaceId, one.groupName, one.name)}>{one.name}</Link>
                         <span className="under only-phone">
-                          <NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}
+                          <NamespaceName id={one.namespaceId} />
+                          {punct(', ')}
+                          {one.groupName}
                         </span>
                       </th>
                       <td className="no-phone second">{one.groupName}</td>
@@ -125,7 +163,8 @@ export function Services() {
                         <NamespaceName id={one.namespaceId} />
                       </td>
                       <td className={down ? 'bad available' : 'available'}>
-                        <HealthBar fine={one.healthy} bad={one.failing} out={one.out} label={healthy} /> <span className="nowrap">{healthy}</span>
+                        <HealthBar fine={one.healthy} bad={one.failing} out={one.out} label={healthy} />{' '}
+                        <span className="nowrap">{healthy}</span>
                         {notes.length > 0 && (
                           <span className="under">
                             {notes.join(punct(', '))}
@@ -137,7 +176,11 @@ export function Services() {
                             )}
                           </span>
                         )}
-                        {one.isProtected && <span className="under warn lines">{t('protection threshold reached: all instances are returned')}</span>}
+                        {one.isProtected && (
+                          <span className="under warn lines">
+                            {t('protection threshold reached: all instances are returned')}
+                          </span>
+                        )}
                         {one.lacksDnsName && <span className="tag">{t('not reachable by DNS')}</span>}
                       </td>
                       <td className="n no-phone second">{told?.[at]?.subscribers}</td>
@@ -169,13 +212,21 @@ function NewService({ onClose }: { onClose: () => void }) {
       action={t('Create')}
       onClose={onClose}
       onDo={async form => {
-        const [namespaceId, groupName, serviceName] = [formText(form, 'namespaceId'), formText(form, 'group'), formText(form, 'name')];
+        const [namespaceId, groupName, serviceName] = [
+          formText(form, 'namespaceId'),
+          formText(form, 'group'),
+          formText(form, 'name'),
+        ];
         await post('v3/console/ns/service', { namespaceId, groupName, serviceName, protectThreshold: 0 });
         await refresh();
         await go(servicePath(namespaceId, groupName, serviceName));
       }}
     >
-      <p className="second">{t('Services appear when their first instance registers. Create one here only for settings or persistent instances.')}</p>
+      <p className="second">
+        {t(
+          'Services appear when their first instance registers. Create one here only for settings or persistent instances.',
+        )}
+      </p>
       <Field name={t('Namespace')}>
         <select name="namespaceId" key={String(namespaces.isSuccess)} defaultValue={filter('namespaceId')}>
           <NamespaceOptions of={own} />

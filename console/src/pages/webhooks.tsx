@@ -42,7 +42,10 @@ export function Webhooks() {
   const change = (work: Promise<unknown>): Promise<unknown> => work.then(refresh);
   return (
     <>
-      <PageHeader title={t('Webhooks')} about={t('Notify a chat or another system of changes. Config content is never sent.')}>
+      <PageHeader
+        title={t('Webhooks')}
+        about={t('Notify a chat or another system of changes. Config content is never sent.')}
+      >
         {isAdministrator && (
           <button type="button" className="button main" onClick={() => setEdited('new')}>
             {t('New webhook')}
@@ -61,7 +64,9 @@ export function Webhooks() {
                     <Notice hook={hook} />
                   </th>
                   <td className="no-phone second">
-                    {hook.host}{punct(', ')}{formNames[hook.form] ?? hook.form}
+                    {hook.host}
+                    {punct(', ')}
+                    {formNames[hook.form] ?? hook.form}
                   </td>
                   <td className={hook.error ? 'bad' : 'second'}>
                     {!hook.isOn && t('off')}
@@ -74,23 +79,43 @@ export function Webhooks() {
                             {t('since')} <Time ms={hook.failingSinceMs} />
                           </span>
                         )}
-                        {!hook.isStopped && <span className="under">{t('Delivery is retried within 10 minutes. A test message does not change this status.')}</span>}
+                        {!hook.isStopped && (
+                          <span className="under">
+                            {t('Delivery is retried within 10 minutes. A test message does not change this status.')}
+                          </span>
+                        )}
                       </>
                     )}
                     {hook.isOn && hook.isStopped && (
                       <>
                         {' '}
-                        <button type="button" className="button" onClick={() => void attempt(() => change(post(`${HOOKS}/resume`, { number: hook.number })))}>
+                        <button
+                          type="button"
+                          className="button"
+                          onClick={() => void attempt(() => change(post(`${HOOKS}/resume`, { number: hook.number })))}
+                        >
                           {t('Retry now')}
                         </button>{' '}
-                        <button type="button" className="button" onClick={() => void attempt(() => change(post(`${HOOKS}/resume`, { number: hook.number, skip: true })))}>
+                        <button
+                          type="button"
+                          className="button"
+                          onClick={() =>
+                            void attempt(() => change(post(`${HOOKS}/resume`, { number: hook.number, skip: true })))
+                          }
+                        >
                           {t('Skip pending events')}
                         </button>
                       </>
                     )}
                   </td>
                   <td className="n nowrap">
-                    <button type="button" className="button" onClick={() => void attempt(() => post<Answered>(`${HOOKS}/test`, { number: hook.number }).then(setAnswered))}>
+                    <button
+                      type="button"
+                      className="button"
+                      onClick={() =>
+                        void attempt(() => post<Answered>(`${HOOKS}/test`, { number: hook.number }).then(setAnswered))
+                      }
+                    >
                       {t('Send test')}
                     </button>{' '}
                     <button type="button" className="button" onClick={() => setListed(hook)}>
@@ -109,7 +134,9 @@ export function Webhooks() {
           </table>
         )}
       </Loaded>
-      {edited && <HookForm hook={edited === 'new' ? null : edited} onSecret={setSecret} onClose={() => setEdited(null)} />}
+      {edited && (
+        <HookForm hook={edited === 'new' ? null : edited} onSecret={setSecret} onClose={() => setEdited(null)} />
+      )}
       {listed && <Deliveries hook={listed} onClose={() => setListed(null)} />}
       {removed && (
         <FormDialog
@@ -133,7 +160,11 @@ export function Webhooks() {
           </button>
         </div>
       </Dialog>
-      <Dialog title={answered?.isAccepted ? t('Test message delivered') : t('Test message failed')} open={answered !== null} onClose={() => setAnswered(null)}>
+      <Dialog
+        title={answered?.isAccepted ? t('Test message delivered') : t('Test message failed')}
+        open={answered !== null}
+        onClose={() => setAnswered(null)}
+      >
         {answered?.error && <p className="bad">{localizeMessage(answered.error)}</p>}
         {answered?.answer && <MaskedText text={answered.answer} />}
         <div className="row end">
@@ -149,7 +180,12 @@ export function Webhooks() {
 /** The events that a webhook receives. */
 function Notice({ hook: { kinds, namespaceId, groupName, dataId } }: { hook: Hook }) {
   const names = useKindNames();
-  const filters = [...kinds.map(kind => names[kind] ?? kind), namespaceId && <NamespaceName id={namespaceId} />, groupName, dataId].filter(Boolean);
+  const filters = [
+    ...kinds.map(kind => names[kind] ?? kind),
+    namespaceId && <NamespaceName id={namespaceId} />,
+    groupName,
+    dataId,
+  ].filter(Boolean);
   if (filters.length === 0) return null;
   return (
     <span className="under">

@@ -38,7 +38,11 @@ export function useNotice(): { notify: (done: Done | null) => void; told: Done |
   const [last, setLast] = useState<{ done: Done; at: string } | null>(null);
   // Navigation dismisses the notice permanently.
   if (last && last.at !== here()) setLast(null);
-  return { notify: done => setLast(done && { done, at: here() }), told: last && last.at === here() ? last.done : null, forget: () => setLast(null) };
+  return {
+    notify: done => setLast(done && { done, at: here() }),
+    told: last && last.at === here() ? last.done : null,
+    forget: () => setLast(null),
+  };
 }
 
 export function Notice({ told, notify, forget }: { told: Done; notify: (done: Done) => void; forget: () => void }) {
@@ -65,18 +69,29 @@ export function Notice({ told, notify, forget }: { told: Done; notify: (done: Do
         <strong>{told.text}</strong> <Suspense>{targets.length > 0 && <Arrival targets={targets} />}</Suspense>{' '}
         {warnings.length > 0 && (
           <span className="warn">
-            {warnings.slice(0, WARNINGS_MAX).map(one => sentence(localizeMessage(one))).join(' ')} {warnings.length > WARNINGS_MAX && t('and {{count}} more', { count: warnings.length - WARNINGS_MAX })}
+            {warnings
+              .slice(0, WARNINGS_MAX)
+              .map(one => sentence(localizeMessage(one)))
+              .join(' ')}{' '}
+            {warnings.length > WARNINGS_MAX && t('and {{count}} more', { count: warnings.length - WARNINGS_MAX })}
           </span>
         )}
         {state.error && <span className="bad">{state.error}</span>}
       </p>
       {(told.undo || back) && (
-        <button type="button" className="button" disabled={state.busy} onClick={() => (back ? setGoesBack(true) : void undo())}>
+        <button
+          type="button"
+          className="button"
+          disabled={state.busy}
+          onClick={() => (back ? setGoesBack(true) : void undo())}
+        >
           {t('Undo')}
         </button>
       )}
       {goesBack && back && back(() => setGoesBack(false))}
-      <Suspense>{back === undefined && (made?.release || made?.changes?.length) ? <UndoButton made={made} /> : null}</Suspense>
+      <Suspense>
+        {back === undefined && (made?.release || made?.changes?.length) ? <UndoButton made={made} /> : null}
+      </Suspense>
       <button type="button" className="button plain" onClick={forget}>
         {t('Close')}
       </button>

@@ -35,7 +35,13 @@ export const WhoCell = ({ who, address }: { who: string; address: string }) => (
 /** The name of a target, with a link to its page. */
 export function TargetName({ target: { name, path, isNamespace, isText } }: { target: Target }) {
   const { t } = useTranslation();
-  const shown = isNamespace ? <NamespaceName id={name} /> : isText ? t(name) : <BreakableText text={name || '–'} dots />;
+  const shown = isNamespace ? (
+    <NamespaceName id={name} />
+  ) : isText ? (
+    t(name)
+  ) : (
+    <BreakableText text={name || '–'} dots />
+  );
   return path ? <Link to={path}>{shown}</Link> : shown;
 }
 
@@ -43,7 +49,9 @@ export function TargetName({ target: { name, path, isNamespace, isText } }: { ta
 export function useTargetDetails(row: AuditRow): { target: Target; about: ReactNode[] } {
   const { t, i18n } = useTranslation();
   const target = targetOf(row);
-  const notes = notesOf(target, ms => formatTime(ms, i18n.language)).map(([text, values]) => (values ? t(text, values) : text));
+  const notes = notesOf(target, ms => formatTime(ms, i18n.language)).map(([text, values]) =>
+    values ? t(text, values) : text,
+  );
   const place = target.namespaceId !== undefined && <NamespaceName id={target.namespaceId} />;
   return { target, about: [place, target.groupName, ...notes].filter(Boolean) };
 }

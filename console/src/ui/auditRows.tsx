@@ -3,4 +3,6 @@
 import type { AuditRow } from '../api/auditTypes';
 import { Events } from './eventList';
 
-export const AuditRows = ({ rows, caption }: { rows: AuditRow[]; caption: string }) => <Events all={rows.map(act => ({ atMs: act.atMs, act }))} caption={caption} />;
+export const AuditRows = ({ rows, caption }: { rows: AuditRow[]; caption: string }) => (
+  <Events all={rows.map(act => ({ atMs: act.atMs, act }))} caption={caption} />
+);

@@ -19,7 +19,11 @@ interface Failure {
   path: string;
 }
 
-export function useBackgroundActions(): { attempt: (work: Work) => Promise<void>; failure: Failure | null; forget: () => void } {
+export function useBackgroundActions(): {
+  attempt: (work: Work) => Promise<void>;
+  failure: Failure | null;
+  forget: () => void;
+} {
   const { pathname } = useLocation();
   const [failure, setFailure] = useState<Failure | null>(null);
   if (failure && failure.path !== pathname) setFailure(null);
@@ -34,7 +38,15 @@ export function useBackgroundActions(): { attempt: (work: Work) => Promise<void>
   return { attempt, failure: failure?.path === pathname ? failure : null, forget: () => setFailure(null) };
 }
 
-export function Failure({ failure, attempt, forget }: { failure: Failure; attempt: (work: Work) => Promise<void>; forget: () => void }) {
+export function Failure({
+  failure,
+  attempt,
+  forget,
+}: {
+  failure: Failure;
+  attempt: (work: Work) => Promise<void>;
+  forget: () => void;
+}) {
   const { t } = useTranslation();
   return (
     <div className="note bad above" role="alert">

@@ -9,7 +9,12 @@ import { useNotify } from './actionNotice';
 async function takeOfflineAgain(all: ServiceInstance[]): Promise<void> {
   for (const untilMs of new Set(all.map(one => one.untilMs))) {
     const seconds = untilMs ? Math.ceil((untilMs - Date.now()) / 1000) : 0;
-    if (!untilMs || seconds > 0) await setInstancesEnabled(all.filter(one => one.untilMs === untilMs), false, seconds);
+    if (!untilMs || seconds > 0)
+      await setInstancesEnabled(
+        all.filter(one => one.untilMs === untilMs),
+        false,
+        seconds,
+      );
   }
 }
 
@@ -22,7 +27,10 @@ export function useBringOnline(): (all: ServiceInstance[]) => Promise<void> {
       await setInstancesEnabled(all, true);
       // An instance that is gone cannot be taken offline again.
       const canUndo = all.every(one => one.registered !== false);
-      notify({ text: t('Brought online: {{machines}}', { machines: summarizeAddresses(all.map(one => one.ip)) }), undo: canUndo ? () => takeOfflineAgain(all) : undefined });
+      notify({
+        text: t('Brought online: {{machines}}', { machines: summarizeAddresses(all.map(one => one.ip)) }),
+        undo: canUndo ? () => takeOfflineAgain(all) : undefined,
+      });
     } finally {
       await refresh();
     }

@@ -40,17 +40,30 @@ interface Change {
 /** The page of a row, and what is compared there: a change with the version before it, if there is one. */
 function searchFor(rows: HistoryRow[], at: number): string {
   const { id, opType } = rows[at]!;
-  const before = opType.trim() === 'U' ? (rows.slice(at + 1).find(one => one.publishType !== 'gray') ?? initialVersionOf(rows)) : undefined;
-  return new URLSearchParams({ ...(at >= PAGE_SIZE && { page: String(Math.floor(at / PAGE_SIZE) + 1) }), ...(before ? { one: before.id, other: id } : { one: id }) }).toString();
+  const before =
+    opType.trim() === 'U'
+      ? (rows.slice(at + 1).find(one => one.publishType !== 'gray') ?? initialVersionOf(rows))
+      : undefined;
+  return new URLSearchParams({
+    ...(at >= PAGE_SIZE && { page: String(Math.floor(at / PAGE_SIZE) + 1) }),
+    ...(before ? { one: before.id, other: id } : { one: id }),
+  }).toString();
 }
 
 /** The history row with this timestamp has the old content; the version has the new content. */
 async function changeAt(name: ConfigName, atMs: number): Promise<Change | null> {
-  const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: ROWS_MAX });
+  const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', {
+    ...name,
+    pageNo: 1,
+    pageSize: ROWS_MAX,
+  });
   const at = pageItems.findIndex(one => one.modifyTime === atMs && one.publishType !== 'gray');
   const found = pageItems[at];
   if (!found) return null;
-  const [row, published] = await Promise.all([get<HistoryRow>('v3/console/cs/history', { ...name, nid: found.id }), fetchVersion(name, found.id)]);
+  const [row, published] = await Promise.all([
+    get<HistoryRow>('v3/console/cs/history', { ...name, nid: found.id }),
+    fetchVersion(name, found.id),
+  ]);
   const operation = row.opType.trim();
   return {
     before: operation === 'I' ? '' : (row.content ?? ''),
@@ -66,14 +79,26 @@ export function ChangeDialog({ row, onClose }: { row: AuditRow; onClose: () => v
   const { t } = useTranslation();
   const target = targetOf(row);
   const name = target.config!;
-  const query = useQuery({ queryKey: ['change', name, row.atMs], queryFn: () => changeAt(name, row.atMs), staleTime: Infinity });
+  const query = useQuery({
+    queryKey: ['change', name, row.atMs],
+    queryFn: () => changeAt(name, row.atMs),
+    staleTime: Infinity,
+  });
   const canRollBack = useCanRollBack(name);
   const [goesBack, setGoesBack] = useState(false);
   if (goesBack) return <RollBackDialog name={name} atMs={row.atMs} onClose={onClose} />;
   return (
     <Dialog title={target.name} open onClose={onClose} wide>
       <p className="second">
-        {t(actionLabelOf(row))}{punct(': ')}<Time ms={row.atMs} />{punct(', ')}{row.user || row.address}{punct(', ')}<NamespaceName id={name.namespaceId} />{punct(', ')}{name.groupName}
+        {t(actionLabelOf(row))}
+        {punct(': ')}
+        <Time ms={row.atMs} />
+        {punct(', ')}
+        {row.user || row.address}
+        {punct(', ')}
+        <NamespaceName id={name.namespaceId} />
+        {punct(', ')}
+        {name.groupName}
       </p>
       <Loaded query={query} empty={found => !found && <Empty title={t('This change is no longer in the history')} />}>
         {found =>

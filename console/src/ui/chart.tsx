@@ -16,7 +16,17 @@ const STROKES = ['--text-2', '--link', '--good', '--warn-fill', '--bad-fill'];
 const strokeOf = (at: number): string => STROKES[at % STROKES.length]!;
 
 /** A time series chart. The cursor is synchronized across all charts on a page. */
-export function Chart({ title, times, series, format = formatCount }: { title: string; times: number[]; series: Series[]; format?: (value: number) => string }) {
+export function Chart({
+  title,
+  times,
+  series,
+  format = formatCount,
+}: {
+  title: string;
+  times: number[];
+  series: Series[];
+  format?: (value: number) => string;
+}) {
   const place = useRef<HTMLDivElement>(null);
   const theme = useShownTheme();
   /** The time under the cursor; `null` for the latest. */
@@ -33,11 +43,20 @@ export function Chart({ title, times, series, format = formatCount }: { title: s
         legend: { show: false },
         scales: { y: { range: (_, __, most) => [0, most > 0 ? most * 1.1 : 1] } },
         axes: [
-          { ...axis, space: 70, values: (_, moments) => moments.map(at => formatClockTime(new Date(at * 1000))), incrs: [60, 300, 600, 900, 1800, 3600, 7200, 14_400, 21_600] },
+          {
+            ...axis,
+            space: 70,
+            values: (_, moments) => moments.map(at => formatClockTime(new Date(at * 1000))),
+            incrs: [60, 300, 600, 900, 1800, 3600, 7200, 14_400, 21_600],
+          },
           { ...axis, size: 52, space: 20, values: (_, values) => values.map(format) },
         ],
         series: [{}, ...series.map((_, at) => ({ stroke: colour(strokeOf(at)), width: 1.4, points: { show: false } }))],
-        hooks: { setCursor: [plot => setAt(plot.cursor.left !== undefined && plot.cursor.left >= 0 ? (plot.cursor.idx ?? null) : null)] },
+        hooks: {
+          setCursor: [
+            plot => setAt(plot.cursor.left !== undefined && plot.cursor.left >= 0 ? (plot.cursor.idx ?? null) : null),
+          ],
+        },
       },
       [times, ...series.map(one => one.values)],
       parent,
@@ -51,7 +70,9 @@ export function Chart({ title, times, series, format = formatCount }: { title: s
   }, [times, series, format, theme]);
   const shown = at !== null && at < times.length ? at : null;
   // Nodes report at different times, so each has its own latest value.
-  const values = series.map(one => (shown === null ? one.values.findLast(value => value !== null) : one.values[shown]) ?? null);
+  const values = series.map(
+    one => (shown === null ? one.values.findLast(value => value !== null) : one.values[shown]) ?? null,
+  );
   const known = values.filter(value => value !== null);
   const sum = known.length ? format(known.reduce((sum, value) => sum + value, 0)) : '–';
   return (
@@ -63,7 +84,9 @@ export function Chart({ title, times, series, format = formatCount }: { title: s
           {series.length > 1 &&
             series.map((one, line) => (
               <span key={one.name} className="second nowrap">
-                <i className="line" style={{ background: `var(${strokeOf(line)})` }} /> {one.name}{punct(': ')}{values[line] === null || values[line] === undefined ? '–' : format(values[line])}
+                <i className="line" style={{ background: `var(${strokeOf(line)})` }} /> {one.name}
+                {punct(': ')}
+                {values[line] === null || values[line] === undefined ? '–' : format(values[line])}
               </span>
             ))}
           {series.length === 1 && <b>{sum}</b>}

@@ -31,7 +31,8 @@ const unlessPublic = (namespaceId: string, code: string): string => (namespaceId
 const LANGUAGES: { name: string; install: string; code: (address: Address, config: Example) => string }[] = [
   {
     name: 'Java (Spring)',
-    install: 'com.alibaba.cloud:spring-cloud-starter-alibaba-nacos-config\ncom.alibaba.cloud:spring-cloud-starter-alibaba-nacos-discovery',
+    install:
+      'com.alibaba.cloud:spring-cloud-starter-alibaba-nacos-config\ncom.alibaba.cloud:spring-cloud-starter-alibaba-nacos-discovery',
     code: ({ host, port }, { namespaceId, groupName, dataId }) => `# application.properties
 spring.application.name=shop
 spring.cloud.nacos.server-addr=${host}:${port}${unlessPublic(namespaceId, `\nspring.cloud.nacos.config.namespace=${namespaceId}\nspring.cloud.nacos.discovery.namespace=${namespaceId}`)}
@@ -50,7 +51,10 @@ content, err := configs.GetConfig(vo.ConfigParam{DataId: "${dataId}", Group: "${
   {
     name: 'Python',
     install: 'pip install nacos-sdk-python==3.2.0',
-    code: ({ host, port }, { namespaceId, groupName, dataId }) => `from v2.nacos import ClientConfigBuilder, ConfigParam, NacosConfigService
+    code: (
+      { host, port },
+      { namespaceId, groupName, dataId },
+    ) => `from v2.nacos import ClientConfigBuilder, ConfigParam, NacosConfigService
 
 settings = ClientConfigBuilder().server_address("${host}:${port}")${unlessPublic(namespaceId, `.namespace_id("${namespaceId}")`)}.build()
 configs = await NacosConfigService.create_config_service(settings)
@@ -89,7 +93,12 @@ function useAddress(): Address {
   const { hostname: host, port, protocol, origin } = location;
   const isOwnPort = port === String(httpPort);
   const queryFn = async (): Promise<boolean> => (await fetch(`${base()}v1/console/server/state`)).ok;
-  const { data: servesApi = isOwnPort } = useQuery({ queryKey: ['serves applications'], queryFn, enabled: !isOwnPort, staleTime: 'static' });
+  const { data: servesApi = isOwnPort } = useQuery({
+    queryKey: ['serves applications'],
+    queryFn,
+    enabled: !isOwnPort,
+    staleTime: 'static',
+  });
   if (!servesApi) return { host, port: String(httpPort), url: `${protocol}//${host}:${httpPort}/nacos/` };
   // A proxy at the default port forwards no gRPC, so SDKs need the server's port.
   return { host, port: port || String(httpPort), url: `${origin}${base() === '/' ? '/nacos/' : base()}` };
@@ -116,7 +125,9 @@ export function ConnectionExamples({ example, firstLanguage }: { example: Exampl
       </div>
       {language.install && <Command text={language.install} />}
       <Command text={language.code(address, example)} />
-      {loginsRequired && <p className="bar second further">{t('Client authentication is enabled: add a username and password.')}</p>}
+      {loginsRequired && (
+        <p className="bar second further">{t('Client authentication is enabled: add a username and password.')}</p>
+      )}
     </>
   );
 }

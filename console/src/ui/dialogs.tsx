@@ -5,7 +5,19 @@ import { type FormEvent, type ReactNode, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { scrollIntoViewRef } from '../lib/browser/scrollIntoView';
 
-export function Dialog({ title, open, onClose, wide, children }: { title: string; open: boolean; onClose: () => void; wide?: boolean; children: ReactNode }) {
+export function Dialog({
+  title,
+  open,
+  onClose,
+  wide,
+  children,
+}: {
+  title: string;
+  open: boolean;
+  onClose: () => void;
+  wide?: boolean;
+  children: ReactNode;
+}) {
   return (
     <Radix.Root open={open} onOpenChange={now => !now && onClose()}>
       <Radix.Portal>
@@ -39,7 +51,8 @@ function DialogContent({ className, children }: { className: string; children: R
 export const STAY = 'stay';
 
 /** Whether an input event comes from a field that takes more than a click to fill again. */
-export const isTyping = ({ target }: FormEvent): boolean => target instanceof HTMLElement && !target.matches('select, [type=checkbox], [type=radio]');
+export const isTyping = ({ target }: FormEvent): boolean =>
+  target instanceof HTMLElement && !target.matches('select, [type=checkbox], [type=radio]');
 
 /**
  * A form dialog that closes on success and shows errors. With unsaved input, Escape or an outside click asks for confirmation.
@@ -69,7 +82,11 @@ export function FormDialog({
 }) {
   const { t } = useTranslation();
   const hasTyped = useRef(false);
-  const [state, setState] = useState<{ busy: boolean; error: string; leaves: boolean }>({ busy: false, error: '', leaves: false });
+  const [state, setState] = useState<{ busy: boolean; error: string; leaves: boolean }>({
+    busy: false,
+    error: '',
+    leaves: false,
+  });
   const submit = (event: FormEvent<HTMLFormElement>): void => {
     event.preventDefault();
     event.stopPropagation();

@@ -6,7 +6,15 @@ import { html } from '@codemirror/lang-html';
 import { json } from '@codemirror/lang-json';
 import { xml } from '@codemirror/lang-xml';
 import { yaml } from '@codemirror/lang-yaml';
-import { HighlightStyle, StreamLanguage, bracketMatching, foldGutter, foldKeymap, indentOnInput, syntaxHighlighting } from '@codemirror/language';
+import {
+  HighlightStyle,
+  StreamLanguage,
+  bracketMatching,
+  foldGutter,
+  foldKeymap,
+  indentOnInput,
+  syntaxHighlighting,
+} from '@codemirror/language';
 import { properties } from '@codemirror/legacy-modes/mode/properties';
 import { toml } from '@codemirror/legacy-modes/mode/toml';
 import { lintGutter, setDiagnostics } from '@codemirror/lint';
@@ -30,7 +38,10 @@ import { mask, masks, masksOf, docOf, forOneColumn, marginOf } from './editor/pa
 export type Read = () => string;
 
 const colours = HighlightStyle.define([
-  { tag: [tags.propertyName, tags.tagName, tags.definition(tags.propertyName), tags.definition(tags.variableName)], color: 'var(--code-key)' },
+  {
+    tag: [tags.propertyName, tags.tagName, tags.definition(tags.propertyName), tags.definition(tags.variableName)],
+    color: 'var(--code-key)',
+  },
   { tag: [tags.literal, tags.content, tags.atom, tags.null], color: 'var(--code-literal)' },
   { tag: [tags.comment, tags.meta], color: 'var(--code-comment)' },
 ]);
@@ -80,7 +91,8 @@ function usePhrases(): Extension {
 
 const hiddenCharacters = highlightSpecialChars({
   specialChars: INVISIBLE_CHARACTERS,
-  render: code => Object.assign(document.createElement('span'), { className: 'cm-specialChar', textContent: markOf(code) }),
+  render: code =>
+    Object.assign(document.createElement('span'), { className: 'cm-specialChar', textContent: markOf(code) }),
 });
 
 const basics = (type: string): Extension[] => [
@@ -109,7 +121,9 @@ function tab(): Extension {
     EditorView.updateListener.of(update => {
       if (update.transactions.some(one => one.isUserEvent('input') || one.isUserEvent('delete'))) hasTyped = true;
     }),
-    keymap.of([{ key: 'Tab', run: view => indents(view) && indentMore(view), shift: view => indents(view) && indentLess(view) }]),
+    keymap.of([
+      { key: 'Tab', run: view => indents(view) && indentMore(view), shift: view => indents(view) && indentLess(view) },
+    ]),
   ];
 }
 
@@ -125,7 +139,8 @@ const writable = (type: string, label: string, change: RefObject<((read: Read) =
   keymap.of([{ key: 'Mod-Enter', run: () => true }, ...defaultKeymap, ...historyKeymap, ...foldKeymap]),
   EditorView.contentAttributes.of({ 'aria-label': label }),
   EditorView.updateListener.of(update => {
-    if (update.docChanged && !update.transactions.some(one => one.annotation(byPage))) change.current?.(() => update.state.doc.toString());
+    if (update.docChanged && !update.transactions.some(one => one.annotation(byPage)))
+      change.current?.(() => update.state.doc.toString());
   }),
 ];
 
@@ -138,14 +153,22 @@ const readable = (type: string, label: string): Extension[] => [
 /** Marks the line of a syntax error. */
 function mark(view: EditorView, issue: SyntaxIssue | null | undefined): void {
   const found = issue?.line ? [view.state.doc.line(Math.min(issue.line, view.state.doc.lines))] : [];
-  view.dispatch(setDiagnostics(view.state, found.map(({ from, to }) => ({ from, to, severity: 'error', message: localizeMessage(issue!.message) }))));
+  view.dispatch(
+    setDiagnostics(
+      view.state,
+      found.map(({ from, to }) => ({ from, to, severity: 'error', message: localizeMessage(issue!.message) })),
+    ),
+  );
 }
 
 /** The whole text is searched for passwords after such a pause in typing, ms. */
 const PAUSE_MS = 800;
 
 /** Returns what is called for each key. `onPause` follows the last one. */
-function useChange(onChange: ((read: Read) => void) | undefined, onPause: () => void): RefObject<((read: Read) => void) | undefined> {
+function useChange(
+  onChange: ((read: Read) => void) | undefined,
+  onPause: () => void,
+): RefObject<((read: Read) => void) | undefined> {
   const change = useRef(onChange);
   const paused = useRef(onPause);
   const timer = useRef<number>(undefined);
@@ -180,7 +203,17 @@ export interface EditorProps {
   onConvert?: (line: number) => void;
 }
 
-export function Editor({ text, edition = 0, round = 0, type, label, issue, autoFocus, onChange, onConvert }: EditorProps) {
+export function Editor({
+  text,
+  edition = 0,
+  round = 0,
+  type,
+  label,
+  issue,
+  autoFocus,
+  onChange,
+  onConvert,
+}: EditorProps) {
   const { t } = useTranslation();
   const place = useRef<HTMLDivElement>(null);
   const view = useRef<EditorView | null>(null);
@@ -231,7 +264,11 @@ export function Editor({ text, edition = 0, round = 0, type, label, issue, autoF
     <>
       {(scanned.spans.length > 0 || hasTyped) && (
         <MaskBar isShown={isShown} onChange={show}>
-          {onConvert && <button type="button" className="button plain" onClick={() => onConvert(cursorLine(view.current!))}>{t('Convert to secret…')}</button>}
+          {onConvert && (
+            <button type="button" className="button plain" onClick={() => onConvert(cursorLine(view.current!))}>
+              {t('Convert to secret…')}
+            </button>
+          )}
         </MaskBar>
       )}
       <div className="editor" ref={place} />
@@ -277,10 +314,20 @@ export function Diff({ before, after, edition = 0, type, labels, onChange }: Dif
     const [ofOlder, ofNewer] = isShown ? [[], []] : doc === newer ? masks : masksOf(older, doc, type);
     const kind = isShown ? null : type;
     mask(edited, ofNewer, kind, { note: t('value changed'), unpairedNote: t('added'), staysOpen });
-    if (made instanceof MergeView) mask(made.a, ofOlder, kind, { note: t('value changed'), unpairedNote: doc.length > 0 ? t('removed') : '' });
+    if (made instanceof MergeView)
+      mask(made.a, ofOlder, kind, { note: t('value changed'), unpairedNote: doc.length > 0 ? t('removed') : '' });
     else {
-      const [now, wanted] = [getOriginalDoc(made.state), ofOlder.length > 0 ? forOneColumn(older, doc, ofOlder) : older];
-      if (!now.eq(wanted)) made.dispatch({ effects: originalDocChangeEffect(made.state, ChangeSet.of({ from: 0, to: now.length, insert: wanted }, now.length)) });
+      const [now, wanted] = [
+        getOriginalDoc(made.state),
+        ofOlder.length > 0 ? forOneColumn(older, doc, ofOlder) : older,
+      ];
+      if (!now.eq(wanted))
+        made.dispatch({
+          effects: originalDocChangeEffect(
+            made.state,
+            ChangeSet.of({ from: 0, to: now.length, insert: wanted }, now.length),
+          ),
+        });
     }
     place.current!.classList.remove('is-typing');
     return [ofOlder, ofNewer];
@@ -297,7 +344,12 @@ export function Diff({ before, after, edition = 0, type, labels, onChange }: Dif
     // A match in folded lines would be invisible.
     const unfold = onSearch(() => {
       if (made instanceof MergeView) made.reconfigure({ collapseUnchanged: undefined });
-      else made.dispatch({ effects: oneColumn.reconfigure(unifiedMergeView({ original: getOriginalDoc(made.state), mergeControls: false, diffConfig: DIFF_CONFIG })) });
+      else
+        made.dispatch({
+          effects: oneColumn.reconfigure(
+            unifiedMergeView({ original: getOriginalDoc(made.state), mergeControls: false, diffConfig: DIFF_CONFIG }),
+          ),
+        });
     });
     const edited = [phrases, unfold, canChange ? writable(type, second, change) : readable(type, second)];
     const margin = marginOf(older, newer, masks);
@@ -306,7 +358,12 @@ export function Diff({ before, after, edition = 0, type, labels, onChange }: Dif
       ? new EditorView({
           parent,
           doc: newer,
-          extensions: [edited, oneColumn.of(unifiedMergeView({ original: older, mergeControls: false, collapseUnchanged, diffConfig: DIFF_CONFIG }))],
+          extensions: [
+            edited,
+            oneColumn.of(
+              unifiedMergeView({ original: older, mergeControls: false, collapseUnchanged, diffConfig: DIFF_CONFIG }),
+            ),
+          ],
         })
       : new MergeView({
           parent,
@@ -333,7 +390,11 @@ export function Diff({ before, after, edition = 0, type, labels, onChange }: Dif
       )}
       {compared.isApproximate && (
         <div className="note warn" role="status">
-          <p>{t('This diff is approximate, because so many lines have changed. It marks all changed lines, and some unchanged ones.')}</p>
+          <p>
+            {t(
+              'This diff is approximate, because so many lines have changed. It marks all changed lines, and some unchanged ones.',
+            )}
+          </p>
         </div>
       )}
       {/* The signs have the colours of the lines below, which may be all that a narrow screen shows. */}

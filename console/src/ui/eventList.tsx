@@ -32,13 +32,22 @@ function newestOf(all: ActivityEvent[]): Set<number> {
   for (const { act } of all) {
     const config = act && targetOf(act).config;
     const path = config && configPath(config);
-    if (path && act.action === 'config.publish' && !seen.has(path) && seen.size < COUNTED_MAX) seen.set(path, act.number);
+    if (path && act.action === 'config.publish' && !seen.has(path) && seen.size < COUNTED_MAX)
+      seen.set(path, act.number);
   }
   return new Set(seen.values());
 }
 
 /** `withEffect`: adds the Impact column, which takes extra requests. Required for events other than changes. */
-export function Events({ all, caption, withEffect = false }: { all: ActivityEvent[]; caption: string; withEffect?: boolean }) {
+export function Events({
+  all,
+  caption,
+  withEffect = false,
+}: {
+  all: ActivityEvent[];
+  caption: string;
+  withEffect?: boolean;
+}) {
   const { t } = useTranslation();
   const [asked, setAsked] = useState<Asked>(null);
   const newest = newestOf(withEffect ? all : []);
@@ -47,30 +56,61 @@ export function Events({ all, caption, withEffect = false }: { all: ActivityEven
     <>
       <table className="events">
         <caption className="hidden">{caption}</caption>
-        <Columns names={[t('Time'), t('Target'), [t('User'), 'no-phone'], ...(withEffect ? [[t('Impact'), 'no-phone'] as [string, string]] : []), [t('Action'), 'hidden']]} />
+        <Columns
+          names={[
+            t('Time'),
+            t('Target'),
+            [t('User'), 'no-phone'],
+            ...(withEffect ? [[t('Impact'), 'no-phone'] as [string, string]] : []),
+            [t('Action'), 'hidden'],
+          ]}
+        />
         <tbody>
           {all.map(one =>
             one.act ? (
-              <Act key={one.act.number} row={one.act} withEffect={withEffect} isNewest={newest.has(one.act.number)} onAsk={what => setAsked({ what, row: one.act })} />
+              <Act
+                key={one.act.number}
+                row={one.act}
+                withEffect={withEffect}
+                isNewest={newest.has(one.act.number)}
+                onAsk={what => setAsked({ what, row: one.act })}
+              />
             ) : one.login ? (
               <OfLogin key={JSON.stringify(one.login)} login={one.login} />
             ) : one.member ? (
               <OfNode key={`${one.atMs} ${one.member.id}`} {...one} />
             ) : (
-              <OfLoss key={`${one.atMs} ${servicePath(one.loss.namespaceId, one.loss.groupName, one.loss.name)} ${String(one.isBack)}`} loss={one.loss} isBack={one.isBack} atMs={one.atMs} />
+              <OfLoss
+                key={`${one.atMs} ${servicePath(one.loss.namespaceId, one.loss.groupName, one.loss.name)} ${String(one.isBack)}`}
+                loss={one.loss}
+                isBack={one.isBack}
+                atMs={one.atMs}
+              />
             ),
           )}
         </tbody>
       </table>
       <Suspense>
         {asked?.what === 'difference' && <ChangeDialog row={asked.row} onClose={() => setAsked(null)} />}
-        {asked?.what === 'back' && config && <RollBackDialog name={config} atMs={asked.row.atMs} onClose={() => setAsked(null)} />}
+        {asked?.what === 'back' && config && (
+          <RollBackDialog name={config} atMs={asked.row.atMs} onClose={() => setAsked(null)} />
+        )}
       </Suspense>
     </>
   );
 }
 
-function Act({ row, withEffect, isNewest, onAsk }: { row: AuditRow; withEffect: boolean; isNewest: boolean; onAsk: (what: 'difference' | 'back') => void }) {
+function Act({
+  row,
+  withEffect,
+  isNewest,
+  onAsk,
+}: {
+  row: AuditRow;
+  withEffect: boolean;
+  isNewest: boolean;
+  onAsk: (what: 'difference' | 'back') => void;
+}) {
   const { t } = useTranslation();
   const { target, about } = useTargetDetails(row);
   const who = useWho(row);
@@ -88,7 +128,11 @@ function Act({ row, withEffect, isNewest, onAsk }: { row: AuditRow; withEffect: 
         {row.reason && <span className="under">{reasonInWords(row.reason)}</span>}
       </th>
       <WhoCell who={who} address={row.address} />
-      {withEffect && <td className="no-phone second nowrap">{isNewest && target.config && <Reached name={target.config} atMs={row.atMs} />}</td>}
+      {withEffect && (
+        <td className="no-phone second nowrap">
+          {isNewest && target.config && <Reached name={target.config} atMs={row.atMs} />}
+        </td>
+      )}
       <td className="n nowrap">
         {target.config && (
           <button type="button" className="button" onClick={() => onAsk('difference')}>
@@ -112,7 +156,11 @@ function Act({ row, withEffect, isNewest, onAsk }: { row: AuditRow; withEffect: 
 
 /** The listeners of the version published at this time; `null` if it was superseded. */
 async function arrivalOf(name: ConfigName, atMs: number): Promise<{ listening: number; current: number } | null> {
-  const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: PAGE_SIZE });
+  const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', {
+    ...name,
+    pageNo: 1,
+    pageSize: PAGE_SIZE,
+  });
   const last = pageItems.find(one => one.publishType !== 'gray');
   if (last?.modifyTime !== atMs || last.opType.trim() === 'D') return null;
   return get('v3/console/rnacos/configs/listeners', { ...name, first: 0 });
@@ -124,12 +172,17 @@ function Reached({ name, atMs }: { name: ConfigName; atMs: number }) {
   const { data } = useQuery({
     queryKey: ['reached', name, atMs],
     queryFn: () => arrivalOf(name, atMs),
-    refetchInterval: ({ state }) => (state.data === null ? false : state.data && state.data.current < state.data.listening ? 5_000 : 15_000),
+    refetchInterval: ({ state }) =>
+      state.data === null ? false : state.data && state.data.current < state.data.listening ? 5_000 : 15_000,
     gcTime: 0,
     retry: false,
   });
   if (!data || data.listening === 0) return null;
-  return <span className={data.current < data.listening ? 'warn' : undefined}>{t('{{current}} of {{all}} listeners are up to date', { current: data.current, all: data.listening })}</span>;
+  return (
+    <span className={data.current < data.listening ? 'warn' : undefined}>
+      {t('{{current}} of {{all}} listeners are up to date', { current: data.current, all: data.listening })}
+    </span>
+  );
 }
 
 function OfLogin({ login }: { login: Login }) {
@@ -140,7 +193,9 @@ function OfLogin({ login }: { login: Login }) {
       <WhenCell ms={login.atMs} />
       <th scope="row">
         {login.user}
-        <span className={login.event === 'loggedIn' ? 'under' : 'under warn'}>{t('{{error}}, {{count}} times', { error: events[login.event], count: login.count })}</span>
+        <span className={login.event === 'loggedIn' ? 'under' : 'under warn'}>
+          {t('{{error}}, {{count}} times', { error: events[login.event], count: login.count })}
+        </span>
         <span className="under mono only-phone">{login.address}</span>
       </th>
       <WhoCell who={login.user} address={login.address} />
@@ -150,10 +205,22 @@ function OfLogin({ login }: { login: Login }) {
   );
 }
 
-function OfNode({ member, silence, isBack, atMs }: { member: Member; silence: NodeOutage; isBack: boolean; atMs: number }) {
+function OfNode({
+  member,
+  silence,
+  isBack,
+  atMs,
+}: {
+  member: Member;
+  silence: NodeOutage;
+  isBack: boolean;
+  atMs: number;
+}) {
   const { t } = useTranslation();
   const { node } = useSession();
-  const lost = silence.mayBeOlder ? t('Unreachable from node {{node}}, possibly since earlier', { node }) : t('Unreachable from node {{node}}', { node });
+  const lost = silence.mayBeOlder
+    ? t('Unreachable from node {{node}}, possibly since earlier', { node })
+    : t('Unreachable from node {{node}}', { node });
   return (
     <tr>
       <WhenCell ms={atMs} />
@@ -178,12 +245,18 @@ function OfLoss({ loss, isBack, atMs }: { loss: Loss; isBack: boolean; atMs: num
           <BreakableText text={loss.name} dots />
         </Link>
         <span className={isBack ? 'under' : 'under bad'}>
-          {isBack ? t('Instances recovered') : t('Lost all instances')}{punct(', ')}<NamespaceName id={loss.namespaceId} />{punct(', ')}{loss.groupName}
+          {isBack ? t('Instances recovered') : t('Lost all instances')}
+          {punct(', ')}
+          <NamespaceName id={loss.namespaceId} />
+          {punct(', ')}
+          {loss.groupName}
           {!isBack && loss.lastAddress && `${punct(', ')}${loss.lastAddress}`}
         </span>
       </th>
       <td className="no-phone second">–</td>
-      <td className={isBack || loss.subscribers === 0 ? 'no-phone second' : 'no-phone bad'}>{!isBack && loss.subscribers > 0 && t('{{count}} callers', { count: loss.subscribers })}</td>
+      <td className={isBack || loss.subscribers === 0 ? 'no-phone second' : 'no-phone bad'}>
+        {!isBack && loss.subscribers > 0 && t('{{count}} callers', { count: loss.subscribers })}
+      </td>
       <td className="n nowrap">
         <Link className="button" to={`${servicePath(loss.namespaceId, loss.groupName, loss.name)}/callers`}>
           {t('Show callers')}

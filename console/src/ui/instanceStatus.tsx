@@ -15,7 +15,11 @@ export function InstanceStatus({ one }: { one: Instance }) {
       {!one.ephemeral && <span className="tag">{t('persistent')}</span>}
       {one.registered === false && <span className="under">{t('not registered; stays offline when it returns')}</span>}
       {one.isKept && <span className="under warn">{t('retained after its proxy connection closed')}</span>}
-      {isFailing && one.check?.error && <span className="under">{t('{{error}}, {{count}} times', { error: localizeMessage(one.check.error), count: one.check.failures })}</span>}
+      {isFailing && one.check?.error && (
+        <span className="under">
+          {t('{{error}}, {{count}} times', { error: localizeMessage(one.check.error), count: one.check.failures })}
+        </span>
+      )}
       {isFailing && !one.check && !!one.lastBeatMs && (
         <span className="under">
           {t('last heartbeat')} <Time ms={one.lastBeatMs} />

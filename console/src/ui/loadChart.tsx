@@ -29,7 +29,9 @@ export function useLoad(range: Range | undefined, about: ActivityFilter) {
     enabled: range !== undefined,
     queryFn: async () => {
       const span = spanOf(range!);
-      const trends = isAdministrator ? get<NodeMetrics[]>('v3/console/rnacos/trends', { range: range === 'hour' ? 'hour' : 'day' }) : null;
+      const trends = isAdministrator
+        ? get<NodeMetrics[]>('v3/console/rnacos/trends', { range: range === 'hour' ? 'hour' : 'day' })
+        : null;
       const [nodes, happened] = await Promise.all([trends, fetchActivity({ ...about, ...span }, sees, CHANGES_MAX)]);
       return { span, nodes, happened };
     },
@@ -41,7 +43,17 @@ export function useLoad(range: Range | undefined, about: ActivityFilter) {
 }
 
 /** `nodes`: without them, only events are shown. `to`: the page of what has happened between two moments. */
-export function Load({ span, nodes, happened, to }: { span: Span; nodes: NodeMetrics[] | null; happened: ActivityPage; to: (part: Span) => string }) {
+export function Load({
+  span,
+  nodes,
+  happened,
+  to,
+}: {
+  span: Span;
+  nodes: NodeMetrics[] | null;
+  happened: ActivityPage;
+  to: (part: Span) => string;
+}) {
   const { t } = useTranslation();
   const { all, hasMore } = happened;
   const wide = span.toMs - span.fromMs;
@@ -56,22 +68,48 @@ export function Load({ span, nodes, happened, to }: { span: Span; nodes: NodeMet
       return `${t(actionLabelOf(one.act))}${punct(', ')}${isText ? t(name) : name}`;
     }
     if (!one.loss) return '';
-    return one.isBack ? t('{{name}} recovered', { name: one.loss.name }) : t('{{name}} lost all instances', { name: one.loss.name });
+    return one.isBack
+      ? t('{{name}} recovered', { name: one.loss.name })
+      : t('{{name}} lost all instances', { name: one.loss.name });
   };
   const markOf = (pin: AxisMarker<ActivityEvent>): Mark => {
     const changes = pin.rows.filter(one => one.act).length;
     const losses = pin.rows.filter(one => one.loss && !one.isBack);
     const [lost] = losses;
-    const count = pin.hasMore ? t('{{many}} changes', { many: numbered(changes, true) }) : t('{{count}} changes', { count: changes });
+    const count = pin.hasMore
+      ? t('{{many}} changes', { many: numbered(changes, true) })
+      : t('{{count}} changes', { count: changes });
     const ofServices = (lost ? losses : pin.rows.filter(one => one.loss)).map(notify);
-    const named = [...ofServices.slice(0, NAMED_MAX), ...(ofServices.length > NAMED_MAX ? [t('and {{count}} more', { count: ofServices.length - NAMED_MAX })] : [])];
+    const named = [
+      ...ofServices.slice(0, NAMED_MAX),
+      ...(ofServices.length > NAMED_MAX ? [t('and {{count}} more', { count: ofServices.length - NAMED_MAX })] : []),
+    ];
     const ofChanges = changes === 1 && pin.rows.length === 1 ? `${count}${punct(': ')}${notify(pin.rows[0]!)}` : count;
     const hasChanges = changes > 0 || pin.hasMore;
-    const told = [named.length > 0 && `${t('{{count}} services', { count: ofServices.length })}${punct(': ')}${joinList(named)}`, hasChanges && ofChanges].filter(Boolean).join(punct('; '));
+    const told = [
+      named.length > 0 && `${t('{{count}} services', { count: ofServices.length })}${punct(': ')}${joinList(named)}`,
+      hasChanges && ofChanges,
+    ]
+      .filter(Boolean)
+      .join(punct('; '));
     // A red mark counts lost services, not the changes around them.
     const many = lost || !hasChanges ? String(ofServices.length) : numbered(changes, pin.hasMore);
-    return { atMs: pin.toMs, many, text: `${formatClockTime(new Date(lost?.atMs ?? pin.fromMs))} ${told}`, to: to({ fromMs: pin.fromMs, toMs: pin.toMs + 1 }), isBad: lost !== undefined };
+    return {
+      atMs: pin.toMs,
+      many,
+      text: `${formatClockTime(new Date(lost?.atMs ?? pin.fromMs))} ${told}`,
+      to: to({ fromMs: pin.fromMs, toMs: pin.toMs + 1 }),
+      isBad: lost !== undefined,
+    };
   };
-  const marksFor = (widthPx: number): Mark[] => axisMarkers(all, hasMore ? span.fromMs : undefined, wide, widthPx).map(markOf);
-  return <Axis span={span} lanes={lanes ?? []} marksFor={marksFor} count={numbered(all.filter(one => one.act).length, hasMore)} />;
+  const marksFor = (widthPx: number): Mark[] =>
+    axisMarkers(all, hasMore ? span.fromMs : undefined, wide, widthPx).map(markOf);
+  return (
+    <Axis
+      span={span}
+      lanes={lanes ?? []}
+      marksFor={marksFor}
+      count={numbered(all.filter(one => one.act).length, hasMore)}
+    />
+  );
 }

@@ -36,16 +36,29 @@ export function LogOut({ user }: { user: string }) {
         {t('Log out')}
       </button>
       {drafts.length > 0 && (
-        <FormDialog title={t('Log out and discard {{count}} drafts?', { count: drafts.length })} action={t('Discard and log out')} danger onClose={close} onDo={() => logOut(user)}>
-          <p className="second">{t('Unpublished drafts are removed from this browser, so that the next user cannot read them.')}</p>
+        <FormDialog
+          title={t('Log out and discard {{count}} drafts?', { count: drafts.length })}
+          action={t('Discard and log out')}
+          danger
+          onClose={close}
+          onDo={() => logOut(user)}
+        >
+          <p className="second">
+            {t('Unpublished drafts are removed from this browser, so that the next user cannot read them.')}
+          </p>
           <ul className="stack">
             {drafts.map(one => (
               <li key={configPath(one)}>
-                <Link to={one.groupName === PROMPT_DRAFTS ? aiPath('prompt', one.namespaceId, one.dataId) : configPath(one)} onClick={close}>
+                <Link
+                  to={one.groupName === PROMPT_DRAFTS ? aiPath('prompt', one.namespaceId, one.dataId) : configPath(one)}
+                  onClick={close}
+                >
                   {one.dataId}
                 </Link>
                 <span className="under">
-                  <NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName === PROMPT_DRAFTS ? t('Prompt') : one.groupName}
+                  <NamespaceName id={one.namespaceId} />
+                  {punct(', ')}
+                  {one.groupName === PROMPT_DRAFTS ? t('Prompt') : one.groupName}
                 </span>
               </li>
             ))}

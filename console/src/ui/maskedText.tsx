@@ -6,7 +6,15 @@ import { masked, maskedValue } from '../lib/secrets/passwordMasking';
 import '../styles/masking.css';
 
 /** The bar above content with masked passwords. `children` add details. */
-export function MaskBar({ isShown, onChange, children }: { isShown: boolean; onChange: (isShown: boolean) => void; children?: ReactNode }) {
+export function MaskBar({
+  isShown,
+  onChange,
+  children,
+}: {
+  isShown: boolean;
+  onChange: (isShown: boolean) => void;
+  children?: ReactNode;
+}) {
   const { t } = useTranslation();
   return (
     <p className="cover-bar">
@@ -47,7 +55,12 @@ export function MaskedValue({ name, value }: { name: string; value: string }) {
   return (
     <>
       {isShown ? value : safe}{' '}
-      <button type="button" className="uncover" aria-label={isShown ? t('Hide {{name}}', { name }) : t('Show {{name}}', { name })} onClick={() => show(!isShown)}>
+      <button
+        type="button"
+        className="uncover"
+        aria-label={isShown ? t('Hide {{name}}', { name }) : t('Show {{name}}', { name })}
+        onClick={() => show(!isShown)}
+      >
         {isShown ? t('Hide') : t('Show')}
       </button>
     </>

@@ -22,7 +22,8 @@ const firstOf = (path: string): string => path.split('/')[1] ?? '';
 export const isIn = (entry: Entry, path: string): boolean => entry.owns.includes(firstOf(path));
 
 /** The tab of an entry that shows this address, or a page below it. */
-export const tabOf = (entry: Entry | undefined, path: string): PageLink | undefined => entry?.tabs?.find(({ to }) => firstOf(to) === firstOf(path));
+export const tabOf = (entry: Entry | undefined, path: string): PageLink | undefined =>
+  entry?.tabs?.find(({ to }) => firstOf(to) === firstOf(path));
 
 /** The main entries and the administration entries. */
 export function useMenu(): [Entry[], Entry[]] {
@@ -39,7 +40,9 @@ export function useMenu(): [Entry[], Entry[]] {
   ];
   const daily: (Entry | false)[] = [
     { to: '/', icon: 'overview', name: t('Overview'), owns: [''] },
-    configs ? { to: '/configs', icon: 'configs', name: t('Configs'), owns: ['configs', 'config', 'secrets'], tabs: ofConfigs } : secrets && { ...secrets, icon: 'configs', owns: ['secrets'] },
+    configs
+      ? { to: '/configs', icon: 'configs', name: t('Configs'), owns: ['configs', 'config', 'secrets'], tabs: ofConfigs }
+      : secrets && { ...secrets, icon: 'configs', owns: ['secrets'] },
     services && { to: '/services', icon: 'services', name: t('Services'), owns: ['services', 'service'] },
     services && { to: '/machines', icon: 'machines', name: t('Machines'), owns: ['machines'] },
     isAdministrator && { to: '/clients', icon: 'clients', name: t('Clients'), owns: ['clients', 'client'] },
@@ -51,7 +54,13 @@ export function useMenu(): [Entry[], Entry[]] {
     { to: '/namespaces', icon: 'namespaces', name: t('Namespaces'), owns: ['namespaces'] },
     isAdministrator && { to: '/access', icon: 'access', name: t('Access'), owns: ['access'] },
     isAdministrator && { to: '/backups', icon: 'backups', name: t('Backups'), owns: ['backups'] },
-    isAdministrator && { to: '/cluster', icon: 'settings', name: t('Administration'), owns: ofAdministration.map(({ to }) => firstOf(to)), tabs: ofAdministration },
+    isAdministrator && {
+      to: '/cluster',
+      icon: 'settings',
+      name: t('Administration'),
+      owns: ofAdministration.map(({ to }) => firstOf(to)),
+      tabs: ofAdministration,
+    },
   ];
   return [daily.filter(entry => entry !== false), setUp.filter(entry => entry !== false)];
 }

@@ -10,13 +10,17 @@ import '../styles/namespaces.css';
 import { BreakableText } from './breakableText';
 
 /** Nacos accepts configs and instances in a namespace that was never created. Patterns and empty filters are not IDs. */
-const isUnknownIn = (all: Namespace[] | undefined, id: string): boolean => all !== undefined && id !== '' && !id.includes('*') && !all.some(one => one.namespace === id);
+const isUnknownIn = (all: Namespace[] | undefined, id: string): boolean =>
+  all !== undefined && id !== '' && !id.includes('*') && !all.some(one => one.namespace === id);
 
 /** An unknown ID is marked, because it may look like the name of a real namespace. */
 export function useNamespaceName(): (id: string) => string {
   const { t } = useTranslation();
   const { data } = useNamespaces();
-  return id => (isUnknownIn(data, id) ? t('{{id}} (unknown namespace)', { id }) : data?.find(one => one.namespace === id)?.namespaceShowName || id);
+  return id =>
+    isUnknownIn(data, id)
+      ? t('{{id}} (unknown namespace)', { id })
+      : data?.find(one => one.namespace === id)?.namespaceShowName || id;
 }
 
 /** Reloads the cached list once, because the namespace may have just been created. Returns whether that is done. */
@@ -42,7 +46,10 @@ export function WriteTarget({ ids = [] }: { ids?: readonly string[] }) {
   if (shown.length === 0) return null;
   return (
     <p className="write-target">
-      {t('Namespace')} {shown.map(id => <NamespaceName key={id} id={id} />)}
+      {t('Namespace')}{' '}
+      {shown.map(id => (
+        <NamespaceName key={id} id={id} />
+      ))}
     </p>
   );
 }
@@ -59,17 +66,28 @@ export function NamespaceName({ id }: { id: string }) {
   );
 }
 
-const UnknownName = ({ id, marked }: { id: string; marked: string }) => (useIsRechecked(id) ? <span className="warn">{marked}</span> : id);
+const UnknownName = ({ id, marked }: { id: string; marked: string }) =>
+  useIsRechecked(id) ? <span className="warn">{marked}</span> : id;
 
 /** A warning above the page of a config or a service, if its namespace does not exist. `pathIn` leads to the same page in another namespace. */
 export function UnknownNamespace({ id, pathIn }: { id: string; pathIn: (namespaceId: string) => string }) {
   const { data } = useNamespaces();
   if (!isUnknownIn(data, id)) return null;
-  const meant = data?.find(one => [one.namespaceShowName, one.namespace].some(name => name.toLowerCase() === id.toLowerCase()));
+  const meant = data?.find(one =>
+    [one.namespaceShowName, one.namespace].some(name => name.toLowerCase() === id.toLowerCase()),
+  );
   return <UnknownNote id={id} meant={meant} pathIn={pathIn} />;
 }
 
-function UnknownNote({ id, meant, pathIn }: { id: string; meant?: Namespace; pathIn: (namespaceId: string) => string }) {
+function UnknownNote({
+  id,
+  meant,
+  pathIn,
+}: {
+  id: string;
+  meant?: Namespace;
+  pathIn: (namespaceId: string) => string;
+}) {
   const { t } = useTranslation();
   if (!useIsRechecked(id)) return null;
   return (
@@ -77,7 +95,10 @@ function UnknownNote({ id, meant, pathIn }: { id: string; meant?: Namespace; pat
       <p>
         <strong>{t('No namespace has the ID “{{id}}”.', { id })}</strong>{' '}
         {meant
-          ? t('The namespace {{name}} has the ID “{{id}}”, and its clients do not see what is on this page.', { name: meant.namespaceShowName, id: meant.namespace })
+          ? t('The namespace {{name}} has the ID “{{id}}”, and its clients do not see what is on this page.', {
+              name: meant.namespaceShowName,
+              id: meant.namespace,
+            })
           : t('Only clients that use exactly this ID see what is on this page.')}
       </p>
       {meant && (

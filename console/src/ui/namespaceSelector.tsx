@@ -26,11 +26,18 @@ export function NamespaceSelector() {
   return (
     <div className="namespace-selector">
       <label htmlFor={id}>{t('Namespace')}</label>
-      <select id={id} className={colour && `coloured ${colour}`} value={selected} onChange={event => select(event.target.value)}>
+      <select
+        id={id}
+        className={colour && `coloured ${colour}`}
+        value={selected}
+        onChange={event => select(event.target.value)}
+      >
         <option value="">{t('All namespaces')}</option>
         <NamespaceOptions of={offered} />
         {/* A link can name a namespace that was deleted or is not readable. */}
-        {selected !== '' && !offered.some(one => one.namespace === selected) && <option value={selected}>{nameOf(selected)}</option>}
+        {selected !== '' && !offered.some(one => one.namespace === selected) && (
+          <option value={selected}>{nameOf(selected)}</option>
+        )}
       </select>
       {selected !== '' && (
         <>

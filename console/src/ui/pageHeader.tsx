@@ -4,7 +4,17 @@ import { type ReactNode, useContext, useEffect, useRef } from 'react';
 import { Link, useLocation } from 'react-router';
 import { SessionContext } from '../session';
 
-export function PageHeader({ path, title, about, children }: { path?: ReactNode; title: ReactNode; about?: ReactNode; children?: ReactNode }) {
+export function PageHeader({
+  path,
+  title,
+  about,
+  children,
+}: {
+  path?: ReactNode;
+  title: ReactNode;
+  about?: ReactNode;
+  children?: ReactNode;
+}) {
   const session = useContext(SessionContext);
   const place = session?.clusterName || 'rnacos';
   useEffect(() => {
@@ -23,7 +33,15 @@ export function PageHeader({ path, title, about, children }: { path?: ReactNode;
 }
 
 /** `current`: the path of the active tab, if it differs from the page's path. */
-export function Tabs({ label, tabs, current: chosen }: { label: string; tabs: { to: string; name: string }[]; current?: string }) {
+export function Tabs({
+  label,
+  tabs,
+  current: chosen,
+}: {
+  label: string;
+  tabs: { to: string; name: string }[];
+  current?: string;
+}) {
   const here = useLocation().pathname;
   const pathname = chosen ?? here;
   const list = useRef<HTMLElement>(null);

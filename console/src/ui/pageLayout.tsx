@@ -33,7 +33,8 @@ const THUMB = 3;
 
 /** Elements that accept text input, unlike checkboxes and buttons. */
 const isWrittenIn = (at: HTMLElement): boolean =>
-  at.isContentEditable || at.matches('textarea, select, input:not([type=checkbox], [type=radio], [type=button], [type=submit], [type=file])');
+  at.isContentEditable ||
+  at.matches('textarea, select, input:not([type=checkbox], [type=radio], [type=button], [type=submit], [type=file])');
 
 /** The path in the URL. The router still has the previous one while the next page loads. */
 const pathNow = (): string => location.hash.split('?')[0]!;
@@ -63,7 +64,10 @@ export function PageLayout({ children }: { children: ReactNode }) {
     return () => removeEventListener('keydown', onKey);
   });
   useEffect(() => {
-    const later = setTimeout(() => void Promise.all([loadPalette(), loadRemainingTranslations()]).catch(() => {}), PALETTE_AFTER_MS);
+    const later = setTimeout(
+      () => void Promise.all([loadPalette(), loadRemainingTranslations()]).catch(() => {}),
+      PALETTE_AFTER_MS,
+    );
     return () => clearTimeout(later);
   }, []);
   useEffect(() => noteOpened(session.user, pathname), [session.user, pathname]);
@@ -78,13 +82,25 @@ export function PageLayout({ children }: { children: ReactNode }) {
   /** The number is no part of the name of a link: it describes it. */
   const counted = (some: Entry[]) =>
     waiting > 0 && some.some(({ to }) => to === '/proposals')
-      ? { title: t('{{count}} proposals need your attention.', { count: waiting }), mark: <span className="waiting" aria-hidden="true">{waiting}</span> }
+      ? {
+          title: t('{{count}} proposals need your attention.', { count: waiting }),
+          mark: (
+            <span className="waiting" aria-hidden="true">
+              {waiting}
+            </span>
+          ),
+        }
       : {};
   const link = (one: Entry) => {
     const { title, mark } = counted([one]);
     return (
       <li key={one.to}>
-        <Link to={withSelection(one.to)} title={title} aria-current={one === entry ? 'page' : undefined} onClick={() => setOpen('')}>
+        <Link
+          to={withSelection(one.to)}
+          title={title}
+          aria-current={one === entry ? 'page' : undefined}
+          onClick={() => setOpen('')}
+        >
           <Icon name={one.icon} />
           {one.name}
           {mark}
@@ -107,7 +123,9 @@ export function PageLayout({ children }: { children: ReactNode }) {
           {t('Skip to content')}
         </a>
         {/* Two tabs of two clusters differ at a glance. */}
-        {session.clusterColour && <div className="band" style={{ background: session.clusterColour }} aria-hidden="true" />}
+        {session.clusterColour && (
+          <div className="band" style={{ background: session.clusterColour }} aria-hidden="true" />
+        )}
         <div className="app">
           <nav className="side" aria-label={t('Main')}>
             <p className="brand">
@@ -115,7 +133,9 @@ export function PageLayout({ children }: { children: ReactNode }) {
                 <img className="logo" src={document.querySelector<HTMLLinkElement>('link[rel=icon]')?.href} alt="" />
                 rnacos
               </Link>
-              <span title={t('Cluster {{name}}', { name: session.cluster })}>{session.clusterName || t('Cluster {{name}}', { name: session.cluster })}</span>
+              <span title={t('Cluster {{name}}', { name: session.cluster })}>
+                {session.clusterName || t('Cluster {{name}}', { name: session.cluster })}
+              </span>
             </p>
             <button type="button" className="find" onClick={() => setOpen('search')}>
               <Icon name="search" />
@@ -155,9 +175,19 @@ export function PageLayout({ children }: { children: ReactNode }) {
             {done.told && <Notice key={done.told.text} {...done} told={done.told} />}
             <div className="beside-pages">
               {hasNamespaces(pathname) && !session.outsider && <NamespaceSelector />}
-              {entry?.tabs && tab && <Tabs label={entry.name} tabs={entry.tabs.map(({ to, name }) => ({ to: withSelection(to), name }))} current={tab.to} />}
+              {entry?.tabs && tab && (
+                <Tabs
+                  label={entry.name}
+                  tabs={entry.tabs.map(({ to, name }) => ({ to: withSelection(to), name }))}
+                  current={tab.to}
+                />
+              )}
             </div>
-            {session.outsider && pathname !== '/settings' ? <NoPermissions user={session.user ?? ''} outsider={session.outsider} /> : children}
+            {session.outsider && pathname !== '/settings' ? (
+              <NoPermissions user={session.user ?? ''} outsider={session.outsider} />
+            ) : (
+              children
+            )}
           </main>
         </div>
         {/* Mounted only while it is open: each search begins with an empty field. */}
@@ -205,7 +235,8 @@ function Silence() {
   return (
     <div className="note bad above" role="alert">
       <p>
-        <strong>{t('Node {{node}} is not responding.', { node: session.node })}</strong> {t('Your input is kept. The page resumes when the node is back.')}
+        <strong>{t('Node {{node}} is not responding.', { node: session.node })}</strong>{' '}
+        {t('Your input is kept. The page resumes when the node is back.')}
       </p>
     </div>
   );

@@ -50,7 +50,10 @@ function TakeOfflineNow({ act, onClose }: { act: Extract<Act, { what: 'out' }>; 
       onClose={onClose}
       onDo={async (some, seconds) => {
         await setInstancesEnabled(some, false, seconds);
-        notify({ text: t('Took {{count}} instances offline.', { count: some.length }), undo: () => setInstancesEnabled(some, true) });
+        notify({
+          text: t('Took {{count}} instances offline.', { count: some.length }),
+          undo: () => setInstancesEnabled(some, true),
+        });
         await refresh();
       }}
     />
@@ -125,7 +128,14 @@ function Find({ early, onClose, onAct }: { early: BufferedKeys; onClose: () => v
             {group.items.map(item => {
               const place = items.indexOf(item);
               return (
-                <div key={item.id} role="option" id={`${id}-${place}`} aria-selected={place === at} onClick={() => take(item)} onPointerMove={() => place !== at && setChosen({ at: place, typed })}>
+                <div
+                  key={item.id}
+                  role="option"
+                  id={`${id}-${place}`}
+                  aria-selected={place === at}
+                  onClick={() => take(item)}
+                  onPointerMove={() => place !== at && setChosen({ at: place, typed })}
+                >
                   <span>{item.title}</span>
                   {item.hint && <span className="quiet">{item.hint}</span>}
                 </div>

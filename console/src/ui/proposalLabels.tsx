@@ -11,7 +11,10 @@ const NAMED_MAX = 3;
 /** The title of a proposal: its reason, or else its targets. */
 export function useTitleOf(): (one: Proposal) => string {
   const { t } = useTranslation();
-  const named = (names: string[]): string => (names.length > NAMED_MAX ? `${joinList(names.slice(0, NAMED_MAX))} ${t('and {{count}} more', { count: names.length - NAMED_MAX })}` : joinList(names));
+  const named = (names: string[]): string =>
+    names.length > NAMED_MAX
+      ? `${joinList(names.slice(0, NAMED_MAX))} ${t('and {{count}} more', { count: names.length - NAMED_MAX })}`
+      : joinList(names);
   return one => reasonInWords(one.reason) || (one.rules ? t('Approval rules') : named(namesOf(one)));
 }
 

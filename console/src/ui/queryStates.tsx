@@ -6,7 +6,15 @@ import { formatClockTime } from '../lib/common/numberAndTimeFormat';
 import { punct } from '../lib/common/punctuation';
 
 /** Loading, error and empty states. */
-export function Loaded<T>({ query, empty, children }: { query: UseQueryResult<T>; empty?: (data: T) => ReactNode; children: (data: T) => ReactNode }) {
+export function Loaded<T>({
+  query,
+  empty,
+  children,
+}: {
+  query: UseQueryResult<T>;
+  empty?: (data: T) => ReactNode;
+  children: (data: T) => ReactNode;
+}) {
   const { t } = useTranslation();
   const { data, error } = query;
   if (data === undefined) {
@@ -18,8 +26,8 @@ export function Loaded<T>({ query, empty, children }: { query: UseQueryResult<T>
       {error && (
         <div className="note warn" role="status">
           <p>
-            <strong>{t('Data may be outdated.')}</strong> {t('Last updated at {{time}}.', { time: formatClockTime(new Date(query.dataUpdatedAt)) })}{' '}
-            {error.message}
+            <strong>{t('Data may be outdated.')}</strong>{' '}
+            {t('Last updated at {{time}}.', { time: formatClockTime(new Date(query.dataUpdatedAt)) })} {error.message}
           </p>
           <button type="button" className="button" onClick={() => void query.refetch()}>
             {t('Retry')}
@@ -76,7 +84,9 @@ export function Failed({ error, again }: { error: Error; again?: () => void }) {
       )}
       {refusal && refusal.status > 0 && (
         <p className="help">
-          {formatClockTime(refusal.at)}{punct(', ')}{refusal.status}
+          {formatClockTime(refusal.at)}
+          {punct(', ')}
+          {refusal.status}
         </p>
       )}
     </div>

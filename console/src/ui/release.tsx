@@ -12,7 +12,19 @@ import { partsOf } from '../lib/common/dateInput';
 import { configPath } from '../lib/navigation/paths';
 import { type ConfigRights, grayKeyFor } from '../lib/configs/publishedVersions';
 import { referencedNames } from '../lib/secrets/references';
-import { type Change, type Released, type ReleaseOptions, asGray, deniesListeners, inBatches, isConflict, needsApproval, releasedIn, sendChanges, stepOf } from '../lib/configs/releases';
+import {
+  type Change,
+  type Released,
+  type ReleaseOptions,
+  asGray,
+  deniesListeners,
+  inBatches,
+  isConflict,
+  needsApproval,
+  releasedIn,
+  sendChanges,
+  stepOf,
+} from '../lib/configs/releases';
 import { useRefresh, useRights } from '../session';
 import { Dialog, isTyping } from './dialogs';
 import { Field } from './formField';
@@ -106,19 +118,56 @@ export function ForceField({ isForced, onChange }: { isForced: boolean; onChange
 }
 
 export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
-  const { title, action, danger, children, preview, isReady = true, isRevision = false, begin, onNext, onClose } = props;
+  const {
+    title,
+    action,
+    danger,
+    children,
+    preview,
+    isReady = true,
+    isRevision = false,
+    begin,
+    onNext,
+    onClose,
+  } = props;
   const { t } = useTranslation();
   const [choice, setChoice] = useState<Choice>(begin?.choice ?? 'usual');
   const [given, setGiven] = useState<Partial<Typed>>({});
-  const typed: Typed = { why: props.reason ?? '', emergency: begin?.emergency ?? '', when: begin?.when ?? partsOf(undefined), ...given };
+  const typed: Typed = {
+    why: props.reason ?? '',
+    emergency: begin?.emergency ?? '',
+    when: begin?.when ?? partsOf(undefined),
+    ...given,
+  };
   const [isTouched, setIsTouched] = useState(false);
   const [leaves, setLeaves] = useState(false);
-  const { changes, step, startsGray, setStartsGray, isForced, setIsForced, send, rights, dry, obstacle, mistakes, isLooking, lookAgain, freeze } = usePlan(props);
+  const {
+    changes,
+    step,
+    startsGray,
+    setStartsGray,
+    isForced,
+    setIsForced,
+    send,
+    rights,
+    dry,
+    obstacle,
+    mistakes,
+    isLooking,
+    lookAgain,
+    freeze,
+  } = usePlan(props);
   const { make, busy, error, hasFailed } = useMaking(props, { changes, startsGray, send, lookAgain, freeze });
 
   const needsOthers = !onNext && (isRevision || !rights.write || rights.approvals > 0);
   const canSkipApproval = !isRevision && rights.write && rights.approvals > 0 && rights.emergency;
-  const way = onNext ? 'now' : choice === 'emergency' && canSkipApproval ? 'emergency' : choice === 'propose' || needsOthers ? 'propose' : 'now';
+  const way = onNext
+    ? 'now'
+    : choice === 'emergency' && canSkipApproval
+      ? 'emergency'
+      : choice === 'propose' || needsOthers
+        ? 'propose'
+        : 'now';
   const hasTime = way === 'propose' && rights.write;
   const hasSyntaxError = mistakes.some(Boolean);
   const routeOf = (): ReleaseOptions => {
@@ -140,7 +189,12 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
   const blocked = obstacle && !isConflict(obstacle) && way !== 'emergency' ? messageOf(obstacle) : '';
   const labels = {
     now: startsGray ? t('Start gray release') : hasSyntaxError && !blocked ? t('Publish anyway') : action,
-    propose: hasTime && isSet(typed.when) && !needsOthers ? t('Schedule') : hasSyntaxError && !blocked ? t('Propose anyway') : t('Propose'),
+    propose:
+      hasTime && isSet(typed.when) && !needsOthers
+        ? t('Schedule')
+        : hasSyntaxError && !blocked
+          ? t('Propose anyway')
+          : t('Propose'),
     emergency: t('Publish now'),
   };
   const isBarred = busy || !isReady || isLooking;
@@ -166,8 +220,15 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
         {children}
         <Preview changes={changes} mistakes={mistakes} />
         {dry !== undefined && preview?.(dry)}
-        {!hasSyntaxError && releasedIn(dry).warnings?.map(warning => <p key={warning} className="warn">{sentence(localizeMessage(warning))}</p>)}
-        {parts > 1 && <p className="warn">{t('This release is large and is published in {{parts}} batches.', { parts })}</p>}
+        {!hasSyntaxError &&
+          releasedIn(dry).warnings?.map(warning => (
+            <p key={warning} className="warn">
+              {sentence(localizeMessage(warning))}
+            </p>
+          ))}
+        {parts > 1 && (
+          <p className="warn">{t('This release is large and is published in {{parts}} batches.', { parts })}</p>
+        )}
         {step && (
           <label className="pick">
             <input type="checkbox" checked={startsGray} onChange={event => setStartsGray(event.target.checked)} />
@@ -176,17 +237,37 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
         )}
         {step && startsGray && <GrayReach plan={step} />}
         {!onNext && (
-          <Field name={t('Reason for change')} help={way === 'propose' ? t('Shown to reviewers.') : t('Shown in the history.')}>
-            <input maxLength={512} ref={focusIfFirst} value={typed.why} onChange={event => setGiven({ ...given, why: event.target.value })} />
+          <Field
+            name={t('Reason for change')}
+            help={way === 'propose' ? t('Shown to reviewers.') : t('Shown in the history.')}
+          >
+            <input
+              maxLength={512}
+              ref={focusIfFirst}
+              value={typed.why}
+              onChange={event => setGiven({ ...given, why: event.target.value })}
+            />
           </Field>
         )}
         {hasTime && <TimeField when={typed.when} onChange={when => setGiven({ ...given, when })} />}
         {way === 'emergency' && (
-          <Field name={t('Reason for skipping approval')} help={t('Shown in the history and the audit log, and sent to webhooks.')}>
-            <input maxLength={300} required pattern=".*\S.*" autoFocus value={typed.emergency} onChange={event => setGiven({ ...given, emergency: event.target.value })} />
+          <Field
+            name={t('Reason for skipping approval')}
+            help={t('Shown in the history and the audit log, and sent to webhooks.')}
+          >
+            <input
+              maxLength={300}
+              required
+              pattern=".*\S.*"
+              autoFocus
+              value={typed.emergency}
+              onChange={event => setGiven({ ...given, emergency: event.target.value })}
+            />
           </Field>
         )}
-        {(isForced || deniesListeners(obstacle) || (dry !== undefined && props.hasDeniedListeners?.(dry))) && <ForceField isForced={isForced} onChange={setIsForced} />}
+        {(isForced || deniesListeners(obstacle) || (dry !== undefined && props.hasDeniedListeners?.(dry))) && (
+          <ForceField isForced={isForced} onChange={setIsForced} />
+        )}
         {/* With keys: else React turns the clicked button into the one that submits, and the browser submits the form. */}
         {leaves ? (
           <div className="row end" role="alert" key="leaves">
@@ -212,7 +293,12 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
                   : rights.write
                     ? t('This change requires approval and is submitted as a proposal.')
                     : t('You do not have write access, so this change is submitted as a proposal.')}
-                {rights.write && !canSkipApproval && <span className="help"> {t('In an emergency, users with ROLE_EMERGENCY can publish without approval.')}</span>}
+                {rights.write && !canSkipApproval && (
+                  <span className="help">
+                    {' '}
+                    {t('In an emergency, users with ROLE_EMERGENCY can publish without approval.')}
+                  </span>
+                )}
               </p>
             )}
             <button type="button" className="button" onClick={onClose}>
@@ -222,7 +308,12 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
             {way === 'propose' && !needsOthers && other('usual', t('Publish now instead'))}
             {way === 'propose' && canSkipApproval && other('emergency', t('Emergency publish…'), 'danger')}
             {way === 'emergency' && other('usual', t('Propose instead'))}
-            <button key="send" type="submit" className={`button ${way === 'emergency' || hasSyntaxError || (danger && way === 'now') ? 'final' : 'main'}`} disabled={isBarred || blocked !== ''}>
+            <button
+              key="send"
+              type="submit"
+              className={`button ${way === 'emergency' || hasSyntaxError || (danger && way === 'now') ? 'final' : 'main'}`}
+              disabled={isBarred || blocked !== ''}
+            >
               {labels[way]}
             </button>
           </div>
@@ -233,7 +324,17 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
 }
 
 /** The changes to send, with the results of the syntax and approval checks. */
-function usePlan<Answer>({ changes: wanted = [], send: own, allowed, canWrite, asked, isReady = true, begin, atOnce, onNext }: ReleaseProps<Answer>) {
+function usePlan<Answer>({
+  changes: wanted = [],
+  send: own,
+  allowed,
+  canWrite,
+  asked,
+  isReady = true,
+  begin,
+  atOnce,
+  onNext,
+}: ReleaseProps<Answer>) {
   const id = useId();
   const userRights = useRights();
   /** Incremented on each rejection, to invalidate the cached rules. */
@@ -243,22 +344,44 @@ function usePlan<Answer>({ changes: wanted = [], send: own, allowed, canWrite, a
   /** The page may observe an in-flight release before the dialog closes. */
   const [frozen, freeze] = useState<readonly Change[] | null>(null);
   const [only] = wanted;
-  const canStartGray = !own && wanted.length === 1 && only?.before && only.after && !only.grayName && only.before.content !== only.after.content;
+  const canStartGray =
+    !own &&
+    wanted.length === 1 &&
+    only?.before &&
+    only.after &&
+    !only.grayName &&
+    only.before.content !== only.after.content;
   const first = useFirstStep(canStartGray ? only : undefined);
   const step = first && first.reached < first.listening && !first.exceedsShare ? first : null;
   const startsGray = wantsGray && step !== null;
   const changes = frozen ?? (startsGray ? [asGray(only!, grayKeyFor('percent', step.expression))] : wanted);
   const sendRelease = own ?? ((route: ReleaseOptions) => sendChanges(changes, route) as Promise<Answer>);
   const send = (route: ReleaseOptions): Promise<Answer> => sendRelease(isForced ? { ...route, force: true } : route);
-  const mayWrite = canWrite ?? allowed?.write ?? changes.every(one => userRights.one('w', 'config', one.namespaceId, one.groupName, one.dataId));
-  const key = [id, round, asked, isForced, changes.map(one => `${one.dataId} ${one.grayName} ${one.md5} ${one.after?.content.length}`)];
+  const mayWrite =
+    canWrite ??
+    allowed?.write ??
+    changes.every(one => userRights.one('w', 'config', one.namespaceId, one.groupName, one.dataId));
+  const key = [
+    id,
+    round,
+    asked,
+    isForced,
+    changes.map(one => `${one.dataId} ${one.grayName} ${one.md5} ${one.after?.content.length}`),
+  ];
   // A refresh of the page does not repeat these: the release itself causes one.
   const once = { staleTime: 'static', gcTime: 0, retry: false, networkMode: 'always' } as const;
   const syntax = useQuery({ ...once, queryKey: ['mistakes', key], queryFn: () => syntaxIssuesOf(changes) });
   // Only the server knows whether it refuses content with a syntax error or with references to secrets.
-  const mayBeRefused = Boolean(syntax.data?.some(Boolean)) || changes.some(one => referencedNames(one.after?.content ?? '').length > 0);
+  const mayBeRefused =
+    Boolean(syntax.data?.some(Boolean)) || changes.some(one => referencedNames(one.after?.content ?? '').length > 0);
   const needsLook = isReady && !onNext && (round > 0 || !(allowed || atOnce) || (!atOnce && mayBeRefused));
-  const outlook = useQuery({ ...once, queryKey: ['outlook', key], queryFn: () => checkRelease(send, mayWrite), enabled: needsLook, placeholderData: keepPreviousData });
+  const outlook = useQuery({
+    ...once,
+    queryKey: ['outlook', key],
+    queryFn: () => checkRelease(send, mayWrite),
+    enabled: needsLook,
+    placeholderData: keepPreviousData,
+  });
   const isCurrent = needsLook && !outlook.isPlaceholderData;
   const rights: ConfigRights = outlook.data?.rights ?? allowed ?? { write: mayWrite, approvals: 0, emergency: false };
   return {
@@ -280,10 +403,16 @@ function usePlan<Answer>({ changes: wanted = [], send: own, allowed, canWrite, a
   };
 }
 
-type Plan<Answer> = Pick<ReturnType<typeof usePlan<Answer>>, 'changes' | 'startsGray' | 'send' | 'lookAgain' | 'freeze'>;
+type Plan<Answer> = Pick<
+  ReturnType<typeof usePlan<Answer>>,
+  'changes' | 'startsGray' | 'send' | 'lookAgain' | 'freeze'
+>;
 
 /** Sends the release, then opens the proposal or the gray release, or shows a notice. */
-function useMaking<Answer>({ isValid, atOnce, done, back, onDone, onConflict, onClose }: ReleaseProps<Answer>, { changes, startsGray, send, lookAgain, freeze }: Plan<Answer>) {
+function useMaking<Answer>(
+  { isValid, atOnce, done, back, onDone, onConflict, onClose }: ReleaseProps<Answer>,
+  { changes, startsGray, send, lookAgain, freeze }: Plan<Answer>,
+) {
   const { t } = useTranslation();
   const go = useNavigate();
   const refresh = useRefresh();
@@ -299,7 +428,8 @@ function useMaking<Answer>({ isValid, atOnce, done, back, onDone, onConflict, on
     onClose();
     if (proposal) await go(`/proposals/${proposal}`);
     else if (startsGray) await go(`${configPath(changes[0]!)}/readers`);
-    else if (done) notify({ text: typeof done === 'string' ? done : done(answer), made: { release, changes }, warnings, back });
+    else if (done)
+      notify({ text: typeof done === 'string' ? done : done(answer), made: { release, changes }, warnings, back });
   };
 
   /** Returns the error message for a rejected release. */
@@ -307,7 +437,8 @@ function useMaking<Answer>({ isValid, atOnce, done, back, onDone, onConflict, on
     const isAboutRights = needsApproval(error) || (error instanceof ApiError && error.isForbidden);
     if (isConflict(error)) await (onConflict ? onConflict(typed) : refresh());
     if (isAboutRights || isConflict(error) || deniesListeners(error)) lookAgain();
-    if (isConflict(error)) return t('Nothing was published because another user changed this in the meantime. Review the diff again.');
+    if (isConflict(error))
+      return t('Nothing was published because another user changed this in the meantime. Review the diff again.');
     // The approval rule notice already explains this.
     return needsApproval(error) ? '' : messageOf(error);
   };

@@ -20,16 +20,24 @@ export function RollBackDialog({ name, atMs, onClose }: { name: ConfigName; atMs
   const { t, i18n } = useTranslation();
   const place = useNamespaceName()(name.namespaceId);
   // Refetch only after the server rejects the rollback.
-  const query = useQuery({ queryKey: ['way back', name, atMs], queryFn: () => prepareRollback(name, atMs), staleTime: 'static', gcTime: 0 });
+  const query = useQuery({
+    queryKey: ['way back', name, atMs],
+    queryFn: () => prepareRollback(name, atMs),
+    staleTime: 'static',
+    gcTime: 0,
+  });
   const rollback = query.data;
   const facts = { name: name.dataId, place };
-  if (rollback?.outcome === 'rotation' && rollback.rotation) return <Undoing made={{ release: rollback.rotation }} asks onClose={onClose} />;
+  if (rollback?.outcome === 'rotation' && rollback.rotation)
+    return <Undoing made={{ release: rollback.rotation }} asks onClose={onClose} />;
   if (!rollback?.change || matchesRollback(rollback.change)) {
     const reason = (): string => {
       if (rollback?.change) return t('The config already has the content from before that change');
       if (rollback?.outcome === 'unchanged') return t('That publish changed nothing, so there is nothing to roll back');
       if (rollback?.outcome !== 'gray') return t('The history has no earlier version');
-      return rollback.isGrayRunning ? t('That change is a gray release. To revert it, stop the gray release') : t('That change belongs to a gray release that has been stopped');
+      return rollback.isGrayRunning
+        ? t('That change is a gray release. To revert it, stop the gray release')
+        : t('That change belongs to a gray release that has been stopped');
     };
     return (
       <Dialog title={t('Roll back {{name}} in {{place}}', facts)} open onClose={onClose} wide>
@@ -54,7 +62,10 @@ export function RollBackDialog({ name, atMs, onClose }: { name: ConfigName; atMs
   }
   const { change, previous, laterChanges, rights } = rollback;
   const goal = previous?.atMs
-    ? t('Restores the version from {{time}} by {{user}}', { time: formatTimeWithSeconds(previous.atMs, i18n.language), user: previous.user || t('another user') })
+    ? t('Restores the version from {{time}} by {{user}}', {
+        time: formatTimeWithSeconds(previous.atMs, i18n.language),
+        user: previous.user || t('another user'),
+      })
     : t('Restores the oldest version in the history');
   return (
     <Release
@@ -68,10 +79,22 @@ export function RollBackDialog({ name, atMs, onClose }: { name: ConfigName; atMs
       onConflict={() => query.refetch()}
       onClose={onClose}
     >
-      <p>{change.after ? [goal, reasonInWords(previous?.message)].filter(Boolean).join(punct(': ')) : t('That change created this config, so rolling back deletes it.')}</p>
-      {laterChanges > 0 && <p className="warn">{t('The {{count}} later changes are also reverted.', { count: laterChanges })}</p>}
-      {rollback.rotation !== null && <p className="warn">{t('A secret was rotated after that change. The rollback keeps its new value.')}</p>}
-      {rollback.isRecreated && <p className="warn">{t('The config was deleted and created again, so this restores the content from before the deletion.')}</p>}
+      <p>
+        {change.after
+          ? [goal, reasonInWords(previous?.message)].filter(Boolean).join(punct(': '))
+          : t('That change created this config, so rolling back deletes it.')}
+      </p>
+      {laterChanges > 0 && (
+        <p className="warn">{t('The {{count}} later changes are also reverted.', { count: laterChanges })}</p>
+      )}
+      {rollback.rotation !== null && (
+        <p className="warn">{t('A secret was rotated after that change. The rollback keeps its new value.')}</p>
+      )}
+      {rollback.isRecreated && (
+        <p className="warn">
+          {t('The config was deleted and created again, so this restores the content from before the deletion.')}
+        </p>
+      )}
     </Release>
   );
 }

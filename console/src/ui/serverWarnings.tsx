@@ -8,7 +8,11 @@ import { localizeMessage } from '../i18n/serverMessages';
 import { sentence } from '../lib/common/numberAndTimeFormat';
 
 /** The server sends one warning on each line. */
-const localizeLines = (text: string): string => text.split('\n').map(line => sentence(localizeMessage(line))).join(' ');
+const localizeLines = (text: string): string =>
+  text
+    .split('\n')
+    .map(line => sentence(localizeMessage(line)))
+    .join(' ');
 
 export function Warning() {
   const { t } = useTranslation();

@@ -12,7 +12,11 @@ export function StatusFilter({ choices }: { choices: StatusChoice[] }) {
   const { t } = useTranslation();
   const [filter, setFilters] = useFilters();
   return (
-    <select aria-label={t('Filter by status')} value={filter('status')} onChange={event => setFilters({ status: event.target.value })}>
+    <select
+      aria-label={t('Filter by status')}
+      value={filter('status')}
+      onChange={event => setFilters({ status: event.target.value })}
+    >
       <option value="">{t('Any status')}</option>
       {choices.map(({ status, name, count }) => (
         <option key={status} value={status}>

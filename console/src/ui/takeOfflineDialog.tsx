@@ -29,7 +29,10 @@ export function TakeOffline({ working, seconds, onClose, onDo }: Props) {
       onClose={onClose}
       onDo={async form => {
         const some = form.get('keep') === 'on' ? working.filter(one => !last.includes(one)) : working;
-        if (some.length === 0) throw new Error(t('Each of these is the last instance of its service. Uncheck the option to take them offline.'));
+        if (some.length === 0)
+          throw new Error(
+            t('Each of these is the last instance of its service. Uncheck the option to take them offline.'),
+          );
         return onDo(some, secondsOf(form));
       }}
     >

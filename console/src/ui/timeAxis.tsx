@@ -27,7 +27,17 @@ export interface Mark {
 const SECONDS_SHOWN_BELOW_MS = 600_000;
 
 /** `marksFor`: returns the marks that fit an axis of the given width. */
-export function Axis({ span, lanes, marksFor, count }: { span: Span; lanes: LaneOf[]; marksFor: (widthPx: number) => Mark[]; count: string }) {
+export function Axis({
+  span,
+  lanes,
+  marksFor,
+  count,
+}: {
+  span: Span;
+  lanes: LaneOf[];
+  marksFor: (widthPx: number) => Mark[];
+  count: string;
+}) {
   const { t } = useTranslation();
   const room = useRef<HTMLDivElement>(null);
   const [widthPx, setWidthPx] = useState(0);
@@ -38,7 +48,10 @@ export function Axis({ span, lanes, marksFor, count }: { span: Span; lanes: Lane
   }, []);
   const marks = widthPx > 0 ? marksFor(widthPx) : [];
   const wide = span.toMs - span.fromMs;
-  const labelOf = (at: Date): string => (wide < SECONDS_SHOWN_BELOW_MS ? `${formatClockTime(at)}:${String(at.getSeconds()).padStart(2, '0')}` : formatClockTime(at));
+  const labelOf = (at: Date): string =>
+    wide < SECONDS_SHOWN_BELOW_MS
+      ? `${formatClockTime(at)}:${String(at.getSeconds()).padStart(2, '0')}`
+      : formatClockTime(at);
   const left = (ms: number): string => `${Math.min(99.5, Math.max(0.5, ((ms - span.fromMs) / wide) * 100))}%`;
   return (
     <div className="lanes">
@@ -55,7 +68,14 @@ export function Axis({ span, lanes, marksFor, count }: { span: Span; lanes: Lane
       </dl>
       <div className="pins" ref={room}>
         {marks.map(mark => (
-          <Link key={`${mark.atMs} ${mark.text}`} to={mark.to} className={mark.isBad ? 'x' : undefined} style={{ left: left(mark.atMs) }} title={mark.text} aria-label={mark.text}>
+          <Link
+            key={`${mark.atMs} ${mark.text}`}
+            to={mark.to}
+            className={mark.isBad ? 'x' : undefined}
+            style={{ left: left(mark.atMs) }}
+            title={mark.text}
+            aria-label={mark.text}
+          >
             <span>{mark.many}</span>
           </Link>
         ))}
@@ -72,7 +92,8 @@ export function Axis({ span, lanes, marksFor, count }: { span: Span; lanes: Lane
 function Lane({ name, values, countsErrors = false }: LaneOf) {
   const peak = Math.max(...values.map(value => value ?? 0));
   const top = scaleFor(peak);
-  const place = (value: number, at: number): string => `${(at / (values.length - 1)) * 600},${(40 - (value / top) * 40).toFixed(1)}`;
+  const place = (value: number, at: number): string =>
+    `${(at / (values.length - 1)) * 600},${(40 - (value / top) * 40).toFixed(1)}`;
   const known = values.flatMap((value, at) => (value === null ? [] : [{ value, at }]));
   const line = known.map(({ value, at }) => place(value, at)).join('L');
   const now = known.at(-1);

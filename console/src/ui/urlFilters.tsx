@@ -25,7 +25,8 @@ export function useFilters(): [(name: string) => string, (changes: Record<string
 }
 
 /** The input `size` that fits a placeholder. Chinese characters count double. */
-export const sizeOf = (hint: string): number => [...hint].reduce((sum, one) => sum + (/\p{Script=Han}/u.test(one) ? 2 : 1), 0);
+export const sizeOf = (hint: string): number =>
+  [...hint].reduce((sum, one) => sum + (/\p{Script=Han}/u.test(one) ? 2 : 1), 0);
 
 /** Minimum field width in characters. */
 const SEARCH_MIN = 12;

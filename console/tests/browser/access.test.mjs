@@ -11,7 +11,9 @@ const listed = async (what, ...fields) => {
   return pageItems.map(one => fields.map(field => one[field]).join(' '));
 };
 
-const canLogIn = async (username, password) => (await at.server.call('POST', '/v3/auth/user/login', { username, password }, { 'X-Rnacos-Console': '1' })).status === 200;
+const canLogIn = async (username, password) =>
+  (await at.server.call('POST', '/v3/auth/user/login', { username, password }, { 'X-Rnacos-Console': '1' })).status ===
+  200;
 
 test('permissions are granted, displayed and enforced', async () => {
   await at.server.publish('both.yaml', 'a: 1', { groupName: 'g', type: 'yaml' });
@@ -31,7 +33,10 @@ test('permissions are granted, displayed and enforced', async () => {
   await confirm(page, 'Assign');
   await page.getByText('Assigned role readers to ann.').waitFor();
   await page.getByRole('rowheader', { name: 'readers' }).waitFor();
-  await page.getByRole('row', { name: /^readers/ }).getByRole('button', { name: 'Add a permission…' }).click();
+  await page
+    .getByRole('row', { name: /^readers/ })
+    .getByRole('button', { name: 'Add a permission…' })
+    .click();
   assert.equal(await dialog.getByLabel('Namespace').inputValue(), '', 'no namespace is preselected');
   await dialog.getByLabel('Namespace').selectOption('*');
   await dialog.getByLabel('Group').fill('g');
@@ -72,7 +77,10 @@ test('permissions are granted, displayed and enforced', async () => {
   await page.getByRole('row', { name: /^readers.*\*:g:\*/ }).waitFor();
   await shoot(page, 'roles');
   await page.getByRole('button', { name: 'Remove…' }).click();
-  await page.getByRole('dialog').getByText('Applications are not affected until client authentication is enabled.').waitFor();
+  await page
+    .getByRole('dialog')
+    .getByText('Applications are not affected until client authentication is enabled.')
+    .waitFor();
   await confirm(page, 'Remove');
   await page.getByText('*:g:*').waitFor({ state: 'detached' });
   assert.deepEqual(await listed('permission', 'role'), []);
@@ -141,7 +149,15 @@ test('a token is created, used and revoked', async () => {
   // A click beside the dialog does not lose the token.
   await page.mouse.click(5, 5);
   await confirm(page, 'Done');
-  const asked = async () => (await at.server.call('GET', '/v3/console/cs/config/list', { pageNo: 1, pageSize: 1, namespaceId: 'public' }, { accessToken: token })).status;
+  const asked = async () =>
+    (
+      await at.server.call(
+        'GET',
+        '/v3/console/cs/config/list',
+        { pageNo: 1, pageSize: 1, namespaceId: 'public' },
+        { accessToken: token },
+      )
+    ).status;
   assert.equal(await asked(), 200);
   assert.deepEqual(await listed('permission', 'role', 'resource', 'action'), ['public-write public:*:* rw']);
   assert.ok(!(await listed('role', 'role')).includes('public-write'), 'the administrator does not keep the role');
@@ -191,7 +207,8 @@ test('assigning a role to several users reports each result', async () => {
 });
 
 test('a role is created by its first permission, for a user', async () => {
-  for (const username of ['dora', 'emil']) await at.server.ask('POST', '/v3/auth/user', { username, password: PASSWORD });
+  for (const username of ['dora', 'emil'])
+    await at.server.ask('POST', '/v3/auth/user', { username, password: PASSWORD });
   const { page, wrong } = await visit(at, 'access/roles');
   const dialog = page.getByRole('dialog');
   await page.getByRole('button', { name: 'Add a permission', exact: true }).click();
@@ -235,8 +252,14 @@ test('a colleague gets read access to one namespace in one dialog', async () => 
   await dialog.getByLabel(/^Namespace/).selectOption({ label: 'Production' });
   await confirm(page, 'Grant access');
   await page.getByText('Granted gus read access to Production.').waitFor();
-  assert.deepEqual((await listed('role', 'username', 'role')).filter(one => /^(fay|gus) /.test(one)).sort(), ['fay prod-read-2', 'gus prod-read-2']);
-  assert.deepEqual((await listed('permission', 'role', 'resource', 'action')).filter(one => one.startsWith('prod-read-2')), ['prod-read-2 prod:*:* r']);
+  assert.deepEqual((await listed('role', 'username', 'role')).filter(one => /^(fay|gus) /.test(one)).sort(), [
+    'fay prod-read-2',
+    'gus prod-read-2',
+  ]);
+  assert.deepEqual(
+    (await listed('permission', 'role', 'resource', 'action')).filter(one => one.startsWith('prod-read-2')),
+    ['prod-read-2 prod:*:* r'],
+  );
   assert.deepEqual(wrong, []);
 });
 

@@ -2,7 +2,20 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { PASSWORD, fits, go, isAccessible, login, openPage, release, releasing, setUp, shoot, until, visit } from './server.mjs';
+import {
+  PASSWORD,
+  fits,
+  go,
+  isAccessible,
+  login,
+  openPage,
+  release,
+  releasing,
+  setUp,
+  shoot,
+  until,
+  visit,
+} from './server.mjs';
 import { looksRight } from './visualChecks.mjs';
 
 const at = setUp();
@@ -12,7 +25,11 @@ releasing('a change is found by its pin and reverted', async () => {
   await at.server.publish('shop.yaml', 'size: 20', { type: 'yaml', changeMessage: 'For the sale' });
   const { page, wrong } = await visit(at, '');
   const lost = { namespaceId: 'public', groupName: 'DEFAULT_GROUP', name: 'payment', subscribers: 12 };
-  await page.route('**/v3/console/rnacos/services/lost?*', route => route.fulfill({ json: { code: 0, data: [{ ...lost, atMs: Date.now() - 20 * 60_000, endMs: Date.now() - 10 * 60_000 }] } }));
+  await page.route('**/v3/console/rnacos/services/lost?*', route =>
+    route.fulfill({
+      json: { code: 0, data: [{ ...lost, atMs: Date.now() - 20 * 60_000, endMs: Date.now() - 10 * 60_000 }] },
+    }),
+  );
   await page.reload();
   await page.getByRole('link', { name: 'Timeline' }).click();
   await page.getByRole('heading', { name: 'Activity', level: 1 }).waitFor();
@@ -39,11 +56,20 @@ releasing('a change is found by its pin and reverted', async () => {
 });
 
 test('Activity is filtered by last night and one config on a phone', async () => {
-  const { page, wrong } = await visit(at, 'activity?range=night&part=shop', { viewport: { width: 400, height: 800 }, colorScheme: 'dark' });
+  const { page, wrong } = await visit(at, 'activity?range=night&part=shop', {
+    viewport: { width: 400, height: 800 },
+    colorScheme: 'dark',
+  });
   await page.getByRole('radio', { name: 'Last night' }).waitFor();
   await page.getByText('Last hour', { exact: true }).first().click();
   await page.getByText('For the sale').waitFor();
-  await page.getByRole('row').filter({ hasText: 'Config published' }).getByText('nacos', { exact: true }).filter({ visible: true }).first().waitFor();
+  await page
+    .getByRole('row')
+    .filter({ hasText: 'Config published' })
+    .getByText('nacos', { exact: true })
+    .filter({ visible: true })
+    .first()
+    .waitFor();
   await looksRight(page, 'Activity on a phone');
   await fits(page, 'Activity on a phone');
   await isAccessible(page);
@@ -80,14 +106,26 @@ test('a change is found from Activity in the history of its config', async () =>
   const { page, wrong } = await visit(at, 'activity?part=undone.yaml');
   const dialog = page.getByRole('dialog');
   // The version before the first one that is tried stands on the next page of the history.
-  for (const [place, size] of [[29, 4], [30, 3], [0, 33]]) {
+  for (const [place, size] of [
+    [29, 4],
+    [30, 3],
+    [0, 33],
+  ]) {
     await go(page, 'activity?part=undone.yaml');
     await page.getByRole('button', { name: 'Show diff' }).nth(place).click();
     await dialog.getByText(`size: ${size}`, { exact: true }).waitFor();
     await dialog.getByRole('link', { name: 'Open history' }).click();
-    await page.getByLabel(/^Older: /).getByText(`size: ${size - 1}`, { exact: true }).waitFor();
-    await page.getByLabel(/^Newer: /).getByText(`size: ${size}`, { exact: true }).waitFor();
-    await page.getByRole('button', { name: size === 33 ? /^Revert this change: / : /^Revert this and all later changes: / }).waitFor();
+    await page
+      .getByLabel(/^Older: /)
+      .getByText(`size: ${size - 1}`, { exact: true })
+      .waitFor();
+    await page
+      .getByLabel(/^Newer: /)
+      .getByText(`size: ${size}`, { exact: true })
+      .waitFor();
+    await page
+      .getByRole('button', { name: size === 33 ? /^Revert this change: / : /^Revert this and all later changes: / })
+      .waitFor();
   }
   assert.deepEqual(wrong, []);
 });
@@ -95,9 +133,18 @@ test('a change is found from Activity in the history of its config', async () =>
 test('Activity is searched and saved', async () => {
   await at.server.publish('audited.txt', 'x');
   const { page, wrong } = await visit(at, 'activity?part=audited.txt');
-  await page.getByRole('rowheader', { name: /audited\.txt/ }).first().waitFor();
-  const [saved] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Export' }).click()]);
-  const rows = readFileSync(await saved.path(), 'utf8').trim().split('\n').map(line => JSON.parse(line));
+  await page
+    .getByRole('rowheader', { name: /audited\.txt/ })
+    .first()
+    .waitFor();
+  const [saved] = await Promise.all([
+    page.waitForEvent('download'),
+    page.getByRole('button', { name: 'Export' }).click(),
+  ]);
+  const rows = readFileSync(await saved.path(), 'utf8')
+    .trim()
+    .split('\n')
+    .map(line => JSON.parse(line));
   assert.equal(rows.length, 1);
   assert.match(rows[0].target, /audited\.txt/);
   assert.equal(rows[0].user, 'nacos');
@@ -107,11 +154,22 @@ test('Activity is searched and saved', async () => {
 test('pins do not overlap on a phone', async () => {
   const { page, wrong } = await visit(at, 'settings', { viewport: { width: 400, height: 800 } });
   // A server cannot be given a past.
-  const items = Array.from({ length: 120 }, (_, number) => ({ number, atMs: Date.now() - number * 29_000 - 5_000, user: 'ann', address: '', action: 'user.create', target: `user-${number}` }));
-  await page.route('**/v3/console/rnacos/activity?*', route => route.fulfill({ json: { code: 0, data: { items, next: null } } }));
+  const items = Array.from({ length: 120 }, (_, number) => ({
+    number,
+    atMs: Date.now() - number * 29_000 - 5_000,
+    user: 'ann',
+    address: '',
+    action: 'user.create',
+    target: `user-${number}`,
+  }));
+  await page.route('**/v3/console/rnacos/activity?*', route =>
+    route.fulfill({ json: { code: 0, data: { items, next: null } } }),
+  );
   await go(page, 'activity?range=hour');
   await page.locator('.pins a').nth(5).waitFor({ state: 'attached' });
-  const boxes = await page.locator('.pins a span').evaluateAll(all => all.map(one => one.getBoundingClientRect().toJSON()));
+  const boxes = await page
+    .locator('.pins a span')
+    .evaluateAll(all => all.map(one => one.getBoundingClientRect().toJSON()));
   for (const [place, box] of boxes.slice(1).entries()) assert.ok(box.right <= boxes[place].left, `pin ${place + 1}`);
   await shoot(page, 'pins-phone');
   assert.deepEqual(wrong, []);
@@ -121,11 +179,14 @@ test('pins do not overlap on a phone', async () => {
 async function asUser(username, permissions, ...roles) {
   await at.server.ask('POST', '/v3/auth/user', { username, password: PASSWORD });
   for (const role of [username, ...roles]) await at.server.ask('POST', '/v3/auth/role', { username, role });
-  for (const [resource, action] of permissions) await at.server.ask('POST', '/v3/auth/permission', { role: username, resource, action });
+  for (const [resource, action] of permissions)
+    await at.server.ask('POST', '/v3/auth/permission', { role: username, resource, action });
   const opened = await openPage(at.browser, at.server.address);
   await opened.page.goto(`${at.server.address}/nacos/#/activity`);
   await login(opened.page, username);
-  const { accessToken } = JSON.parse((await at.server.call('POST', '/nacos/v1/auth/login', { username, password: PASSWORD })).text);
+  const { accessToken } = JSON.parse(
+    (await at.server.call('POST', '/nacos/v1/auth/login', { username, password: PASSWORD })).text,
+  );
   return { ...opened, accessToken };
 }
 
@@ -134,12 +195,27 @@ test('Activity respects read permissions and labels emergencies and settings cha
   await at.server.publish('pay.yaml', 'password: first-secret\nsize: 1', { namespaceId: 'prod', type: 'yaml' });
   await at.server.publish('closed.yaml', 'a: 1');
   await at.server.ask('PUT', '/v3/console/rnacos/syntax', { namespaceId: 'prod', mode: 'refuse', patterns: '[]' });
-  await at.server.ask('POST', '/v3/console/ns/service', { namespaceId: 'prod', groupName: 'DEFAULT_GROUP', serviceName: 'pay', protectThreshold: 0 });
+  await at.server.ask('POST', '/v3/console/ns/service', {
+    namespaceId: 'prod',
+    groupName: 'DEFAULT_GROUP',
+    serviceName: 'pay',
+    protectThreshold: 0,
+  });
   const { page, wrong, accessToken } = await asUser('oncall', [['prod:*:*', 'rw']], 'ROLE_EMERGENCY');
   const refused = [];
   page.on('response', answer => answer.status() === 403 && refused.push(answer.url()));
-  await at.server.ask('PUT', '/v3/console/rnacos/approvals', { namespaceId: 'prod', rules: JSON.stringify([{ groupName: '*', dataId: '*', approvals: 1 }]) });
-  const change = { namespaceId: 'prod', groupName: 'DEFAULT_GROUP', dataId: 'pay.yaml', type: 'yaml', content: 'password: second-secret\nsize: 2', emergencyReason: 'Checkout is down' };
+  await at.server.ask('PUT', '/v3/console/rnacos/approvals', {
+    namespaceId: 'prod',
+    rules: JSON.stringify([{ groupName: '*', dataId: '*', approvals: 1 }]),
+  });
+  const change = {
+    namespaceId: 'prod',
+    groupName: 'DEFAULT_GROUP',
+    dataId: 'pay.yaml',
+    type: 'yaml',
+    content: 'password: second-secret\nsize: 2',
+    emergencyReason: 'Checkout is down',
+  };
   assert.equal((await at.server.call('POST', '/v3/console/cs/config', change, { accessToken })).status, 200);
   await page.reload();
   const emergency = page.getByRole('row', { name: /pay\.yaml.*Emergency.*Emergency publish.*Checkout is down/ });
@@ -158,7 +234,9 @@ test('Activity respects read permissions and labels emergencies and settings cha
   assert.doesNotMatch(await page.getByRole('dialog').innerText(), /-secret/);
   await page.keyboard.press('Escape');
   await go(page, 'activity?kind=services&namespaceId=prod&user=nacos');
-  await until('only the service is left', async () => /^pay\s+Service created/.test((await page.getByRole('rowheader').allInnerTexts()).join()));
+  await until('only the service is left', async () =>
+    /^pay\s+Service created/.test((await page.getByRole('rowheader').allInnerTexts()).join()),
+  );
   await go(page, 'service/prod/DEFAULT_GROUP/pay/changes');
   await page.getByRole('row', { name: /Service created/ }).waitFor();
   await at.server.register('pay', '10.9.0.1', { namespaceId: 'prod', healthy: false });
@@ -178,13 +256,19 @@ test('administrators see failed logins among the changes, and all logins by them
   await page.getByRole('row', { name: /nobody.*Login failed/ }).waitFor();
   assert.equal(await page.getByRole('row', { name: /Logged in/ }).count(), 0);
   await page.getByLabel('Category').selectOption({ label: 'Logins' });
-  await page.getByRole('row', { name: /nacos.*Logged in/ }).first().waitFor();
+  await page
+    .getByRole('row', { name: /nacos.*Logged in/ })
+    .first()
+    .waitFor();
   assert.equal(await page.getByRole('button', { name: 'Show diff' }).count(), 0);
   assert.deepEqual(wrong, []);
 });
 
 test('a release of an MCP server is one row, and the palette finds it instead of its configs', async () => {
-  const server = version => ({ namespaceId: 'public', serverSpecification: JSON.stringify({ name: 'weather', protocol: 'stdio', versionDetail: { version } }) });
+  const server = version => ({
+    namespaceId: 'public',
+    serverSpecification: JSON.stringify({ name: 'weather', protocol: 'stdio', versionDetail: { version } }),
+  });
   await at.server.ask('POST', '/v3/admin/ai/mcp', server('1.0.0'));
   await at.server.ask('PUT', '/v3/admin/ai/mcp', server('1.1.0'));
   const { page, wrong } = await visit(at, 'activity?part=weather');
@@ -196,7 +280,10 @@ test('a release of an MCP server is one row, and the palette finds it instead of
   await page.locator('.hits[aria-busy=false]').waitFor();
   assert.equal(await page.getByRole('group', { name: 'Configs', exact: true }).count(), 0);
   await page.getByRole('dialog').getByRole('combobox').fill('weath');
-  await page.getByRole('group', { name: 'AI' }).getByRole('option', { name: /^weather.*MCP server/ }).click();
+  await page
+    .getByRole('group', { name: 'AI' })
+    .getByRole('option', { name: /^weather.*MCP server/ })
+    .click();
   await page.waitForURL(/#\/ai\/mcp\/public\/weather$/);
   assert.deepEqual(wrong, []);
 });
@@ -220,10 +307,20 @@ test('an AI row without a version leads to the versions, and an undo names no st
   await at.server.ask('POST', '/v3/admin/ai/prompt', { promptKey: 'tagged', version: '1.0.0', template: 'Hello' });
   await at.server.ask('PUT', '/v3/console/ai/prompt/description', { promptKey: 'tagged', description: 'Greets' });
   const { page, wrong } = await visit(at, 'activity?part=tagged');
-  await page.getByRole('row', { name: /tagged 1\.0\.0/ }).getByRole('link', { name: 'Show diff' }).waitFor();
+  await page
+    .getByRole('row', { name: /tagged 1\.0\.0/ })
+    .getByRole('link', { name: 'Show diff' })
+    .waitFor();
   await page.getByRole('row').filter({ hasNotText: '1.0.0' }).getByRole('link', { name: 'Versions' }).waitFor();
 
-  const server = version => ({ namespaceId: 'public', serverSpecification: JSON.stringify({ name: 'tides', protocol: 'stdio', versionDetail: { version, is_latest: true } }) });
+  const server = version => ({
+    namespaceId: 'public',
+    serverSpecification: JSON.stringify({
+      name: 'tides',
+      protocol: 'stdio',
+      versionDetail: { version, is_latest: true },
+    }),
+  });
   for (const version of ['1.0.0', '1.1.0']) await at.server.ask('POST', '/v3/admin/ai/mcp/version', server(version));
   await go(page, 'ai/mcp/public/tides/versions');
   await page.getByRole('button', { name: 'Delete version 1.1.0…' }).click();

@@ -3,7 +3,21 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { crc32, deflateRawSync } from 'node:zlib';
-import { PASSWORD, UNDER_RULE, fits, go, isAccessible, release, releaseAtOnce, releasing, setUp, shoot, typeAtEnd, until, visit } from './server.mjs';
+import {
+  PASSWORD,
+  UNDER_RULE,
+  fits,
+  go,
+  isAccessible,
+  release,
+  releaseAtOnce,
+  releasing,
+  setUp,
+  shoot,
+  typeAtEnd,
+  until,
+  visit,
+} from './server.mjs';
 
 const at = setUp();
 
@@ -15,10 +29,14 @@ const review = page => button(page, UNDER_RULE ? 'Review and propose…' : 'Revi
 const tab = (page, name) => page.locator('.tabs').getByRole('link', { name, exact: true });
 const sees = (part, text) => until(`"${text}" is shown`, async () => (await part.innerText()).includes(text));
 
-const putPrompt = (promptKey, version, template, more = {}) => at.server.ask('POST', `${AI}/prompt`, { promptKey, version, template, ...more });
+const putPrompt = (promptKey, version, template, more = {}) =>
+  at.server.ask('POST', `${AI}/prompt`, { promptKey, version, template, ...more });
 
 /** What programs get; `undefined`: nothing. */
-const prompt = (promptKey, more = {}) => at.server.ask('GET', '/v3/client/ai/prompt', { promptKey, ...more }).catch(error => assert.match(error.message, /no version|not found/));
+const prompt = (promptKey, more = {}) =>
+  at.server
+    .ask('GET', '/v3/client/ai/prompt', { promptKey, ...more })
+    .catch(error => assert.match(error.message, /no version|not found/));
 
 const becomes = (name, version, template) =>
   until(`${name} ${version} is "${template}"`, async () => {
@@ -27,11 +45,31 @@ const becomes = (name, version, template) =>
   });
 
 function putServer(name, version, tools, more = {}) {
-  const front = { type: 'mcp-streamable', protocol: 'https', endpointType: 'DIRECT', endpointData: 'gateway.example:443', path: '/mcp', headers: [{ name: 'Authorization', value: 'Bearer hush-header' }, { name: 'X-Api-Key', value: 'hush-key' }, { name: 'X-Tenant', value: 'hush-tenant', isSecret: true }] };
-  const server = { name, description: `Weather ${MARKUP}`, protocol: 'mcp-streamable', versionDetail: { version, is_latest: true }, remoteServerConfig: { exportPath: '/mcp', frontEndpointConfigList: [front] } };
+  const front = {
+    type: 'mcp-streamable',
+    protocol: 'https',
+    endpointType: 'DIRECT',
+    endpointData: 'gateway.example:443',
+    path: '/mcp',
+    headers: [
+      { name: 'Authorization', value: 'Bearer hush-header' },
+      { name: 'X-Api-Key', value: 'hush-key' },
+      { name: 'X-Tenant', value: 'hush-tenant', isSecret: true },
+    ],
+  };
+  const server = {
+    name,
+    description: `Weather ${MARKUP}`,
+    protocol: 'mcp-streamable',
+    versionDetail: { version, is_latest: true },
+    remoteServerConfig: { exportPath: '/mcp', frontEndpointConfigList: [front] },
+  };
   return at.server.ask('POST', `${AI}/mcp/version`, {
     serverSpecification: JSON.stringify(server),
-    toolSpecification: JSON.stringify({ tools, securitySchemes: [{ id: 'key', type: 'apiKey', defaultCredential: `hush-${version}` }] }),
+    toolSpecification: JSON.stringify({
+      tools,
+      securitySchemes: [{ id: 'key', type: 'apiKey', defaultCredential: `hush-${version}` }],
+    }),
     endpointSpecification: JSON.stringify({ type: 'DIRECT', data: { address: '127.0.0.1', port: 8000 } }),
     ...more,
   });
@@ -40,21 +78,51 @@ function putServer(name, version, tools, more = {}) {
 const FORECAST = {
   name: 'forecast',
   description: `Tomorrow's weather ${MARKUP}`,
-  inputSchema: { type: 'object', required: ['city'], properties: { city: { type: 'string', description: 'Name of the city' }, unit: { type: 'string', enum: ['C', 'F'], default: 'C' } } },
+  inputSchema: {
+    type: 'object',
+    required: ['city'],
+    properties: {
+      city: { type: 'string', description: 'Name of the city' },
+      unit: { type: 'string', enum: ['C', 'F'], default: 'C' },
+    },
+  },
 };
 
 async function putAgent(name, versions) {
   for (const [place, version] of versions.entries()) {
-    const skills = [{ id: 'book', name: 'Book a trip', description: `Trains since ${version} ${MARKUP}`, tags: ['rail'], examples: ['To Hangzhou'] }];
-    const card = { name, version, protocolVersion: '0.3.0', description: 'Books trips', url: 'http://127.0.0.1:9000/', preferredTransport: 'JSONRPC', capabilities: { streaming: true }, skills };
-    await at.server.ask(place === 0 ? 'POST' : 'PUT', `${AI}/a2a`, { agentCard: JSON.stringify(card), setAsLatest: true });
+    const skills = [
+      {
+        id: 'book',
+        name: 'Book a trip',
+        description: `Trains since ${version} ${MARKUP}`,
+        tags: ['rail'],
+        examples: ['To Hangzhou'],
+      },
+    ];
+    const card = {
+      name,
+      version,
+      protocolVersion: '0.3.0',
+      description: 'Books trips',
+      url: 'http://127.0.0.1:9000/',
+      preferredTransport: 'JSONRPC',
+      capabilities: { streaming: true },
+      skills,
+    };
+    await at.server.ask(place === 0 ? 'POST' : 'PUT', `${AI}/a2a`, {
+      agentCard: JSON.stringify(card),
+      setAsLatest: true,
+    });
   }
 }
 
 const main = (name, text) => `---\nname: ${name}\ndescription: Tidies a folder\n---\n${text}\n`;
 
 function putSkill(name, targetVersion, script) {
-  const card = { skillMd: main(name, `Sort files by type. ${MARKUP}`), resource: { 'scripts::tidy.sh': { name: 'tidy.sh', type: 'scripts', content: script } } };
+  const card = {
+    skillMd: main(name, `Sort files by type. ${MARKUP}`),
+    resource: { 'scripts::tidy.sh': { name: 'tidy.sh', type: 'scripts', content: script } },
+  };
   return at.server.ask('POST', `${AI}/skills/draft`, { skillCard: JSON.stringify(card), targetVersion, publish: true });
 }
 
@@ -69,8 +137,23 @@ function zipOf(files) {
   for (const [path, text] of Object.entries(files)) {
     const [name, content] = [Buffer.from(path), Buffer.from(text)];
     const [packed, crc] = [deflateRawSync(content), crc32(content)];
-    entries.push(record(46, { 0: 0x02014b50, 10: 8, 16: crc, 20: packed.length, 24: content.length, 28: name.length, 42: Buffer.concat(bodies).length }), name);
-    bodies.push(record(30, { 0: 0x04034b50, 8: 8, 14: crc, 18: packed.length, 22: content.length, 26: name.length }), name, packed);
+    entries.push(
+      record(46, {
+        0: 0x02014b50,
+        10: 8,
+        16: crc,
+        20: packed.length,
+        24: content.length,
+        28: name.length,
+        42: Buffer.concat(bodies).length,
+      }),
+      name,
+    );
+    bodies.push(
+      record(30, { 0: 0x04034b50, 8: 8, 14: crc, 18: packed.length, 22: content.length, 26: name.length }),
+      name,
+      packed,
+    );
   }
   const [body, directory] = [Buffer.concat(bodies), Buffer.concat(entries)];
   const end = record(22, { 0: 0x06054b50, 8: (entries.length / 2) * 0x10001, 12: directory.length, 16: body.length });
@@ -79,7 +162,11 @@ function zipOf(files) {
 
 releasing('a prompt is edited like a config, and the change can be reverted', async () => {
   const variables = JSON.stringify([{ name: 'language', defaultValue: 'English', description: 'Of the answer' }]);
-  await putPrompt('summary', '1.0.0', 'Summarize in {{language}}', { variables, description: 'Short texts', bizTags: 'news' });
+  await putPrompt('summary', '1.0.0', 'Summarize in {{language}}', {
+    variables,
+    description: 'Short texts',
+    bizTags: 'news',
+  });
   const { page, wrong } = await visit(at, 'ai/prompts?namespaceId=public&name=summ');
   await page.getByRole('link', { name: 'summary' }).click();
   await typeAtEnd(page, 'summary', ': {{text}}');
@@ -99,14 +186,20 @@ releasing('a prompt is edited like a config, and the change can be reverted', as
   await isAccessible(page);
   await release(page, 'Publish to public', { isOwn: true });
   await becomes('summary', '1.1.0', 'Summarize in {{language}}: {{text}}');
-  assert.deepEqual((await prompt('summary')).variables, [...JSON.parse(variables), { name: 'text', defaultValue: null, description: 'What is summarized' }]);
+  assert.deepEqual((await prompt('summary')).variables, [
+    ...JSON.parse(variables),
+    { name: 'text', defaultValue: null, description: 'What is summarized' },
+  ]);
   const { description, bizTags } = await at.server.ask('GET', `${AI}/prompt/governance`, { promptKey: 'summary' });
   assert.deepEqual([description, bizTags], ['Short texts', ['news']]);
   await page.getByText('No changes.').waitFor();
   await button(page, 'Undo').click();
   await release(page, 'Roll back to version 1.0.0');
   await becomes('summary', '1.1.1', 'Summarize in {{language}}');
-  await until('the editor has the earlier text', async () => (await page.getByLabel('Content of summary').innerText()).trim() === 'Summarize in {{language}}');
+  await until(
+    'the editor has the earlier text',
+    async () => (await page.getByLabel('Content of summary').innerText()).trim() === 'Summarize in {{language}}',
+  );
   assert.deepEqual(wrong, []);
 });
 
@@ -155,7 +248,12 @@ releasing('a new prompt accepts any name, and a deleted prompt is restored', asy
 });
 
 releasing('versions of a prompt are opened, compared, labelled, taken offline and deleted', async () => {
-  for (const [version, text] of [['1.0.0', 'first'], ['1.9.0', 'second'], ['1.10.0', 'third']]) await putPrompt('tone', version, `The ${text} tone`);
+  for (const [version, text] of [
+    ['1.0.0', 'first'],
+    ['1.9.0', 'second'],
+    ['1.10.0', 'third'],
+  ])
+    await putPrompt('tone', version, `The ${text} tone`);
   const { page, wrong } = await visit(at, 'ai/prompts/public/tone/versions');
   await page.getByLabel('Compare 1.10.0 with').selectOption('1.0.0');
   await sees(page.locator('.cm-merge-a'), 'first');
@@ -191,7 +289,9 @@ test('a change of the tags alone adds no version, and keeps a description that s
   await at.server.ask('PUT', `${AI}/prompt/description`, { promptKey: 'motto', description: 'new' });
   await review(page).click();
   await release(page, 'Publish to public');
-  const { description, bizTags, versions } = await at.server.ask('GET', `${AI}/prompt/governance`, { promptKey: 'motto' });
+  const { description, bizTags, versions } = await at.server.ask('GET', `${AI}/prompt/governance`, {
+    promptKey: 'motto',
+  });
   assert.deepEqual([description, bizTags, versions], ['new', ['short', 'bold'], ['1.0.0']]);
   assert.deepEqual(wrong, []);
 });
@@ -212,7 +312,10 @@ test('a server-side draft is shown and does not block publishing', async () => {
 releasing('an MCP server shows parameters and endpoints without credentials, and is rolled back', async () => {
   await putServer('weather', '1.0.0', [FORECAST]);
   await putServer('weather', '1.1.0', [FORECAST, { name: 'storms', inputSchema: {} }]);
-  const served = async () => (await at.server.ask('GET', '/v3/client/ai/mcp', { mcpName: 'weather' })).allVersions.map(one => `${one.version}${one.is_latest ? '*' : ''}`).join();
+  const served = async () =>
+    (await at.server.ask('GET', '/v3/client/ai/mcp', { mcpName: 'weather' })).allVersions
+      .map(one => `${one.version}${one.is_latest ? '*' : ''}`)
+      .join();
   const { page, wrong } = await visit(at, 'ai');
   const all = page.getByRole('main');
   await page.getByRole('link', { name: 'weather' }).click();
@@ -239,7 +342,10 @@ releasing('an MCP server shows parameters and endpoints without credentials, and
   await page.getByText('This entry is disabled.').waitFor();
   await putServer('other', '1.0.0', []);
   await tab(page, 'Activity').click();
-  await page.getByRole('row', { name: /weather/ }).first().waitFor();
+  await page
+    .getByRole('row', { name: /weather/ })
+    .first()
+    .waitFor();
   await shoot(page, 'ai-activity');
   assert.doesNotMatch(await all.innerText(), /other|mcp-tools/);
   assert.deepEqual(wrong, []);
@@ -269,7 +375,8 @@ releasing('an agent shows its card and skills, is rolled back, and is restored a
 
 releasing('a skill shows its scripts, and an upload shows which files change before it is sent', async () => {
   await putSkill('tidy-up', '1.0.0', 'export API_TOKEN=hush\nls -l\n');
-  const script = async () => (await at.server.ask('GET', `${AI}/skills/version`, { skillName: 'tidy-up' })).resource['scripts::tidy.sh'].content;
+  const script = async () =>
+    (await at.server.ask('GET', `${AI}/skills/version`, { skillName: 'tidy-up' })).resource['scripts::tidy.sh'].content;
   const { page, wrong } = await visit(at, 'ai/skills/public/tidy-up');
   await page.getByText('Sort files by type.').waitFor();
   await page.getByRole('button', { name: 'scripts/tidy.sh' }).click();
@@ -292,9 +399,18 @@ releasing('a skill shows its scripts, and an upload shows which files change bef
   await page.getByText('Version 1.0.0 has the same files.').waitFor();
   await button(page, 'Cancel').click();
   await button(page, 'Upload a new version…').click();
-  await choose(zipOf({ 'x/SKILL.md': main('tidy-up', `Sort files by type. ${MARKUP}`), 'x/scripts/tidy.sh': 'ls -a\n', 'x/logo.png': Buffer.from([255, 0, 1]) }));
+  await choose(
+    zipOf({
+      'x/SKILL.md': main('tidy-up', `Sort files by type. ${MARKUP}`),
+      'x/scripts/tidy.sh': 'ls -a\n',
+      'x/logo.png': Buffer.from([255, 0, 1]),
+    }),
+  );
   await dialog.getByText('This file is binary or too large').waitFor();
-  assert.deepEqual(await dialog.locator('.entry-differences summary').allInnerTexts(), ['logo.png added', 'scripts/tidy.sh changed']);
+  assert.deepEqual(await dialog.locator('.entry-differences summary').allInnerTexts(), [
+    'logo.png added',
+    'scripts/tidy.sh changed',
+  ]);
   await shoot(page, 'ai-upload');
   await release(page, 'Publish 1.0.1');
   assert.equal(await script(), 'ls -a\n');
@@ -309,7 +425,9 @@ test('a new skill keeps its declared version, and is disabled, enabled, deleted 
   const stored = () => at.server.ask('GET', `${AI}/skills`, { skillName: 'fresh' });
   const { page, wrong } = await visit(at, 'ai/skills');
   await button(page, 'Upload a skill').click();
-  await page.getByLabel('Zip file').setInputFiles(zipOf({ 'SKILL.md': '---\r\nname: "fresh"\r\nversion: 2.1\r\ndescription: New\r\n---\r\nText' }));
+  await page
+    .getByLabel('Zip file')
+    .setInputFiles(zipOf({ 'SKILL.md': '---\r\nname: "fresh"\r\nversion: 2.1\r\ndescription: New\r\n---\r\nText' }));
   await button(page, 'Continue').click();
   await release(page, 'Publish 2.1.0');
   await page.getByRole('heading', { name: 'fresh', level: 1 }).waitFor();
@@ -363,7 +481,10 @@ test('the draft of an MCP server is published, labelled, and taken offline at a 
   await button(page, 'Take 1.0.0 offline…').click();
   await sees(page.getByRole('dialog'), 'No version will be online,');
   await button(page, 'Propose or schedule…').click();
-  await page.getByLabel('Publish at').first().fill(new Date(Date.now() + 2 * 86_400_000).toISOString().slice(0, 10));
+  await page
+    .getByLabel('Publish at')
+    .first()
+    .fill(new Date(Date.now() + 2 * 86_400_000).toISOString().slice(0, 10));
   await page.getByLabel('Publish at: time').fill('0930');
   await release(page, 'Schedule');
   await page.waitForURL(/#\/proposals\/\d+$/);
@@ -374,12 +495,28 @@ test('the draft of an MCP server is published, labelled, and taken offline at a 
 });
 
 test('a proposal of a skill shows the files that change', async () => {
-  const { accessToken } = JSON.parse((await at.server.call('POST', '/nacos/v1/auth/login', { username: 'nacos', password: PASSWORD })).text);
+  const { accessToken } = JSON.parse(
+    (await at.server.call('POST', '/nacos/v1/auth/login', { username: 'nacos', password: PASSWORD })).text,
+  );
   const upload = async (text, more) => {
     const body = new globalThis.FormData();
-    body.set('file', new globalThis.Blob([zipOf({ 'SKILL.md': '---\nname: sweep\ndescription: Sweeps\n---\nSweep.', 'scripts/sweep.sh': text }).buffer]), 'sweep.zip');
+    body.set(
+      'file',
+      new globalThis.Blob([
+        zipOf({ 'SKILL.md': '---\nname: sweep\ndescription: Sweeps\n---\nSweep.', 'scripts/sweep.sh': text }).buffer,
+      ]),
+      'sweep.zip',
+    );
     const query = new URLSearchParams({ namespaceId: 'public', publish: true, ...more });
-    return (await (await fetch(`${at.server.address}/v3/console/ai/skills/upload?${query}`, { method: 'POST', headers: { accessToken }, body })).json()).data;
+    return (
+      await (
+        await fetch(`${at.server.address}/v3/console/ai/skills/upload?${query}`, {
+          method: 'POST',
+          headers: { accessToken },
+          body,
+        })
+      ).json()
+    ).data;
   };
   await upload('ls\n');
   const { page, wrong } = await visit(at, `proposals/${(await upload('ls -a\n', { propose: true })).proposal}`);
@@ -417,7 +554,10 @@ test('a reader of one namespace sees its entries and no button that changes them
   await typeAtEnd(page, 'answer', ', sorry');
   await button(page, 'Review and propose…').click();
   await page.getByRole('dialog').getByLabel('Reason for change').fill('More polite');
-  await page.getByRole('dialog').getByRole('button', { name: /^Propose/ }).click();
+  await page
+    .getByRole('dialog')
+    .getByRole('button', { name: /^Propose/ })
+    .click();
   await page.getByRole('heading', { name: 'More polite', level: 1 }).waitFor();
   await sees(page.getByRole('main'), 'No, sorry');
   await go(page, 'ai/prompts/prod/answer');
@@ -445,7 +585,10 @@ test('the pages fit a phone, are accessible in both themes and languages, and ke
     [`ai/skills/public/${long}/versions`, '.cm-content'],
     ['ai/mcp/public/missing', '.empty'],
   ];
-  const looks = { wide: { viewport: { width: 1440, height: 900 } }, phone: { viewport: { width: 400, height: 800 }, locale: 'zh-CN', colorScheme: 'dark' } };
+  const looks = {
+    wide: { viewport: { width: 1440, height: 900 } },
+    phone: { viewport: { width: 400, height: 800 }, locale: 'zh-CN', colorScheme: 'dark' },
+  };
   for (const [look, options] of Object.entries(looks)) {
     const { page, context, wrong } = await visit(at, 'ai', options);
     for (const [place, [path, shown]] of pages.entries()) {

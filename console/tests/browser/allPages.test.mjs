@@ -6,7 +6,48 @@ import { looksRight } from './visualChecks.mjs';
 
 const at = setUp();
 
-const PAGES = ['', 'configs', 'configs/deleted', 'configs/stages', 'secrets', 'activity', 'activity?range=hour', 'activity?kind=logins', 'proposals', 'webhooks', 'config/public/DEFAULT_GROUP/shop.yaml', 'config/public/DEFAULT_GROUP/shop.yaml/readers', 'config/public/DEFAULT_GROUP/shop.yaml/history', 'config/public/DEFAULT_GROUP/shop.yaml/details', 'services', 'service/public/DEFAULT_GROUP/cart', 'service/public/DEFAULT_GROUP/cart/callers', 'service/public/DEFAULT_GROUP/cart/changes', 'service/public/DEFAULT_GROUP/cart/subscribers', 'service/public/DEFAULT_GROUP/cart/settings', 'machines', 'machines?address=192.168.100.200', 'clients', 'namespaces', 'namespaces/id/prod', 'configs/stages?stages=public,prod', 'ai', 'ai/agents', 'ai/prompts', 'ai/skills', 'access', 'access/roles', 'access/refused', 'access/effective', 'access/tokens', 'cluster', 'backups', 'migration', 'migration/following', 'settings'];
+const PAGES = [
+  '',
+  'configs',
+  'configs/deleted',
+  'configs/stages',
+  'secrets',
+  'activity',
+  'activity?range=hour',
+  'activity?kind=logins',
+  'proposals',
+  'webhooks',
+  'config/public/DEFAULT_GROUP/shop.yaml',
+  'config/public/DEFAULT_GROUP/shop.yaml/readers',
+  'config/public/DEFAULT_GROUP/shop.yaml/history',
+  'config/public/DEFAULT_GROUP/shop.yaml/details',
+  'services',
+  'service/public/DEFAULT_GROUP/cart',
+  'service/public/DEFAULT_GROUP/cart/callers',
+  'service/public/DEFAULT_GROUP/cart/changes',
+  'service/public/DEFAULT_GROUP/cart/subscribers',
+  'service/public/DEFAULT_GROUP/cart/settings',
+  'machines',
+  'machines?address=192.168.100.200',
+  'clients',
+  'namespaces',
+  'namespaces/id/prod',
+  'configs/stages?stages=public,prod',
+  'ai',
+  'ai/agents',
+  'ai/prompts',
+  'ai/skills',
+  'access',
+  'access/roles',
+  'access/refused',
+  'access/effective',
+  'access/tokens',
+  'cluster',
+  'backups',
+  'migration',
+  'migration/following',
+  'settings',
+];
 
 const SCREENS = {
   desk: {},
@@ -20,7 +61,8 @@ const QUIET_MS = 120;
 let filled;
 
 async function fill() {
-  for (const size of [10, 20]) await at.server.publish('shop.yaml', `size: ${size}`, { type: 'yaml', desc: 'The shop' });
+  for (const size of [10, 20])
+    await at.server.publish('shop.yaml', `size: ${size}`, { type: 'yaml', desc: 'The shop' });
   for (const port of [8080, 18080]) await at.server.register('cart', '192.168.100.200', { port });
   await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'prod', namespaceName: 'Production' });
   await at.server.publish('gateway.yaml', 'size: 10', { type: 'yaml', namespaceId: 'prod' });

@@ -26,7 +26,8 @@ test('a backup is downloaded with or without users', async () => {
 
 test('language, theme and density stay in this browser', async () => {
   const { page, wrong } = await visit(at, 'settings');
-  const shown = () => page.evaluate(() => ({ ...document.documentElement.dataset, lang: document.documentElement.lang }));
+  const shown = () =>
+    page.evaluate(() => ({ ...document.documentElement.dataset, lang: document.documentElement.lang }));
   await page.getByLabel('Compact rows').check();
   await page.getByLabel('Theme').selectOption('dark');
   await page.getByLabel('Language').selectOption('zh-CN');
@@ -41,9 +42,18 @@ test('language, theme and density stay in this browser', async () => {
 
 test('the first load in Chinese is below 200 KiB', async () => {
   const { page } = await visit(at, '', { locale: 'zh-CN' });
-  const files = await page.evaluate(() => window.performance.getEntriesByType('resource').map(({ name, startTime, encodedBodySize }) => ({ name, startTime, encodedBodySize })));
+  const files = await page.evaluate(() =>
+    window.performance
+      .getEntriesByType('resource')
+      .map(({ name, startTime, encodedBodySize }) => ({ name, startTime, encodedBodySize })),
+  );
   // The overview asks for its data once it is loaded. Later files are prefetched.
-  const loaded = await until('the overview asks for its data', () => page.evaluate(() => window.performance.getEntriesByType('resource').find(one => one.name.includes('/rnacos/services?'))?.startTime));
+  const loaded = await until('the overview asks for its data', () =>
+    page.evaluate(
+      () =>
+        window.performance.getEntriesByType('resource').find(one => one.name.includes('/rnacos/services?'))?.startTime,
+    ),
+  );
   const first = files.filter(one => one.name.includes('/assets/') && one.startTime < loaded);
   const bytes = first.reduce((sum, one) => sum + one.encodedBodySize, 0);
   assert.ok(first.length > 3 && bytes < 200 << 10, `${bytes} bytes in ${first.map(one => one.name).join(' ')}`);

@@ -68,7 +68,11 @@ test('a peer failure is reported, and the console works while a quorum remains',
   await page.getByText('2 of 3 nodes are reachable.').waitFor();
   await page.getByText('One more node failure stops all writes.').waitFor();
   await page.getByRole('row', { name: /\(gRPC\).*not responding.*unreachable since/ }).waitFor();
-  await page.getByRole('row').filter({ hasText: at.nodes[1].address.slice(7) }).getByRole('button', { name: 'Remove…' }).click();
+  await page
+    .getByRole('row')
+    .filter({ hasText: at.nodes[1].address.slice(7) })
+    .getByRole('button', { name: 'Remove…' })
+    .click();
   await page.getByRole('dialog').getByText('This node cannot be removed now').waitFor();
   await page.getByRole('button', { name: 'Cancel' }).click();
 
@@ -84,21 +88,32 @@ test('a peer failure is reported, and the console works while a quorum remains',
   await page.getByText('Published to public.').waitFor();
   assert.equal(await at.nodes[1].read('written.txt'), 'by two of three');
 
-  await at.server.call('DELETE', '/nacos/v1/ns/instance', { serviceName: 'payment', ip: '10.9.0.1', port: 80, ephemeral: false });
+  await at.server.call('DELETE', '/nacos/v1/ns/instance', {
+    serviceName: 'payment',
+    ip: '10.9.0.1',
+    port: 80,
+    ephemeral: false,
+  });
   await go(page, '');
   await page.getByRole('button', { name: 'Dismiss payment' }).click();
   await go(page, 'clients');
   await page.getByText('Clients of node 3 are not listed because it did not respond.').waitFor();
   await go(page, 'activity');
   await page.getByRole('row', { name: /Node 3.*Unreachable from node 1/ }).waitFor();
-  await until('the silence is long enough to be kept', async () => Date.now() - (await members())[2].silences.at(-1).fromMs > 5_000);
+  await until(
+    'the silence is long enough to be kept',
+    async () => Date.now() - (await members())[2].silences.at(-1).fromMs > 5_000,
+  );
   await dead.start();
   await go(page, 'cluster');
   await allAnswer(page);
   await until('the silence has ended', async () => (await members())[2].silences.at(-1).toMs);
   await go(page, 'activity?kind=administration');
   await page.getByRole('row', { name: /Node 3.*Reachable again/ }).waitFor();
-  await until('node 3 has what was written without it', async () => (await dead.read('written.txt')) === 'by two of three');
+  await until(
+    'node 3 has what was written without it',
+    async () => (await dead.read('written.txt')) === 'by two of three',
+  );
   assert.deepEqual(wrong, []);
 });
 
@@ -114,11 +129,19 @@ test('quorum loss blocks publishing, and the draft is published after recovery',
   await shoot(page, 'no-majority');
   const overview = await visit(at, '');
   await overview.page.getByRole('heading', { name: 'No leader: writes are rejected' }).waitFor();
-  await overview.page.getByRole('article', { name: 'Node 1 is isolated' }).getByText('The cluster has no quorum').waitFor({ timeout: 30_000 });
+  await overview.page
+    .getByRole('article', { name: 'Node 1 is isolated' })
+    .getByText('The cluster has no quorum')
+    .waitFor({ timeout: 30_000 });
   await isAccessible(overview.page);
   await shoot(overview.page, 'no-leader');
   await Promise.all([at.nodes[1].start(), at.nodes[2].start()]);
-  await until('writes are taken', () => at.server.publish('other.txt', 'x').then(() => true, () => false));
+  await until('writes are taken', () =>
+    at.server.publish('other.txt', 'x').then(
+      () => true,
+      () => false,
+    ),
+  );
   await publish(page);
   await page.getByText('Published to public.').waitFor();
   assert.equal(await at.server.read('majority.txt'), 'before and after');
@@ -163,7 +186,9 @@ test('a node joins as the page says, and is removed', async () => {
   const { page, wrong } = await visit(at, 'cluster');
   await allAnswer(page);
   const command = await page.locator('pre').filter({ hasText: 'RNACOS_RAFT_JOIN_ADDR' }).innerText();
-  const settings = Object.fromEntries([...command.matchAll(/(RNACOS_RAFT\w+)=(\S+)/g)].map(found => [found[1], found[2]]));
+  const settings = Object.fromEntries(
+    [...command.matchAll(/(RNACOS_RAFT\w+)=(\S+)/g)].map(found => [found[1], found[2]]),
+  );
   assert.deepEqual(Object.keys(settings), ['RNACOS_RAFT_NODE_ID', 'RNACOS_RAFT_JOIN_ADDR']);
   assert.match(command, /RNACOS_CLUSTER_TOKEN=…/);
   const fourth = await makeNode(at.folder, { ...settings, ...CLUSTER });

@@ -11,17 +11,26 @@ const PROD = '# by hand\nspring:\n  datasource:\n    url: db-prod\n    password:
 const [URL_KEY, PASSWORD_KEY] = ['spring.datasource.url', 'spring.datasource.password'];
 const SETTINGS = '/v3/console/rnacos/namespaces';
 
-const put = (namespaceId, groupName, dataId, content, more) => at.server.publish(dataId, content, { namespaceId, groupName, type: 'yaml', ...more });
-const mayDiffer = async id => (await at.server.ask('GET', SETTINGS)).find(one => one.namespaceId === id).mayDiffer.toSorted();
-const has = (groupName, dataId, text, id = 'prod') => until(`${dataId} is ${text}`, async () => (await at.server.read(dataId, groupName, id)) === text);
-const make = (customNamespaceId, namespaceName) => at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId, namespaceName });
+const put = (namespaceId, groupName, dataId, content, more) =>
+  at.server.publish(dataId, content, { namespaceId, groupName, type: 'yaml', ...more });
+const mayDiffer = async id =>
+  (await at.server.ask('GET', SETTINGS)).find(one => one.namespaceId === id).mayDiffer.toSorted();
+const has = (groupName, dataId, text, id = 'prod') =>
+  until(`${dataId} is ${text}`, async () => (await at.server.read(dataId, groupName, id)) === text);
+const make = (customNamespaceId, namespaceName) =>
+  at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId, namespaceName });
 
 let made;
 const stages = () => (made ??= Promise.all([make('dev', 'Dev'), make('test', 'Test'), make('prod', 'Production')]));
 
 releasing('promotion by key preserves environment-specific values', async () => {
   await stages();
-  for (const [place, text] of [['dev', TEST], ['test', TEST], ['prod', PROD]]) await put(place, 'one', 'shop.yaml', text);
+  for (const [place, text] of [
+    ['dev', TEST],
+    ['test', TEST],
+    ['prod', PROD],
+  ])
+    await put(place, 'one', 'shop.yaml', text);
   for (const place of ['dev', 'test', 'prod']) await put(place, 'one', 'same.yaml', 'a: 1');
   const { page, wrong } = await visit(at, 'configs/stages');
   const row = page.getByRole('row').filter({ hasText: 'shop.yaml' }).first();
@@ -32,11 +41,19 @@ releasing('promotion by key preserves environment-specific values', async () => 
   await page.getByText('1 masked value changed.').waitFor();
   assert.doesNotMatch(await page.content(), /of-test|of-prod/);
   await page.getByRole('button', { name: 'Promote Test to Production…' }).click();
-  await page.getByRole('dialog').getByText('All values in Production are overwritten.').getByRole('link', { name: 'Environment-specific keys' }).waitFor();
+  await page
+    .getByRole('dialog')
+    .getByText('All values in Production are overwritten.')
+    .getByRole('link', { name: 'Environment-specific keys' })
+    .waitFor();
   await page.getByRole('dialog').getByRole('button', { name: 'Cancel' }).click();
-  for (const key of [URL_KEY, PASSWORD_KEY]) await page.getByRole('checkbox', { name: `${key} is environment-specific` }).check();
+  for (const key of [URL_KEY, PASSWORD_KEY])
+    await page.getByRole('checkbox', { name: `${key} is environment-specific` }).check();
   await row.getByText('2 expected differences').waitFor();
-  await until('all stages have the keys', async () => (await Promise.all(['test', 'prod'].map(mayDiffer))).flat().length === 4);
+  await until(
+    'all stages have the keys',
+    async () => (await Promise.all(['test', 'prod'].map(mayDiffer))).flat().length === 4,
+  );
   await page.getByLabel('Production after promotion').getByText('db-prod').waitFor();
   await isAccessible(page);
   await looksRight(page, 'stages');
@@ -73,7 +90,12 @@ releasing('selected configs are promoted in one release, with the keys chosen by
   await has('many', 'grown.yaml', `${TEST.replaceAll('-test', '-prod')}new: 1\n`);
   await has('many', 'fresh.yaml', 'a: 1');
   await has('many', 'broken.yaml', PROD);
-  const descriptions = await Promise.all(['grown.yaml', 'fresh.yaml'].map(async dataId => (await at.server.ask('GET', '/v3/console/cs/config', { namespaceId: 'prod', groupName: 'many', dataId })).desc));
+  const descriptions = await Promise.all(
+    ['grown.yaml', 'fresh.yaml'].map(
+      async dataId =>
+        (await at.server.ask('GET', '/v3/console/cs/config', { namespaceId: 'prod', groupName: 'many', dataId })).desc,
+    ),
+  );
   assert.deepEqual(descriptions, ['of production', 'new']);
   const { items } = await at.server.ask('GET', '/v3/console/rnacos/audit');
   const [last, before] = items.filter(one => one.action === 'config.publish');
@@ -98,10 +120,16 @@ test('a config can count as both different and missing, and the filter is stored
   await stages();
   await put('test', 'both', 'both.yaml', TEST);
   await put('prod', 'both', 'both.yaml', PROD);
-  const { page, wrong } = await visit(at, 'configs/stages?name=both', { viewport: { width: 400, height: 800 }, colorScheme: 'dark' });
+  const { page, wrong } = await visit(at, 'configs/stages?name=both', {
+    viewport: { width: 400, height: 800 },
+    colorScheme: 'dark',
+  });
   const row = page.getByRole('row').filter({ hasText: 'both.yaml' });
   for (const state of ['Different', 'Missing']) {
-    await Promise.all([page.waitForResponse(/configs\/stages.*state=(differs|missing)/), page.getByRole('radio', { name: new RegExp(`^${state}( \\d+)?$`) }).click()]);
+    await Promise.all([
+      page.waitForResponse(/configs\/stages.*state=(differs|missing)/),
+      page.getByRole('radio', { name: new RegExp(`^${state}( \\d+)?$`) }).click(),
+    ]);
     await row.getByText('missing').waitFor();
   }
   await row.getByRole('button', { name: 'both.yaml' }).click();
@@ -142,7 +170,8 @@ test('a config that the user may not read is not called missing', async () => {
   await at.server.ask('POST', '/v3/auth/permission', { role: 'role-tess', resource: 'prod:open:*', action: 'r' });
   const { page, wrong } = await visit(at, 'configs/stages?stages=test,prod&name=closed', { user: 'tess' });
   await page.locator('label', { hasText: 'No access 1' }).click();
-  for (const name of ['Different or missing 0', 'Missing 0', 'Identical 0']) await page.getByRole('radio', { name, exact: true }).waitFor({ state: 'attached' });
+  for (const name of ['Different or missing 0', 'Missing 0', 'Identical 0'])
+    await page.getByRole('radio', { name, exact: true }).waitFor({ state: 'attached' });
   await page.getByRole('row', { name: /closed\.yaml.*no access/ }).waitFor();
   await page.getByRole('button', { name: 'closed.yaml' }).click();
   await page.getByLabel('Content of closed.yaml').waitFor();
@@ -156,7 +185,10 @@ test('a target that is chosen right after the source keeps that source', async (
   // In one task, so that the page is not drawn between them.
   await page.getByLabel('Promote from').evaluate(from => {
     const [, to] = from.closest('.stages').querySelectorAll('select');
-    for (const [select, value] of [[from, 'public'], [to, 'dev']]) {
+    for (const [select, value] of [
+      [from, 'public'],
+      [to, 'dev'],
+    ]) {
       select.value = value;
       select.dispatchEvent(new window.Event('change', { bubbles: true }));
     }
@@ -189,7 +221,11 @@ test('a comparison URL redirects here, and all result pages are published togeth
   for (const number of [10, 40]) {
     await page.getByRole('button', { name: `long-${number}`, exact: true }).click();
     await until(`the text of ${number} is in view`, () =>
-      page.getByText(`limit: ${number}`, { exact: true }).evaluate(one => one.getBoundingClientRect().top >= 0 && one.getBoundingClientRect().bottom <= window.innerHeight - 40),
+      page
+        .getByText(`limit: ${number}`, { exact: true })
+        .evaluate(
+          one => one.getBoundingClientRect().top >= 0 && one.getBoundingClientRect().bottom <= window.innerHeight - 40,
+        ),
     );
   }
   await page.getByRole('checkbox', { name: 'Select all' }).click();

@@ -2,7 +2,22 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { UNDER_RULE, confirm, go, goOn, isAccessible, published, release, releaseAtOnce, releasing, selectImportFile, setUp, shoot, until, visit } from './server.mjs';
+import {
+  UNDER_RULE,
+  confirm,
+  go,
+  goOn,
+  isAccessible,
+  published,
+  release,
+  releaseAtOnce,
+  releasing,
+  selectImportFile,
+  setUp,
+  shoot,
+  until,
+  visit,
+} from './server.mjs';
 
 const at = setUp();
 
@@ -62,8 +77,15 @@ releasing('description, tags and type are published, and shown in the details', 
   await page.getByLabel('Type').selectOption('json');
   await page.getByRole('button', { name: 'Format' }).click();
   await published(page);
-  const found = await at.server.ask('GET', '/v3/admin/cs/config', { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'about.txt' });
-  assert.deepEqual([found.desc, found.configTags.split(',').sort(), found.type, found.appName, found.content], ['Limits of the shop', ['green', 'red'], 'json', 'shop', '{\n  "a": 1\n}\n']);
+  const found = await at.server.ask('GET', '/v3/admin/cs/config', {
+    namespaceId: 'public',
+    groupName: 'DEFAULT_GROUP',
+    dataId: 'about.txt',
+  });
+  assert.deepEqual(
+    [found.desc, found.configTags.split(',').sort(), found.type, found.appName, found.content],
+    ['Limits of the shop', ['green', 'red'], 'json', 'shop', '{\n  "a": 1\n}\n'],
+  );
   await page.getByRole('link', { name: 'Details' }).click();
   await page.getByText('Limits of the shop').waitFor();
   await page.getByText(found.md5).waitFor();
@@ -127,7 +149,9 @@ releasing('a gray release serves different content to selected clients', async (
   await page.keyboard.type('canary: true\n');
   await published(page, 'Published to public as a gray version for Tag canary.', { isOwn: true });
   await shoot(page, 'variant');
-  const read = async headers => (await at.server.call('GET', '/nacos/v1/cs/configs', { dataId: 'both.yaml', group: 'DEFAULT_GROUP' }, headers)).text;
+  const read = async headers =>
+    (await at.server.call('GET', '/nacos/v1/cs/configs', { dataId: 'both.yaml', group: 'DEFAULT_GROUP' }, headers))
+      .text;
   assert.match(await read({ 'Vipserver-Tag': 'canary' }), /^canary: true/);
   assert.match(await read({}), /^line0/);
   await page.getByRole('button', { name: 'Stop gray release…' }).click();
@@ -144,12 +168,19 @@ const choose = async (page, ...names) => {
 
 releasing('many configs are exported, imported with each policy, copied and deleted', async () => {
   const { server } = at;
-  for (const namespaceId of ['copies', 'imports']) await server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: namespaceId, namespaceName: namespaceId });
+  for (const namespaceId of ['copies', 'imports'])
+    await server.ask('POST', '/v3/admin/core/namespace', {
+      customNamespaceId: namespaceId,
+      namespaceName: namespaceId,
+    });
   for (const name of ['many-a', 'many-b', 'many-c']) await server.publish(name, `${name}: old`);
   const { page, wrong } = await visit(at, 'configs?name=many-');
 
   await choose(page, 'many-a', 'many-b');
-  const [saved] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Export', exact: true }).click()]);
+  const [saved] = await Promise.all([
+    page.waitForEvent('download'),
+    page.getByRole('button', { name: 'Export', exact: true }).click(),
+  ]);
   const zip = readFileSync(await saved.path());
   assert.equal(zip.subarray(0, 2).toString(), 'PK');
 
@@ -182,7 +213,15 @@ releasing('many configs are exported, imported with each policy, copied and dele
   await shoot(page, 'import-difference');
   await release(page, 'Import', { isOwn: true });
   assert.deepEqual(await texts('imports'), ['many-a: old', 'many-b: old']);
-  assert.ok(!(await server.ask('GET', '/v3/admin/cs/config', { namespaceId: 'imports', groupName: 'DEFAULT_GROUP', dataId: 'many-a' })).desc);
+  assert.ok(
+    !(
+      await server.ask('GET', '/v3/admin/cs/config', {
+        namespaceId: 'imports',
+        groupName: 'DEFAULT_GROUP',
+        dataId: 'many-a',
+      })
+    ).desc,
+  );
   await releaseAtOnce(page, 'Undo', { isOwn: true });
   await page.getByText('Reverted.').waitFor();
   assert.deepEqual(await texts('imports'), ['many-a: new', 'many-b: old']);
@@ -236,7 +275,10 @@ releasing('a selection spans all result pages and resets on a new search', async
   await page.getByText('55 selected').waitFor();
   await page.getByRole('button', { name: 'Next' }).click();
   assert.equal(await page.getByLabel('Select seen-10, DEFAULT_GROUP, public').isChecked(), true);
-  const [asked] = await Promise.all([page.waitForRequest(/export2/), page.getByRole('button', { name: 'Export', exact: true }).click()]);
+  const [asked] = await Promise.all([
+    page.waitForRequest(/export2/),
+    page.getByRole('button', { name: 'Export', exact: true }).click(),
+  ]);
   assert.equal(new URLSearchParams(asked.postData()).get('ids').split(',').length, 55);
   await shoot(page, 'selected');
   const search = page.getByRole('searchbox', { name: 'Data ID, group or application' });
@@ -247,7 +289,10 @@ releasing('a selection spans all result pages and resets on a new search', async
   await page.getByLabel('Select this page').check();
   await page.getByRole('button', { name: 'Delete…' }).click();
   await release(page, 'Delete 10 configs');
-  assert.deepEqual([await at.server.read('seen-10'), await at.server.read('seen-20'), await at.server.read('unseen')], [undefined, 'seen 20', 'stays']);
+  assert.deepEqual(
+    [await at.server.read('seen-10'), await at.server.read('seen-20'), await at.server.read('unseen')],
+    [undefined, 'seen 20', 'stays'],
+  );
   assert.deepEqual(wrong, []);
 });
 
@@ -290,7 +335,10 @@ releasing('a second gray release by IP address extends the first, which is then 
 });
 
 test('lists leave out the configs of AI entries until they are asked for, and a search shows no password', async () => {
-  await at.server.ask('POST', '/v3/admin/ai/mcp', { namespaceId: 'public', serverSpecification: JSON.stringify({ name: 'weather', protocol: 'stdio', versionDetail: { version: '1.0.0' } }) });
+  await at.server.ask('POST', '/v3/admin/ai/mcp', {
+    namespaceId: 'public',
+    serverSpecification: JSON.stringify({ name: 'weather', protocol: 'stdio', versionDetail: { version: '1.0.0' } }),
+  });
   await at.server.publish('db.yaml', 'user: shop\npassword: hunter2', { type: 'yaml' });
   const { page, wrong } = await visit(at, 'configs');
   await page.getByRole('link', { name: 'db.yaml' }).waitFor();
@@ -342,7 +390,10 @@ test('the list remembers its namespace, and a name that was used as an ID is mar
   await page.getByLabel('Namespace', { exact: true }).selectOption('');
   await page.waitForURL(/configs$/);
   await menu('Overview');
-  await page.getByRole('row', { name: /unknown namespace/ }).getByRole('link', { name: 'ghost.yaml' }).click();
+  await page
+    .getByRole('row', { name: /unknown namespace/ })
+    .getByRole('link', { name: 'ghost.yaml' })
+    .click();
   await page.getByText('The namespace Shop has the ID “store”').waitFor();
   await page.getByRole('heading', { name: 'Publish to Shop (unknown namespace)' }).waitFor();
   await isAccessible(page);
@@ -356,7 +407,12 @@ test('the type of a new config follows its Data ID until the user selects one', 
   const { page, wrong } = await visit(at, 'configs');
   await page.getByRole('button', { name: 'New config' }).first().click();
   const [dataId, type] = ['Data ID', 'Type'].map(label => page.getByRole('dialog').getByLabel(label));
-  for (const [name, expected] of [['a.properties', 'properties'], ['a.yml', 'yaml'], ['a.TXT', 'text'], ['a', 'yaml']]) {
+  for (const [name, expected] of [
+    ['a.properties', 'properties'],
+    ['a.yml', 'yaml'],
+    ['a.TXT', 'text'],
+    ['a', 'yaml'],
+  ]) {
     await dataId.fill(name);
     assert.equal(await type.inputValue(), expected, name);
   }
@@ -395,7 +451,10 @@ releasing('a new gray release starts with the draft', async () => {
   assert.ok(await page.getByLabel('Use my draft as the gray version').isChecked());
   await page.getByLabel('Gray rule').fill('127.0.0.1');
   await release(page, 'Start gray release');
-  await until('the gray client reads the draft', async () => (await at.server.read('drafted.txt')) === 'stable and draft');
+  await until(
+    'the gray client reads the draft',
+    async () => (await at.server.read('drafted.txt')) === 'stable and draft',
+  );
   assert.deepEqual(wrong, []);
 });
 
@@ -410,7 +469,10 @@ test('a config gets an application, is found by its tag, and is cloned under ano
   await page.getByRole('button', { name: 'More actions' }).click();
   await page.getByRole('menuitem', { name: 'Export all 1', exact: true }).waitFor();
   await page.keyboard.press('Escape');
-  await page.getByRole('row', { name: /template\.txt/ }).getByRole('checkbox').check();
+  await page
+    .getByRole('row', { name: /template\.txt/ })
+    .getByRole('checkbox')
+    .check();
   await page.getByRole('button', { name: 'Clone…' }).click();
   const dialog = page.getByRole('dialog');
   await dialog.getByLabel('New Data ID').fill('template.txt');
@@ -421,7 +483,11 @@ test('a config gets an application, is found by its tag, and is cloned under ano
   await dialog.getByLabel('New group').fill('finance');
   await dialog.getByRole('button', { name: 'Continue' }).click();
   await confirm(page, 'Clone');
-  const { content, appName, configTags } = await at.server.ask('GET', '/v3/admin/cs/config', { namespaceId: 'public', groupName: 'finance', dataId: 'billing.txt' });
+  const { content, appName, configTags } = await at.server.ask('GET', '/v3/admin/cs/config', {
+    namespaceId: 'public',
+    groupName: 'finance',
+    dataId: 'billing.txt',
+  });
   assert.deepEqual([content, appName, configTags], ['size: 1', 'billing', 'starter']);
   assert.deepEqual(wrong, []);
 });
@@ -445,7 +511,11 @@ test('a full-width comma separates tags', async () => {
   const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/tagged.txt');
   await page.getByLabel('Tags').fill('核心，支付');
   await published(page);
-  const { configTags } = await at.server.ask('GET', '/v3/admin/cs/config', { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'tagged.txt' });
+  const { configTags } = await at.server.ask('GET', '/v3/admin/cs/config', {
+    namespaceId: 'public',
+    groupName: 'DEFAULT_GROUP',
+    dataId: 'tagged.txt',
+  });
   assert.deepEqual(configTags.split(',').sort(), ['支付', '核心']);
   assert.deepEqual(wrong, []);
 });

@@ -13,7 +13,14 @@ const config = dataId => ({ namespaceId: 'public', groupName: 'DEFAULT_GROUP', d
 const NEIGHBOURS = {
   callerCount: 13,
   callers: [
-    { services: [of('order')], application: '', sdk: 'Nacos-Java-Client:v2.5.1', count: 12, addresses: ['10.0.0.1', '10.0.0.2'], configs: [config('order.yaml')] },
+    {
+      services: [of('order')],
+      application: '',
+      sdk: 'Nacos-Java-Client:v2.5.1',
+      count: 12,
+      addresses: ['10.0.0.1', '10.0.0.2'],
+      configs: [config('order.yaml')],
+    },
     { services: [], application: '', sdk: 'Nacos-Go-Client:v2.3.5', count: 1, addresses: ['10.0.0.9'], configs: [] },
   ],
   called: [{ ...of('bank'), instances: 2, healthy: 0 }],
@@ -27,11 +34,16 @@ test('a service is shown between its callers and dependencies', async () => {
   await at.server.publish('bank-urls.yaml', 'url: b', { type: 'yaml', changeMessage: 'New certificate' });
   await at.server.register('payment', '10.9.0.1', { healthy: false });
   const { page, wrong } = await visit(at, 'settings');
-  await page.route('**/v3/console/rnacos/services/neighbours?*', route => route.fulfill({ json: { code: 0, data: NEIGHBOURS } }));
+  await page.route('**/v3/console/rnacos/services/neighbours?*', route =>
+    route.fulfill({ json: { code: 0, data: NEIGHBOURS } }),
+  );
   await page.route('**/v3/console/ns/instance/list?*', async route => {
     const response = await route.fetch();
     const json = await response.json();
-    Object.assign(json.data.pageItems[0], { sinceMs: Date.now(), check: { atMs: Date.now(), error: 'connection refused', failures: 3 } });
+    Object.assign(json.data.pageItems[0], {
+      sinceMs: Date.now(),
+      check: { atMs: Date.now(), error: 'connection refused', failures: 3 },
+    });
     await route.fulfill({ response, json });
   });
   await go(page, 'service/public/DEFAULT_GROUP/payment/callers');
@@ -56,13 +68,20 @@ test('a service is shown between its callers and dependencies', async () => {
   assert.doesNotMatch(await page.getByRole('dialog').innerText(), /Called by|will receive/);
   await at.server.register('payment', '10.9.0.2');
   await page.reload();
-  await page.getByRole('row', { name: /10\.9\.0\.2/ }).getByRole('button', { name: 'Take offline…' }).click();
+  await page
+    .getByRole('row', { name: /10\.9\.0\.2/ })
+    .getByRole('button', { name: 'Take offline…' })
+    .click();
   await page.getByText('Called by 13 clients: order, 10.0.0.9').waitFor();
   assert.deepEqual(wrong, []);
 });
 
 test('a service page lists its changes', async () => {
-  await at.server.ask('POST', '/v3/admin/ns/service', { namespaceId: 'public', groupName: 'DEFAULT_GROUP', serviceName: 'kept' });
+  await at.server.ask('POST', '/v3/admin/ns/service', {
+    namespaceId: 'public',
+    groupName: 'DEFAULT_GROUP',
+    serviceName: 'kept',
+  });
   const { page, wrong } = await visit(at, 'service/public/DEFAULT_GROUP/kept/changes');
   await page.getByText('Service created').filter({ visible: true }).waitFor();
   assert.deepEqual(wrong, []);
@@ -84,15 +103,28 @@ test('an HTTP client that shuts down after a config change is shown with that ch
   await at.server.call('POST', '/nacos/v1/ns/instance', instance);
   await at.server.publish('pool.yaml', 'url: broken');
   const shutdown = new AbortController();
-  const body = new URLSearchParams({ 'Listening-Configs': `pool.yaml\x02DEFAULT_GROUP\x02${createHash('md5').update('url: broken').digest('hex')}\x01` });
-  const poll = fetch(`${at.server.address}/nacos/v1/cs/configs/listener`, { method: 'POST', headers: { 'Long-Pulling-Timeout': '30000' }, body, signal: shutdown.signal });
-  await until('the client listens', async () => (await at.server.ask('GET', '/v3/console/rnacos/configs/listeners', config('pool.yaml'))).listening === 1);
+  const body = new URLSearchParams({
+    'Listening-Configs': `pool.yaml\x02DEFAULT_GROUP\x02${createHash('md5').update('url: broken').digest('hex')}\x01`,
+  });
+  const poll = fetch(`${at.server.address}/nacos/v1/cs/configs/listener`, {
+    method: 'POST',
+    headers: { 'Long-Pulling-Timeout': '30000' },
+    body,
+    signal: shutdown.signal,
+  });
+  await until(
+    'the client listens',
+    async () =>
+      (await at.server.ask('GET', '/v3/console/rnacos/configs/listeners', config('pool.yaml'))).listening === 1,
+  );
   shutdown.abort();
   await assert.rejects(poll);
   await at.server.call('DELETE', '/nacos/v1/ns/instance', instance);
   const { page, wrong } = await visit(at, '');
   await page.getByRole('heading', { name: 'billing has no instances' }).waitFor();
-  await page.getByText('Possible cause: the last instance of billing listened to this config.').waitFor({ timeout: 90_000 });
+  await page
+    .getByText('Possible cause: the last instance of billing listened to this config.')
+    .waitFor({ timeout: 90_000 });
   await isAccessible(page);
   await go(page, 'service/public/DEFAULT_GROUP/billing');
   await page.getByText('The last instance, 127.0.0.1:80, was deregistered').waitFor();

@@ -1,7 +1,19 @@
 // What is typed and not yet published, and what the editor does to a published text.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PASSWORD, configPage, go, login, openPage, published as publish, releasing, setUp, typeAtEnd, until, visit } from './server.mjs';
+import {
+  PASSWORD,
+  configPage,
+  go,
+  login,
+  openPage,
+  published as publish,
+  releasing,
+  setUp,
+  typeAtEnd,
+  until,
+  visit,
+} from './server.mjs';
 
 const at = setUp();
 
@@ -29,7 +41,12 @@ test('a large draft is saved and later fully cleaned up', async () => {
   const text = 'a line of a large text\n'.repeat(40_000);
   await at.server.publish(name, text);
   const { page, wrong } = await visit(at, configPage(name));
-  const stored = () => page.evaluate(() => [window.sessionStorage, window.localStorage].map(one => Object.keys(one).reduce((sum, key) => sum + one.getItem(key).length, 0)));
+  const stored = () =>
+    page.evaluate(() =>
+      [window.sessionStorage, window.localStorage].map(one =>
+        Object.keys(one).reduce((sum, key) => sum + one.getItem(key).length, 0),
+      ),
+    );
   for (const word of ['one', ' and two']) {
     await typeAtEnd(page, name, word);
     await page.reload();
@@ -70,7 +87,9 @@ test('a draft is shown only to the user who has written it', async () => {
   await other.goto(`${at.server.address}/nacos/#/settings`);
   await login(other);
   // This tab begins anew for the other user, too.
-  await page.getByRole('heading', { name: /^(Overview|Welcome to rnacos|No problems reported|No service problems reported)$/ }).waitFor({ timeout: 20_000 });
+  await page
+    .getByRole('heading', { name: /^(Overview|Welcome to rnacos|No problems reported|No service problems reported)$/ })
+    .waitFor({ timeout: 20_000 });
   await go(page, configPage('owned.txt'));
   await editor.getByText('published and secret').waitFor();
   assert.equal(await at.server.read('owned.txt'), 'published');
@@ -132,7 +151,10 @@ test('a gray release from a draft keeps a concurrent publish', async () => {
   await until('gray clients have both changes', async () => (await at.server.read('gray.txt')) === 'new\na\nb\ndraft');
   // A hotfix must not release the gray change to all clients.
   await page.getByRole('radio', { name: /^Gray version/, checked: true }).waitFor({ state: 'attached' });
-  await page.getByText(/^Stable version/).first().click();
+  await page
+    .getByText(/^Stable version/)
+    .first()
+    .click();
   await typeAtEnd(page, 'gray.txt', 'hotfix');
   assert.doesNotMatch(await page.getByLabel('Content of gray.txt').innerText(), /draft/);
 });

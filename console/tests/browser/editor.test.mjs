@@ -1,7 +1,26 @@
 // Writing a config: both halves of a difference can be read, nothing typed is lost, and nothing is published by accident.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PASSWORD, configPage, confirm, go, goOn, isAccessible, login, makeNode, openPage, published, releaseAtOnce, releasing, review, setUp, shoot, typeAtEnd, until, visit } from './server.mjs';
+import {
+  PASSWORD,
+  configPage,
+  confirm,
+  go,
+  goOn,
+  isAccessible,
+  login,
+  makeNode,
+  openPage,
+  published,
+  releaseAtOnce,
+  releasing,
+  review,
+  setUp,
+  shoot,
+  typeAtEnd,
+  until,
+  visit,
+} from './server.mjs';
 import { areHalves } from './visualChecks.mjs';
 
 const at = setUp();
@@ -38,7 +57,14 @@ test('a narrow page scrolls to the result of the button below the editor', async
   const lines = first => [first, ...Array.from({ length: 40 }, (_, line) => `key${line}: 1`)].join('\n');
   await at.server.publish('tall.yaml', lines('a: 1'), { type: 'yaml' });
   const { page, wrong } = await visit(at, configPage('tall.yaml'), { viewport: { width: 400, height: 500 } });
-  const isInSight = text => until(`${text} is in sight`, () => page.getByText(text).evaluate(one => one.getBoundingClientRect().top >= 0 && one.getBoundingClientRect().bottom <= window.innerHeight));
+  const isInSight = text =>
+    until(`${text} is in sight`, () =>
+      page
+        .getByText(text)
+        .evaluate(
+          one => one.getBoundingClientRect().top >= 0 && one.getBoundingClientRect().bottom <= window.innerHeight,
+        ),
+    );
   await typeAtEnd(page, 'tall.yaml', '0');
   await page.getByRole('button', { name: 'Review and publish…' }).click();
   await isInSight('Your draft (editable)');
@@ -70,7 +96,9 @@ test('Ctrl+Enter shows the diff before publishing, and asks for confirmation on 
   await dialog.getByRole('button', { name: 'Cancel' }).click();
   const button = page.getByRole('button', { name: 'Publish anyway…' });
   await button.waitFor();
-  const [red, green, blue] = (await button.evaluate(one => window.getComputedStyle(one).backgroundColor)).match(/\d+/g).map(Number);
+  const [red, green, blue] = (await button.evaluate(one => window.getComputedStyle(one).backgroundColor))
+    .match(/\d+/g)
+    .map(Number);
   assert.ok(red > 2 * green && red > 2 * blue, 'the button is red');
   assert.equal(await at.server.read('keys.yaml'), 'a: 1\nb: 2');
   await button.click();
@@ -80,13 +108,24 @@ test('Ctrl+Enter shows the diff before publishing, and asks for confirmation on 
 });
 
 test('an enforced syntax check offers no way to publish invalid content', async () => {
-  await at.server.ask('PUT', '/v3/console/rnacos/syntax', { namespaceId: 'public', mode: 'off', patterns: JSON.stringify([{ dataId: 'strict.*', mode: 'refuse' }]) });
-  for (const [name, type] of [['strict.yaml', 'yaml'], ['strict.properties', 'properties']]) await at.server.publish(name, 'pool: 1', { type });
+  await at.server.ask('PUT', '/v3/console/rnacos/syntax', {
+    namespaceId: 'public',
+    mode: 'off',
+    patterns: JSON.stringify([{ dataId: 'strict.*', mode: 'refuse' }]),
+  });
+  for (const [name, type] of [
+    ['strict.yaml', 'yaml'],
+    ['strict.properties', 'properties'],
+  ])
+    await at.server.publish(name, 'pool: 1', { type });
   const { page, wrong } = await visit(at, configPage('strict.yaml'));
   await typeAtEnd(page, 'strict.yaml', '\npool: 2');
   await review(page);
   await page.getByRole('button', { name: 'Publish anyway…' }).click();
-  await page.getByRole('dialog').getByText(/^.*no valid YAML.*\.$/i).waitFor();
+  await page
+    .getByRole('dialog')
+    .getByText(/^.*no valid YAML.*\.$/i)
+    .waitFor();
   assert.deepEqual(await page.getByRole('dialog').locator('.row.end button:enabled').allInnerTexts(), ['Cancel']);
   await confirm(page, 'Cancel');
   // Only the server checks this format.
@@ -98,7 +137,11 @@ test('an enforced syntax check offers no way to publish invalid content', async 
 });
 
 test('content that only the browser finds invalid can be published under an enforced syntax check', async () => {
-  await at.server.ask('PUT', '/v3/console/rnacos/syntax', { namespaceId: 'public', mode: 'off', patterns: JSON.stringify([{ dataId: 'ids.*', mode: 'refuse' }]) });
+  await at.server.ask('PUT', '/v3/console/rnacos/syntax', {
+    namespaceId: 'public',
+    mode: 'off',
+    patterns: JSON.stringify([{ dataId: 'ids.*', mode: 'refuse' }]),
+  });
   await at.server.publish('ids.yaml', '1734567890123456781: a', { type: 'yaml' });
   const { page, wrong } = await visit(at, configPage('ids.yaml'));
   await typeAtEnd(page, 'ids.yaml', '\n1734567890123456782: b');
@@ -117,7 +160,13 @@ test('a reason alone is no change, also for Ctrl+Enter', async () => {
   await page.getByText('No changes.').waitFor();
   await typeAtEnd(page, 'reason.txt', ' and more');
   await published(page);
-  const { pageItems } = await at.server.ask('GET', '/v3/console/cs/history/list', { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'reason.txt', pageNo: 1, pageSize: 10 });
+  const { pageItems } = await at.server.ask('GET', '/v3/console/cs/history/list', {
+    namespaceId: 'public',
+    groupName: 'DEFAULT_GROUP',
+    dataId: 'reason.txt',
+    pageNo: 1,
+    pageSize: 10,
+  });
   assert.deepEqual([pageItems.length, pageItems[0].changeMessage], [2, 'only a reason']);
   assert.deepEqual(wrong, []);
 });
@@ -129,9 +178,16 @@ test('a syntax check enforced during editing is reported in the dialog', async (
   await page.keyboard.press('Control+Enter');
   const anyway = page.getByRole('button', { name: 'Publish anyway…' });
   await anyway.waitFor();
-  await at.server.ask('PUT', '/v3/console/rnacos/syntax', { namespaceId: 'public', mode: 'off', patterns: JSON.stringify([{ dataId: 'later.*', mode: 'refuse' }]) });
+  await at.server.ask('PUT', '/v3/console/rnacos/syntax', {
+    namespaceId: 'public',
+    mode: 'off',
+    patterns: JSON.stringify([{ dataId: 'later.*', mode: 'refuse' }]),
+  });
   await page.keyboard.press('Control+Enter');
-  await page.getByRole('dialog').getByText(/^.*no valid YAML.*\.$/i).waitFor();
+  await page
+    .getByRole('dialog')
+    .getByText(/^.*no valid YAML.*\.$/i)
+    .waitFor();
   await confirm(page, 'Cancel');
   assert.equal(await at.server.read('later.yaml'), 'pool: 1');
   assert.deepEqual(wrong, []);
@@ -160,7 +216,11 @@ for (const level of ['3', '2']) {
     const server = await makeNode(at.folder, { RNACOS_INIT_ADMIN_PASSWORD: PASSWORD, RNACOS_FEATURE_LEVEL_MAX: level });
     t.after(() => server.end('SIGKILL'));
     await server.start();
-    await until('the administrator can log in', async () => (await server.call('POST', '/nacos/v1/auth/login', { username: 'nacos', password: PASSWORD })).status === 200);
+    await until(
+      'the administrator can log in',
+      async () =>
+        (await server.call('POST', '/nacos/v1/auth/login', { username: 'nacos', password: PASSWORD })).status === 200,
+    );
     await server.publish('older.txt', 'first', { desc: 'about' });
     const { page, context, wrong } = await visit({ browser: at.browser, server }, configPage('older.txt'));
     await typeAtEnd(page, 'older.txt', ' and second');
@@ -169,7 +229,11 @@ for (const level of ['3', '2']) {
     assert.equal(await server.read('older.txt'), 'first and second');
     await page.getByRole('button', { name: 'Undo' }).click();
     await page.getByText('Reverted to the previous version.').waitFor();
-    const found = await server.ask('GET', '/v3/admin/cs/config', { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'older.txt' });
+    const found = await server.ask('GET', '/v3/admin/cs/config', {
+      namespaceId: 'public',
+      groupName: 'DEFAULT_GROUP',
+      dataId: 'older.txt',
+    });
     assert.deepEqual([found.content, found.desc], ['first', 'about']);
     assert.deepEqual(wrong, []);
     await context.close();
@@ -203,7 +267,10 @@ releasing('description and reason are part of the draft', async () => {
   await page.getByRole('link', { name: 'Content', exact: true }).click();
   assert.equal(await page.getByLabel('Reason for change').inputValue(), 'after the alarm');
   await page.reload();
-  assert.deepEqual([await page.getByLabel('Reason for change').inputValue(), await page.getByLabel('Config description').inputValue()], ['after the alarm', 'Limits']);
+  assert.deepEqual(
+    [await page.getByLabel('Reason for change').inputValue(), await page.getByLabel('Config description').inputValue()],
+    ['after the alarm', 'Limits'],
+  );
   await published(page);
   await page.reload();
   assert.equal(await page.getByLabel('Reason for change').inputValue(), '');
@@ -218,7 +285,11 @@ releasing('a reverted change is kept as a draft', async () => {
   await shoot(page, 'published');
   await releaseAtOnce(page, 'Undo', { isOwn: true });
   await page.getByText('Reverted to the previous version.').waitFor();
-  const found = await at.server.ask('GET', '/v3/admin/cs/config', { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'undo.txt' });
+  const found = await at.server.ask('GET', '/v3/admin/cs/config', {
+    namespaceId: 'public',
+    groupName: 'DEFAULT_GROUP',
+    dataId: 'undo.txt',
+  });
   assert.deepEqual([found.content, found.appName, found.desc, found.configTags], ['first', 'shop', 'about', 'red']);
   assert.equal(await page.getByLabel('Content of undo.txt').innerText(), 'first and second');
   assert.deepEqual(wrong, []);
@@ -238,14 +309,19 @@ test('a read-only user gets no editor', async () => {
   await text.click();
   await page.keyboard.type('x');
   assert.equal(await text.innerText(), 'only to read');
-  for (const name of ['Delete…', 'New gray release', 'Publish to public']) assert.equal(await page.getByRole('button', { name }).count(), 0, name);
+  for (const name of ['Delete…', 'New gray release', 'Publish to public'])
+    assert.equal(await page.getByRole('button', { name }).count(), 0, name);
   await shoot(page, 'reader');
   assert.deepEqual(wrong, []);
 });
 
 releasing('a link to a deleted or nonexistent config shows a notice', async () => {
   await at.server.publish('gone.txt', 'text');
-  await at.server.ask('DELETE', '/v3/admin/cs/config', { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'gone.txt' });
+  await at.server.ask('DELETE', '/v3/admin/cs/config', {
+    namespaceId: 'public',
+    groupName: 'DEFAULT_GROUP',
+    dataId: 'gone.txt',
+  });
   const { page, wrong } = await visit(at, configPage('gone.txt'));
   await page.getByText('This config was deleted').waitFor();
   await page.getByText(/Deleted by nacos, \d\d:\d\d/).waitFor();

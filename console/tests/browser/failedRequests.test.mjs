@@ -5,14 +5,47 @@ import { confirm, go, isAccessible, setUp, shoot, until, visit } from './server.
 
 const at = setUp();
 
-const PAGES = ['', 'configs', 'configs/deleted', 'config/public/DEFAULT_GROUP/some.txt', 'config/public/DEFAULT_GROUP/some.txt/history', 'config/public/DEFAULT_GROUP/some.txt/readers', 'services', 'service/public/DEFAULT_GROUP/some', 'service/public/DEFAULT_GROUP/some/subscribers', 'service/public/DEFAULT_GROUP/some/settings', 'machines?address=10', 'clients', 'namespaces', 'namespaces/id/public', 'configs/stages', 'proposals', 'access', 'access/roles', 'access/refused', 'access/effective?user=nacos', 'access/tokens', 'activity', 'cluster', 'backups', 'migration', 'migration/following'];
+const PAGES = [
+  '',
+  'configs',
+  'configs/deleted',
+  'config/public/DEFAULT_GROUP/some.txt',
+  'config/public/DEFAULT_GROUP/some.txt/history',
+  'config/public/DEFAULT_GROUP/some.txt/readers',
+  'services',
+  'service/public/DEFAULT_GROUP/some',
+  'service/public/DEFAULT_GROUP/some/subscribers',
+  'service/public/DEFAULT_GROUP/some/settings',
+  'machines?address=10',
+  'clients',
+  'namespaces',
+  'namespaces/id/public',
+  'configs/stages',
+  'proposals',
+  'access',
+  'access/roles',
+  'access/refused',
+  'access/effective?user=nacos',
+  'access/tokens',
+  'activity',
+  'cluster',
+  'backups',
+  'migration',
+  'migration/following',
+];
 
 /** All requests of the page, but not the one that asks who uses it. */
 const DATA = /\/v3\/(?!console\/rnacos\/session)/;
 
 const WAYS = {
-  'an error of the server': { answer: route => route.fulfill({ status: 500, json: { code: 500, message: 'the disk is gone' } }), told: /The disk is gone/ },
-  'a refusal': { answer: route => route.fulfill({ status: 403, json: { code: 403, message: 'authorization failed!' } }), told: /Access denied/ },
+  'an error of the server': {
+    answer: route => route.fulfill({ status: 500, json: { code: 500, message: 'the disk is gone' } }),
+    told: /The disk is gone/,
+  },
+  'a refusal': {
+    answer: route => route.fulfill({ status: 403, json: { code: 403, message: 'authorization failed!' } }),
+    told: /Access denied/,
+  },
   'no connection': { answer: route => route.abort('connectionrefused'), told: /The server is not responding/ },
 };
 
@@ -27,7 +60,11 @@ for (const [way, { answer, told }] of Object.entries(WAYS)) {
         await context.route(DATA, answer);
         await go(page, path);
         await page.reload();
-        await page.getByText(told).first().waitFor({ timeout: 30_000 }).catch(error => assert.fail(`${path} does not tell: ${error.message}`));
+        await page
+          .getByText(told)
+          .first()
+          .waitFor({ timeout: 30_000 })
+          .catch(error => assert.fail(`${path} does not tell: ${error.message}`));
         if (path === 'configs') await isAccessible(page);
         await shoot(page, `${way.replaceAll(' ', '-')}-${path.replace(/\W/g, '-')}`);
         const again = page.getByRole('button', { name: 'Retry' });
@@ -35,7 +72,11 @@ for (const [way, { answer, told }] of Object.entries(WAYS)) {
         await context.unroute(DATA);
         // Some pages have several parts; each goes away with its button.
         await until(`${path} is loaded`, async () => {
-          if (await again.count()) await again.first().click({ timeout: 500 }).catch(() => null);
+          if (await again.count())
+            await again
+              .first()
+              .click({ timeout: 500 })
+              .catch(() => null);
           return (await page.getByText(told).count()) === 0;
         });
       }
@@ -65,7 +106,10 @@ test('a failed write is reported and succeeds on retry', async () => {
 
   // What has no dialog is told above the page.
   await go(page, 'activity');
-  await page.getByRole('rowheader', { name: /some\.txt/ }).first().waitFor();
+  await page
+    .getByRole('rowheader', { name: /some\.txt/ })
+    .first()
+    .waitFor();
   await context.route(DATA, answer);
   await page.getByRole('button', { name: 'Export' }).click();
   await page.getByText('The operation failed.').waitFor();

@@ -1,7 +1,24 @@
 // Whoever uses the console for the first time is told what is so, and offered what works.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PASSWORD, confirm, fits, go, isAccessible, login, openPage, published, release, releaseAtOnce, releasing, selectImportFile, setUp, shoot, until, visit } from './server.mjs';
+import {
+  PASSWORD,
+  confirm,
+  fits,
+  go,
+  isAccessible,
+  login,
+  openPage,
+  published,
+  release,
+  releaseAtOnce,
+  releasing,
+  selectImportFile,
+  setUp,
+  shoot,
+  until,
+  visit,
+} from './server.mjs';
 
 const at = setUp();
 
@@ -11,7 +28,12 @@ const PHONE = { viewport: { width: 400, height: 800 } };
 const read = (name, place) => at.server.read(name, 'DEFAULT_GROUP', place);
 
 test('failing instances are reported as a problem, and offline instances are listed together', async () => {
-  for (const [ip, healthy] of [['10.3.0.1', true], ['10.3.0.2', true], ['10.3.0.3', false]]) await at.server.register('pay', ip, { healthy });
+  for (const [ip, healthy] of [
+    ['10.3.0.1', true],
+    ['10.3.0.2', true],
+    ['10.3.0.3', false],
+  ])
+    await at.server.register('pay', ip, { healthy });
   await at.server.register('pay', '10.3.0.4', { enabled: false });
   const { page, wrong } = await visit(at, '');
   await page.getByRole('heading', { name: 'pay has unhealthy instances' }).waitFor();
@@ -54,12 +76,27 @@ test('the audit log describes instance and gray release events', async () => {
   await page.getByRole('button', { name: 'Bring online' }).click();
   await page.getByRole('button', { name: 'Take offline…' }).waitFor();
   const name = { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'told.txt', grayName: 'beta' };
-  await at.server.ask('POST', '/v3/console/cs/config/gray', { ...name, content: 'other', grayType: 'beta', grayRuleExp: '10.0.0.1', grayPriority: 1 });
+  await at.server.ask('POST', '/v3/console/cs/config/gray', {
+    ...name,
+    content: 'other',
+    grayType: 'beta',
+    grayRuleExp: '10.0.0.1',
+    grayPriority: 1,
+  });
   await at.server.ask('DELETE', '/v3/console/cs/config/gray', name);
   await go(page, 'activity?part=told');
-  await page.getByText(/DEFAULT_GROUP, 10\.3\.2\.1:80, until \d/).first().waitFor();
+  await page
+    .getByText(/DEFAULT_GROUP, 10\.3\.2\.1:80, until \d/)
+    .first()
+    .waitFor();
   const acts = (await page.locator('tbody th .under[title]').allInnerTexts()).map(line => line.split(',')[0]);
-  assert.deepEqual(acts, ['Gray release ended', 'Gray version published', 'Instance brought online', 'Instance taken offline', 'Config published']);
+  assert.deepEqual(acts, [
+    'Gray release ended',
+    'Gray version published',
+    'Instance brought online',
+    'Instance taken offline',
+    'Config published',
+  ]);
   await isAccessible(page);
   await shoot(page, 'first-audit');
   assert.deepEqual(wrong, []);
@@ -92,7 +129,8 @@ test('deleting a non-empty namespace lists its contents first', async () => {
   await isAccessible(page);
   await shoot(page, 'first-namespace');
   await dialog.getByRole('button', { name: 'Delete Live' }).click();
-  const known = async () => (await at.server.ask('GET', '/v3/admin/core/namespace/list')).some(one => one.namespace === 'live');
+  const known = async () =>
+    (await at.server.ask('GET', '/v3/admin/core/namespace/list')).some(one => one.namespace === 'live');
   assert.equal(await known(), true, 'nobody has agreed yet');
   await dialog.getByLabel('Delete even though it is in use').check();
   await confirm(page, 'Delete Live');
@@ -100,45 +138,48 @@ test('deleting a non-empty namespace lists its contents first', async () => {
   assert.deepEqual(wrong, []);
 });
 
-releasing('a gray release validates IP addresses, reports a restored draft, and can be reverted after a full release', async () => {
-  await at.server.publish('wide.txt', 'old');
-  const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/wide.txt');
-  const dialog = page.getByRole('dialog');
-  await page.getByRole('button', { name: 'New gray release' }).click();
-  await dialog.getByLabel('Gray rule').fill('10.0.0.1, 10.0.0.256');
-  await dialog.getByLabel('Gray rule').press('Enter');
-  await dialog.getByText('“10.0.0.256” is not an IP address.').waitFor();
-  await shoot(page, 'first-address');
-  await dialog.getByLabel('Gray rule').fill('10.0.0.1');
-  await release(page, 'Start gray release', { isOwn: true });
-  await page.getByLabel('Content of wide.txt').click();
-  await page.keyboard.press('Control+End');
-  await page.keyboard.type(' and new');
-  const restored = page.getByText('Your unpublished draft was restored.');
-  await page.getByRole('button', { name: 'Discard draft' }).waitFor();
-  assert.equal(await restored.count(), 0);
-  await page.reload();
-  await page.getByRole('radio', { name: '10.0.0.1' }).check();
-  await restored.waitFor();
-  await published(page, 'Published to public as a gray version for 10.0.0.1.', { isOwn: true });
-  await restored.waitFor({ state: 'detached' });
-  assert.equal(await read('wide.txt'), 'old');
-  await page.getByRole('button', { name: 'Release to all clients…' }).click();
-  await release(page, 'Release to all clients', { isOwn: true });
-  await page.getByText('Released the gray version for 10.0.0.1 to all clients.').waitFor();
-  assert.equal(await read('wide.txt'), 'old and new');
-  await shoot(page, 'first-everybody');
-  await releaseAtOnce(page, 'Undo', { isOwn: true });
-  await page.getByText('Reverted.').waitFor();
-  assert.equal(await read('wide.txt'), 'old');
-  // The trial is there again, and its page opens. The editor has the old text for everyone else.
-  await page.getByText('Gray release running on 10.0.0.1').waitFor();
-  await page.getByRole('link', { name: 'Content', exact: true }).click();
-  await page.getByLabel('Content of wide.txt').getByText('old', { exact: true }).waitFor();
-  await page.getByRole('radio', { name: '10.0.0.1' }).check();
-  await page.getByLabel('Content of wide.txt').getByText('old and new', { exact: true }).waitFor();
-  assert.deepEqual(wrong, []);
-});
+releasing(
+  'a gray release validates IP addresses, reports a restored draft, and can be reverted after a full release',
+  async () => {
+    await at.server.publish('wide.txt', 'old');
+    const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/wide.txt');
+    const dialog = page.getByRole('dialog');
+    await page.getByRole('button', { name: 'New gray release' }).click();
+    await dialog.getByLabel('Gray rule').fill('10.0.0.1, 10.0.0.256');
+    await dialog.getByLabel('Gray rule').press('Enter');
+    await dialog.getByText('“10.0.0.256” is not an IP address.').waitFor();
+    await shoot(page, 'first-address');
+    await dialog.getByLabel('Gray rule').fill('10.0.0.1');
+    await release(page, 'Start gray release', { isOwn: true });
+    await page.getByLabel('Content of wide.txt').click();
+    await page.keyboard.press('Control+End');
+    await page.keyboard.type(' and new');
+    const restored = page.getByText('Your unpublished draft was restored.');
+    await page.getByRole('button', { name: 'Discard draft' }).waitFor();
+    assert.equal(await restored.count(), 0);
+    await page.reload();
+    await page.getByRole('radio', { name: '10.0.0.1' }).check();
+    await restored.waitFor();
+    await published(page, 'Published to public as a gray version for 10.0.0.1.', { isOwn: true });
+    await restored.waitFor({ state: 'detached' });
+    assert.equal(await read('wide.txt'), 'old');
+    await page.getByRole('button', { name: 'Release to all clients…' }).click();
+    await release(page, 'Release to all clients', { isOwn: true });
+    await page.getByText('Released the gray version for 10.0.0.1 to all clients.').waitFor();
+    assert.equal(await read('wide.txt'), 'old and new');
+    await shoot(page, 'first-everybody');
+    await releaseAtOnce(page, 'Undo', { isOwn: true });
+    await page.getByText('Reverted.').waitFor();
+    assert.equal(await read('wide.txt'), 'old');
+    // The trial is there again, and its page opens. The editor has the old text for everyone else.
+    await page.getByText('Gray release running on 10.0.0.1').waitFor();
+    await page.getByRole('link', { name: 'Content', exact: true }).click();
+    await page.getByLabel('Content of wide.txt').getByText('old', { exact: true }).waitFor();
+    await page.getByRole('radio', { name: '10.0.0.1' }).check();
+    await page.getByLabel('Content of wide.txt').getByText('old and new', { exact: true }).waitFor();
+    assert.deepEqual(wrong, []);
+  },
+);
 
 releasing('a promotion can be reverted', async () => {
   await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'stage', namespaceName: 'Stage' });
@@ -159,7 +200,11 @@ releasing('a promotion can be reverted', async () => {
   await releaseAtOnce(page, 'Undo', { isOwn: true });
   await page.getByText('Reverted.').waitFor();
   assert.deepEqual(await texts(), ['rate: 10', undefined]);
-  const found = await at.server.ask('GET', '/v3/admin/cs/config', { namespaceId: 'stage', groupName: 'release', dataId: 'rate' });
+  const found = await at.server.ask('GET', '/v3/admin/cs/config', {
+    namespaceId: 'stage',
+    groupName: 'release',
+    dataId: 'rate',
+  });
   assert.equal(found.desc, 'of the stage');
   assert.deepEqual(wrong, []);
 });
@@ -184,7 +229,8 @@ test('a read-only user sees no write actions and only permitted namespaces', asy
   await page.goto(`${at.server.address}/nacos/`);
   await login(page, 'rita');
   const buttons = async (...names) => {
-    for (const name of names) assert.equal(await page.getByRole('button', { name }).count(), 0, `${page.url()}: ${name}`);
+    for (const name of names)
+      assert.equal(await page.getByRole('button', { name }).count(), 0, `${page.url()}: ${name}`);
   };
   await go(page, 'configs');
   await page.getByLabel('Select team.yaml, DEFAULT_GROUP, team').check();
@@ -235,7 +281,9 @@ test('collapsed diff lines are marked with characters available in every font', 
   const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/folded.txt/history');
   const folded = page.locator('.cm-collapsedLines').first();
   await folded.waitFor();
-  const signs = await folded.evaluate(one => ['::before', '::after'].map(part => window.getComputedStyle(one, part).content));
+  const signs = await folded.evaluate(one =>
+    ['::before', '::after'].map(part => window.getComputedStyle(one, part).content),
+  );
   assert.deepEqual(signs, ['"···"', '"···"']);
   assert.deepEqual(wrong, []);
 });

@@ -9,7 +9,8 @@ const path = name => `config/public/DEFAULT_GROUP/${name}/history`;
 
 /** Publishes a text for each size, with a message that names it. */
 const publish = async (name, ...sizes) => {
-  for (const size of sizes) await at.server.publish(name, `size: ${size}`, { type: 'yaml', changeMessage: `size ${size}.` });
+  for (const size of sizes)
+    await at.server.publish(name, `size: ${size}`, { type: 'yaml', changeMessage: `size ${size}.` });
 };
 
 /** Chooses a version by its message, and waits for its text. */
@@ -37,7 +38,10 @@ releasing('a version shows its content and reason, and can be republished', asyn
   await page.getByRole('rowheader', { name: /size 3\./ }).click();
   await older.getByText('size: 3').waitFor();
   await compare(page, 'size 1.', 'size: 1', 'Compare to this version');
-  await page.getByLabel(/^Newer: \d/).getByText('size: 3').waitFor();
+  await page
+    .getByLabel(/^Newer: \d/)
+    .getByText('size: 3')
+    .waitFor();
   await compare(page, 'size 1.', 'size: 1');
   await compare(page, 'size 3.', 'size: 3', 'Compare to this version', /^Newer: \d/);
   await shoot(page, 'versions');
@@ -65,7 +69,11 @@ releasing('republished content refers to the earlier version', async () => {
   // What the roll-back has changed.
   await older.getByText('size: 3').waitFor();
   await page.getByText('The older version was rolled back.').waitFor();
-  await page.getByRole('row').filter({ hasText: 'current' }).getByText(/^same content as \d/).waitFor();
+  await page
+    .getByRole('row')
+    .filter({ hasText: 'current' })
+    .getByText(/^same content as \d/)
+    .waitFor();
   if (await releaseAtOnce(page, 'Undo')) await page.getByText('Reverted.').waitFor();
   assert.equal(await at.server.read('back.yaml'), 'size: 3');
   assert.deepEqual(wrong, []);
@@ -94,8 +102,16 @@ test('the next version can be on another history page', async () => {
 test('gray versions are distinguished from stable versions', async () => {
   const variant = (name, size) =>
     at.server.ask('POST', '/v3/console/cs/config/gray', {
-      namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'mixed.yaml', type: 'yaml', content: `size: ${size}`, changeMessage: `${name} ${size}.`,
-      grayName: `tag_${name}`, grayType: 'tag', grayRuleExp: name, grayPriority: 1,
+      namespaceId: 'public',
+      groupName: 'DEFAULT_GROUP',
+      dataId: 'mixed.yaml',
+      type: 'yaml',
+      content: `size: ${size}`,
+      changeMessage: `${name} ${size}.`,
+      grayName: `tag_${name}`,
+      grayType: 'tag',
+      grayRuleExp: name,
+      grayPriority: 1,
     });
   await publish('mixed.yaml', 1, 2);
   await variant('red', 10);
@@ -105,10 +121,15 @@ test('gray versions are distinguished from stable versions', async () => {
   await variant('blue', 21);
   await variant('red', 12);
   const { page, wrong } = await visit(at, path('mixed.yaml'));
-  await page.getByLabel(/^Older: /).getByText('size: 2').waitFor();
+  await page
+    .getByLabel(/^Older: /)
+    .getByText('size: 2')
+    .waitFor();
   await page.getByRole('row').filter({ hasText: 'blue 20.' }).getByText('Gray version for Tag blue').waitFor();
   for (const message of ['red 10.', 'red 11.', 'red 12.', 'blue 20.', 'blue 21.', 'size 1.', 'size 2.']) {
-    const side = message.startsWith('size') ? /^Older: / : new RegExp(`^Gray version for Tag ${message.split(' ')[0]}: `);
+    const side = message.startsWith('size')
+      ? /^Older: /
+      : new RegExp(`^Gray version for Tag ${message.split(' ')[0]}: `);
     await compare(page, message, `size: ${parseInt(message.split(' ')[1])}`, 'Compare from this version', side);
   }
   assert.deepEqual(wrong, []);
@@ -126,10 +147,19 @@ test('the only version is shown, and compared with nothing', async () => {
 test('an open page updates when other users publish', async () => {
   await publish('followed.yaml', 1, 2);
   const { page, wrong } = await visit(at, path('followed.yaml'));
-  await page.getByLabel(/^Older: /).getByText('size: 1').waitFor();
+  await page
+    .getByLabel(/^Older: /)
+    .getByText('size: 1')
+    .waitFor();
   await publish('followed.yaml', 3);
-  await page.getByLabel(/^Newer: current version/).getByText('size: 3').waitFor({ timeout: 20_000 });
-  await page.getByLabel(/^Older: /).getByText('size: 2').waitFor();
+  await page
+    .getByLabel(/^Newer: current version/)
+    .getByText('size: 3')
+    .waitFor({ timeout: 20_000 });
+  await page
+    .getByLabel(/^Older: /)
+    .getByText('size: 2')
+    .waitFor();
   await page.getByRole('link', { name: 'Content', exact: true }).click();
   await publish('followed.yaml', 4);
   await page.getByLabel('Content of followed.yaml').getByText('size: 4').waitFor({ timeout: 20_000 });

@@ -42,7 +42,12 @@ const answering = (path, data) =>
 
 test('markup is escaped in configs', async () => {
   const config = { groupName: LONG_NAME, type: 'text' };
-  const about = { appName: MARKUP, desc: `${MARKUP}${LONG}`.slice(0, 128), configTags: `${MARKUP.slice(0, 60)},${LONG.slice(0, 60)}`, changeMessage: ALL };
+  const about = {
+    appName: MARKUP,
+    desc: `${MARKUP}${LONG}`.slice(0, 128),
+    configTags: `${MARKUP.slice(0, 60)},${LONG.slice(0, 60)}`,
+    changeMessage: ALL,
+  };
   await at.server.publish(LONG_NAME, 'before', config);
   await at.server.publish(LONG_NAME, ALL, { ...config, ...about });
   await at.server.publish(LONG_NAME, `${ALL}\n${ALL}`, { ...config, ...about });
@@ -55,7 +60,11 @@ test('markup is escaped in configs', async () => {
   await isShown(`${path}/history`, [ALL]);
   await isShown(path, [`Delete ${LONG_NAME} in `], opening('Delete…'));
   await at.server.publish('gone.txt', ALL, { groupName: LONG_NAME });
-  await at.server.ask('DELETE', '/v3/admin/cs/config', { namespaceId: 'public', groupName: LONG_NAME, dataId: 'gone.txt' });
+  await at.server.ask('DELETE', '/v3/admin/cs/config', {
+    namespaceId: 'public',
+    groupName: LONG_NAME,
+    dataId: 'gone.txt',
+  });
   await isShown('configs/deleted', ['gone.txt', LONG_NAME]);
 });
 
@@ -63,11 +72,17 @@ test('markup is escaped in namespaces', async () => {
   // Nacos forbids some characters here.
   const name = `${MARKUP.replace(/&.*/, '{{7}}')} ${LONG}`;
   const about = ALL.slice(0, 250);
-  await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'odd', namespaceName: name, namespaceDesc: about });
+  await at.server.ask('POST', '/v3/admin/core/namespace', {
+    customNamespaceId: 'odd',
+    namespaceName: name,
+    namespaceDesc: about,
+  });
   await at.server.publish('only-there', ALL, { namespaceId: 'odd' });
   await isShown('namespaces', [name, about]);
   await isShown('namespaces', [`Delete ${name}?`], opening('Delete…'));
-  await isShown('namespaces/compare?from=odd&to=public', ['only-there', MARKUP], page => page.getByRole('button', { name: 'only-there' }).click());
+  await isShown('namespaces/compare?from=odd&to=public', ['only-there', MARKUP], page =>
+    page.getByRole('button', { name: 'only-there' }).click(),
+  );
   await isShown('configs?namespaceId=odd', ['only-there']);
 });
 
@@ -84,10 +99,30 @@ test('markup is escaped in services, instances and machines', async () => {
   await isShown('machines?address=10.0.0.1', [name], opening(/^Take \d+ offline/));
 
   const subscriber = { ip: '10.0.0.1', port: 0, agent: ALL, appName: ALL };
-  await isShown(`${path}/subscribers`, [ALL], answering('ns/service/subscribers', { totalCount: 1, pageItems: [subscriber] }));
-  const down = { namespaceId: 'public', groupName: LONG_NAME, name, clusters: 1, instances: 1, healthy: 0, isProtected: true };
-  await isShown('', [`${name} has no healthy instances`], answering('rnacos/services', { totalCount: 1, troubled: 1, pageItems: [down] }));
-  await isShown('', [`All instances of ${name} are offline`], answering('rnacos/services', { totalCount: 1, troubled: 1, pageItems: [{ ...down, out: 1 }] }));
+  await isShown(
+    `${path}/subscribers`,
+    [ALL],
+    answering('ns/service/subscribers', { totalCount: 1, pageItems: [subscriber] }),
+  );
+  const down = {
+    namespaceId: 'public',
+    groupName: LONG_NAME,
+    name,
+    clusters: 1,
+    instances: 1,
+    healthy: 0,
+    isProtected: true,
+  };
+  await isShown(
+    '',
+    [`${name} has no healthy instances`],
+    answering('rnacos/services', { totalCount: 1, troubled: 1, pageItems: [down] }),
+  );
+  await isShown(
+    '',
+    [`All instances of ${name} are offline`],
+    answering('rnacos/services', { totalCount: 1, troubled: 1, pageItems: [{ ...down, out: 1 }] }),
+  );
   await isShown('services', [name], answering('rnacos/services', { totalCount: 1, pageItems: [down] }));
 });
 
@@ -95,10 +130,19 @@ test('markup is escaped in users, roles, tokens, the audit log and denied reques
   const user = `${MARKUP}${LONG}`;
   await at.server.ask('POST', '/v3/auth/user', { username: user, password: PASSWORD });
   await at.server.ask('POST', '/v3/auth/role', { username: user, role: user });
-  await at.server.ask('POST', '/v3/auth/permission', { role: user, resource: `public:${MARKUP.replaceAll(':', '')}:*`, action: 'r' });
+  await at.server.ask('POST', '/v3/auth/permission', {
+    role: user,
+    resource: `public:${MARKUP.replaceAll(':', '')}:*`,
+    action: 'r',
+  });
   await at.server.ask('POST', '/v3/console/rnacos/access/tokens', { name: MARKUP, role: user, days: 3 });
   await at.server.call('POST', '/nacos/v1/auth/login', { username: ALL, password: 'wrong' });
-  await at.server.call('GET', '/nacos/v1/cs/configs', { dataId: LONG_NAME, group: LONG_NAME, appName: MARKUP }, { 'User-Agent': MARKUP, 'Client-AppName': MARKUP });
+  await at.server.call(
+    'GET',
+    '/nacos/v1/cs/configs',
+    { dataId: LONG_NAME, group: LONG_NAME, appName: MARKUP },
+    { 'User-Agent': MARKUP, 'Client-AppName': MARKUP },
+  );
   await isShown('access', [user]);
   await isShown('access', [user], opening('Delete…'));
   await isShown('access/roles', [user]);
@@ -111,7 +155,28 @@ test('markup is escaped in users, roles, tokens, the audit log and denied reques
 });
 
 test('markup is escaped in gRPC clients', async () => {
-  const client = { id: ALL, clientIp: '10.0.0.1', version: ALL, appName: ALL, namespace: LONG, remote: '10.0.0.1:80', labels: [['env', MARKUP]], registeredMs: Date.now(), heardMs: Date.now() };
-  const process = { ip: client.clientIp, application: ALL, sdk: ALL, count: 1, begunMs: Date.now(), connections: [{ node: 1, client }] };
-  await isShown('clients', [ALL], answering('rnacos/clients/processes', { silent: [], totalCount: 1, processes: [process] }));
+  const client = {
+    id: ALL,
+    clientIp: '10.0.0.1',
+    version: ALL,
+    appName: ALL,
+    namespace: LONG,
+    remote: '10.0.0.1:80',
+    labels: [['env', MARKUP]],
+    registeredMs: Date.now(),
+    heardMs: Date.now(),
+  };
+  const process = {
+    ip: client.clientIp,
+    application: ALL,
+    sdk: ALL,
+    count: 1,
+    begunMs: Date.now(),
+    connections: [{ node: 1, client }],
+  };
+  await isShown(
+    'clients',
+    [ALL],
+    answering('rnacos/clients/processes', { silent: [], totalCount: 1, processes: [process] }),
+  );
 });

@@ -33,23 +33,37 @@ async function fill() {
   const { server } = at;
   await inBatches(NAMESPACES.length, async number => {
     const namespaceId = NAMESPACES[number];
-    await server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: namespaceId, namespaceName: `Team ${number} of the platform` });
-    for (const name of ['app.yaml', 'db.yaml']) await server.publish(name, `owner: ${namespaceId}\n`, { namespaceId, type: 'yaml' });
+    await server.ask('POST', '/v3/admin/core/namespace', {
+      customNamespaceId: namespaceId,
+      namespaceName: `Team ${number} of the platform`,
+    });
+    for (const name of ['app.yaml', 'db.yaml'])
+      await server.publish(name, `owner: ${namespaceId}\n`, { namespaceId, type: 'yaml' });
   });
-  for (const [name, count] of [['routes.yaml', 125], ['huge.yaml', 3_000]]) {
+  for (const [name, count] of [
+    ['routes.yaml', 125],
+    ['huge.yaml', 3_000],
+  ]) {
     await server.publish(name, routes(count), { type: 'yaml' });
     await server.publish(name, routes(count, [0, 30, 60, 90, count - 1]), { type: 'yaml' });
   }
   await inBatches(300, number => server.publish('busy.yaml', `size: ${number}\n`, { type: 'yaml' }));
   await inBatches(2_000, number => {
     const metadata = JSON.stringify({ zone: number % 2 ? 'a' : 'b', version: `2.8.${number % 13}` });
-    return server.register('shop', `10.0.${Math.floor(number / 250)}.${(number % 250) + 1}`, { metadata, healthy: number !== 7 });
+    return server.register('shop', `10.0.${Math.floor(number / 250)}.${(number % 250) + 1}`, {
+      metadata,
+      healthy: number !== 7,
+    });
   });
   await server.register('stray', '10.1.0.1', { namespaceId: 'Production' });
 }
 
 before(async () => {
-  await until('the administrator can log in', () => at.server?.ask('GET', '/v3/console/core/namespace/list').catch(() => null), 60);
+  await until(
+    'the administrator can log in',
+    () => at.server?.ask('GET', '/v3/console/core/namespace/list').catch(() => null),
+    60,
+  );
   await fill();
 });
 
@@ -59,7 +73,14 @@ const PAGES = [
   'configs?namespaceId=team-39',
   'configs/deleted',
   'configs/stages',
-  ...['routes.yaml', 'huge.yaml', 'huge.yaml/history', 'busy.yaml/history', 'routes.yaml/details', 'routes.yaml/readers'].map(configPage),
+  ...[
+    'routes.yaml',
+    'huge.yaml',
+    'huge.yaml/history',
+    'busy.yaml/history',
+    'routes.yaml/details',
+    'routes.yaml/readers',
+  ].map(configPage),
   'secrets',
   'proposals',
   'services',

@@ -52,7 +52,9 @@ test('the setup link in the log fills in the setup code', async context => {
   const node = await makeNode(at.folder);
   await node.start();
   context.after(() => node.end('SIGKILL'));
-  const [, link, code] = await until('the log has a setup link', () => /setup link: (\S+#\/\?code=(\w+))/.exec(node.said()));
+  const [, link, code] = await until('the log has a setup link', () =>
+    /setup link: (\S+#\/\?code=(\w+))/.exec(node.said()),
+  );
   assert.equal(new URL(link).origin, node.address);
   const { page, wrong } = await openPage(at.browser, node.address);
   await page.goto(link);

@@ -1,7 +1,21 @@
 // Passwords are covered wherever a text is only shown, and the cover is never saved.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { configPage, fits, isAccessible, login, openPage, publish, releasing, review, setUp, shoot, typeAtEnd, until, visit } from './server.mjs';
+import {
+  configPage,
+  fits,
+  isAccessible,
+  login,
+  openPage,
+  publish,
+  releasing,
+  review,
+  setUp,
+  shoot,
+  typeAtEnd,
+  until,
+  visit,
+} from './server.mjs';
 
 const at = setUp();
 
@@ -86,7 +100,10 @@ test('editing a diff on a phone reveals and changes only the edited value', asyn
   await page.locator('.cm-deletedChunk').getByText('••••••••').waitFor();
   assert.doesNotMatch(await page.locator('.cm-deletedChunk').innerText(), /hush/);
   await publish(page);
-  await until('the typed text is published', async () => (await at.server.read('phone.yaml')) === 'password: hush-one23');
+  await until(
+    'the typed text is published',
+    async () => (await at.server.read('phone.yaml')) === 'password: hush-one23',
+  );
   assert.deepEqual(wrong, []);
 });
 
@@ -101,15 +118,23 @@ test('a search shows no password', async () => {
     'list.yml': 'passwords:\n- first\n- hush-too-found',
     'harmless.yaml': 'state: well-found',
   };
-  for (const [name, text] of Object.entries(texts)) await at.server.publish(name, text, { groupName: 'search', type: name.split('.')[1].replace('yml', 'yaml') });
+  for (const [name, text] of Object.entries(texts))
+    await at.server.publish(name, text, { groupName: 'search', type: name.split('.')[1].replace('yml', 'yaml') });
   const { page, wrong } = await visit(at, 'configs?content=-found');
   await page.getByText('state: well').waitFor();
   assert.doesNotMatch(await page.content(), /hush/);
   await page.getByRole('button', { name: /^Search everything/ }).click();
   await page.getByRole('dialog').getByRole('combobox').fill('hush-found');
   await page.getByRole('option', { name: /plain.yaml/ }).waitFor();
-  const hits = await page.getByRole('dialog').getByRole('option', { name: /\.(yaml|properties)/ }).allInnerTexts();
-  assert.deepEqual(hits.map(one => /••••••••/.test(one) && !/hush/.test(one)), [true, true, true], hits.join());
+  const hits = await page
+    .getByRole('dialog')
+    .getByRole('option', { name: /\.(yaml|properties)/ })
+    .allInnerTexts();
+  assert.deepEqual(
+    hits.map(one => /••••••••/.test(one) && !/hush/.test(one)),
+    [true, true, true],
+    hits.join(),
+  );
   assert.deepEqual(wrong, []);
 });
 
@@ -124,7 +149,9 @@ test('logging out removes the drafts of all tabs, after a warning; an expired se
   await other.goto(address);
   for (const one of [other, page]) {
     await typeAtEnd(one, 'draft.yaml', '1');
-    await until('the draft is kept', async () => (await one.evaluate(() => JSON.stringify({ ...window.sessionStorage }))).includes('hush'));
+    await until('the draft is kept', async () =>
+      (await one.evaluate(() => JSON.stringify({ ...window.sessionStorage }))).includes('hush'),
+    );
   }
   await context.clearCookies();
   await page.reload();
@@ -132,7 +159,10 @@ test('logging out removes the drafts of all tabs, after a warning; an expired se
   await page.getByText(/pool: 101/).waitFor();
 
   await page.getByRole('button', { name: 'Log out' }).click();
-  await page.getByRole('dialog').getByRole('link', { name: /draft.yaml/ }).waitFor();
+  await page
+    .getByRole('dialog')
+    .getByRole('link', { name: /draft.yaml/ })
+    .waitFor();
   await page.getByRole('dialog').getByRole('button', { name: 'Discard and log out' }).click();
   await page.getByRole('button', { name: 'Log in' }).waitFor();
   await until('the other tab has no draft', async () => !(await stored(other)).includes('hush'));
@@ -149,7 +179,12 @@ test('logging out removes the drafts of all tabs, after a warning; an expired se
 test('typing reveals only the value at the cursor, and discarding masks it again', async () => {
   await at.server.publish('typed.yaml', 'token: hush-one\npassword: hush-two', { type: 'yaml' });
   const { page, wrong } = await visit(at, configPage('typed.yaml'));
-  const shown = () => page.getByLabel('Content of typed.yaml').locator('.cm-line').allInnerTexts().then(all => all.map(one => one.trim()));
+  const shown = () =>
+    page
+      .getByLabel('Content of typed.yaml')
+      .locator('.cm-line')
+      .allInnerTexts()
+      .then(all => all.map(one => one.trim()));
   await isCovered(page);
   await typeAtEnd(page, 'typed.yaml', '22');
   assert.deepEqual(await shown(), ['token: ••••••••', 'password: hush-two22']);

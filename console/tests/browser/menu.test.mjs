@@ -5,7 +5,20 @@ import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { pipeline } from 'node:stream';
 import { test } from 'node:test';
-import { PASSWORD, configPage, fits, go, isAccessible, login, openPage, setUp, shoot, typeAtEnd, until, visit } from './server.mjs';
+import {
+  PASSWORD,
+  configPage,
+  fits,
+  go,
+  isAccessible,
+  login,
+  openPage,
+  setUp,
+  shoot,
+  typeAtEnd,
+  until,
+  visit,
+} from './server.mjs';
 
 const at = setUp();
 
@@ -37,7 +50,12 @@ test('connection instructions are shown until an application connects', async ()
   await page.getByRole('link', { name: 'shop.yaml' }).last().waitFor();
   await shoot(page, 'connect');
   const md5 = createHash('md5').update('size: 1').digest('hex');
-  const listening = at.server.call('POST', '/nacos/v1/cs/configs/listener', { 'Listening-Configs': `shop.yaml\u0002DEFAULT_GROUP\u0002${md5}\u0001` }, { 'Long-Pulling-Timeout': '60000' });
+  const listening = at.server.call(
+    'POST',
+    '/nacos/v1/cs/configs/listener',
+    { 'Listening-Configs': `shop.yaml\u0002DEFAULT_GROUP\u0002${md5}\u0001` },
+    { 'Long-Pulling-Timeout': '60000' },
+  );
   await help.waitFor({ state: 'detached' });
   // The client gets its answer and leaves.
   await at.server.publish('shop.yaml', 'size: 2');
@@ -50,8 +68,25 @@ test('connection instructions are shown until an application connects', async ()
 
 test('an administrator sees twelve menu entries, with other pages as tabs', async () => {
   const { page, wrong } = await visit(at, '');
-  assert.deepEqual(await entries(page), ['Overview', 'Configs', 'Services', 'Machines', 'Clients', 'Proposals', 'AI', 'Activity', 'Namespaces', 'Access', 'Backups', 'Administration']);
-  const tabs = { Configs: ['Configs', 'Secrets'], Access: ['Users', 'Roles', 'API tokens'], Administration: ['Cluster', 'Webhooks', 'Migration'] };
+  assert.deepEqual(await entries(page), [
+    'Overview',
+    'Configs',
+    'Services',
+    'Machines',
+    'Clients',
+    'Proposals',
+    'AI',
+    'Activity',
+    'Namespaces',
+    'Access',
+    'Backups',
+    'Administration',
+  ]);
+  const tabs = {
+    Configs: ['Configs', 'Secrets'],
+    Access: ['Users', 'Roles', 'API tokens'],
+    Administration: ['Cluster', 'Webhooks', 'Migration'],
+  };
   for (const [name, pages] of Object.entries(tabs)) {
     await menu(page).getByRole('link', { name }).click();
     const links = page.getByRole('navigation', { name }).getByRole('link');
@@ -75,9 +110,17 @@ const SERVICE = 'service/public/DEFAULT_GROUP/cart';
 /** An old address, the heading of its page, and the new address if that is another one. */
 const OLD = [
   ['happened', 'Activity', 'activity?range=hour'],
-  [`happened?range=night&part=shop&from=${HOUR}&to=${HOUR + 7}`, 'Activity', `activity?range=night&part=shop&from=${HOUR}&to=${HOUR + 7}`],
+  [
+    `happened?range=night&part=shop&from=${HOUR}&to=${HOUR + 7}`,
+    'Activity',
+    `activity?range=night&part=shop&from=${HOUR}&to=${HOUR + 7}`,
+  ],
   ['access/audit', 'Activity', 'activity'],
-  [`access/audit?user=nacos&action=config.publish&below=9&from=${HOUR}&to=${HOUR + 60_000}&target=a%26b`, 'Activity', `activity?user=nacos&action=config.publish&below=9&from=${HOUR}&to=${HOUR + 120_000}&part=a%26b`],
+  [
+    `access/audit?user=nacos&action=config.publish&below=9&from=${HOUR}&to=${HOUR + 60_000}&target=a%26b`,
+    'Activity',
+    `activity?user=nacos&action=config.publish&below=9&from=${HOUR}&to=${HOUR + 120_000}&part=a%26b`,
+  ],
   ['access/logins', 'Activity', 'activity?kind=logins'],
   ['access/permissions?role=readers', 'Access', 'access/roles?role=readers'],
   ['access/effective?user=nacos&kind=config&name=shop.yaml', 'Effective permissions'],
@@ -112,12 +155,18 @@ test('old URLs redirect with their parameters', async () => {
   const here = () => page.url().split('#/')[1];
   for (const [old, name, now = old] of OLD) {
     await go(page, old);
-    await until(() => `${old} leads to ${now}, not to ${here()}`, () => (typeof now === 'string' ? here() === now : now.test(here())));
+    await until(
+      () => `${old} leads to ${now}, not to ${here()}`,
+      () => (typeof now === 'string' ? here() === now : now.test(here())),
+    );
     await page.getByRole('heading', { name, level: 1, exact: true }).waitFor();
   }
   // "Back" does not end up at the old address, which would lead forward again.
   await go(page, 'access/audit?target=shop');
-  await until('the search is filled in', async () => (await page.getByLabel('Name, address or reason').inputValue()) === 'shop');
+  await until(
+    'the search is filled in',
+    async () => (await page.getByLabel('Name, address or reason').inputValue()) === 'shop',
+  );
   await page.goBack();
   await page.getByRole('heading', { name: 'Settings' }).waitFor();
   assert.deepEqual(wrong, []);
@@ -130,13 +179,31 @@ test('an outage ranks above authentication advice, and a lost service shows its 
   await at.server.publish('pool.yaml', 'size: 9');
   await at.server.publish('pool.yaml', 'size: 0');
   await at.server.publish('unrelated.yaml', 'size: 1');
-  const lost = { namespaceId: 'public', groupName: 'DEFAULT_GROUP', name: 'checkout', atMs: Date.now(), subscribers: 0, lastAddress: '10.0.0.7:8080', configs: [config] };
-  await page.route('**/v3/console/rnacos/services?*', route => route.fulfill({ json: { code: 0, data: { totalCount: 1, pageItems: [], troubled: 0, out: 0, lost: [lost], lostCount: 1 } } }));
+  const lost = {
+    namespaceId: 'public',
+    groupName: 'DEFAULT_GROUP',
+    name: 'checkout',
+    atMs: Date.now(),
+    subscribers: 0,
+    lastAddress: '10.0.0.7:8080',
+    configs: [config],
+  };
+  await page.route('**/v3/console/rnacos/services?*', route =>
+    route.fulfill({
+      json: { code: 0, data: { totalCount: 1, pageItems: [], troubled: 0, out: 0, lost: [lost], lostCount: 1 } },
+    }),
+  );
   await go(page, '');
   await page.getByText('just before the failure').waitFor();
   const notes = await page.locator('.problems > *').allInnerTexts();
-  assert.match(notes[0], /checkout lost all instances.*Its last instance was 10\.0\.0\.7:8080\. Configs it used: pool\.yaml/s);
-  assert.match(notes[0], /pool\.yaml was changed by nacos just before.*the last instance of checkout listened to this config/s);
+  assert.match(
+    notes[0],
+    /checkout lost all instances.*Its last instance was 10\.0\.0\.7:8080\. Configs it used: pool\.yaml/s,
+  );
+  assert.match(
+    notes[0],
+    /pool\.yaml was changed by nacos just before.*the last instance of checkout listened to this config/s,
+  );
   assert.match(notes.at(-1), /without logging in/);
   await isAccessible(page);
   await shoot(page, 'lost');
@@ -161,13 +228,26 @@ test('a proposal that waits is counted in the menu, named on the overview, and f
   await at.server.ask('POST', '/v3/auth/user', { username: 'ann', password: PASSWORD });
   await at.server.ask('POST', '/v3/auth/role', { username: 'ann', role: 'writers' });
   await at.server.ask('POST', '/v3/auth/permission', { role: 'writers', resource: 'public:*:config/*', action: 'rw' });
-  await at.server.ask('PUT', '/v3/console/rnacos/approvals', { namespaceId: 'public', rules: JSON.stringify([{ groupName: 'ruled', dataId: '*', approvals: 1 }]) });
-  const body = JSON.stringify({ reason: 'More room for the sale', changes: [{ namespaceId: 'public', groupName: 'ruled', dataId: 'limits.yaml', content: 'a: 1' }] });
-  const proposed = await fetch(`${at.server.address}/v3/console/rnacos/proposals`, { method: 'POST', headers: { 'accessToken': at.server.token, 'Content-Type': 'application/json' }, body });
+  await at.server.ask('PUT', '/v3/console/rnacos/approvals', {
+    namespaceId: 'public',
+    rules: JSON.stringify([{ groupName: 'ruled', dataId: '*', approvals: 1 }]),
+  });
+  const body = JSON.stringify({
+    reason: 'More room for the sale',
+    changes: [{ namespaceId: 'public', groupName: 'ruled', dataId: 'limits.yaml', content: 'a: 1' }],
+  });
+  const proposed = await fetch(`${at.server.address}/v3/console/rnacos/proposals`, {
+    method: 'POST',
+    headers: { accessToken: at.server.token, 'Content-Type': 'application/json' },
+    body,
+  });
   assert.equal(proposed.status, 200, await proposed.text());
   const { page, wrong } = await logInAs('ann');
   await page.getByRole('main').getByText('1 proposal needs your attention.').waitFor();
-  assert.deepEqual((await entries(page)).map(text => text.replace(/\s+/, ' ')), ['Overview', 'Configs', 'Proposals 1', 'Activity', 'Namespaces']);
+  assert.deepEqual(
+    (await entries(page)).map(text => text.replace(/\s+/, ' ')),
+    ['Overview', 'Configs', 'Proposals 1', 'Activity', 'Namespaces'],
+  );
   await page.getByRole('link', { name: 'More room for the sale' }).waitFor();
   await page.locator('.note').getByText('limits.yaml, nacos').waitFor();
   await page.getByRole('row', { name: /limits\.yaml.*Change proposed/ }).waitFor();
@@ -178,7 +258,10 @@ test('a proposal that waits is counted in the menu, named on the overview, and f
   await shoot(page, 'waiting-phone');
   await page.keyboard.press('Control+k');
   await page.getByRole('dialog').getByRole('combobox').fill('sale limits');
-  await page.getByRole('group', { name: 'Proposals' }).getByRole('option', { name: /More room/ }).click();
+  await page
+    .getByRole('group', { name: 'Proposals' })
+    .getByRole('option', { name: /More room/ })
+    .click();
   await page.waitForURL(/#\/proposals\/\d+$/);
   assert.deepEqual(wrong, []);
 });

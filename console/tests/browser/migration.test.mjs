@@ -1,7 +1,19 @@
 // Moving from another registry, here a second server: the import, and following it.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PASSWORD, confirm, fits, go, isAccessible, makeNode, selectImportFile, setUp, shoot, until, visit } from './server.mjs';
+import {
+  PASSWORD,
+  confirm,
+  fits,
+  go,
+  isAccessible,
+  makeNode,
+  selectImportFile,
+  setUp,
+  shoot,
+  until,
+  visit,
+} from './server.mjs';
 import { looksRight } from './visualChecks.mjs';
 
 const at = setUp();
@@ -11,7 +23,11 @@ async function registry(context) {
   const other = await makeNode(at.folder, { RNACOS_INIT_ADMIN_PASSWORD: PASSWORD });
   await other.start();
   context.after(() => other.end('SIGKILL'));
-  await until('its administrator can log in', async () => (await other.call('POST', '/nacos/v1/auth/login', { username: 'nacos', password: PASSWORD })).status === 200);
+  await until(
+    'its administrator can log in',
+    async () =>
+      (await other.call('POST', '/nacos/v1/auth/login', { username: 'nacos', password: PASSWORD })).status === 200,
+  );
   return other;
 }
 
@@ -56,7 +72,10 @@ test('all data of a source registry is previewed, then imported', async context 
   await page.getByText('All 2 configs have the same content on both sides.').waitFor();
   assert.equal(await at.server.read('shop.yaml'), 'size: 1');
   // Warnings come first, and the result is what the preview has promised.
-  assert.match(await page.getByRole('region', { name: 'Report' }).innerText(), new RegExp(`Not imported.*same content on both sides\\.\\s+${promised}\\b`, 's'));
+  assert.match(
+    await page.getByRole('region', { name: 'Report' }).innerText(),
+    new RegExp(`Not imported.*same content on both sides\\.\\s+${promised}\\b`, 's'),
+  );
   await isAccessible(page);
   await looksRight(page, 'report');
   await shoot(page, 'import-report');
@@ -81,7 +100,10 @@ test('a source registry is synced, and its remaining clients are listed', async 
   await page.getByText('The remote registry rejected the login').waitFor();
   await page.getByLabel('Source password').fill(PASSWORD);
   await begin();
-  await page.getByRole('dialog').getByText(/^Writes to the remote registry: \d/).waitFor();
+  await page
+    .getByRole('dialog')
+    .getByText(/^Writes to the remote registry: \d/)
+    .waitFor();
   await isAccessible(page);
   await confirm(page, 'Start sync');
   await page.getByText('In sync', { exact: true }).waitFor({ timeout: 60_000 });
@@ -115,11 +137,40 @@ test('a source registry is synced, and its remaining clients are listed', async 
 test('sync problems are listed, and finishing requires confirmation', async () => {
   const { page, wrong } = await visit(at, 'migration/import');
   const removing = { waiting: 0, unconfirmed: 0 };
-  const difference = { service: 'service prod/DEFAULT_GROUP/order', kind: 'difference', who: '10.0.0.7:80:DEFAULT is served only by the remote registry' };
+  const difference = {
+    service: 'service prod/DEFAULT_GROUP/order',
+    kind: 'difference',
+    who: '10.0.0.7:80:DEFAULT is served only by the remote registry',
+  };
   const status = {
-    ...{ url: 'http://main:8848', user: '', phase: 'running', decides: 'theirs', namespaces: ['prod'], isReadOnly: true, lagMs: 7_000, isStale: false },
-    ...{ configs: 1, copiesHere: 0, copiesThere: 0, registeredThere: 1, registeredHere: 0, configRemovals: removing, instanceRemovals: removing },
-    ...{ error: '', displacedBy: '', failures: [], lost: [], standstillMs: 7_000, differenceCount: 1, differences: [`${difference.service}: ${difference.who}`] },
+    ...{
+      url: 'http://main:8848',
+      user: '',
+      phase: 'running',
+      decides: 'theirs',
+      namespaces: ['prod'],
+      isReadOnly: true,
+      lagMs: 7_000,
+      isStale: false,
+    },
+    ...{
+      configs: 1,
+      copiesHere: 0,
+      copiesThere: 0,
+      registeredThere: 1,
+      registeredHere: 0,
+      configRemovals: removing,
+      instanceRemovals: removing,
+    },
+    ...{
+      error: '',
+      displacedBy: '',
+      failures: [],
+      lost: [],
+      standstillMs: 7_000,
+      differenceCount: 1,
+      differences: [`${difference.service}: ${difference.who}`],
+    },
   };
   // The server needs half a minute to find a difference; its own tests wait for that.
   await page.route(/rnacos\/follow(\?|$)/, route => {
@@ -143,8 +194,15 @@ test('sync problems are listed, and finishing requires confirmation', async () =
   await page.keyboard.press('Escape');
 
   const item = 'config prod/DEFAULT_GROUP/db.yaml';
-  await page.route('**/follow/versions?*', route => route.fulfill({ json: { code: 0, data: { ours: 'user: shop\npassword: hunter2', theirs: null } } }));
-  Object.assign(status, { phase: 'running', isRestored: false, configRemovals: { waiting: 0, unconfirmed: 1 }, heldDeletions: [{ item, isLocal: true }] });
+  await page.route('**/follow/versions?*', route =>
+    route.fulfill({ json: { code: 0, data: { ours: 'user: shop\npassword: hunter2', theirs: null } } }),
+  );
+  Object.assign(status, {
+    phase: 'running',
+    isRestored: false,
+    configRemovals: { waiting: 0, unconfirmed: 1 },
+    heldDeletions: [{ item, isLocal: true }],
+  });
   await page.getByRole('alert').filter({ hasText: 'needs confirmation' }).getByRole('button').click();
   await dialog.getByText(`In this cluster: ${item}`).waitFor();
   await confirm(page, 'Cancel');
@@ -156,7 +214,8 @@ test('sync problems are listed, and finishing requires confirmation', async () =
 });
 
 test('an SQL dump is imported from the config list, and leads to its configs', async () => {
-  const dump = "INSERT INTO config_info (id, data_id, group_id, content, tenant_id) VALUES (1, 'dumped.yaml', 'DEFAULT_GROUP', 'size: 4', '');";
+  const dump =
+    "INSERT INTO config_info (id, data_id, group_id, content, tenant_id) VALUES (1, 'dumped.yaml', 'DEFAULT_GROUP', 'size: 4', '');";
   const { page, wrong } = await visit(at, 'configs');
   await selectImportFile(page, 'nacos.sql', Buffer.from(dump));
   await page.getByRole('button', { name: 'Preview', exact: true }).click();
@@ -172,7 +231,9 @@ test('an SQL dump is imported from the config list, and leads to its configs', a
 test('a zip file is imported into the selected namespace, and leads to its configs', async () => {
   await at.server.publish('zipped.yaml', 'size: 5');
   await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'target', namespaceName: 'Target' });
-  const exported = await fetch(`${at.server.address}/v3/console/cs/config/export2?namespaceId=public`, { headers: { accessToken: at.server.token } });
+  const exported = await fetch(`${at.server.address}/v3/console/cs/config/export2?namespaceId=public`, {
+    headers: { accessToken: at.server.token },
+  });
   const { page, wrong } = await visit(at, 'configs?namespaceId=target');
   await selectImportFile(page, 'configs.zip', Buffer.from(await exported.arrayBuffer()));
   await page.getByText('To be written: ').waitFor();
@@ -186,7 +247,10 @@ test('only an administrator can import an SQL dump', async () => {
   await at.server.addUser('writer');
   const { page, wrong } = await visit(at, 'configs', { user: 'writer' });
   await page.getByRole('button', { name: 'Import…' }).click();
-  await page.getByRole('dialog').getByLabel('Zip file').setInputFiles({ name: 'nacos.sql', mimeType: 'text/plain', buffer: Buffer.from('BEGIN;') });
+  await page
+    .getByRole('dialog')
+    .getByLabel('Zip file')
+    .setInputFiles({ name: 'nacos.sql', mimeType: 'text/plain', buffer: Buffer.from('BEGIN;') });
   await page.getByText('Only an administrator can import an SQL dump.').waitFor();
   assert.deepEqual(wrong, []);
 });

@@ -7,8 +7,10 @@ import { looksRight } from './visualChecks.mjs';
 const at = setUp();
 
 const PHONE = { viewport: { width: 400, height: 800 }, colorScheme: 'dark' };
-const make = (customNamespaceId, namespaceName) => at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId, namespaceName });
-const settingsOf = async id => (await at.server.ask('GET', '/v3/console/rnacos/namespaces')).find(one => one.namespaceId === id);
+const make = (customNamespaceId, namespaceName) =>
+  at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId, namespaceName });
+const settingsOf = async id =>
+  (await at.server.ask('GET', '/v3/console/rnacos/namespaces')).find(one => one.namespaceId === id);
 
 async function looksGood(page, name) {
   await shoot(page, name);
@@ -60,7 +62,9 @@ test('a new namespace begins with the configs of another', async () => {
   await page.getByRole('dialog').getByLabel('Name', { exact: true }).fill('Copy');
   await page.getByLabel('Clone configs from').selectOption('public');
   await confirm(page, 'Create');
-  const { namespace } = (await at.server.ask('GET', '/v3/admin/core/namespace/list')).find(one => one.namespaceShowName === 'Copy');
+  const { namespace } = (await at.server.ask('GET', '/v3/admin/core/namespace/list')).find(
+    one => one.namespaceShowName === 'Copy',
+  );
   assert.equal(await at.server.read('rate', 'DEFAULT_GROUP', namespace), 'limit: 20');
   assert.deepEqual(wrong, []);
 });
@@ -100,7 +104,10 @@ test('namespace settings are editable on a phone, and read-only for a reader', a
   await looksGood(page, 'namespaces-phone');
 
   const reader = await visit(at, 'namespaces', { user: 'reader' });
-  await reader.page.getByRole('row', { name: /Production.*1 approval.*Reject errors/ }).getByRole('link', { name: 'Production' }).click();
+  await reader.page
+    .getByRole('row', { name: /Production.*1 approval.*Reject errors/ })
+    .getByRole('link', { name: 'Production' })
+    .click();
   for (const text of ['All configs: 1 approval', 'Reject', 'db.url']) await reader.page.getByText(text).waitFor();
   assert.deepEqual(await reader.page.getByRole('main').getByRole('button').allInnerTexts(), []);
   await go(reader.page, 'namespaces/id/public');
@@ -152,7 +159,10 @@ test('a namespace with a rule is deleted in an emergency', async () => {
   await page.getByText('Doomed 已删除。').waitFor();
   await page.waitForURL(/#\/namespaces$/);
   await looksGood(page, 'namespaces-zh');
-  assert.equal((await at.server.ask('GET', '/v3/admin/core/namespace/list')).some(one => one.namespace === 'doomed'), false);
+  assert.equal(
+    (await at.server.ask('GET', '/v3/admin/core/namespace/list')).some(one => one.namespace === 'doomed'),
+    false,
+  );
   assert.deepEqual(wrong, []);
 });
 

@@ -1,7 +1,18 @@
 // One field finds everything, and offers what can be done with it.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { confirm, fits, isAccessible, release, releaseAtOnce, releasing, setUp, shoot, until, visit } from './server.mjs';
+import {
+  confirm,
+  fits,
+  isAccessible,
+  release,
+  releaseAtOnce,
+  releasing,
+  setUp,
+  shoot,
+  until,
+  visit,
+} from './server.mjs';
 import { looksRight } from './visualChecks.mjs';
 
 const at = setUp();
@@ -14,12 +25,15 @@ const open = async page => {
 const option = (page, name) => page.getByRole('option', { name });
 
 test('results update while typing, and Enter opens the best match', async () => {
-  for (const name of ['gateway-main.yaml', 'gateway.yaml']) await at.server.publish(name, `url: http://${name}`, { type: 'yaml' });
+  for (const name of ['gateway-main.yaml', 'gateway.yaml'])
+    await at.server.publish(name, `url: http://${name}`, { type: 'yaml' });
   await at.server.register('gateway', '10.20.0.19');
   const { page, wrong } = await visit(at, '');
   await open(page);
   await page.keyboard.type('gateway');
-  await option(page, /^gateway\.yaml/).first().waitFor();
+  await option(page, /^gateway\.yaml/)
+    .first()
+    .waitFor();
   await page.getByRole('group', { name: 'Services' }).getByRole('option', { name: 'gateway' }).waitFor();
   await page.getByRole('group', { name: 'Config content' }).getByRole('option').first().waitFor();
   await isAccessible(page);
@@ -74,8 +88,13 @@ test('a rollback during a gray release leads to that release', async () => {
 test('a machine is taken offline for 30 minutes and brought online', async () => {
   for (const ip of ['10.20.0.19', '10.20.0.20']) await at.server.register('pay', ip);
   const enabled = async () => {
-    const { hosts } = JSON.parse((await at.server.call('GET', '/nacos/v1/ns/instance/list', { serviceName: 'pay' })).text);
-    return hosts.map(one => one.ip).sort().join();
+    const { hosts } = JSON.parse(
+      (await at.server.call('GET', '/nacos/v1/ns/instance/list', { serviceName: 'pay' })).text,
+    );
+    return hosts
+      .map(one => one.ip)
+      .sort()
+      .join();
   };
   const { page, wrong } = await visit(at, 'settings', { viewport: { width: 400, height: 800 } });
   await open(page);
@@ -94,18 +113,27 @@ test('a machine is taken offline for 30 minutes and brought online', async () =>
 
 test('words are matched one by one, and tabs are found by other names', async () => {
   await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'n-17', namespaceName: 'Production' });
-  for (const namespaceId of ['public', 'n-17']) await at.server.publish('router.yaml', 'a: 1', { namespaceId, groupName: 'edge' });
+  for (const namespaceId of ['public', 'n-17'])
+    await at.server.publish('router.yaml', 'a: 1', { namespaceId, groupName: 'edge' });
   await at.server.publish('prod-router.yaml', 'a: 1');
   const { page, wrong } = await visit(at, 'settings');
   await open(page);
   const configs = page.getByRole('group', { name: 'Configs', exact: true }).getByRole('option');
-  const found = { 'router prod': ['router.yaml Production, edge', 'prod-router.yaml public, DEFAULT_GROUP'], 'edge public ROUTER': ['router.yaml public, edge'] };
+  const found = {
+    'router prod': ['router.yaml Production, edge', 'prod-router.yaml public, DEFAULT_GROUP'],
+    'edge public ROUTER': ['router.yaml public, edge'],
+  };
   for (const [text, lines] of Object.entries(found)) {
     await page.getByRole('dialog').getByRole('combobox').fill(text);
     await until(text, async () => (await configs.allInnerTexts()).join().replace(/\s+/g, ' ') === lines.join());
   }
   await page.keyboard.press('Escape');
-  const pages = [['audit', 'activity', 'Activity'], ['token', 'access/tokens', 'Access'], ['备份', 'backups', 'Backups'], ['change password', 'settings?change=password', 'Settings']];
+  const pages = [
+    ['audit', 'activity', 'Activity'],
+    ['token', 'access/tokens', 'Access'],
+    ['备份', 'backups', 'Backups'],
+    ['change password', 'settings?change=password', 'Settings'],
+  ];
   for (const [text, path, title] of pages) {
     await open(page);
     await page.getByRole('dialog').getByRole('combobox').fill(text);
@@ -122,7 +150,10 @@ test('a search for passwords shows none, and offers to change the own one', asyn
   const { page, wrong } = await visit(at, 'settings');
   await open(page);
   await page.keyboard.type('password');
-  await page.getByRole('group', { name: 'Config content' }).getByRole('option', { name: /^db\.yaml.*password: •+$/ }).waitFor();
+  await page
+    .getByRole('group', { name: 'Config content' })
+    .getByRole('option', { name: /^db\.yaml.*password: •+$/ })
+    .waitFor();
   assert.doesNotMatch(await page.content(), /hunter2/);
   assert.match(await page.getByRole('option', { selected: true }).last().innerText(), /^Change your password/);
   await shoot(page, 'palette-password');
@@ -143,7 +174,9 @@ test('a config reader gets no actions or service lists', async () => {
   await page.getByRole('heading', { name: 'Settings', level: 1 }).waitFor();
   await open(page);
   await page.keyboard.type('closed');
-  await option(page, /^closed\.yaml/).first().waitFor();
+  await option(page, /^closed\.yaml/)
+    .first()
+    .waitFor();
   assert.equal(await option(page, /Roll back/).count(), 0);
   await option(page, /^Configs with .* in the Data ID/).waitFor();
   assert.equal(await option(page, /^(Services with|Machines with)/).count(), 0);

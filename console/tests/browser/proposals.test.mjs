@@ -1,7 +1,24 @@
 // Proposals: a change that others look at before it is published.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PASSWORD, approveAndPublish, configPage, confirm, fits, go, goOn, isAccessible, login, openPage, review, setUp, shoot, typeAtEnd, until, visit } from './server.mjs';
+import {
+  PASSWORD,
+  approveAndPublish,
+  configPage,
+  confirm,
+  fits,
+  go,
+  goOn,
+  isAccessible,
+  login,
+  openPage,
+  review,
+  setUp,
+  shoot,
+  typeAtEnd,
+  until,
+  visit,
+} from './server.mjs';
 
 const at = setUp();
 
@@ -24,7 +41,9 @@ test('a proposal includes concurrently published changes', async () => {
   await publish('a: 8\nb: 1\nc: 1', 'new');
   await page.getByRole('dialog').getByRole('button', { name: 'Schedule' }).click();
   await page.getByRole('dialog').waitFor({ state: 'detached' });
-  await until('the newest text is there', async () => /a: 8[^]*c: 11/.test(await page.locator('.cm-merge-b').innerText()));
+  await until('the newest text is there', async () =>
+    /a: 8[^]*c: 11/.test(await page.locator('.cm-merge-b').innerText()),
+  );
   await page.getByRole('button', { name: 'Propose or schedule…' }).click();
   assert.equal(await page.getByRole('dialog').getByLabel('Reason for change').inputValue(), 'for the sale');
   assert.equal(await page.getByRole('dialog').getByLabel('Publish at: time').inputValue(), '0930');
@@ -36,7 +55,11 @@ test('a proposal includes concurrently published changes', async () => {
   await page.getByRole('button', { name: 'Publish…' }).click();
   await confirm(page, 'Publish');
   await until('it is published', async () => (await at.server.read('rates.yaml')) === 'a: 8\nb: 1\nc: 11');
-  const { desc } = await at.server.ask('GET', '/v3/admin/cs/config', { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'rates.yaml' });
+  const { desc } = await at.server.ask('GET', '/v3/admin/cs/config', {
+    namespaceId: 'public',
+    groupName: 'DEFAULT_GROUP',
+    dataId: 'rates.yaml',
+  });
   assert.equal(desc, 'new');
   assert.deepEqual(wrong, []);
 });
@@ -46,7 +69,10 @@ test('an approval rule requires approval by another user before publishing', asy
   await at.server.ask('POST', '/v3/auth/user', { username: 'mei', password: PASSWORD });
   await at.server.ask('POST', '/v3/auth/role', { role: 'writers', username: 'mei' });
   await at.server.ask('POST', '/v3/auth/permission', { role: 'writers', resource: 'public:*:*', action: 'rw' });
-  await at.server.ask('PUT', '/v3/console/rnacos/approvals', { namespaceId: 'public', rules: JSON.stringify([{ groupName: '', dataId: 'guarded*', approvals: 1 }]) });
+  await at.server.ask('PUT', '/v3/console/rnacos/approvals', {
+    namespaceId: 'public',
+    rules: JSON.stringify([{ groupName: '', dataId: 'guarded*', approvals: 1 }]),
+  });
   const mei = await openPage(at.browser, at.server.address);
   await mei.page.goto(`${at.server.address}/nacos/`);
   await login(mei.page, 'mei');
@@ -98,14 +124,20 @@ async function author(username) {
   await at.server.ask('POST', '/v3/auth/user', { username, password: PASSWORD });
   await at.server.ask('POST', '/v3/auth/role', { role: `role-${username}`, username });
   await at.server.ask('POST', '/v3/auth/permission', { role: `role-${username}`, resource: '*:*:*', action: 'rw' });
-  const { accessToken } = JSON.parse((await at.server.call('POST', '/nacos/v1/auth/login', { username, password: PASSWORD })).text);
+  const { accessToken } = JSON.parse(
+    (await at.server.call('POST', '/nacos/v1/auth/login', { username, password: PASSWORD })).text,
+  );
   return proposer(accessToken);
 }
 
 /** A function that opens or revises a proposal with this token, and returns its number. */
 function proposer(accessToken) {
   return async proposal => {
-    const response = await fetch(`${at.server.address}${PROPOSALS}`, { method: 'POST', headers: { accessToken, 'Content-Type': 'application/json' }, body: JSON.stringify(proposal) });
+    const response = await fetch(`${at.server.address}${PROPOSALS}`, {
+      method: 'POST',
+      headers: { accessToken, 'Content-Type': 'application/json' },
+      body: JSON.stringify(proposal),
+    });
     const text = await response.text();
     assert.equal(response.status, 200, text);
     return JSON.parse(text).data.id;
@@ -114,15 +146,27 @@ function proposer(accessToken) {
 
 test('an approver decides on the revision that was shown, although the author revises meanwhile', async () => {
   const name = { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'guarded-pool.yaml', type: 'yaml' };
-  await at.server.ask('PUT', '/v3/console/rnacos/approvals', { namespaceId: 'public', rules: JSON.stringify([{ groupName: '', dataId: 'guarded*', approvals: 1 }]) });
+  await at.server.ask('PUT', '/v3/console/rnacos/approvals', {
+    namespaceId: 'public',
+    rules: JSON.stringify([{ groupName: '', dataId: 'guarded*', approvals: 1 }]),
+  });
   const propose = await author('rita');
   const id = await propose({ reason: 'first', changes: [{ ...name, content: 'pool: 20' }] });
   const { page, wrong } = await visit(at, `proposals/${id}`);
   await page.locator('.cm-merge-b').getByText('pool: 20').waitFor();
   await page.getByRole('button', { name: 'Approve' }).click();
-  await propose({ id, revision: (await known(id)).revision, reason: 'second', changes: [{ ...name, content: 'db: elsewhere' }] });
+  await propose({
+    id,
+    revision: (await known(id)).revision,
+    reason: 'second',
+    changes: [{ ...name, content: 'db: elsewhere' }],
+  });
   // The server refuses it, unless the page has learnt of the new revision and has taken the button away.
-  await page.getByRole('dialog').getByRole('button', { name: 'Approve' }).click({ timeout: 1_000 }).catch(() => null);
+  await page
+    .getByRole('dialog')
+    .getByRole('button', { name: 'Approve' })
+    .click({ timeout: 1_000 })
+    .catch(() => null);
   await page.getByRole('dialog').getByText('The proposal was updated after you opened it.').waitFor();
   assert.deepEqual((await known(id)).approvals, []);
   await confirm(page, 'Show new revision');
@@ -147,8 +191,18 @@ test('a proposal shows the gray rule, attributes, hidden characters and removed 
   const name = { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'shown.txt', type: 'text' };
   await at.server.publish(name.dataId, 'a', { type: 'text', desc: 'old' });
   const propose = await author('omar');
-  const variant = { ...name, dataId: 'tried.txt', content: 'b', grayName: 'beta', grayType: 'beta', grayRuleExp: '10.0.0.7' };
-  const id = await propose({ reason: 'all of it', changes: [{ ...name, content: 'a\u202eb\u2060c\u{e0041}\rd', desc: 'new\u200b' }, variant] });
+  const variant = {
+    ...name,
+    dataId: 'tried.txt',
+    content: 'b',
+    grayName: 'beta',
+    grayType: 'beta',
+    grayRuleExp: '10.0.0.7',
+  };
+  const id = await propose({
+    reason: 'all of it',
+    changes: [{ ...name, content: 'a\u202eb\u2060c\u{e0041}\rd', desc: 'new\u200b' }, variant],
+  });
   const { page, wrong } = await visit(at, `proposals/${id}`);
   await page.getByText('old → new<U+200B>').waitFor();
   await page.locator('.changed-attributes').getByText('10.0.0.7').waitFor();
@@ -156,11 +210,17 @@ test('a proposal shows the gray rule, attributes, hidden characters and removed 
   await isAccessible(page);
   await shoot(page, 'proposal-attributes');
 
-  await at.server.ask('PUT', '/v3/console/rnacos/approvals', { namespaceId: 'public', rules: JSON.stringify([{ groupName: '', dataId: 'guarded*', approvals: 1 }]) });
+  await at.server.ask('PUT', '/v3/console/rnacos/approvals', {
+    namespaceId: 'public',
+    rules: JSON.stringify([{ groupName: '', dataId: 'guarded*', approvals: 1 }]),
+  });
   const dropping = await proposer(at.server.token)({ reason: 'no rules', rules: { namespaceId: 'public', rules: [] } });
   await go(page, `proposals/${dropping}`);
   await page.getByRole('region', { name: 'Previous rules' }).getByText('guarded*').waitFor();
-  await page.getByRole('region', { name: 'Proposed rules' }).getByText('Changes will no longer require approval.').waitFor();
+  await page
+    .getByRole('region', { name: 'Proposed rules' })
+    .getByText('Changes will no longer require approval.')
+    .waitFor();
   assert.deepEqual(wrong, []);
 });
 
@@ -168,7 +228,13 @@ const GUARDED = [{ groupName: '', dataId: 'guarded*', approvals: 1 }];
 /** All tests set the same rules there, because taking one away needs an approval. */
 const PUBLIC_RULES = [...GUARDED, { groupName: '', dataId: 'again.yaml', approvals: 1 }];
 
-const guarded = (dataId, more) => ({ namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId, type: 'yaml', ...more });
+const guarded = (dataId, more) => ({
+  namespaceId: 'public',
+  groupName: 'DEFAULT_GROUP',
+  dataId,
+  type: 'yaml',
+  ...more,
+});
 
 test('a reader proposes again after a rejection, and the published change can be reverted', async () => {
   await at.server.addUser('lena', 'public:*:*', 'r');
@@ -196,7 +262,10 @@ test('a reader proposes again after a rejection, and the published change can be
 
   await go(lena.page, 'proposals');
   await lena.page.reload();
-  await lena.page.getByRole('row', { name: /a larger pool.*public.*Rejected/ }).getByRole('link').click();
+  await lena.page
+    .getByRole('row', { name: /a larger pool.*public.*Rejected/ })
+    .getByRole('link')
+    .click();
   await lena.page.getByText('Rejected by nacos: One pool, please').waitFor();
   await lena.page.locator('.cm-merge-b').getByText('pool: 2').waitFor();
   await isAccessible(lena.page);
@@ -232,7 +301,12 @@ test('a reader proposes again after a rejection, and the published change can be
 
 test('a new gray version is compared with the stable version and appears on the open page once published', async () => {
   await at.server.publish('trial.yaml', 'retries: 3', { type: 'yaml' });
-  const id = await proposer(at.server.token)({ reason: 'on one client', changes: [guarded('trial.yaml', { content: 'retries: 5', grayName: 'beta', grayType: 'beta', grayRuleExp: '10.0.0.8' })] });
+  const id = await proposer(at.server.token)({
+    reason: 'on one client',
+    changes: [
+      guarded('trial.yaml', { content: 'retries: 5', grayName: 'beta', grayType: 'beta', grayRuleExp: '10.0.0.8' }),
+    ],
+  });
   const config = await visit(at, configPage('trial.yaml'));
   await config.page.getByRole('link', { name: 'on one client' }).waitFor();
   const { page, wrong } = await visit(at, `proposals/${id}`);
@@ -250,10 +324,16 @@ test('a new gray version is compared with the stable version and appears on the 
 
 test('a scheduled time shows its date and time zone, and publishing early shows a warning', async () => {
   const atMs = Date.now() + 14 * 86_400_000;
-  const id = await proposer(at.server.token)({ reason: 'later', atMs, changes: [guarded('later.yaml', { content: 'a: 1' })] });
+  const id = await proposer(at.server.token)({
+    reason: 'later',
+    atMs,
+    changes: [guarded('later.yaml', { content: 'a: 1' })],
+  });
   const { page, wrong } = await visit(at, `proposals/${id}`, { timezoneId: 'Asia/Shanghai' });
   const day = new Date(atMs).toLocaleDateString('en-US', { timeZone: 'Asia/Shanghai', day: 'numeric' });
-  await page.getByText(new RegExp(`Scheduled for \\w{3} ${day} \\w{3}( \\d{4})?, \\d\\d:\\d\\d \\(UTC\\+8\\), in 14 days\\.`)).waitFor();
+  await page
+    .getByText(new RegExp(`Scheduled for \\w{3} ${day} \\w{3}( \\d{4})?, \\d\\d:\\d\\d \\(UTC\\+8\\), in 14 days\\.`))
+    .waitFor();
   await page.getByRole('button', { name: 'Publish now instead…' }).click();
   await page.getByText('It will be published now instead of on').waitFor();
   await confirm(page, 'Publish now instead');
@@ -266,13 +346,17 @@ test('a newly added rule updates the buttons, and emergency publishing requires 
   await at.server.addUser('noor');
   await at.server.allowEmergencies('noor');
   await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'prod', namespaceName: 'Production' });
-  for (const size of [1, 2]) await at.server.publish('night.yaml', `size: ${size}`, { namespaceId: 'prod', type: 'yaml', desc: `size ${size}` });
+  for (const size of [1, 2])
+    await at.server.publish('night.yaml', `size: ${size}`, { namespaceId: 'prod', type: 'yaml', desc: `size ${size}` });
   const path = 'config/prod/DEFAULT_GROUP/night.yaml/history';
   const buttons = page => page.getByRole('dialog').locator('.row.end button').allInnerTexts();
   const { page, wrong } = await visit(at, path, { user: 'kim' });
   await page.getByRole('button', { name: /^Roll back to / }).click();
   await at.server.guard('prod');
-  await page.getByRole('dialog').getByRole('button', { name: /^Roll back to / }).click();
+  await page
+    .getByRole('dialog')
+    .getByRole('button', { name: /^Roll back to / })
+    .click();
   await page.getByText('This change requires approval').waitFor();
   assert.deepEqual(await buttons(page), ['Cancel', 'Propose']);
   await isAccessible(page);
@@ -282,7 +366,12 @@ test('a newly added rule updates the buttons, and emergency publishing requires 
   assert.equal(await page.getByRole('button', { name: /emergency/ }).count(), 0);
 
   // Nobody approves it at night. On a phone, in Chinese and in the dark.
-  const night = await visit(at, new URL(page.url()).hash.slice(2), { user: 'noor', locale: 'zh-CN', colorScheme: 'dark', viewport: { width: 400, height: 800 } });
+  const night = await visit(at, new URL(page.url()).hash.slice(2), {
+    user: 'noor',
+    locale: 'zh-CN',
+    colorScheme: 'dark',
+    viewport: { width: 400, height: 800 },
+  });
   await night.page.getByText('审批进度 0/1').first().waitFor();
   await night.page.locator('.cm-content').waitFor();
   await fits(night.page, 'a proposal');
@@ -306,17 +395,39 @@ test('a newly added rule updates the buttons, and emergency publishing requires 
 });
 
 test('proposals of a prompt and of an MCP server can be read', async () => {
-  const prompt = await at.server.ask('POST', '/v3/console/ai/prompt/draft', { namespaceId: 'public', promptKey: 'greeting', template: 'Hello {{name}},\nwelcome.', publish: true, propose: true });
-  const serverSpecification = JSON.stringify({ name: 'weather', protocol: 'stdio', description: 'Tells the weather', versionDetail: { version: '1.0.0' } });
-  const mcp = await at.server.ask('POST', '/v3/console/ai/mcp', { namespaceId: 'public', serverSpecification, propose: true });
+  const prompt = await at.server.ask('POST', '/v3/console/ai/prompt/draft', {
+    namespaceId: 'public',
+    promptKey: 'greeting',
+    template: 'Hello {{name}},\nwelcome.',
+    publish: true,
+    propose: true,
+  });
+  const serverSpecification = JSON.stringify({
+    name: 'weather',
+    protocol: 'stdio',
+    description: 'Tells the weather',
+    versionDetail: { version: '1.0.0' },
+  });
+  const mcp = await at.server.ask('POST', '/v3/console/ai/mcp', {
+    namespaceId: 'public',
+    serverSpecification,
+    propose: true,
+  });
   const { page, wrong } = await visit(at, `proposals/${prompt.proposal}`);
   await page.locator('.cm-merge-b').getByText('welcome.', { exact: true }).waitFor();
-  assert.match(await page.getByRole('link', { name: 'greeting' }).getAttribute('href'), /ai\/prompts\/public\/greeting$/);
+  assert.match(
+    await page.getByRole('link', { name: 'greeting' }).getAttribute('href'),
+    /ai\/prompts\/public\/greeting$/,
+  );
   assert.equal(await page.getByRole('button', { name: 'Edit…' }).count(), 0);
   await shoot(page, 'prompt-proposal');
   await go(page, `proposals/${mcp.proposal}`);
   await page.getByRole('heading', { name: 'weather', level: 1 }).waitFor();
-  await page.locator('.cm-merge-b .cm-line').filter({ hasText: /^\s+"description": "Tells the weather",?$/ }).first().waitFor();
+  await page
+    .locator('.cm-merge-b .cm-line')
+    .filter({ hasText: /^\s+"description": "Tells the weather",?$/ })
+    .first()
+    .waitFor();
   await shoot(page, 'mcp-proposal');
   assert.deepEqual(wrong, []);
 });
@@ -326,8 +437,13 @@ test('an own proposal that was published in an emergency is not called withdrawn
   await at.server.allowEmergencies('ravi');
   await at.server.guard('public', PUBLIC_RULES);
   await at.server.addUser('second');
-  const { accessToken } = JSON.parse((await at.server.call('POST', '/nacos/v1/auth/login', { username: 'ravi', password: PASSWORD })).text);
-  const id = await proposer(accessToken)({ reason: 'at once', changes: [guarded('guarded-own.yaml', { content: 'a: 1' })] });
+  const { accessToken } = JSON.parse(
+    (await at.server.call('POST', '/nacos/v1/auth/login', { username: 'ravi', password: PASSWORD })).text,
+  );
+  const id = await proposer(accessToken)({
+    reason: 'at once',
+    changes: [guarded('guarded-own.yaml', { content: 'a: 1' })],
+  });
   const { page, wrong } = await visit(at, `proposals/${id}`, { user: 'ravi' });
   await page.getByRole('button', { name: 'Emergency publish…' }).click();
   await page.getByLabel('Reason for skipping approval').fill('night');
@@ -339,8 +455,18 @@ test('an own proposal that was published in an emergency is not called withdrawn
 });
 
 test('a published proposal of a prompt is compared with the version before', async () => {
-  await at.server.ask('POST', '/v3/admin/ai/prompt', { promptKey: 'farewell', version: '1.0.0', template: 'Dear guest,\ngoodbye.' });
-  const { proposal } = await at.server.ask('POST', '/v3/console/ai/prompt/draft', { namespaceId: 'public', promptKey: 'farewell', template: 'Dear guest,\nsee you.', publish: true, propose: true });
+  await at.server.ask('POST', '/v3/admin/ai/prompt', {
+    promptKey: 'farewell',
+    version: '1.0.0',
+    template: 'Dear guest,\ngoodbye.',
+  });
+  const { proposal } = await at.server.ask('POST', '/v3/console/ai/prompt/draft', {
+    namespaceId: 'public',
+    promptKey: 'farewell',
+    template: 'Dear guest,\nsee you.',
+    publish: true,
+    propose: true,
+  });
   const { page, wrong } = await visit(at, `proposals/${proposal}`);
   await page.getByLabel('Version 1.0.0').getByText('goodbye.').waitFor();
   assert.doesNotMatch(await page.getByRole('main').innerText(), /MD5|disabled|Details/);
@@ -355,13 +481,17 @@ test('a published proposal of a prompt is compared with the version before', asy
 test('a moved label shows its diff, and a scheduled publish is attributed to the server', async () => {
   const name = { namespaceId: 'public', promptKey: 'farewell' };
   await at.server.ask('PUT', '/v3/console/ai/prompt/labels', { ...name, labels: '{"stable":"1.0.0"}' });
-  const move = more => at.server.ask('PUT', '/v3/console/ai/prompt/labels', { ...name, labels: '{"stable":"1.0.1"}', ...more });
+  const move = more =>
+    at.server.ask('PUT', '/v3/console/ai/prompt/labels', { ...name, labels: '{"stable":"1.0.1"}', ...more });
   const { page, wrong } = await visit(at, `proposals/${(await move({ propose: true })).proposal}`);
   await page.getByLabel('Version 1.0.0').getByText('goodbye.').waitFor();
   assert.match(await page.locator('.changed-attributes').innerText(), /^Label “stable”\s+1\.0\.0 → 1\.0\.1$/);
   await shoot(page, 'label-proposal');
   const { proposal } = await move({ atMs: Date.now() + 2_000 });
-  await until('it is published', async () => (await at.server.ask('GET', '/v3/console/rnacos/proposals', { id: proposal }))[0].phase === 'published');
+  await until(
+    'it is published',
+    async () => (await at.server.ask('GET', '/v3/console/rnacos/proposals', { id: proposal }))[0].phase === 'published',
+  );
   await go(page, `proposals/${proposal}`);
   await page.getByText('Label “stable”').waitFor();
   await page.getByText('Published automatically,').waitFor();
@@ -373,7 +503,10 @@ test('a moved label shows its diff, and a scheduled publish is attributed to the
 
 test('a proposal that weakens a rule offers emergency publishing and reports when the rules already match', async () => {
   const namespaceId = 'lowered';
-  await at.server.ask('POST', '/v3/console/core/namespace', { customNamespaceId: namespaceId, namespaceName: namespaceId });
+  await at.server.ask('POST', '/v3/console/core/namespace', {
+    customNamespaceId: namespaceId,
+    namespaceName: namespaceId,
+  });
   await at.server.guard(namespaceId, [{ ...GUARDED[0], approvals: 5 }]);
   await at.server.allowEmergencies('nacos');
   const propose = reason => proposer(at.server.token)({ reason, rules: { namespaceId, rules: GUARDED } });
@@ -394,11 +527,20 @@ test('a proposal that weakens a rule offers emergency publishing and reports whe
 });
 
 test('a proposal shows syntax errors and tags in Chinese, with a visible link', async () => {
-  const change = guarded('chinese.yaml', { content: 'a: [', grayName: 'tag_canary', grayType: 'tag', grayRuleExp: 'canary' });
+  const change = guarded('chinese.yaml', {
+    content: 'a: [',
+    grayName: 'tag_canary',
+    grayType: 'tag',
+    grayRuleExp: 'canary',
+  });
   await at.server.publish('chinese.yaml', 'a: 1', { type: 'yaml' });
   await at.server.ask('POST', '/v3/console/cs/config/gray', { ...change, content: 'a: 2', grayPriority: 1 });
   const id = await proposer(at.server.token)({ reason: '测试', changes: [change] });
-  const { page, wrong } = await visit(at, `proposals/${id}`, { locale: 'zh-CN', colorScheme: 'dark', viewport: { width: 400, height: 800 } });
+  const { page, wrong } = await visit(at, `proposals/${id}`, {
+    locale: 'zh-CN',
+    colorScheme: 'dark',
+    viewport: { width: 400, height: 800 },
+  });
   await page.getByText('此处应为值，而不是文本结尾。').first().waitFor();
   await isAccessible(page);
   await go(page, configPage('chinese.yaml'));

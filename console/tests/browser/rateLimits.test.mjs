@@ -23,7 +23,10 @@ test('a limit is added for a busy client, shows the affected clients, and is rem
 
   await fetch(`${at.server.address}/nacos/v1/cs/configs?dataId=a&group=g`);
   await go(page, 'clients/busiest');
-  await page.getByText(/over limit 1/).first().waitFor();
+  await page
+    .getByText(/over limit 1/)
+    .first()
+    .waitFor();
   await shoot(page, 'busiest');
   await go(page, 'clients/limits');
   await page.getByRole('button', { name: 'Remove…' }).click();

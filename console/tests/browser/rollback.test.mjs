@@ -50,7 +50,9 @@ async function createHistory(dataId, random) {
 async function offeredInDialog(page) {
   const dialog = page.getByRole('dialog', { name: /^Roll back / });
   const after = dialog.getByLabel('After', { exact: true }).getByText(/^value-\d$/);
-  await after.or(dialog.getByText(/nothing to roll back|has been stopped|no earlier version|already has the content/)).waitFor();
+  await after
+    .or(dialog.getByText(/nothing to roll back|has been stopped|no earlier version|already has the content/))
+    .waitFor();
   const offered = (await after.count()) > 0 ? await after.innerText() : NOTHING;
   await page.keyboard.press('Escape');
   await dialog.waitFor({ state: 'detached' });

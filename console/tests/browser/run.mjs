@@ -9,7 +9,9 @@ import { tap } from 'node:test/reporters';
 
 const folder = new URL('.', import.meta.url).pathname;
 const named = process.argv.slice(2).map(one => resolve(one));
-const all = readdirSync(folder).filter(name => name.endsWith('.test.mjs')).sort();
+const all = readdirSync(folder)
+  .filter(name => name.endsWith('.test.mjs'))
+  .sort();
 
 /** Number of files that run in parallel. A file waits for more than half of its time. */
 const CONCURRENCY = 2;
@@ -30,7 +32,10 @@ async function failures(files, options) {
 async function pass(files, remark = '', options = {}) {
   const first = files.length > 0 ? await failures(files, { ...options, concurrency: CONCURRENCY }) : new Map();
   const again = first.size > 0 ? await failures([...first.keys()], options) : first;
-  return [...first].map(([file, names]) => `${again.has(file) ? 'FAILED' : 'UNSTEADY'} ${basename(file)}${remark}: ${(again.get(file) ?? names).join('; ')}`);
+  return [...first].map(
+    ([file, names]) =>
+      `${again.has(file) ? 'FAILED' : 'UNSTEADY'} ${basename(file)}${remark}: ${(again.get(file) ?? names).join('; ')}`,
+  );
 }
 
 const files = named.length > 0 ? named : all.map(name => join(folder, name));

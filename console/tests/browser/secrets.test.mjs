@@ -2,24 +2,54 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
-import { PASSWORD, UNDER_RULE, approveAndPublish, configPage, confirm, fits, go, goOn, isAccessible, login, makeNode, openPage, publish, release, releasing, setUp, shoot, until, visit } from './server.mjs';
+import {
+  PASSWORD,
+  UNDER_RULE,
+  approveAndPublish,
+  configPage,
+  confirm,
+  fits,
+  go,
+  goOn,
+  isAccessible,
+  login,
+  makeNode,
+  openPage,
+  publish,
+  release,
+  releasing,
+  setUp,
+  shoot,
+  until,
+  visit,
+} from './server.mjs';
 import { looksRight } from './visualChecks.mjs';
 
-const at = setUp({ settings: { RNACOS_SECRETS_KEY_FILE: new URL('../../../tests/fixtures/secrets.key', import.meta.url).pathname } });
+const at = setUp({
+  settings: { RNACOS_SECRETS_KEY_FILE: new URL('../../../tests/fixtures/secrets.key', import.meta.url).pathname },
+});
 
 const SECRETS = '/v3/admin/rnacos/secrets';
 const FORCE = 'Force, even though some listeners lose access to the config';
 
 const reference = name => `\${rnacos.secret.${name}}`;
-const row = (page, name) => page.getByRole('row').filter({ has: page.getByRole('rowheader', { name: new RegExp(`^${name} `) }) });
-const stored = (dataId, namespaceId = 'public') => at.server.ask('GET', '/v3/admin/cs/config', { namespaceId, groupName: 'DEFAULT_GROUP', dataId });
-const secretNames = async () => (await at.server.ask('GET', SECRETS, { namespaceId: 'public' })).secrets.map(one => one.name);
-const addNamespace = id => at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: id, namespaceName: id });
+const row = (page, name) =>
+  page.getByRole('row').filter({ has: page.getByRole('rowheader', { name: new RegExp(`^${name} `) }) });
+const stored = (dataId, namespaceId = 'public') =>
+  at.server.ask('GET', '/v3/admin/cs/config', { namespaceId, groupName: 'DEFAULT_GROUP', dataId });
+const secretNames = async () =>
+  (await at.server.ask('GET', SECRETS, { namespaceId: 'public' })).secrets.map(one => one.name);
+const addNamespace = id =>
+  at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: id, namespaceName: id });
 
 async function setSecret(name, value, namespaceId = 'public', query = '') {
   await secretNames();
   const headers = { accessToken: at.server.token, 'Content-Type': 'application/json' };
-  const response = await fetch(`${at.server.address}${SECRETS}${query}`, { method: 'POST', headers, body: JSON.stringify({ namespaceId, name, value }) });
+  const response = await fetch(`${at.server.address}${SECRETS}${query}`, {
+    method: 'POST',
+    headers,
+    body: JSON.stringify({ namespaceId, name, value }),
+  });
   assert.equal(response.status, 200, await response.text());
 }
 
@@ -32,7 +62,9 @@ async function addUsedSecret(name, namespaceId = 'public') {
 async function logInApplication() {
   await at.server.addUser('app', '*:*:*', 'r');
   await at.server.ask('POST', '/v3/auth/permission', { role: 'role-app', resource: '*:*:secret/*', action: 'r' });
-  return JSON.parse((await at.server.call('POST', '/nacos/v1/auth/login', { username: 'app', password: PASSWORD })).text).accessToken;
+  return JSON.parse(
+    (await at.server.call('POST', '/nacos/v1/auth/login', { username: 'app', password: PASSWORD })).text,
+  ).accessToken;
 }
 
 let application;
@@ -40,25 +72,49 @@ let application;
 /** The content for an application that may read all secrets. */
 async function resolved(dataId, tenant = '') {
   const accessToken = await (application ??= logInApplication());
-  return (await at.server.call('GET', '/nacos/v1/cs/configs', { tenant, group: 'DEFAULT_GROUP', dataId }, { accessToken })).text;
+  return (
+    await at.server.call('GET', '/nacos/v1/cs/configs', { tenant, group: 'DEFAULT_GROUP', dataId }, { accessToken })
+  ).text;
 }
 
 /** Starts a long poll without a login. It ends with the next change, or when the server stops. */
 async function listenAnonymously(dataId, content) {
   const md5 = content ? createHash('md5').update(content).digest('hex') : '';
-  at.server.call('POST', '/nacos/v1/cs/configs/listener', { 'Listening-Configs': `${dataId}\u0002DEFAULT_GROUP\u0002${md5}\u0001` }, { 'Long-Pulling-Timeout': '120000' }).catch(() => null);
-  await until('the client listens', async () => (await at.server.ask('GET', '/v3/console/rnacos/configs/listeners', { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId })).listening === 1);
+  at.server
+    .call(
+      'POST',
+      '/nacos/v1/cs/configs/listener',
+      { 'Listening-Configs': `${dataId}\u0002DEFAULT_GROUP\u0002${md5}\u0001` },
+      { 'Long-Pulling-Timeout': '120000' },
+    )
+    .catch(() => null);
+  await until(
+    'the client listens',
+    async () =>
+      (
+        await at.server.ask('GET', '/v3/console/rnacos/configs/listeners', {
+          namespaceId: 'public',
+          groupName: 'DEFAULT_GROUP',
+          dataId,
+        })
+      ).listening === 1,
+  );
 }
 
 /** Every value in these tests has the word `hush`. */
 async function keepsNoValue(page) {
-  const storage = await page.evaluate(() => JSON.stringify([{ ...window.localStorage }, { ...window.sessionStorage }, window.history.state]));
+  const storage = await page.evaluate(() =>
+    JSON.stringify([{ ...window.localStorage }, { ...window.sessionStorage }, window.history.state]),
+  );
   assert.doesNotMatch([await page.content(), page.url(), storage].join(), /hush/);
 }
 
 async function enterValue(page, name, value) {
   await row(page, name).getByRole('button', { name: 'Set value…' }).click();
-  await page.getByRole('dialog').getByLabel(/^Value/).fill(value);
+  await page
+    .getByRole('dialog')
+    .getByLabel(/^Value/)
+    .fill(value);
   await page.getByRole('dialog').getByRole('button', { name: 'Continue' }).click();
   await page.getByText('Applications that read these configs get the new value:').waitFor();
 }
@@ -185,7 +241,10 @@ test('users see only the secrets and actions that their permissions allow', asyn
   assert.equal(await editor.page.getByText('Convert to secret…').count(), 0);
 
   const { page, wrong } = await visit(at, 'access/roles');
-  await page.getByRole('button', { name: /^Add (a )?permission/ }).first().click();
+  await page
+    .getByRole('button', { name: /^Add (a )?permission/ })
+    .first()
+    .click();
   const dialog = page.getByRole('dialog');
   await dialog.getByLabel(/^Role/).fill('role-editor');
   await dialog.getByRole('combobox', { name: 'Namespace' }).selectOption('public');
@@ -224,7 +283,11 @@ test('without a key file, the page shows how to create one', async () => {
 
 releasing('converting passwords keeps the content of applications byte for byte', async () => {
   const configs = [
-    ['quoted.yaml', 2, 'a:\r\n  password: "hush\\"密"\r\nb: {password: "hush\\"密"}\r\nprivate-key: |\r\n  hush-a\r\n  hush-b\r\npool: 1\r\n'],
+    [
+      'quoted.yaml',
+      2,
+      'a:\r\n  password: "hush\\"密"\r\nb: {password: "hush\\"密"}\r\nprivate-key: |\r\n  hush-a\r\n  hush-b\r\npool: 1\r\n',
+    ],
     ['escaped.json', 2, '{"password": "hush\\u0021$&\\\\", "secret": 12345678}'],
     ['joined.properties', 1, 'pool=1\ndb.password = hush\\:\\\n  more\r\nsize=2\n'],
   ];
@@ -256,7 +319,10 @@ test('converting keeps an existing secret, and must be forced if a listener woul
   await page.locator('.cm-cover').last().click();
   await page.getByRole('button', { name: 'Convert to secret…' }).click();
   assert.equal(await dialog.getByLabel('Secret name').inputValue(), 'watched-password');
-  for (const [name, error] of [['taken', 'Secret taken already exists.'], ['watched', 'would be denied access']]) {
+  for (const [name, error] of [
+    ['taken', 'Secret taken already exists.'],
+    ['watched', 'would be denied access'],
+  ]) {
     await dialog.getByLabel('Secret name').fill(name);
     await dialog.getByRole('button', { name: 'Convert to secret' }).click();
     await dialog.getByText(error).waitFor();
@@ -317,7 +383,10 @@ test('the list and the conversion fit a desktop and a phone in both languages', 
   await at.server.publish('look.yaml', 'password: hush-look', { type: 'yaml' });
   for (const locale of ['en-US', 'zh-CN']) {
     for (const width of [1280, 390]) {
-      const { page, wrong } = await visit(at, 'secrets?namespaceId=public', { locale, viewport: { width, height: 860 } });
+      const { page, wrong } = await visit(at, 'secrets?namespaceId=public', {
+        locale,
+        viewport: { width, height: 860 },
+      });
       const inspect = async what => {
         await fits(page, what);
         await looksRight(page, what);
@@ -349,7 +418,9 @@ test('a user who may only write a secret finds and undoes its proposed rotation'
   await addUsedSecret('owned');
   await at.server.addUser('owner', '*:*:secret/owned', 'w');
   await setSecret('owned', 'hush-new', 'public', '?propose=true');
-  const { id } = (await at.server.ask('GET', '/v3/console/rnacos/proposals', {})).find(one => one.rotation?.name === 'owned');
+  const { id } = (await at.server.ask('GET', '/v3/console/rnacos/proposals', {})).find(
+    one => one.rotation?.name === 'owned',
+  );
   await at.server.ask('PUT', '/v3/console/rnacos/proposals', { id, revision: id, action: 'publish' });
   assert.equal(await resolved('owned.yaml'), 'password: hush-new');
   const { page, wrong } = await visit(at, '', { user: 'owner' });

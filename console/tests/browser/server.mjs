@@ -22,7 +22,17 @@ export const UNDER_RULE = process.env.UNDER_RULE === '1';
 export const releasing = (name, work) => test(`${name} (releases)`, work);
 
 /** A rule for all configs, and those for the groups that a rule must name. */
-const RULES = ['', 'prompt', 'skill', 'mcp-server-versions', 'mcp-server', 'mcp-tools', 'mcp-resources', 'agent', 'agent-version'].map(groupName => ({ groupName, dataId: '', approvals: 1 }));
+const RULES = [
+  '',
+  'prompt',
+  'skill',
+  'mcp-server-versions',
+  'mcp-server',
+  'mcp-tools',
+  'mcp-resources',
+  'agent',
+  'agent-version',
+].map(groupName => ({ groupName, dataId: '', approvals: 1 }));
 
 const axe = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 
@@ -69,7 +79,11 @@ class Node {
     const out = openSync(this.log, 'a');
     this.process = spawn(PROGRAM, [], { cwd: this.folder, stdio: ['ignore', out, out], env: this.settings });
     this.ended = new Promise(resolve => this.process.once('exit', resolve));
-    await until(() => `the server serves:\n${this.said()}`, async () => (await this.call('GET', '/health').catch(() => null))?.status === 200, 30);
+    await until(
+      () => `the server serves:\n${this.said()}`,
+      async () => (await this.call('GET', '/health').catch(() => null))?.status === 200,
+      30,
+    );
   }
 
   /** With `SIGKILL`, as if the machine had lost its power. */
@@ -86,19 +100,31 @@ class Node {
   async call(method, path, params = {}, headers = {}) {
     const body = new URLSearchParams(params);
     const isQuery = method === 'GET' || method === 'DELETE';
-    const response = await fetch(`${this.address}${path}${isQuery ? `?${body}` : ''}`, { method, headers, body: isQuery ? undefined : body });
+    const response = await fetch(`${this.address}${path}${isQuery ? `?${body}` : ''}`, {
+      method,
+      headers,
+      body: isQuery ? undefined : body,
+    });
     return { status: response.status, text: await response.text() };
   }
 
   /** What the API answers to the administrator. */
   async ask(method, path, params = {}) {
-    this.token ??= JSON.parse((await this.call('POST', '/nacos/v1/auth/login', { username: 'nacos', password: PASSWORD })).text).accessToken;
+    this.token ??= JSON.parse(
+      (await this.call('POST', '/nacos/v1/auth/login', { username: 'nacos', password: PASSWORD })).text,
+    ).accessToken;
     const isRuled = UNDER_RULE && method !== 'GET' && /\/(cs|ai)\//.test(path);
-    const { status, text } = await this.call(method, path, isRuled ? { emergencyReason: 'set-up', ...params } : params, { accessToken: this.token });
+    const { status, text } = await this.call(
+      method,
+      path,
+      isRuled ? { emergencyReason: 'set-up', ...params } : params,
+      { accessToken: this.token },
+    );
     assert.equal(status, 200, `${method} ${path}: ${text}`);
     const told = JSON.parse(text);
     assert.ok(!told.code || told.code === 200, `${method} ${path}: ${text}`);
-    if (UNDER_RULE && method === 'POST' && /\/namespaces?$/.test(path)) await this.guard(params.customNamespaceId ?? params.namespaceId);
+    if (UNDER_RULE && method === 'POST' && /\/namespaces?$/.test(path))
+      await this.guard(params.customNamespaceId ?? params.namespaceId);
     return told.data;
   }
 
@@ -119,12 +145,22 @@ class Node {
   }
 
   publish(dataId, content, more = {}) {
-    return this.ask('POST', '/v3/admin/cs/config', { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId, content, ...more });
+    return this.ask('POST', '/v3/admin/cs/config', {
+      namespaceId: 'public',
+      groupName: 'DEFAULT_GROUP',
+      dataId,
+      content,
+      ...more,
+    });
   }
 
   /** The text that applications get; `undefined`: none. */
   async read(dataId, groupName = 'DEFAULT_GROUP', namespaceId = 'public') {
-    const found = await this.call('GET', '/nacos/v1/cs/configs', { tenant: namespaceId === 'public' ? '' : namespaceId, group: groupName, dataId });
+    const found = await this.call('GET', '/nacos/v1/cs/configs', {
+      tenant: namespaceId === 'public' ? '' : namespaceId,
+      group: groupName,
+      dataId,
+    });
     return found.status === 404 ? undefined : found.text;
   }
 
@@ -164,12 +200,23 @@ export function setUp({ nodes = 1, administrator = true, settings = {} } = {}) {
     at.browser = await startBrowser();
     for (let id = 1; id <= nodes; id += 1) {
       const joining = id === 1 ? (administrator ? ADMINISTRATOR : {}) : { RNACOS_RAFT_JOIN_ADDR: at.nodes[0].grpc };
-      const node = await makeNode(at.folder, { RNACOS_RAFT_NODE_ID: String(id), ...joining, ...(nodes > 1 && CLUSTER), ...settings });
+      const node = await makeNode(at.folder, {
+        RNACOS_RAFT_NODE_ID: String(id),
+        ...joining,
+        ...(nodes > 1 && CLUSTER),
+        ...settings,
+      });
       at.nodes.push(node);
       await node.start();
     }
     at.server = at.nodes[0];
-    if (administrator) await until('the administrator can log in', async () => (await at.server.call('POST', '/v3/auth/user/login', { username: 'nacos', password: PASSWORD }, MARK)).status === 200);
+    if (administrator)
+      await until(
+        'the administrator can log in',
+        async () =>
+          (await at.server.call('POST', '/v3/auth/user/login', { username: 'nacos', password: PASSWORD }, MARK))
+            .status === 200,
+      );
     if (administrator && UNDER_RULE) {
       await at.server.addUser(APPROVER);
       await at.server.allowEmergencies('nacos');
@@ -188,12 +235,22 @@ export function setUp({ nodes = 1, administrator = true, settings = {} } = {}) {
 /** Chromium from the path, or `CHROMIUM`. */
 export async function startBrowser() {
   const executablePath = process.env.CHROMIUM ?? '/usr/bin/chromium';
-  return chromium.launch({ executablePath, args: ['--disable-gpu', '--disable-dev-shm-usage', '--disable-background-networking', '--disable-component-update', '--disable-sync'] });
+  return chromium.launch({
+    executablePath,
+    args: [
+      '--disable-gpu',
+      '--disable-dev-shm-usage',
+      '--disable-background-networking',
+      '--disable-component-update',
+      '--disable-sync',
+    ],
+  });
 }
 
 /** With `BUILT=1`, the page that `vite build` has made in `dist`; with a folder, the one there: no `cargo build` between two tries. */
 async function serveBuilt(context, address) {
-  const file = path => join(process.env.BUILT === '1' ? new URL('../../dist', import.meta.url).pathname : process.env.BUILT, path);
+  const file = path =>
+    join(process.env.BUILT === '1' ? new URL('../../dist', import.meta.url).pathname : process.env.BUILT, path);
   await context.route(`${address}/nacos/`, route => route.fulfill({ path: file('index.html') }));
   await context.route(`${address}/nacos/assets/*`, route => {
     const path = file(new URL(route.request().url()).pathname.replace('/nacos/', ''));
@@ -210,7 +267,9 @@ async function serveSource(context, address) {
   const isPage = url => url.origin === address && !url.pathname.includes('/v3/');
   await context.route(isPage, async route => {
     const { pathname, search } = new URL(route.request().url());
-    const response = await route.fetch({ url: `${process.env.RNACOS_CONSOLE}${pathname.replace(/^\/nacos\//, '/')}${search}` });
+    const response = await route.fetch({
+      url: `${process.env.RNACOS_CONSOLE}${pathname.replace(/^\/nacos\//, '/')}${search}`,
+    });
     await route.fulfill({ response });
   });
   // The page of vite asks for changes of the source; a test has none.
@@ -228,10 +287,12 @@ export async function openPage(browser, address, options = {}) {
   page.on('pageerror', error => wrong.push(`error: ${error.message}`));
   page.on('console', message => {
     // The browser reports each failed request; the page has to tell it, which is tested there.
-    if (message.type() === 'error' && !/status of 4\d\d|status of 5\d\d|net::ERR_/.test(message.text())) wrong.push(message.text());
+    if (message.type() === 'error' && !/status of 4\d\d|status of 5\d\d|net::ERR_/.test(message.text()))
+      wrong.push(message.text());
   });
   page.on('request', request => {
-    if (!request.url().startsWith(address) && !/^(data|blob):/.test(request.url())) wrong.push(`asked ${request.url()}`);
+    if (!request.url().startsWith(address) && !/^(data|blob):/.test(request.url()))
+      wrong.push(`asked ${request.url()}`);
   });
   return { page, context, wrong };
 }
@@ -241,7 +302,10 @@ const sessions = new Map();
 
 async function session(browser, server, username) {
   const context = await browser.newContext();
-  const answer = await context.request.post(`${server.address}/v3/auth/user/login`, { headers: MARK, form: { username, password: PASSWORD } });
+  const answer = await context.request.post(`${server.address}/v3/auth/user/login`, {
+    headers: MARK,
+    form: { username, password: PASSWORD },
+  });
   assert.equal(answer.status(), 200, await answer.text());
   const state = await context.storageState();
   await context.close();
@@ -281,7 +345,9 @@ export async function go(page, path) {
 /** Opens the import from the config list of an administrator, and selects a file. */
 export async function selectImportFile(page, name, buffer) {
   await page.getByRole('button', { name: 'Import…' }).click();
-  await page.getByLabel('Dump of the Nacos database, or exported configs').setInputFiles({ name, mimeType: 'application/octet-stream', buffer });
+  await page
+    .getByLabel('Dump of the Nacos database, or exported configs')
+    .setInputFiles({ name, mimeType: 'application/octet-stream', buffer });
 }
 
 /** Logs in as people do. */
@@ -387,20 +453,36 @@ export async function isAccessible(page) {
   // Once for each document is enough.
   if (!(await page.evaluate(() => 'axe' in window))) await page.evaluate(axe);
   // A button that has just been enabled changes its colours gradually.
-  await page.evaluate(() => Promise.allSettled(document.getAnimations().filter(one => one instanceof window.CSSTransition).map(one => one.finished)));
+  await page.evaluate(() =>
+    Promise.allSettled(
+      document
+        .getAnimations()
+        .filter(one => one instanceof window.CSSTransition)
+        .map(one => one.finished),
+    ),
+  );
   const found = await page.evaluate(() => window.axe.run(document, { resultTypes: ['violations'] }));
   const serious = found.violations.filter(one => ['serious', 'critical'].includes(one.impact));
-  assert.deepEqual(serious.map(one => `${one.id}: ${one.nodes[0].html}`), [], page.url());
+  assert.deepEqual(
+    serious.map(one => `${one.id}: ${one.nodes[0].html}`),
+    [],
+    page.url(),
+  );
 }
 
 /** Nothing makes the page wider than its window. */
 export async function fits(page, what) {
   const over = await page.evaluate(() => {
     const { clientWidth, scrollWidth } = document.documentElement;
-    const isScrolled = one => one && (/auto|scroll|hidden|clip/.test(window.getComputedStyle(one).overflowX) || isScrolled(one.parentElement));
+    const isScrolled = one =>
+      one && (/auto|scroll|hidden|clip/.test(window.getComputedStyle(one).overflowX) || isScrolled(one.parentElement));
     // The text of an element may stick out without making it wider.
-    const out = [...document.querySelectorAll('main *, [role=dialog] *')].filter(one => one.getBoundingClientRect().right > clientWidth + 1 && !isScrolled(one.parentElement));
-    return scrollWidth > clientWidth + 1 || out.length > 0 ? `${scrollWidth} > ${clientWidth}: ${out.slice(-1).map(one => one.outerHTML.slice(0, 200))}` : '';
+    const out = [...document.querySelectorAll('main *, [role=dialog] *')].filter(
+      one => one.getBoundingClientRect().right > clientWidth + 1 && !isScrolled(one.parentElement),
+    );
+    return scrollWidth > clientWidth + 1 || out.length > 0
+      ? `${scrollWidth} > ${clientWidth}: ${out.slice(-1).map(one => one.outerHTML.slice(0, 200))}`
+      : '';
   });
   assert.equal(over, '', `${what} is too wide`);
 }

@@ -5,11 +5,18 @@ import { confirm, isAccessible, setUp, shoot, visit } from './server.mjs';
 
 const at = setUp({ settings: { RNACOS_NAMING_KEEP_EMPTY_SERVICES: 'true' } });
 
-const described = serviceName => at.server.ask('GET', '/v3/admin/ns/service', { serviceName, groupName: 'DEFAULT_GROUP', namespaceId: 'public' });
+const described = serviceName =>
+  at.server.ask('GET', '/v3/admin/ns/service', { serviceName, groupName: 'DEFAULT_GROUP', namespaceId: 'public' });
 
 /** Instances by address, as operators see them. */
 const instances = async serviceName => {
-  const found = await at.server.ask('GET', '/v3/console/ns/instance/list', { serviceName, groupName: 'DEFAULT_GROUP', namespaceId: 'public', pageNo: 1, pageSize: 100 });
+  const found = await at.server.ask('GET', '/v3/console/ns/instance/list', {
+    serviceName,
+    groupName: 'DEFAULT_GROUP',
+    namespaceId: 'public',
+    pageNo: 1,
+    pageSize: 100,
+  });
   return Object.fromEntries(found.pageItems.map(one => [one.ip, one]));
 };
 
@@ -39,10 +46,18 @@ test('a service is created, configured and deleted', async () => {
   await dialog.getByLabel('Custom port').fill('8081');
   await confirm(page, 'Save');
   const cluster = (await described('orders')).clusterMap.DEFAULT;
-  assert.deepEqual([cluster.healthChecker.type, cluster.healthyCheckPort, cluster.useInstancePortForCheck], ['HTTP', 8081, false]);
+  assert.deepEqual(
+    [cluster.healthChecker.type, cluster.healthyCheckPort, cluster.useInstancePortForCheck],
+    ['HTTP', 8081, false],
+  );
   await shoot(page, 'service-settings');
 
-  await at.server.call('DELETE', '/nacos/v1/ns/instance', { serviceName: 'orders', ip: '10.0.0.9', port: 80, ephemeral: false });
+  await at.server.call('DELETE', '/nacos/v1/ns/instance', {
+    serviceName: 'orders',
+    ip: '10.0.0.9',
+    port: 80,
+    ephemeral: false,
+  });
   await page.getByText('Only a service without instances can be deleted.').waitFor({ state: 'detached' });
   await page.getByRole('button', { name: 'Delete service…' }).click();
   await confirm(page, 'Delete orders');
@@ -59,7 +74,10 @@ test('instances get weights and metadata, and are taken offline individually or 
   const row = ip => page.getByRole('row').filter({ hasText: ip });
   await row('10.1.0.1').getByRole('button', { name: 'Edit…' }).click();
   await dialog.getByLabel('Weight').fill('2.5');
-  for (const [typed, line] of [['zone=b\nversion 2', 2], ['=2', 1]]) {
+  for (const [typed, line] of [
+    ['zone=b\nversion 2', 2],
+    ['=2', 1],
+  ]) {
     await dialog.getByLabel('Metadata').fill(typed);
     await dialog.getByRole('button', { name: 'Save' }).click();
     await dialog.getByText(`Line ${line} of the metadata is not name=value.`).waitFor();
@@ -76,7 +94,11 @@ test('instances get weights and metadata, and are taken offline individually or 
   await confirm(page, 'Save');
   assert.deepEqual((await instances('pay'))['10.1.0.1'].metadata, { zone: 'a' });
 
-  const out = async () => Object.values(await instances('pay')).filter(one => !one.enabled).map(one => one.ip).sort();
+  const out = async () =>
+    Object.values(await instances('pay'))
+      .filter(one => !one.enabled)
+      .map(one => one.ip)
+      .sort();
   await row('10.1.0.1').getByRole('button', { name: 'Take offline…' }).click();
   await dialog.getByLabel('Duration').selectOption('1800');
   await confirm(page, 'Take offline');
@@ -89,7 +111,14 @@ test('instances get weights and metadata, and are taken offline individually or 
   await page.getByRole('button', { name: 'Take offline…' }).last().click();
   await dialog.getByText('1 other instance will receive the traffic.').waitFor();
   // A chosen instance that changes while the dialog is open is still no other one.
-  await at.server.ask('PUT', '/v3/console/ns/instance', { serviceName: 'pay', groupName: 'DEFAULT_GROUP', namespaceId: 'public', ip: '10.1.0.2', port: 80, metadata: '{"seen":"again"}' });
+  await at.server.ask('PUT', '/v3/console/ns/instance', {
+    serviceName: 'pay',
+    groupName: 'DEFAULT_GROUP',
+    namespaceId: 'public',
+    ip: '10.1.0.2',
+    port: 80,
+    metadata: '{"seen":"again"}',
+  });
   await page.getByText('seen=again').waitFor({ state: 'attached', timeout: 20_000 });
   await dialog.getByText('1 other instance will receive the traffic.').waitFor();
   await confirm(page, 'Take offline');
@@ -103,14 +132,20 @@ test('instances get weights and metadata, and are taken offline individually or 
 });
 
 test('a machine is taken offline in all its services and brought online', async () => {
-  for (const [service, ip] of [['cart', '10.0.0.1'], ['cart', '10.0.0.2'], ['stock', '10.0.0.1']]) await at.server.register(service, ip);
+  for (const [service, ip] of [
+    ['cart', '10.0.0.1'],
+    ['cart', '10.0.0.2'],
+    ['stock', '10.0.0.1'],
+  ])
+    await at.server.register(service, ip);
   const { page, wrong } = await visit(at, 'machines?address=10.0.0.1');
   await page.getByRole('button', { name: 'Take 2 offline…' }).click();
   await page.getByText('These services would have no instances left:').waitFor();
   await shoot(page, 'machine');
   await page.getByRole('button', { name: 'Take offline', exact: true }).click();
   await page.getByRole('button', { name: 'Bring 1 online' }).waitFor();
-  const list = async service => JSON.parse((await at.server.call('GET', '/nacos/v1/ns/instance/list', { serviceName: service })).text).hosts.length;
+  const list = async service =>
+    JSON.parse((await at.server.call('GET', '/nacos/v1/ns/instance/list', { serviceName: service })).text).hosts.length;
   assert.deepEqual([await list('cart'), await list('stock')], [1, 1], 'the last one of stock stays in');
   await page.getByRole('button', { name: 'Bring 1 online' }).click();
   await page.getByRole('button', { name: 'Take 2 offline…' }).waitFor();
@@ -130,8 +165,19 @@ test('two people who change an instance at the same time keep both changes', asy
   const dialog = page.getByRole('dialog');
   await dialog.getByLabel('Weight').fill('5');
   await dialog.getByLabel('Metadata').fill('version=2\nzone=a');
-  const place = { namespaceId: 'public', groupName: 'DEFAULT_GROUP', serviceName: 'shared', ip: '10.0.0.5', port: 80, ephemeral: false };
-  await at.server.ask('PUT', '/v3/admin/ns/instance/partial', { ...place, enabled: false, metadata: JSON.stringify({ version: '1', zone: 'b' }) });
+  const place = {
+    namespaceId: 'public',
+    groupName: 'DEFAULT_GROUP',
+    serviceName: 'shared',
+    ip: '10.0.0.5',
+    port: 80,
+    ephemeral: false,
+  };
+  await at.server.ask('PUT', '/v3/admin/ns/instance/partial', {
+    ...place,
+    enabled: false,
+    metadata: JSON.stringify({ version: '1', zone: 'b' }),
+  });
   // The page has seen it.
   await page.getByText('Bring online').waitFor({ state: 'attached' });
   await confirm(page, 'Save');
@@ -142,8 +188,16 @@ test('two people who change an instance at the same time keep both changes', asy
 
 test('the settings of a service keep what their form does not show', async () => {
   const service = { namespaceId: 'public', groupName: 'DEFAULT_GROUP', serviceName: 'selective' };
-  const [selector, metadata] = [{ type: 'label', expression: 'CONSUMER.label.zone = PROVIDER.label.zone' }, { 'note': 'two\nlines', 'a=b': 'c' }];
-  await at.server.ask('POST', '/v3/console/ns/service', { ...service, protectThreshold: 0, selector: JSON.stringify(selector), metadata: JSON.stringify(metadata) });
+  const [selector, metadata] = [
+    { type: 'label', expression: 'CONSUMER.label.zone = PROVIDER.label.zone' },
+    { note: 'two\nlines', 'a=b': 'c' },
+  ];
+  await at.server.ask('POST', '/v3/console/ns/service', {
+    ...service,
+    protectThreshold: 0,
+    selector: JSON.stringify(selector),
+    metadata: JSON.stringify(metadata),
+  });
   const { page, wrong } = await visit(at, 'service/public/DEFAULT_GROUP/selective/settings');
   await page.getByLabel('Protection threshold').fill('0.5');
   await page.getByRole('button', { name: 'Save' }).click();
@@ -155,8 +209,12 @@ test('the settings of a service keep what their form does not show', async () =>
 
 test('a large service is paged, and the filter searches all pages', async () => {
   // Ephemeral instances register faster. These need no heartbeat during the test.
-  const metadata = JSON.stringify({ 'preserved.heart.beat.timeout': '600000', 'preserved.ip.delete.timeout': '600000' });
-  for (let port = 1001; port <= 1501; port += 1) await at.server.register('large', '127.0.9.1', { port, ephemeral: true, metadata });
+  const metadata = JSON.stringify({
+    'preserved.heart.beat.timeout': '600000',
+    'preserved.ip.delete.timeout': '600000',
+  });
+  for (let port = 1001; port <= 1501; port += 1)
+    await at.server.register('large', '127.0.9.1', { port, ephemeral: true, metadata });
   const { page, wrong } = await visit(at, 'service/public/DEFAULT_GROUP/large?page=3');
   await page.getByText('501 instances', { exact: true }).waitFor();
   const addresses = page.locator('tbody th[scope=row]');

@@ -29,8 +29,13 @@ test('an expired session keeps the page, and a write resumes after login', async
   await enter(page);
   await again(page).waitFor({ state: 'detached' });
   await page.getByRole('link', { name: 'Typed before' }).waitFor();
-  const made = (await at.server.ask('GET', '/v3/admin/core/namespace/list')).filter(one => one.namespaceShowName === 'Typed before');
-  assert.deepEqual(made.map(one => one.namespaceDesc), ['and not lost']);
+  const made = (await at.server.ask('GET', '/v3/admin/core/namespace/list')).filter(
+    one => one.namespaceShowName === 'Typed before',
+  );
+  assert.deepEqual(
+    made.map(one => one.namespaceDesc),
+    ['and not lost'],
+  );
   assert.deepEqual(wrong, []);
 });
 
@@ -81,7 +86,9 @@ test('a dialog keeps what was typed', async () => {
   await page.keyboard.press('Escape');
   await dialog.getByRole('button', { name: 'Discard', exact: true }).click();
   await dialog.waitFor({ state: 'detached' });
-  await until('the focus is back at the button', () => page.getByRole('button', { name: 'New namespace' }).evaluate(one => one === document.activeElement));
+  await until('the focus is back at the button', () =>
+    page.getByRole('button', { name: 'New namespace' }).evaluate(one => one === document.activeElement),
+  );
 
   // React keeps the default value of a controlled field, as those of a rule are, equal to what is typed.
   await page.getByRole('button', { name: /^Approval rules for public/ }).click();

@@ -8,8 +8,12 @@ const at = setUp();
 
 for (const colorScheme of ['light', 'dark']) {
   test(`no control keeps browser or library default styles: ${colorScheme}`, async () => {
-    for (const size of [10, 20]) await at.server.publish('shop.yaml', `# The shop\nsize: ${size}\nname: a\n`, { type: 'yaml' });
-    await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: `look-${colorScheme}`, namespaceName: 'look' });
+    for (const size of [10, 20])
+      await at.server.publish('shop.yaml', `# The shop\nsize: ${size}\nname: a\n`, { type: 'yaml' });
+    await at.server.ask('POST', '/v3/admin/core/namespace', {
+      customNamespaceId: `look-${colorScheme}`,
+      namespaceName: 'look',
+    });
     const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/shop.yaml', { colorScheme });
     const check = async what => {
       await looksRight(page, what);

@@ -7,16 +7,25 @@ const at = setUp();
 
 async function hasTexts(locator, expected) {
   let texts;
-  await until(() => `${expected}, but found ${texts}`, async () => {
-    texts = (await locator.allInnerTexts()).map(text => text.replace(/\s+/g, ' ').trim());
-    return texts.join('\n') === expected.join('\n');
-  });
+  await until(
+    () => `${expected}, but found ${texts}`,
+    async () => {
+      texts = (await locator.allInnerTexts()).map(text => text.replace(/\s+/g, ' ').trim());
+      return texts.join('\n') === expected.join('\n');
+    },
+  );
 }
 
 test('the tiles show counts and status, and lead to the services with problems', async () => {
   const { page, context, wrong } = await visit(at, '');
   const tiles = page.getByRole('list', { name: 'Status' }).getByRole('link');
-  await hasTexts(tiles, ['Nodes 1 All healthy', 'Services 0 None yet', 'Instances 0 None yet', 'Configs 0 None yet', 'Clients 0 No gRPC connections']);
+  await hasTexts(tiles, [
+    'Nodes 1 All healthy',
+    'Services 0 None yet',
+    'Instances 0 None yet',
+    'Configs 0 None yet',
+    'Clients 0 No gRPC connections',
+  ]);
   await at.server.publish('shop.yaml', 'size: 1');
   await at.server.register('cart', '10.0.0.1');
   await at.server.register('pay', '10.0.0.2', { healthy: false });
@@ -32,7 +41,10 @@ test('the tiles show counts and status, and lead to the services with problems',
 
 test('the selected namespace follows from page to page, and each tab has its own', async () => {
   for (const namespaceId of ['dev', 'test']) {
-    await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: namespaceId, namespaceName: namespaceId });
+    await at.server.ask('POST', '/v3/admin/core/namespace', {
+      customNamespaceId: namespaceId,
+      namespaceName: namespaceId,
+    });
     await at.server.publish(`${namespaceId}.yaml`, 'size: 1', { namespaceId });
   }
   const selector = tab => tab.getByRole('combobox', { name: 'Namespace', exact: true });
@@ -71,21 +83,29 @@ test('unhealthy and offline instances come first, and can be filtered by status'
   const { page, wrong } = await visit(at, 'service/public/DEFAULT_GROUP/order');
   const addresses = page.getByRole('table').getByText(/^10\.1\.0\.\d:80$/);
   await hasTexts(addresses, ['10.1.0.3:80', '10.1.0.2:80', '10.1.0.1:80']);
-  for (const [label, address] of [['Healthy (1)', '10.1.0.1:80'], ['Offline (1)', '10.1.0.2:80'], ['Unhealthy (1)', '10.1.0.3:80']]) {
+  for (const [label, address] of [
+    ['Healthy (1)', '10.1.0.1:80'],
+    ['Offline (1)', '10.1.0.2:80'],
+    ['Unhealthy (1)', '10.1.0.3:80'],
+  ]) {
     await page.getByLabel('Filter by status').selectOption({ label });
     await hasTexts(addresses, [address]);
   }
   assert.deepEqual(wrong, []);
 });
 
-for (const [locale, counts] of [['en-US', '9997 of 10000'], ['zh-CN', '9997 / 10000']]) {
+for (const [locale, counts] of [
+  ['en-US', '9997 of 10000'],
+  ['zh-CN', '9997 / 10000'],
+]) {
   test(`the service list fits 375 px with five-digit instance counts: ${locale}`, async () => {
     await at.server.register('recommendation', '10.2.0.1');
     const { page, wrong } = await visit(at, 'settings', { locale, viewport: { width: 375, height: 800 } });
     await page.route('**/v3/console/rnacos/services?*', async route => {
       const response = await route.fetch();
       const json = await response.json();
-      for (const service of json.data.pageItems) Object.assign(service, { instances: 10_000, healthy: 9_997, failing: 3, out: 0 });
+      for (const service of json.data.pageItems)
+        Object.assign(service, { instances: 10_000, healthy: 9_997, failing: 3, out: 0 });
       await route.fulfill({ response, json });
     });
     await go(page, 'services');

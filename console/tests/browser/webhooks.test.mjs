@@ -11,7 +11,10 @@ test('a blocked webhook URL is rejected on save, and audit entries name the webh
   const { page, wrong } = await visit(at, 'webhooks', { viewport: { width: 1024, height: 700 } });
   await page.getByRole('button', { name: 'New webhook' }).click();
   const dialog = page.getByRole('dialog');
-  const [box, button] = [await dialog.boundingBox(), await dialog.getByRole('button', { name: 'Create' }).boundingBox()];
+  const [box, button] = [
+    await dialog.boundingBox(),
+    await dialog.getByRole('button', { name: 'Create' }).boundingBox(),
+  ];
   assert.ok(button.y + button.height <= box.y + box.height, 'the button is in sight without scrolling');
   await dialog.getByRole('textbox', { name: 'Name', exact: true }).fill('Chat');
   // The server itself would be the receiver.
@@ -23,7 +26,9 @@ test('a blocked webhook URL is rejected on save, and audit entries name the webh
   await looksRight(page, 'webhook');
   await shoot(page, 'webhook');
   // The address of a name is looked up, and refused, when a message is sent.
-  await dialog.getByRole('textbox', { name: /^Address/ }).fill(`${at.server.address.replace('127.0.0.1', 'localhost')}/hook`);
+  await dialog
+    .getByRole('textbox', { name: /^Address/ })
+    .fill(`${at.server.address.replace('127.0.0.1', 'localhost')}/hook`);
   await dialog.getByRole('button', { name: 'Create' }).click();
   await page.getByRole('button', { name: 'Done' }).click();
   await page.getByRole('rowheader', { name: /^Chat/ }).getByText('The shop').waitFor();

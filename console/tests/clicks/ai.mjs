@@ -18,7 +18,10 @@ async function correctPrompt({ open, press, type, click, dialog, page }) {
   await type('.');
   await click('button', 'Review and publish…');
   await click('button', 'Publish to public', dialog);
-  await until('programs get the corrected prompt', async () => (await server.ask('GET', '/v3/client/ai/prompt', PROMPT)).template === 'Summarize {{text}}.');
+  await until(
+    'programs get the corrected prompt',
+    async () => (await server.ask('GET', '/v3/client/ai/prompt', PROMPT)).template === 'Summarize {{text}}.',
+  );
 }
 
 export const aiTasks = [{ name: 'Correct a prompt', limit: 3, work: correctPrompt }];

@@ -24,7 +24,8 @@ export async function fill(ofTest) {
   await fillAi(server);
 }
 
-const isPublished = (name, text, ...place) => until(`${name} is ${text}`, async () => (await server.read(name, ...place)) === text);
+const isPublished = (name, text, ...place) =>
+  until(`${name} is ${text}`, async () => (await server.read(name, ...place)) === text);
 
 /** Changes the text of the open config at its end. */
 async function edit({ click, press, type }, name, text) {
@@ -34,7 +35,10 @@ async function edit({ click, press, type }, name, text) {
 }
 
 const machinesOf = async serviceName =>
-  JSON.parse((await server.call('GET', '/nacos/v1/ns/instance/list', { serviceName })).text).hosts.map(one => one.ip).sort().join();
+  JSON.parse((await server.call('GET', '/nacos/v1/ns/instance/list', { serviceName })).text)
+    .hosts.map(one => one.ip)
+    .sort()
+    .join();
 
 async function publishAndRollBack(hand) {
   await hand.open('shop.yaml');
@@ -60,12 +64,14 @@ async function takeOut({ click, type }) {
   await type('10.0.0.1');
   await click('button', 'Take 5 offline…');
   await click('button', 'Take offline');
-  for (const service of SERVICES) await until(`${service} has one machine`, async () => (await machinesOf(service)) === '10.0.0.2');
+  for (const service of SERVICES)
+    await until(`${service} has one machine`, async () => (await machinesOf(service)) === '10.0.0.2');
 }
 
 async function putBack({ click }) {
   await click('button', 'Bring 10.0.0.1 online');
-  for (const service of SERVICES) await until(`${service} has both machines`, async () => (await machinesOf(service)) === '10.0.0.1,10.0.0.2');
+  for (const service of SERVICES)
+    await until(`${service} has both machines`, async () => (await machinesOf(service)) === '10.0.0.1,10.0.0.2');
 }
 
 async function allowTeam({ dialog, click, choose, type, press }) {
@@ -88,8 +94,11 @@ async function allowTeam({ dialog, click, choose, type, press }) {
   await click('button', 'Add permission');
   await dialog.waitFor({ state: 'detached' });
   for (const username of TEAM) {
-    const { accessToken } = JSON.parse((await server.call('POST', '/nacos/v1/auth/login', { username, password: PASSWORD })).text);
-    const read = async (namespaceId, groupName, dataId) => (await server.call('GET', '/v3/console/cs/config', { namespaceId, groupName, dataId }, { accessToken })).status;
+    const { accessToken } = JSON.parse(
+      (await server.call('POST', '/nacos/v1/auth/login', { username, password: PASSWORD })).text,
+    );
+    const read = async (namespaceId, groupName, dataId) =>
+      (await server.call('GET', '/v3/console/cs/config', { namespaceId, groupName, dataId }, { accessToken })).status;
     assert.deepEqual([await read('test', 'mails', 'mail.yaml'), await read('public', GROUP, 'shop.yaml')], [200, 403]);
   }
 }
@@ -98,11 +107,25 @@ async function allowTeam({ dialog, click, choose, type, press }) {
 async function explainOld({ page, open, click }) {
   const [dataId, old] = ['shop.yaml', 'size: 10'];
   const beta = { grayName: 'beta', grayType: 'beta', grayRuleExp: '127.0.0.1', grayPriority: 2 ** 31 - 1 };
-  await server.ask('POST', '/v3/console/cs/config/gray', { namespaceId: 'public', groupName: GROUP, dataId, content: old, type: 'yaml', ...beta });
+  await server.ask('POST', '/v3/console/cs/config/gray', {
+    namespaceId: 'public',
+    groupName: GROUP,
+    dataId,
+    content: old,
+    type: 'yaml',
+    ...beta,
+  });
   assert.equal(await server.read(dataId), old);
   const md5 = createHash('md5').update(old).digest('hex');
   // The client listens until the server ends.
-  server.call('POST', '/nacos/v1/cs/configs/listener', { 'Listening-Configs': `${dataId}\u0002${GROUP}\u0002${md5}\u0001` }, { 'Long-Pulling-Timeout': '60000' }).catch(() => null);
+  server
+    .call(
+      'POST',
+      '/nacos/v1/cs/configs/listener',
+      { 'Listening-Configs': `${dataId}\u0002${GROUP}\u0002${md5}\u0001` },
+      { 'Long-Pulling-Timeout': '60000' },
+    )
+    .catch(() => null);
   await open(dataId);
   await click('link', 'Listeners');
   // Addresses are the name of the variant.
@@ -132,7 +155,11 @@ async function tryOut({ page, open, press, type, click }) {
   const listen = localAddress => {
     const md5 = createHash('md5').update('size: 3').digest('hex');
     const headers = { 'Long-Pulling-Timeout': '60000', 'Content-Type': 'application/x-www-form-urlencoded' };
-    const request = http.request(`${server.address}/nacos/v1/cs/configs/listener`, { method: 'POST', localAddress, headers });
+    const request = http.request(`${server.address}/nacos/v1/cs/configs/listener`, {
+      method: 'POST',
+      localAddress,
+      headers,
+    });
     request.on('error', () => null);
     request.end(new URLSearchParams({ 'Listening-Configs': `other-3\u0002${GROUP}\u0002${md5}\u0001` }).toString());
   };
@@ -148,7 +175,11 @@ async function tryOut({ page, open, press, type, click }) {
   await click('button', 'Release to all clients…');
   await click('button', 'Release to all clients');
   await until('everybody has it', async () => {
-    const variants = await server.ask('GET', '/v3/console/cs/config/gray', { namespaceId: 'public', groupName: GROUP, dataId: 'other-3' });
+    const variants = await server.ask('GET', '/v3/console/cs/config/gray', {
+      namespaceId: 'public',
+      groupName: GROUP,
+      dataId: 'other-3',
+    });
     return variants.length === 0 && (await server.read('other-3')) === 'size: 30';
   });
 }
@@ -170,13 +201,22 @@ async function copy({ page, click, choose }) {
 
 /** An application has stopped sending heartbeats. */
 async function explainFailing({ page, click }) {
-  const metadata = JSON.stringify({ 'preserved.heart.beat.interval': '500', 'preserved.heart.beat.timeout': '1000', 'preserved.ip.delete.timeout': '600000' });
+  const metadata = JSON.stringify({
+    'preserved.heart.beat.interval': '500',
+    'preserved.heart.beat.timeout': '1000',
+    'preserved.ip.delete.timeout': '600000',
+  });
   const registered = await server.register('ledger', '10.0.0.9', { ephemeral: true, metadata });
   assert.equal(registered.status, 200, registered.text);
   await page.getByRole('heading', { name: 'ledger has no healthy instances' }).waitFor({ timeout: 60_000 });
   await click('link', 'Open service');
   await page.getByText(/last heartbeat \d\d:\d\d/).waitFor();
-  await server.call('DELETE', '/nacos/v1/ns/instance', { serviceName: 'ledger', ip: '10.0.0.9', port: 80, ephemeral: true });
+  await server.call('DELETE', '/nacos/v1/ns/instance', {
+    serviceName: 'ledger',
+    ip: '10.0.0.9',
+    port: 80,
+    ephemeral: true,
+  });
 }
 
 async function revoke({ page, click }) {
@@ -195,7 +235,10 @@ async function resetPassword({ page, dialog, click, type }) {
   await type('another password');
   await click('button', 'Change password');
   await dialog.waitFor({ state: 'detached' });
-  assert.equal((await server.call('POST', '/nacos/v1/auth/login', { username: 'eve', password: 'another password' })).status, 200);
+  assert.equal(
+    (await server.call('POST', '/nacos/v1/auth/login', { username: 'eve', password: 'another password' })).status,
+    200,
+  );
 }
 
 async function exportAll({ page, click }) {
@@ -207,15 +250,21 @@ async function exportAll({ page, click }) {
 }
 
 async function importFile({ page, dialog, click, choose, steps }) {
-  const { accessToken } = JSON.parse((await server.call('POST', '/nacos/v1/auth/login', { username: 'nacos', password: PASSWORD })).text);
-  const response = await fetch(`${server.address}/v3/console/cs/config/export2?namespaceId=test`, { headers: { accessToken } });
+  const { accessToken } = JSON.parse(
+    (await server.call('POST', '/nacos/v1/auth/login', { username: 'nacos', password: PASSWORD })).text,
+  );
+  const response = await fetch(`${server.address}/v3/console/cs/config/export2?namespaceId=test`, {
+    headers: { accessToken },
+  });
   assert.equal(response.status, 200);
   const buffer = Buffer.from(await response.arrayBuffer());
   await server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'copy', namespaceName: 'copy' });
   await page.reload();
   await click('link', 'Configs');
   await click('button', 'Import…');
-  await page.getByLabel('Dump of the Nacos database, or exported configs').setInputFiles({ name: 'test.zip', mimeType: 'application/zip', buffer });
+  await page
+    .getByLabel('Dump of the Nacos database, or exported configs')
+    .setInputFiles({ name: 'test.zip', mimeType: 'application/zip', buffer });
   steps.push('Zip file');
   await choose('Target namespace', 'copy');
   await dialog.getByText(/^To be written/).waitFor();
@@ -287,7 +336,8 @@ async function requireLogins({ page, dialog, click }) {
   await click('button', 'Enable authentication…');
   // Those of this test do.
   await dialog.waitFor();
-  if (await dialog.getByLabel('Also reject the clients on this list').count()) await click('checkbox', 'Also reject the clients on this list');
+  if (await dialog.getByLabel('Also reject the clients on this list').count())
+    await click('checkbox', 'Also reject the clients on this list');
   await click('button', 'Enable authentication');
   await page.getByText('Client authentication is enabled.').waitFor();
 }
@@ -296,7 +346,10 @@ async function requireLogins({ page, dialog, click }) {
 async function as(hand, user) {
   const { page } = hand;
   await page.context().clearCookies();
-  const answer = await page.request.post(`${server.address}/v3/auth/user/login`, { headers: { 'X-Rnacos-Console': '1' }, form: { username: user, password: PASSWORD } });
+  const answer = await page.request.post(`${server.address}/v3/auth/user/login`, {
+    headers: { 'X-Rnacos-Console': '1' },
+    form: { username: user, password: PASSWORD },
+  });
   assert.equal(answer.status(), 200, await answer.text());
   await page.goto('about:blank');
   await page.goto(`${server.address}/nacos/#/`);
@@ -309,7 +362,8 @@ let guarded;
 const guard = () =>
   (guarded ??= (async () => {
     await server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'prod', namespaceName: 'Production' });
-    for (const name of ['pay.yaml', 'cart.yaml', 'stock.yaml']) await server.publish(name, 'size: 1', { namespaceId: 'prod', type: 'yaml' });
+    for (const name of ['pay.yaml', 'cart.yaml', 'stock.yaml'])
+      await server.publish(name, 'size: 1', { namespaceId: 'prod', type: 'yaml' });
     for (const user of ['author', 'colleague', 'oncall']) await server.addUser(user, 'prod:*:*');
     for (const user of ['nacos', 'oncall']) await server.allowEmergencies(user);
     await server.guard('prod');
@@ -353,7 +407,11 @@ async function findWaiting(hand) {
   await guard();
   const changes = [{ namespaceId: 'prod', groupName: GROUP, dataId: 'stock.yaml', type: 'yaml', content: 'size: 2' }];
   const headers = { accessToken: server.token, 'Content-Type': 'application/json' };
-  const response = await fetch(`${server.address}/v3/console/rnacos/releases`, { method: 'POST', headers, body: JSON.stringify({ reason: 'more stock', propose: true, changes }) });
+  const response = await fetch(`${server.address}/v3/console/rnacos/releases`, {
+    method: 'POST',
+    headers,
+    body: JSON.stringify({ reason: 'more stock', propose: true, changes }),
+  });
   assert.equal(response.status, 200, await response.text());
   const { page, click } = await as(hand, 'colleague');
   await click('link', 'more stock');

@@ -9,7 +9,8 @@ export const configs: Record<string, string> = {
   '{{count}} versions': '1 version',
   '{{count}} configs were changed later and were not reverted.': '1 config was changed later and was not reverted.',
   'Cloned {{count}} configs to {{place}}.': 'Cloned 1 config to {{place}}.',
-  'Deleted {{count}} configs. You can restore them under “Deleted configs”.': 'Deleted 1 config. You can restore it under “Deleted configs”.',
+  'Deleted {{count}} configs. You can restore them under “Deleted configs”.':
+    'Deleted 1 config. You can restore it under “Deleted configs”.',
   'Promoted {{count}} configs to {{place}}.': 'Promoted 1 config to {{place}}.',
   '{{count}} listeners': '1 listener',
   '{{count}} masked values changed.': '1 masked value changed.',

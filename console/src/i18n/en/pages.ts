@@ -7,7 +7,8 @@ export const pages: Record<string, string> = {
   '{{count}} exceptions': '1 exception',
   '{{count}} proposals need your attention.': '1 proposal needs your attention.',
   '{{count}} roles': '1 role',
-  'was changed by {{user}} {{count}} minutes before the failure.': 'was changed by {{user}} 1 minute before the failure.',
+  'was changed by {{user}} {{count}} minutes before the failure.':
+    'was changed by {{user}} 1 minute before the failure.',
   '{{count}} clients': '1 client',
   '{{count}} callers': '1 caller',
   'Called by {{count}} clients: {{names}}': 'Called by 1 client: {{names}}',

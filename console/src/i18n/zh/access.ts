@@ -3,17 +3,20 @@ export const access: Record<string, string> = {
   'Add a permission': '添加权限',
   'Add permission': '添加权限',
   'Administrator: all permissions': '管理员：拥有全部权限',
-  'All users with this role lose it immediately, including running applications.': '拥有该角色的所有用户会立即失去该权限，包括正在运行的应用。',
+  'All users with this role lose it immediately, including running applications.':
+    '拥有该角色的所有用户会立即失去该权限，包括正在运行的应用。',
   'Access level': '访问级别',
   'Also reject the clients on this list': '同时拒绝此列表中的客户端',
   'API tokens': 'API 令牌',
-  'Anyone who can reach this server can read and change configs without logging in.': '任何能访问此服务器的人都无需登录即可读取和修改配置。',
+  'Anyone who can reach this server can read and change configs without logging in.':
+    '任何能访问此服务器的人都无需登录即可读取和修改配置。',
   'Client authentication is enabled.': '客户端鉴权已开启。',
   'Applications that log in as this user will be rejected.': '使用该用户登录的应用会立即被拒绝。',
   Assign: '分配',
   'Assign a role': '分配角色',
   'First member of this role': '此角色的第一个用户',
-  'Leave empty if the role comes from SSO or LDAP, or belongs to an API token. Otherwise it is created when you assign it to a user.': '如果角色来自 SSO 或 LDAP 用户组，或属于 API 令牌，请留空。否则，分配给用户后角色即被创建。',
+  'Leave empty if the role comes from SSO or LDAP, or belongs to an API token. Otherwise it is created when you assign it to a user.':
+    '如果角色来自 SSO 或 LDAP 用户组，或属于 API 令牌，请留空。否则，分配给用户后角色即被创建。',
   'Assign a role to the user, and add permissions to the role.': '给用户分配角色，再给角色添加权限。',
   assigned: '已分配',
   'At least 8 characters.': '至少 8 个字符。',
@@ -38,10 +41,12 @@ export const access: Record<string, string> = {
   expired: '已过期',
   Expires: '到期时间',
   'Initial setup': '初始化',
-  'Long-lived credentials for Prometheus, CI jobs and scripts.': '用于 Prometheus、CI 任务和脚本，它们无法每隔几小时登录一次。',
+  'Long-lived credentials for Prometheus, CI jobs and scripts.':
+    '用于 Prometheus、CI 任务和脚本，它们无法每隔几小时登录一次。',
   From: '从',
   'Unauthenticated requests will be rejected.': '从现在起，未登录的请求会被拒绝。',
-  'Requests that only this role allows will be rejected, including those of running applications.': '之后，仅由该角色允许的请求会被拒绝，包括正在运行的应用。',
+  'Requests that only this role allows will be rejected, including those of running applications.':
+    '之后，仅由该角色允许的请求会被拒绝，包括正在运行的应用。',
   'Health check changed': '修改健康检查',
   'Instance changed': '修改实例',
   'It will not be shown again.': '之后不会再显示。',
@@ -74,7 +79,8 @@ export const access: Record<string, string> = {
   'No tokens yet': '还没有令牌',
   'No matching users': '没有匹配的用户',
   Older: '更早',
-  'Otherwise all sessions that used the old password end immediately, including those of running applications.': '否则使用旧密码登录的会话会立即失效，包括正在运行的应用。',
+  'Otherwise all sessions that used the old password end immediately, including those of running applications.':
+    '否则使用旧密码登录的会话会立即失效，包括正在运行的应用。',
   Password: '密码',
   'Audit record lost': '记录已丢失',
   'Password changed': '修改密码',
@@ -114,12 +120,15 @@ export const access: Record<string, string> = {
   'Identifies the token in the audit log.': '审计日志会以此名称显示使用该令牌的操作。',
   'The token has the permissions of this role.': '该令牌拥有此角色的权限。',
   'User “{{name}}” already exists.': '用户“{{name}}”已存在。',
-  'Anyone who can reach the ports will be able to read and change configs and services.': '之后任何能访问端口的人都可以读取和修改配置与服务。',
+  'Anyone who can reach the ports will be able to read and change configs and services.':
+    '之后任何能访问端口的人都可以读取和修改配置与服务。',
   'Role “{{name}}” does not exist.': '角色“{{name}}”不存在。',
   'User “{{name}}” does not exist.': '用户“{{name}}”不存在。',
   'These clients were rejected in the last 24 hours.': '以下客户端在最近一天被拒绝。',
-  'These clients would be rejected if authentication were enabled. Enable it when this list has been empty for a day.': '开启鉴权后，以下客户端会被拒绝。列表连续一天为空后，再开启鉴权。',
-  'This node is configured with RNACOS_ENABLE_OPEN_API_AUTH, which takes precedence.': '此节点设置了 RNACOS_ENABLE_OPEN_API_AUTH，以该设置为准。',
+  'These clients would be rejected if authentication were enabled. Enable it when this list has been empty for a day.':
+    '开启鉴权后，以下客户端会被拒绝。列表连续一天为空后，再开启鉴权。',
+  'This node is configured with RNACOS_ENABLE_OPEN_API_AUTH, which takes precedence.':
+    '此节点设置了 RNACOS_ENABLE_OPEN_API_AUTH，以该设置为准。',
   'This password is too common.': '该密码过于常见。',
   'Granted by role': '来自角色',
   Count: '次数',
@@ -166,9 +175,12 @@ export const access: Record<string, string> = {
   'gray release by percent': '按百分比灰度',
   'gray release for {{name}}': '{{name}} 的灰度发布',
   'The only administrator cannot be locked or deleted.': '唯一的管理员不能锁定或删除。',
-  '{{name}} is the only administrator. Assign this role to another user first.': '{{name}} 是唯一的管理员，不能撤销此角色。请先把该角色分配给其他用户。',
-  'This applies to the console and the admin API immediately. Applications are not affected until client authentication is enabled.': '这会立即对控制台和管理 API 生效。开启客户端鉴权之前，应用不受影响。',
-  'All sessions of this user end immediately, including those of running applications.': '该用户会立即退出登录，包括正在运行的应用。',
+  '{{name}} is the only administrator. Assign this role to another user first.':
+    '{{name}} 是唯一的管理员，不能撤销此角色。请先把该角色分配给其他用户。',
+  'This applies to the console and the admin API immediately. Applications are not affected until client authentication is enabled.':
+    '这会立即对控制台和管理 API 生效。开启客户端鉴权之前，应用不受影响。',
+  'All sessions of this user end immediately, including those of running applications.':
+    '该用户会立即退出登录，包括正在运行的应用。',
   'Roles and permissions are kept.': '角色和权限会保留。',
   'Revoked role {{role}} from {{user}}.': '已撤销 {{user}} 的角色 {{role}}。',
   'Add a permission…': '添加权限…',
@@ -182,13 +194,17 @@ export const access: Record<string, string> = {
   'Remove this permission?': '移除此权限？',
   'Show password': '显示密码',
   'The passwords do not match.': '两次输入的密码不一致。',
-  'This list is incomplete. Search for a role to see all its users and permissions.': '用户和权限太多，本页无法全部列出。请搜索角色，查看它的全部用户和权限。',
+  'This list is incomplete. Search for a role to see all its users and permissions.':
+    '用户和权限太多，本页无法全部列出。请搜索角色，查看它的全部用户和权限。',
   'Confirm password': '确认密码',
   '{{count}} roles': '{{count}} 个角色',
-  'Administrators have all permissions. While an approval rule exists, this is audited and reported as an emergency.': '管理员拥有全部权限。存在审批规则时，此操作会按紧急操作审计并通知。',
+  'Administrators have all permissions. While an approval rule exists, this is audited and reported as an emergency.':
+    '管理员拥有全部权限。存在审批规则时，此操作会按紧急操作审计并通知。',
   'Select a namespace': '请选择命名空间',
-  'Applies to all configs, services and AI entries in the namespace, through a role named after it.': '对该命名空间的全部配置、服务和 AI 资源生效，通过以该命名空间命名的角色授予。',
-  'The role {{name}} exists with other permissions. Select a role instead.': '角色 {{name}} 已存在且权限不同。请改为选择角色。',
+  'Applies to all configs, services and AI entries in the namespace, through a role named after it.':
+    '对该命名空间的全部配置、服务和 AI 资源生效，通过以该命名空间命名的角色授予。',
+  'The role {{name}} exists with other permissions. Select a role instead.':
+    '角色 {{name}} 已存在且权限不同。请改为选择角色。',
   'Grant access to {{name}}': '为 {{name}} 授权',
   'Grant access': '授权',
   'Grant access…': '授权…',
@@ -201,8 +217,11 @@ export const access: Record<string, string> = {
   'Granted {{user}} read and write access to {{place}}.': '已授予 {{user}} 对 {{place}} 的读写权限。',
   'Added the permission to role {{role}}.': '已为角色 {{role}} 添加权限。',
   'Enable it although a node did not report its clients': '即使有节点未上报客户端，也要开启',
-  'A local password unlinks this SSO or LDAP account, and removes the roles from its groups.': '设置本地密码会解除与该 SSO 或 LDAP 账号的关联，并移除来自其用户组的角色。',
-  'After an unlock, the open gRPC connections of a local user resume. Other clients must log in again.': '解锁后，本地用户仍未断开的 gRPC 连接会恢复。其他客户端必须重新登录。',
+  'A local password unlinks this SSO or LDAP account, and removes the roles from its groups.':
+    '设置本地密码会解除与该 SSO 或 LDAP 账号的关联，并移除来自其用户组的角色。',
+  'After an unlock, the open gRPC connections of a local user resume. Other clients must log in again.':
+    '解锁后，本地用户仍未断开的 gRPC 连接会恢复。其他客户端必须重新登录。',
   'The user is locked, or its LDAP account is deleted or disabled.': '该用户已被锁定，或其 LDAP 账号已被删除或禁用。',
-  'If the SSO or LDAP account logs in again, the user is recreated with the roles of its groups. To block the account, lock the user instead.': '如果该 SSO 或 LDAP 账号再次登录，会重新创建用户，并授予其用户组对应的角色。如需阻止该账号登录，请改为锁定用户。',
+  'If the SSO or LDAP account logs in again, the user is recreated with the roles of its groups. To block the account, lock the user instead.':
+    '如果该 SSO 或 LDAP 账号再次登录，会重新创建用户，并授予其用户组对应的角色。如需阻止该账号登录，请改为锁定用户。',
 };

@@ -1,9 +1,11 @@
 /** The AI registry. */
 export const ai: Record<string, string> = {
-  'The name must be 1 to 128 bytes long. A Chinese character is 3 bytes.': '名称长度为 1 到 128 字节，一个汉字占 3 字节。',
+  'The name must be 1 to 128 bytes long. A Chinese character is 3 bytes.':
+    '名称长度为 1 到 128 字节，一个汉字占 3 字节。',
   'Clients can request a label such as “stable” instead of a version.': '客户端可以用“stable”这样的标签代替版本号。',
   'A prompt cannot be empty.': '提示词不能为空。',
-  'A skill is limited to 500 files, 10 MiB compressed and 50 MiB uncompressed.': '一个技能最多 500 个文件，压缩后不超过 10 MiB，解压后不超过 50 MiB。',
+  'A skill is limited to 500 files, 10 MiB compressed and 50 MiB uncompressed.':
+    '一个技能最多 500 个文件，压缩后不超过 10 MiB，解压后不超过 50 MiB。',
   'Enter a version such as 1.2.0.': '版本号由三个数字组成，例如 1.2.0。',
   added: '新增',
   Agent: '智能体',
@@ -17,7 +19,8 @@ export const ai: Record<string, string> = {
   'Frontend endpoints': '供客户端调用',
   Capabilities: '能力',
   'Edit version labels…': '修改版本标签…',
-  'Select a published version for {{label}}, or remove the label.': '请为 {{label}} 选择一个已发布的版本，或移除该标签。',
+  'Select a published version for {{label}}, or remove the label.':
+    '请为 {{label}} 选择一个已发布的版本，或移除该标签。',
   'Enter a version higher than {{version}}.': '请填写高于 {{version}} 的版本号。',
   'Compare {{version}} with': '将 {{version}} 对比',
   'Create one here, or with “rnacos prompt put”.': '可在此新建，或使用“rnacos prompt put”。',
@@ -42,11 +45,13 @@ export const ai: Record<string, string> = {
   'This server has no endpoint. Clients start it locally.': '它没有地址，由客户端自行启动。',
   'This entry is disabled. Clients do not use it.': '已停用，客户端不会使用它。',
   'The Agent Card lists no skills.': '它的 Agent Card 没有列出技能。',
-  'Its content will be published as version {{next}}, which becomes the default version.': '其内容将发布为版本 {{next}}，未指定版本的客户端将获取它。',
+  'Its content will be published as version {{next}}, which becomes the default version.':
+    '其内容将发布为版本 {{next}}，未指定版本的客户端将获取它。',
   'Labels of {{name}} in {{place}}': '{{place}} 中 {{name}} 的版本标签',
   latest: '最新',
   'Search all namespaces': '在所有命名空间中查找',
-  'Set version {{version}} of {{name}} in {{place}} as the latest?': '将 {{place}} 中 {{name}} 的 {{version}} 设为最新版本？',
+  'Set version {{version}} of {{name}} in {{place}} as the latest?':
+    '将 {{place}} 中 {{name}} 的 {{version}} 设为最新版本？',
   'Set {{version}} as latest': '将 {{version}} 设为最新版本',
   'Set {{version}} as latest…': '将 {{version}} 设为最新版本…',
   'MCP server': 'MCP 服务',
@@ -61,7 +66,8 @@ export const ai: Record<string, string> = {
   'No parameters.': '没有参数。',
   'No version': '无版本',
   'No version is online, so clients cannot fetch this entry.': '没有已上线的版本，客户端获取不到任何内容。',
-  'No version will be online, so clients cannot fetch this entry.': '之后将没有已上线的版本，客户端将获取不到任何内容。',
+  'No version will be online, so clients cannot fetch this entry.':
+    '之后将没有已上线的版本，客户端将获取不到任何内容。',
   'no version online': '未上线',
   'No matching entries': '没有匹配的名称',
   'No activity yet': '暂无动态',
@@ -72,8 +78,10 @@ export const ai: Record<string, string> = {
   Parameter: '参数',
   'Clients fetch the prompt by this name.': '客户端通过此名称获取提示词。',
   'Clients can use it again.': '客户端将可以重新使用它。',
-  'Clients substitute variables written in double braces, without spaces.': '双花括号中的名称由客户端填写，括号内不能有空格。',
-  'Clients stop using it, even if a new version is published. Its versions are kept.': '客户端将不再使用它，即使发布了新版本也是如此。已有版本仍会保留。',
+  'Clients substitute variables written in double braces, without spaces.':
+    '双花括号中的名称由客户端填写，括号内不能有空格。',
+  'Clients stop using it, even if a new version is published. Its versions are kept.':
+    '客户端将不再使用它，即使发布了新版本也是如此。已有版本仍会保留。',
   'Clients can no longer fetch this version.': '指定此版本的客户端将无法再找到它。',
   'Clients can no longer fetch this version. It is not deleted.': '指定此版本的客户端将无法再获取它。该版本仍会保留。',
   'This becomes the default version.': '未指定版本的客户端将获取此版本。',
@@ -109,7 +117,8 @@ export const ai: Record<string, string> = {
   Skill: '技能',
   'Skill changed': '修改技能',
   'Skill deleted': '删除技能',
-  'SKILL.md must start with a name and a description between two “---” lines.': 'SKILL.md 开头的两行“---”之间必须写明 name 和 description。',
+  'SKILL.md must start with a name and a description between two “---” lines.':
+    'SKILL.md 开头的两行“---”之间必须写明 name 和 description。',
   Skills: '技能',
   'Another user': '其他人',
   'Source code': '源代码',
@@ -126,14 +135,18 @@ export const ai: Record<string, string> = {
   'Take {{version}} offline': '下线 {{version}}',
   'Take {{version}} offline…': '下线 {{version}}…',
   Template: '模板',
-  'Prompt templates for language models. Applications get new versions without a redeployment.': '供语言模型使用的文本。应用无需发版即可获得新版本。',
+  'Prompt templates for language models. Applications get new versions without a redeployment.':
+    '供语言模型使用的文本。应用无需发版即可获得新版本。',
   'Published the content of {{version}} as version {{next}}.': '{{version}} 的内容已发布为版本 {{next}}。',
-  'The files specify version {{named}}, but will be published as {{version}}.': '文件中写的版本是 {{named}}，将发布为 {{version}}。',
+  'The files specify version {{named}}, but will be published as {{version}}.':
+    '文件中写的版本是 {{named}}，将发布为 {{version}}。',
   'Labels saved.': '版本标签已设置。',
-  'The name {{name}} must consist of 1 to 64 lowercase letters, digits and single hyphens.': '名称 {{name}} 只能包含小写字母、数字和不连续的连字符，长度为 1 到 64。',
+  'The name {{name}} must consist of 1 to 64 lowercase letters, digits and single hyphens.':
+    '名称 {{name}} 只能包含小写字母、数字和不连续的连字符，长度为 1 到 64。',
   'The prompt was deleted while you were editing.': '其间此提示词已被删除。',
   'The server keeps no copy. This cannot be undone.': '服务端不保留副本，此操作无法撤销。',
-  'The server keeps no copy. Until you leave this page, Undo can republish version {{version}}.': '服务端不保留副本。离开页面之前，可以通过“撤销”重新发布版本 {{version}}。',
+  'The server keeps no copy. Until you leave this page, Undo can republish version {{version}}.':
+    '服务端不保留副本。离开页面之前，可以通过“撤销”重新发布版本 {{version}}。',
   'The label “latest” is set automatically.': '标签“latest”由服务端自动设置。',
   'Full specification as JSON': '完整定义（JSON）',
   'This file does not contain SKILL.md.': '此文件中没有 SKILL.md。',
@@ -143,15 +156,18 @@ export const ai: Record<string, string> = {
   'This file is not a valid zip file.': '无法将此文件作为 zip 文件读取。',
   'This file contains the skill {{other}}, not {{name}}.': '此文件中的技能是 {{other}}，不是 {{name}}。',
   'This is a binary file. Download the skill to open it.': '此文件不是文本，请下载技能后打开。',
-  'This file is binary or too large to display. Size: {{before}} → {{after}}': '此文件不是文本，或因过大而无法显示。大小：{{before}} → {{after}}',
+  'This file is binary or too large to display. Size: {{before}} → {{after}}':
+    '此文件不是文本，或因过大而无法显示。大小：{{before}} → {{after}}',
   'This is the only version.': '这是唯一的版本。',
   'This version has no tools.': '此版本没有工具。',
   Tools: '工具',
-  'Tools for language models. Applications register their MCP servers here, and gateways discover them.': '供语言模型调用的工具。应用在此注册 MCP 服务，供网关发现。',
+  'Tools for language models. Applications register their MCP servers here, and gateways discover them.':
+    '供语言模型调用的工具。应用在此注册 MCP 服务，供网关发现。',
   'Upload a new version of {{name}}': '上传 {{name}} 的新版本',
   'Upload a new version…': '上传新版本…',
   'Upload a skill': '上传技能',
-  'Upload a zip file that contains SKILL.md, or push a directory with “rnacos skill push”.': '上传包含 SKILL.md 的 zip 文件，或使用“rnacos skill push”上传文件夹。',
+  'Upload a zip file that contains SKILL.md, or push a directory with “rnacos skill push”.':
+    '上传包含 SKILL.md 的 zip 文件，或使用“rnacos skill push”上传文件夹。',
   Variables: '变量',
   'Version of the new label': '新标签指向的版本',
   'Version of {{label}}': '{{label}} 指向的版本',
@@ -159,14 +175,16 @@ export const ai: Record<string, string> = {
   '{{user}} published version {{version}}, which is now the latest.': '现在的最新版本是 {{user}} 发布的 {{version}}。',
   'Version {{version}} has a label': '版本 {{version}} 带有版本标签',
   'Version {{version}} has the same files. There is nothing to publish.': '文件与版本 {{version}} 相同，无需发布。',
-  'Version {{version}} is a draft on the server and is not served to clients.': '版本 {{version}} 是服务端的草稿，客户端还获取不到它。',
+  'Version {{version}} is a draft on the server and is not served to clients.':
+    '版本 {{version}} 是服务端的草稿，客户端还获取不到它。',
   'Deleted version {{version}}.': '版本 {{version}} 已删除。',
   'Version {{version}} is offline.': '版本 {{version}} 已下线。',
   'Version {{version}} is online.': '版本 {{version}} 已上线。',
   'Version {{version}} is the latest.': '最新版本现在是 {{version}}。',
   Versions: '版本',
   Website: '网站',
-  'Must contain a SKILL.md with a name and a description. Up to 10 MiB.': '需包含写明技能名称和描述的 SKILL.md。最大 10 MiB。',
+  'Must contain a SKILL.md with a name and a description. Up to 10 MiB.':
+    '需包含写明技能名称和描述的 SKILL.md。最大 10 MiB。',
   'Create prompt': '编写此提示词',
   'You can review the changed files before publishing.': '发布之前，你会先看到哪些文件有变化。',
   'Your draft': '你的草稿',
@@ -183,13 +201,17 @@ export const ai: Record<string, string> = {
   Disabled: '已停用',
   'Public scope': '公开',
   'Executable files': '可执行文件',
-  'This diff cannot be shown here. Compare the versions on the page of the entry.': '此处无法显示该差异，请在条目页面中比较版本。',
-  'This is the state after the proposal. The previous state is no longer stored.': '这是变更申请发布后的状态，之前的状态未保留。',
+  'This diff cannot be shown here. Compare the versions on the page of the entry.':
+    '此处无法显示该差异，请在条目页面中比较版本。',
+  'This is the state after the proposal. The previous state is no longer stored.':
+    '这是变更申请发布后的状态，之前的状态未保留。',
   'No entries yet': '暂无内容',
   'New MCP server': '新建 MCP 服务',
-  'Applications register their MCP servers, for example with Spring AI. You can also create one here, or with “rnacos mcp put”.': '应用（例如使用 Spring AI）会注册自己的 MCP 服务。也可在此新建，或使用“rnacos mcp put”。',
+  'Applications register their MCP servers, for example with Spring AI. You can also create one here, or with “rnacos mcp put”.':
+    '应用（例如使用 Spring AI）会注册自己的 MCP 服务。也可在此新建，或使用“rnacos mcp put”。',
   'Enter an http or https URL without a username or password.': '请输入不含用户名和密码的 http 或 https URL。',
   'The MCP server {{name}} already exists.': 'MCP 服务 {{name}} 已存在。',
   'To publish tools or packages too, use “rnacos mcp put”.': '如需同时发布工具或软件包，请使用“rnacos mcp put”。',
-  'MCP Registry clients no longer find it. Nacos SDKs still get its addresses, with enabled=false. To hide it from them, take its versions offline.': 'MCP Registry 客户端将无法再找到它。Nacos SDK 仍会获取到它的地址，并带有 enabled=false。如需对 SDK 隐藏，请下线它的各个版本。',
+  'MCP Registry clients no longer find it. Nacos SDKs still get its addresses, with enabled=false. To hide it from them, take its versions offline.':
+    'MCP Registry 客户端将无法再找到它。Nacos SDK 仍会获取到它的地址，并带有 enabled=false。如需对 SDK 隐藏，请下线它的各个版本。',
 };

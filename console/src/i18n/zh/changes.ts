@@ -3,7 +3,8 @@ export const changes: Record<string, string> = {
   '{{given}} of {{needed}} approvals': '审批进度 {{given}}/{{needed}}',
   'Approval rules for {{name}}': '{{name}} 的审批规则',
   Approve: '批准',
-  'These API clients published in the last 30 days and would be rejected:': '以下程序在 30 天内发布过配置，之后会被拒绝：',
+  'These API clients published in the last 30 days and would be rejected:':
+    '以下程序在 30 天内发布过配置，之后会被拒绝：',
   'Changes that are reviewed or scheduled before they are published.': '发布前需审批或定时发布的变更。',
   Comment: '评论',
   'No proposals yet': '还没有变更申请',
@@ -33,7 +34,8 @@ export const changes: Record<string, string> = {
   'Copy the secret now': '请立即复制密钥',
   Exceptions: '例外',
   'Applies to JSON, YAML, TOML, XML and properties.': '按应用的读取方式检查 JSON、YAML、TOML、XML 和 properties。',
-  'One Data ID per line, with off, warn or refuse. Example: *.xml=off': '每行一个 Data ID，并注明 off、warn 或 refuse：*.xml=off',
+  'One Data ID per line, with off, warn or refuse. Example: *.xml=off':
+    '每行一个 Data ID，并注明 off、warn 或 refuse：*.xml=off',
   'For the JSON format, leave empty to generate one.': '对于 JSON，留空时会自动生成。',
   'Leave empty to keep the current value.': '留空则保持不变。',
   'New webhook': '新建 Webhook',
@@ -48,7 +50,8 @@ export const changes: Record<string, string> = {
   'Retry now': '重新发送',
   Enabled: '启用',
   'Message format': '消息格式',
-  'Notify a chat or another system of changes. Config content is never sent.': '将变更通知聊天群或其他系统，绝不发送配置内容。',
+  'Notify a chat or another system of changes. Config content is never sent.':
+    '将变更通知聊天群或其他系统，绝不发送配置内容。',
   'Send test': '测试',
   'Test message delivered': '消息已被接收',
   'Test message failed': '消息未被接收',
@@ -82,7 +85,8 @@ export const changes: Record<string, string> = {
   'Proposal not found': '没有该变更申请',
   'It was closed long ago, or you do not have access to its configs.': '它早已结束，或者你无权读取其中的配置。',
   'Propose again…': '重新提交…',
-  'A newer version was published in the meantime. Propose the change again based on that version.': '期间有人发布了新内容。请基于当前内容重新提交。',
+  'A newer version was published in the meantime. Propose the change again based on that version.':
+    '期间有人发布了新内容。请基于当前内容重新提交。',
   'It was not published on schedule:': '未能按时发布：',
   'Show diff': '显示差异',
   'Base version': '原内容',
@@ -100,7 +104,8 @@ export const changes: Record<string, string> = {
   'You cannot approve your own changes.': '你编写的内容须由他人审批。',
   'Add comment…': '评论…',
   Send: '发送',
-  'Your approval applies to this revision only. Any edit resets it.': '本次批准仅对当前内容有效。之后若有修改，须重新审批。',
+  'Your approval applies to this revision only. Any edit resets it.':
+    '本次批准仅对当前内容有效。之后若有修改，须重新审批。',
   'Existing approvals are reset, because the schedule also needs approval.': '现有批准将失效：时间也须由他人审批。',
   proposed: '申请的内容',
   'Propose again': '重新提交',
@@ -108,7 +113,8 @@ export const changes: Record<string, string> = {
   'Changes published by others were merged into the content.': '他人已发布的内容已并入文本。',
   'Use proposed changes': '采用变更申请中的行',
   'Use published changes': '采用已发布的行',
-  'In an emergency, users with ROLE_EMERGENCY can publish without approval.': '紧急情况下，拥有 ROLE_EMERGENCY 的用户可以不经审批直接发布。',
+  'In an emergency, users with ROLE_EMERGENCY can publish without approval.':
+    '紧急情况下，拥有 ROLE_EMERGENCY 的用户可以不经审批直接发布。',
   'This change requires approval and is submitted as a proposal.': '须先由他人审批，将生成一份变更申请。',
   Rejected: '已驳回',
   Withdrawn: '已撤回',
@@ -126,7 +132,8 @@ export const changes: Record<string, string> = {
   'Publish now instead': '改为立即发布',
   'Publish now instead…': '改为立即发布…',
   'Propose instead': '改为提交审批',
-  'Nothing was published because another user changed this in the meantime. Review the diff again.': '期间已有人修改，本次操作未执行。请重新检查。',
+  'Nothing was published because another user changed this in the meantime. Review the diff again.':
+    '期间已有人修改，本次操作未执行。请重新检查。',
   'Encrypted data key': '解密密钥',
   'Gray release type': '灰度类型',
   Priority: '优先级',
@@ -157,17 +164,20 @@ export const changes: Record<string, string> = {
   'Reverted release {{number}}': '撤销发布 {{number}}',
   'proposed by {{names}}': '申请人 {{names}}',
   'approved by {{names}}': '审批人 {{names}}',
-  'syntax error in line {{line}}, column {{column}} ({{format}})': '第 {{line}} 行第 {{column}} 列有 {{format}} 语法错误',
+  'syntax error in line {{line}}, column {{column}} ({{format}})':
+    '第 {{line}} 行第 {{column}} 列有 {{format}} 语法错误',
   'This release is no longer in the history.': '历史中已没有这次发布。',
   'Show AI registry configs': '显示 AI 注册中心的配置',
   'Deleted {{name}} in {{place}}.': '已删除 {{place}} 中的 {{name}}。',
   'Open proposals, including your own, are listed under “Open”.': '未结束的变更申请（包括你提交的）列在“进行中”中。',
   'No open proposals': '没有进行中的变更申请',
   'Show all proposals': '查看全部变更申请',
-  'After this gray release started, {{user}} published a new stable version.': '灰度开始后，{{user}} 发布了新的正式版本。',
+  'After this gray release started, {{user}} published a new stable version.':
+    '灰度开始后，{{user}} 发布了新的正式版本。',
   'Updated the addresses of the gray release.': '已修改灰度版本的地址。',
   'Its clients return to the stable version.': '灰度客户端将恢复使用正式版本。',
-  'There is no stable version, so its clients can no longer fetch this config.': '没有正式版本，灰度客户端将读不到此配置。',
+  'There is no stable version, so its clients can no longer fetch this config.':
+    '没有正式版本，灰度客户端将读不到此配置。',
   'Publish {{name}} in {{place}}': '发布 {{place}} 中的 {{name}}',
   'A gray release for these clients already exists.': '这些客户端已有灰度版本。',
   '{{user}} proposed a change:': '{{user}} 提交了变更申请：',
@@ -183,7 +193,8 @@ export const changes: Record<string, string> = {
   'This proposal deletes it.': '此申请会将其删除。',
   'Syntax error.': '有语法错误。',
   'Based on proposal {{number}}, which is scheduled earlier.': '它基于更早定时发布的变更申请 {{number}}。',
-  'This is the full proposed content. The previous version is no longer stored.': '以下是申请的完整内容。之前的内容未保留。',
+  'This is the full proposed content. The previous version is no longer stored.':
+    '以下是申请的完整内容。之前的内容未保留。',
   '{{user}} published it in an emergency': '{{user}} 已紧急发布',
   'Published in an emergency by {{user}}, {{time}}.': '由 {{user}} 于 {{time}} 紧急发布。',
   'This config was not found in the file.': '浏览器在文件中找不到这个配置。',
@@ -220,15 +231,20 @@ export const changes: Record<string, string> = {
   'Existing approvals are reset.': '此申请须重新审批。',
   'Its changes were published in an emergency.': '其内容已紧急发布。',
   'The proposal will be closed.': '此申请随后关闭。',
-  'The rules already match this proposal. You can close it.': '审批规则已与申请的一致。无需再做任何操作，可以关闭此变更申请。',
-  'The rules changed in the meantime. Propose the change again on the namespace page.': '审批规则在此期间已被修改。请在命名空间页面重新提交审批。',
+  'The rules already match this proposal. You can close it.':
+    '审批规则已与申请的一致。无需再做任何操作，可以关闭此变更申请。',
+  'The rules changed in the meantime. Propose the change again on the namespace page.':
+    '审批规则在此期间已被修改。请在命名空间页面重新提交审批。',
   'Open namespace': '打开命名空间',
   'This release': '本次发布',
   'This release cannot be reverted': '无法撤销本次发布',
-  'Nothing was changed. You can roll back to an earlier version in the history.': '没有做任何更改。你可以在历史中回滚到较早的内容。',
-  'The gray release is running again. Its clients stay on the gray version until you stop it.': '灰度已恢复：在你停止之前，灰度客户端仍使用灰度内容。',
+  'Nothing was changed. You can roll back to an earlier version in the history.':
+    '没有做任何更改。你可以在历史中回滚到较早的内容。',
+  'The gray release is running again. Its clients stay on the gray version until you stop it.':
+    '灰度已恢复：在你停止之前，灰度客户端仍使用灰度内容。',
   'The gray release stops, and {{who}} will return to the stable version.': '灰度将停止：{{who}} 将恢复使用正式版本。',
-  'The gray release restarts: {{who}} will stay on the gray version until you stop it. All other clients return to the previous stable version.': '灰度版本将恢复：在你停止之前，{{who}} 仍使用灰度内容。其他客户端将恢复为之前的内容。',
+  'The gray release restarts: {{who}} will stay on the gray version until you stop it. All other clients return to the previous stable version.':
+    '灰度版本将恢复：在你停止之前，{{who}} 仍使用灰度内容。其他客户端将恢复为之前的内容。',
   'The gray release restarts: {{who}} will get the gray version.': '灰度版本将恢复：{{who}} 将得到灰度内容。',
   'Superseded by proposal {{number}}': '后续为变更申请 {{number}}',
   Proposal: '变更申请',
@@ -236,11 +252,14 @@ export const changes: Record<string, string> = {
   Event: '事件',
   'Published without approval': '已紧急发布',
   'Approvers must be administrators.': '审批人必须是管理员。',
-  'Approvers need write access to everything that this proposal changes in {{place}}.': '审批人需要对此申请在 {{place}} 中变更的所有内容有写权限。',
+  'Approvers need write access to everything that this proposal changes in {{place}}.':
+    '审批人需要对此申请在 {{place}} 中变更的所有内容有写权限。',
   'An administrator can tell you who has it.': '可向管理员询问谁有此权限。',
-  'A user cannot approve it if their account or password is newer than the proposal.': '在申请提交后才创建账号或修改密码的用户不能审批。',
+  'A user cannot approve it if their account or password is newer than the proposal.':
+    '在申请提交后才创建账号或修改密码的用户不能审批。',
   'The gray and stable versions are identical.': '灰度版本与正式版本相同。',
   'Propose a change to {{name}} in {{place}}': '申请变更 {{place}} 中的 {{name}}',
   'Can approve: {{names}}': '可审批的用户：{{names}}',
-  'This also publishes the changes of the earlier scheduled proposal that it builds on.': '这会同时发布它所基于的、定时更早的变更申请中的修改。',
+  'This also publishes the changes of the earlier scheduled proposal that it builds on.':
+    '这会同时发布它所基于的、定时更早的变更申请中的修改。',
 };

@@ -2,14 +2,18 @@
 export const cluster: Record<string, string> = {
   'A namespace with the ID “{{name}}” already exists.': 'ID 为“{{name}}”的命名空间已存在。',
   'Add a node': '添加节点',
-  'This node cannot be removed now because the remaining nodes would have no quorum. Start or remove the unreachable nodes first.': '现在无法移除此节点：其余节点中有响应的太少。请先启动或移除没有响应的节点。',
-  'After the removal, one more node failure stops all writes.': '移除后不能再有节点故障：一旦有节点故障，写入会被拒绝。',
-  'Tolerated node failures after the removal: {{after}} (now {{before}}).': '移除后最多允许 {{after}} 个节点同时故障，目前为 {{before}} 个。',
+  'This node cannot be removed now because the remaining nodes would have no quorum. Start or remove the unreachable nodes first.':
+    '现在无法移除此节点：其余节点中有响应的太少。请先启动或移除没有响应的节点。',
+  'After the removal, one more node failure stops all writes.':
+    '移除后不能再有节点故障：一旦有节点故障，写入会被拒绝。',
+  'Tolerated node failures after the removal: {{after}} (now {{before}}).':
+    '移除后最多允许 {{after}} 个节点同时故障，目前为 {{before}} 个。',
   'All configs': '全部配置',
   'All cluster data in one file.': '集群的全部数据，合为一个文件。',
   'No problems reported': '一切正常',
   'All {{count}} nodes are reachable.': '{{count}} 个节点全部响应。',
-  'Anyone with this file can read all configs and log in as any user. Protect it like an administrator password.': '任何人拿到此文件都可以读取所有配置，并以任何用户的身份登录。请像管理员密码一样妥善保管。',
+  'Anyone with this file can read all configs and log in as any user. Protect it like an administrator password.':
+    '任何人拿到此文件都可以读取所有配置，并以任何用户的身份登录。请像管理员密码一样妥善保管。',
   'Anyone with this file can read all configs.': '任何人拿到此文件都可以读取所有配置。',
   'Client authentication is enabled: add a username and password.': '客户端鉴权已开启：请添加用户名和密码。',
   'Scheduled backups on this node': '本节点的备份',
@@ -37,7 +41,8 @@ export const cluster: Record<string, string> = {
   'differs in: {{fields}}': '差异：{{fields}}',
   'Keep the local version': '保留本地版本',
   'Keep the remote version': '保留远端版本',
-  'The other version is overwritten or deleted. The content of a config remains in its history.': '另一个版本将被覆盖或删除。配置的内容仍保留在历史版本中。',
+  'The other version is overwritten or deleted. The content of a config remains in its history.':
+    '另一个版本将被覆盖或删除。配置的内容仍保留在历史版本中。',
   'Dismiss all': '全部忽略',
   'Dismiss {{name}}': '忽略 {{name}}',
   'Download a backup': '下载备份',
@@ -49,9 +54,11 @@ export const cluster: Record<string, string> = {
   'Free disk': '磁盘剩余',
   'gRPC requests per second': '每秒 gRPC 请求',
   'HTTP requests per second': '每秒 HTTP 请求',
-  'Include password hashes and the token signing key. Without them, every user needs a new password after a restore.': '包含密码哈希和登录令牌的密钥。不包含时，恢复后每个用户都需要设置新密码。',
+  'Include password hashes and the token signing key. Without them, every user needs a new password after a restore.':
+    '包含密码哈希和登录令牌的密钥。不包含时，恢复后每个用户都需要设置新密码。',
   'Include users, permissions and the audit log': '包含用户、权限和审计日志',
-  'This node is the leader. Writes are briefly delayed while the other nodes elect a new one.': '它是 Leader。其他节点会重新选主，期间写入会短暂延迟。',
+  'This node is the leader. Writes are briefly delayed while the other nodes elect a new one.':
+    '它是 Leader。其他节点会重新选主，期间写入会短暂延迟。',
   'The node stops and cannot rejoin with its data directory.': '它将停止服务，并且不能再用原来的数据目录加入。',
   Language: '语言',
   'Last 24 hours': '最近 24 小时',
@@ -60,7 +67,8 @@ export const cluster: Record<string, string> = {
   Leader: 'Leader',
   'Letters, digits, _ and -': '字母、数字、_ 和 -',
   Load: '负载',
-  'Delivery is retried within 10 minutes. A test message does not change this status.': '将在 10 分钟内自动重试。测试不会改变此状态。',
+  'Delivery is retried within 10 minutes. A test message does not change this status.':
+    '将在 10 分钟内自动重试。测试不会改变此状态。',
   DingTalk: '钉钉',
   Feishu: '飞书',
   WeCom: '企业微信',
@@ -74,13 +82,16 @@ export const cluster: Record<string, string> = {
   'Transfer leadership to node {{id}}?': '将节点 {{id}} 设为 Leader？',
   Memory: '内存',
   'More charts': '更多图表',
-  'A majority of the nodes must be reachable. Start the nodes that are down.': '超过半数的节点必须响应。请启动没有响应的节点。',
+  'A majority of the nodes must be reachable. Start the nodes that are down.':
+    '超过半数的节点必须响应。请启动没有响应的节点。',
   'Name or ID': '名称或 ID',
   'New namespace': '新建命名空间',
   'No backup yet.': '还没有备份。',
-  'Node {{node}} has no scheduled backups. Set RNACOS_BACKUP_DIR to enable them.': '节点 {{node}} 没有定时备份。设置 RNACOS_BACKUP_DIR 即可启用。',
+  'Node {{node}} has no scheduled backups. Set RNACOS_BACKUP_DIR to enable them.':
+    '节点 {{node}} 没有定时备份。设置 RNACOS_BACKUP_DIR 即可启用。',
   'Node {{node}} is not ready': '节点 {{node}} 尚未就绪',
-  'Node {{node}} writes a backup to {{dir}} every {{hours}} h and keeps the latest {{keep}}.': '节点 {{node}} 每 {{hours}} 小时向 {{dir}} 写入一份备份，保留最近 {{keep}} 份。',
+  'Node {{node}} writes a backup to {{dir}} every {{hours}} h and keeps the latest {{keep}}.':
+    '节点 {{node}} 每 {{hours}} 小时向 {{dir}} 写入一份备份，保留最近 {{keep}} 份。',
   'not responding': '没有响应',
   'Open cluster': '打开集群',
   'Open service': '打开该服务',
@@ -93,16 +104,20 @@ export const cluster: Record<string, string> = {
   'Remove node {{id}}?': '移除节点 {{id}}？',
   'Remove…': '移除…',
   'Isolate configs and services by environment or team.': '按环境或团队隔离配置和服务。',
-  'Start the node with an unused ID and the address of any member. It joins the cluster and replicates all data.': '用未使用的 ID 和任一节点的地址启动它，它会加入集群并复制全部数据。',
+  'Start the node with an unused ID and the address of any member. It joins the cluster and replicates all data.':
+    '用未使用的 ID 和任一节点的地址启动它，它会加入集群并复制全部数据。',
   'Load data is unavailable.': '当前负载未知。',
   'The current password is incorrect.': '当前密码错误。',
-  'The ID that applications use, such as prod. Letters, digits, _ and -. Leave empty to generate one.': '应用使用的 ID，例如 prod。可用字母、数字、_ 和 -。留空则自动生成。',
+  'The ID that applications use, such as prod. Letters, digits, _ and -. Leave empty to generate one.':
+    '应用使用的 ID，例如 prod。可用字母、数字、_ 和 -。留空则自动生成。',
   'The last backup failed: {{why}}': '最近一次备份失败：{{why}}',
-  'The nodes have just started. Charts appear after a few seconds, or after a few minutes for the 24-hour range.': '节点刚刚启动。图表几秒后出现，最近一天的图表几分钟后出现。',
+  'The nodes have just started. Charts appear after a few seconds, or after a few minutes for the 24-hour range.':
+    '节点刚刚启动。图表几秒后出现，最近一天的图表几分钟后出现。',
   'Node status is unavailable.': '节点状态未知。',
   'Service status is unavailable.': '服务状态未知。',
   'No leader: writes are rejected': '没有 Leader：写入会被拒绝',
-  'This page is served by this node and will stop working. Open the console of another node.': '当前页面由此节点提供，移除后将无法使用。请打开其他节点的控制台。',
+  'This page is served by this node and will stop working. Open the console of another node.':
+    '当前页面由此节点提供，移除后将无法使用。请打开其他节点的控制台。',
   Version: '版本',
   'Writes are delayed by a few milliseconds.': '写入会延迟几毫秒。',
   '{{count}} changes': '{{count}} 次变更',
@@ -119,9 +134,11 @@ export const cluster: Record<string, string> = {
   'Delete even though it is not empty': '即使不为空，也要删除',
   'The namespace contains {{configs}}:': '其中有 {{configs}}：',
   'The namespace is empty.': '它是空的。',
-  'The namespace is in use by {{services}} with {{instances}}.': '它正在使用中：其中注册了 {{services}}、{{instances}}。',
+  'The namespace is in use by {{services}} with {{instances}}.':
+    '它正在使用中：其中注册了 {{services}}、{{instances}}。',
   'Open proposals': '进行中的变更申请',
-  'They are kept, and reappear if you create a namespace with the same ID.': '它们会保留，重新创建同 ID 的命名空间后会再次显示。',
+  'They are kept, and reappear if you create a namespace with the same ID.':
+    '它们会保留，重新创建同 ID 的命名空间后会再次显示。',
   'You have no permissions yet': '你还没有任何权限',
   '{{count}} instances are offline.': '有 {{count}} 个实例已下线。',
   '{{healthy}} of {{all}} instances available': '{{all}} 个实例中有 {{healthy}} 个可用',
@@ -164,5 +181,6 @@ export const cluster: Record<string, string> = {
   '{{count}} problems need attention': '有 {{count}} 个问题需要处理',
   'Welcome to rnacos': '欢迎使用 rnacos',
   'up to {{number}} instances': '最多 {{number}} 个实例',
-  'Applications can still use them, but they are not listed until a namespace with the ID {{id}} exists again.': '应用仍可使用它们，但在重新创建 ID 为 {{id}} 的命名空间之前，列表中不会显示它们。',
+  'Applications can still use them, but they are not listed until a namespace with the ID {{id}} exists again.':
+    '应用仍可使用它们，但在重新创建 ID 为 {{id}} 的命名空间之前，列表中不会显示它们。',
 };

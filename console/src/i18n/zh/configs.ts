@@ -5,19 +5,25 @@ export const configs: Record<string, string> = {
   'Add addresses': '添加地址',
   Addresses: '地址',
   'Client IP addresses, separated by commas.': '客户端 IP 地址，用逗号分隔。',
-  'The gray version for {{who}} becomes the stable version, and the gray release ends.': '{{who}} 的灰度版本将成为正式版本，灰度发布随之结束。',
+  'The gray version for {{who}} becomes the stable version, and the gray release ends.':
+    '{{who}} 的灰度版本将成为正式版本，灰度发布随之结束。',
   'The search covers all configs that you can read.': '已搜索你有权读取的全部配置。',
   'All types': '全部类型',
   'An export from Nacos, r-nacos or rnacos.': 'Nacos、r-nacos 或 rnacos 的导出文件。',
   'Applications may fail to parse it.': '应用可能无法解析它。',
-  'Clients can no longer fetch this config. You can restore it from its history.': '读取它的应用将得不到内容。历史会保留，可以从中恢复。',
-  'Clients can no longer fetch these configs. You can restore each one from its history.': '读取它们的应用将得不到内容。历史会保留，每个配置都可以从中恢复。',
+  'Clients can no longer fetch this config. You can restore it from its history.':
+    '读取它的应用将得不到内容。历史会保留，可以从中恢复。',
+  'Clients can no longer fetch these configs. You can restore each one from its history.':
+    '读取它们的应用将得不到内容。历史会保留，每个配置都可以从中恢复。',
   'Only deletions within the history retention period are listed.': '以历史保留期为限。',
   'The changes were merged. Review the result before you publish.': '双方的修改已合并。请检查后再继续。',
-  'Conflicts were resolved with their changes. Review the diff before you publish.': '双方都改过的行采用了对方的内容。请检查差异后发布。',
-  'Conflicts were resolved with your changes, which overwrite theirs. Review the diff before you publish.': '双方都改过的行采用了你的内容，将覆盖对方的修改。请检查差异后发布。',
+  'Conflicts were resolved with their changes. Review the diff before you publish.':
+    '双方都改过的行采用了对方的内容。请检查差异后发布。',
+  'Conflicts were resolved with your changes, which overwrite theirs. Review the diff before you publish.':
+    '双方都改过的行采用了你的内容，将覆盖对方的修改。请检查差异后发布。',
   'Release the gray version for {{who}} to all clients?': '将 {{who}} 的灰度版本全量发布？',
-  'Deleted by {{user}}, {{time}}. You can restore it from its history.': '由 {{user}} 于 {{time}} 删除。历史中保留了内容。',
+  'Deleted by {{user}}, {{time}}. You can restore it from its history.':
+    '由 {{user}} 于 {{time}} 删除。历史中保留了内容。',
   'Edit addresses': '修改地址',
   'Edit addresses…': '修改地址…',
   'Last modified': '修改时间',
@@ -63,7 +69,8 @@ export const configs: Record<string, string> = {
   'Import…': '导入…',
   'Target namespace': '目标命名空间',
   'The history starts with the first change after the config was created.': '从创建后的第一次修改开始记录。',
-  'Labels of gRPC clients, such as env=blue. All labels must match.': 'gRPC 客户端的标识，例如 env=blue。必须全部匹配。',
+  'Labels of gRPC clients, such as env=blue. All labels must match.':
+    'gRPC 客户端的标识，例如 env=blue。必须全部匹配。',
   Skipped: '已跳过',
   'Letters, digits and . : _ - without spaces': '字母、数字和 . : _ -，不含空格',
   'Line {{line}}: {{message}}': '第 {{line}} 行：{{message}}',
@@ -124,7 +131,8 @@ export const configs: Record<string, string> = {
   'Reverted to the previous version. Your changes are kept as a draft.': '已重新发布之前的内容。你的修改保留为草稿。',
   'Their gray releases are also stopped.': '它们的灰度也会一并停止。',
   'Config not found': '配置不存在',
-  'Your unpublished draft was restored. Discard it to see the current gray version.': '已恢复你未发布的草稿。放弃草稿即可查看当前的灰度版本。',
+  'Your unpublished draft was restored. Discard it to see the current gray version.':
+    '已恢复你未发布的草稿。放弃草稿即可查看当前的灰度版本。',
   'Use my draft as the gray version': '使用我的草稿作为灰度版本',
   'The gray version starts as a copy of the stable version.': '灰度版本最初是正式版本的副本。',
   'This config': '此配置',
@@ -146,7 +154,8 @@ export const configs: Record<string, string> = {
   'To be written': '将会写入',
   'Will be rejected': '将被拒绝',
   'You both changed the same lines. Resolve each conflict.': '你们修改了相同的行，请逐一解决冲突。',
-  'You have read-only access to this config. An administrator can grant write access under Access.': '你可以查看此配置，但不能修改。管理员可以在“访问控制”中授予你权限。',
+  'You have read-only access to this config. An administrator can grant write access under Access.':
+    '你可以查看此配置，但不能修改。管理员可以在“访问控制”中授予你权限。',
   'Your draft is kept.': '草稿已保留。',
   'Your draft (editable)': '你的草稿，可在此编辑',
   'Zip file': 'Zip 文件',
@@ -161,31 +170,38 @@ export const configs: Record<string, string> = {
   Abort: '终止',
   Latest: '最新版本',
   'your draft': '你的草稿',
-  'A gray release is already running on {{addresses}}. The new addresses are added to it.': '{{addresses}} 已在灰度中，新地址将加入该灰度。',
+  'A gray release is already running on {{addresses}}. The new addresses are added to it.':
+    '{{addresses}} 已在灰度中，新地址将加入该灰度。',
   '{{count}} configs': '{{count}} 个配置',
   'Imported {{count}} configs into {{place}}.': '已向 {{place}} 写入 {{count}} 个配置。',
   'Wrote {{count}} configs.': '已写入 {{count}} 个配置。',
   '{{count}} versions': '{{count}} 个版本',
   '{{current}} of {{all}} listeners are up to date': '{{all}} 个监听者中有 {{current}} 个已生效',
   '{{current}} of {{all}} clients updated.': '{{all}} 个客户端中有 {{current}} 个已生效。',
-  'Matches {{reached}} of {{listening}} current listeners.': '当前监听的 {{listening}} 个客户端中有 {{reached}} 个会收到。',
-  'Showing {{shown}} of {{all}} listeners, outdated ones first.': '列出 {{all}} 个客户端中的 {{shown}} 个，版本较旧的在前。',
+  'Matches {{reached}} of {{listening}} current listeners.':
+    '当前监听的 {{listening}} 个客户端中有 {{reached}} 个会收到。',
+  'Showing {{shown}} of {{all}} listeners, outdated ones first.':
+    '列出 {{all}} 个客户端中的 {{shown}} 个，版本较旧的在前。',
   '{{user}} published a new version while you were editing.': '{{user}} 在你编辑期间发布了新版本。',
   'Released the gray version for {{who}} to all clients.': '{{who}} 的灰度版本已全量发布。',
   'Newer: current version': '较新：当前发布的内容',
   'Newer: {{time}}, {{user}}': '较新：{{time}}，{{user}}',
   'Now: deleted': '当前：已删除',
   'Older: {{time}}, {{user}}': '较旧：{{time}}，{{user}}',
-  'MCP servers and agents are skipped, because a copy would replace their settings in {{to}}:': '已跳过 MCP 服务器和 Agent，因为复制会覆盖它们在 {{to}} 中的设置：',
+  'MCP servers and agents are skipped, because a copy would replace their settings in {{to}}:':
+    '已跳过 MCP 服务器和 Agent，因为复制会覆盖它们在 {{to}} 中的设置：',
   'Promote them with this command:': '请使用以下命令发布：',
-  'This diff is approximate, because so many lines have changed. It marks all changed lines, and some unchanged ones.': '变更的行过多，此差异为近似结果。它标出了所有变更的行，也标出了部分未变更的行。',
+  'This diff is approximate, because so many lines have changed. It marks all changed lines, and some unchanged ones.':
+    '变更的行过多，此差异为近似结果。它标出了所有变更的行，也标出了部分未变更的行。',
   'Exported {{count}} configs from {{place}}.': '已从 {{place}} 导出 {{count}} 个配置。',
   '{{number}} of them store MCP servers and agents.': '其中 {{number}} 个用于存储 MCP 服务器和 Agent。',
   'Export configs': '导出配置',
-  'These configs are in {{number}} namespaces. A zip file contains one namespace.': '这些配置分布在 {{number}} 个命名空间中。一个压缩包只包含一个命名空间。',
+  'These configs are in {{number}} namespaces. A zip file contains one namespace.':
+    '这些配置分布在 {{number}} 个命名空间中。一个压缩包只包含一个命名空间。',
   'To save all namespaces, download a backup.': '如需保存所有命名空间，请下载备份。',
   'Read it from an application': '在应用中读取',
-  'These configs look encrypted, but the file has no data key for them, so clients may be unable to decrypt them: {{names}}': '以下配置看起来已加密，但文件中没有它们的数据密钥，客户端可能无法解密：{{names}}',
+  'These configs look encrypted, but the file has no data key for them, so clients may be unable to decrypt them: {{names}}':
+    '以下配置看起来已加密，但文件中没有它们的数据密钥，客户端可能无法解密：{{names}}',
   'The ID that applications use': '应用使用的 ID',
   'Copy ID': '复制 ID',
   'No failures reported': '未报告故障',
@@ -195,22 +211,28 @@ export const configs: Record<string, string> = {
   'Promote from': '发布来源',
   'Promote to': '发布到',
   'Published to {{place}} as a gray version for {{who}}.': '已作为 {{who}} 的灰度版本发布到 {{place}}。',
-  'Promotion copies content from {{from}} to {{to}}. {{from}} is not changed.': '发布会把 {{from}} 的内容复制到 {{to}}。{{from}} 保持不变。',
+  'Promotion copies content from {{from}} to {{to}}. {{from}} is not changed.':
+    '发布会把 {{from}} 的内容复制到 {{to}}。{{from}} 保持不变。',
   'Review and publish…': '查看差异并发布…',
   'Stopped the gray release for {{who}}.': '已停止 {{who}} 的灰度。',
   'Versions, newest first': '历史版本，最新的在前',
   'to review and publish': '检查并发布',
   '{{count}} configs were changed later and were not reverted.': '有 {{count}} 个配置此后又被修改，保持不变。',
   'Cloned {{count}} configs to {{place}}.': '已将 {{count}} 个配置克隆到 {{place}}。',
-  'Deleted {{count}} configs. You can restore them under “Deleted configs”.': '已删除 {{count}} 个配置。可以在“已删除”中恢复。',
+  'Deleted {{count}} configs. You can restore them under “Deleted configs”.':
+    '已删除 {{count}} 个配置。可以在“已删除”中恢复。',
   'Promoted {{count}} configs to {{place}}.': '已将 {{count}} 个配置发布到 {{place}}。',
   'No connected client matches this gray release.': '没有已连接的客户端会得到此灰度版本。',
   '{{place}} now': '{{place}} 当前内容',
-  '“{{text}}” is not an IP address. Enter addresses such as 10.0.0.7, separated by commas.': '“{{text}}”不是 IP 地址。请输入类似 10.0.0.7 的地址，用逗号分隔。',
-  '“{{text}}” is not a valid label. Use name=value, such as env=blue.': '“{{text}}”不是标识。请写成 name=value，例如 env=blue。',
+  '“{{text}}” is not an IP address. Enter addresses such as 10.0.0.7, separated by commas.':
+    '“{{text}}”不是 IP 地址。请输入类似 10.0.0.7 的地址，用逗号分隔。',
+  '“{{text}}” is not a valid label. Use name=value, such as env=blue.':
+    '“{{text}}”不是标识。请写成 name=value，例如 env=blue。',
   'The metadata in this zip file is invalid: {{reason}}': '此 zip 文件中的配置清单无法使用：{{reason}}',
-  'This file contains no configs. Choose an export from Nacos, r-nacos or rnacos.': '此文件中没有配置。请选择 Nacos、r-nacos 或 rnacos 的导出文件。',
-  'This file is not a valid zip file. Choose an export from Nacos, r-nacos or rnacos.': '此文件不是 zip 文件，或已损坏。请选择 Nacos、r-nacos 或 rnacos 的导出文件。',
+  'This file contains no configs. Choose an export from Nacos, r-nacos or rnacos.':
+    '此文件中没有配置。请选择 Nacos、r-nacos 或 rnacos 的导出文件。',
+  'This file is not a valid zip file. Choose an export from Nacos, r-nacos or rnacos.':
+    '此文件不是 zip 文件，或已损坏。请选择 Nacos、r-nacos 或 rnacos 的导出文件。',
   'Another version was published in the meantime.': '在此期间已有人发布了其他内容。',
   'Gray version for {{who}}: {{time}}, {{user}}': '仅对 {{who}} 生效：{{time}}，{{user}}',
   'Revert this and all later changes: roll back to {{time}}…': '撤销此变更及之后的所有变更：回滚到 {{time}}…',
@@ -253,27 +275,32 @@ export const configs: Record<string, string> = {
   'These nodes did not report their listeners: {{nodes}}': '以下节点未上报监听者：{{nodes}}',
   'Enter a whole number from {{least}} to 100.': '请输入 {{least}} 到 100 之间的整数。',
   'Percentage of clients': '客户端百分比',
-  'Percentage': '百分比',
+  Percentage: '百分比',
   'Expand the gray release': '扩大灰度范围',
-  'Expand': '扩大范围',
+  Expand: '扩大范围',
   'Expand…': '扩大范围…',
   'Expanded the gray release.': '已扩大灰度范围。',
   '{{percent}}% of clients': '{{percent}}% 的客户端',
   'Gray release to {{percent}}% of clients first': '先灰度 {{percent}}% 的客户端',
-  'A gray release by percent is not possible: all clients have the same address.': '所有客户端的地址相同，无法按百分比灰度。',
+  'A gray release by percent is not possible: all clients have the same address.':
+    '所有客户端的地址相同，无法按百分比灰度。',
   'Start gray release ({{percent}}%)…': '开始灰度（{{percent}}%）…',
   'Exact tag': '完整标签',
   'Find by client IP': '按 IP 查询监听',
-  'Skipped, because the name is taken or the source was deleted: {{names}}': '名称已存在或源配置已删除，已跳过：{{names}}',
+  'Skipped, because the name is taken or the source was deleted: {{names}}':
+    '名称已存在或源配置已删除，已跳过：{{names}}',
   'New Data ID': '新的 Data ID',
   'Same as the source': '与源配置相同',
   'Choose another name': '修改名称',
   'New group': '新的分组',
-  'Several selected configs would become {{name}}. Select only one of them.': '所选的多个配置都会克隆为 {{name}}，请只选择其中一个。',
+  'Several selected configs would become {{name}}. Select only one of them.':
+    '所选的多个配置都会克隆为 {{name}}，请只选择其中一个。',
   'Configs that this address listens to': '该地址监听的配置',
   'None. The address must match exactly.': '无。地址需要完全匹配。',
-  'Instances and config listeners by IP address, in all namespaces.': '按 IP 地址查询实例和配置监听，包含所有命名空间。',
-  'Enter an IP address to see its services and configs, or to take it offline for maintenance.': '输入 IP 地址，查看它的服务和配置，或将其下线维护。',
+  'Instances and config listeners by IP address, in all namespaces.':
+    '按 IP 地址查询实例和配置监听，包含所有命名空间。',
+  'Enter an IP address to see its services and configs, or to take it offline for maintenance.':
+    '输入 IP 地址，查看它的服务和配置，或将其下线维护。',
   'Running gray releases: {{number}}': '进行中的灰度发布：{{number}}',
   'Older changes are on the Activity page.': '更早的变更请在“动态”页面中查看。',
   'released a gray version to all clients': '将灰度版本全量发布',
@@ -281,9 +308,12 @@ export const configs: Record<string, string> = {
   'It is unknown which stable version this gray version is based on.': '无法确定此灰度版本基于哪个正式版本。',
   'That publish changed nothing, so there is nothing to roll back': '那次发布没有改动任何内容，无需回滚',
   'That change belongs to a gray release that has been stopped': '该变更属于一个已停止的灰度发布',
-  'A secret was rotated after that change. The rollback keeps its new value.': '该变更之后有密钥被轮换。回滚会保留其新值。',
-  'The config was deleted and created again, so this restores the content from before the deletion.': '该配置曾被删除后重新创建，因此将恢复删除前的内容。',
-  'The newest change belongs to a gray release. A rollback reverts an older change of the stable version.': '最新的变更属于灰度发布。回滚会撤销正式版本更早的一次变更。',
+  'A secret was rotated after that change. The rollback keeps its new value.':
+    '该变更之后有密钥被轮换。回滚会保留其新值。',
+  'The config was deleted and created again, so this restores the content from before the deletion.':
+    '该配置曾被删除后重新创建，因此将恢复删除前的内容。',
+  'The newest change belongs to a gray release. A rollback reverts an older change of the stable version.':
+    '最新的变更属于灰度发布。回滚会撤销正式版本更早的一次变更。',
   'before {{time}}': '{{time}} 之前',
   'Oldest version': '最早的版本',
   'Its own history entry has expired.': '它自己的历史记录已过期。',
@@ -294,9 +324,13 @@ export const configs: Record<string, string> = {
   'Merge into the gray version…': '合并到灰度版本…',
   'Merge the stable changes into the gray version': '将正式版本的修改合并到灰度版本',
   'Update gray version': '更新灰度版本',
-  'Updated the gray version. You can now expand it or release it to all clients.': '灰度版本已更新，现在可以扩大范围或全量发布。',
-  'Continue, although shared addresses make this reach {{reachedClients}} of {{clients}} clients. Labels can select fewer.': '由于客户端共用地址，将覆盖 {{clients}} 个客户端中的 {{reachedClients}} 个，仍然继续。按标签灰度可以缩小范围。',
+  'Updated the gray version. You can now expand it or release it to all clients.':
+    '灰度版本已更新，现在可以扩大范围或全量发布。',
+  'Continue, although shared addresses make this reach {{reachedClients}} of {{clients}} clients. Labels can select fewer.':
+    '由于客户端共用地址，将覆盖 {{clients}} 个客户端中的 {{reachedClients}} 个，仍然继续。按标签灰度可以缩小范围。',
   'Review the change…': '查看修改…',
-  '{{to}} has no value for these environment-specific keys, so they are left out. Add them there:': '{{to}} 中没有以下环境专属配置项的值，因此不会发布它们，请在该环境中添加：',
-  'The clones get the values of the source for these environment-specific keys: {{keys}}': '克隆的配置中，以下环境专属配置项将使用源配置的值：{{keys}}',
+  '{{to}} has no value for these environment-specific keys, so they are left out. Add them there:':
+    '{{to}} 中没有以下环境专属配置项的值，因此不会发布它们，请在该环境中添加：',
+  'The clones get the values of the source for these environment-specific keys: {{keys}}':
+    '克隆的配置中，以下环境专属配置项将使用源配置的值：{{keys}}',
 };

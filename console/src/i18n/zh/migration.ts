@@ -2,9 +2,11 @@
 export const migration: Record<string, string> = {
   'All {{count}} configs have the same content on both sides.': '全部 {{count}} 个配置在两边的内容一致。',
   'An administrator account. Leave empty if no login is required.': '须为管理员。无需登录时留空。',
-  'Another rnacos cluster already syncs with that registry. Only one cluster can do so at a time.': '另一个 rnacos 集群正在同步该注册中心，同时只能有一个。',
+  'Another rnacos cluster already syncs with that registry. Only one cluster can do so at a time.':
+    '另一个 rnacos 集群正在同步该注册中心，同时只能有一个。',
   Applications: '应用',
-  'Applications that only read configs from it cannot be detected. Check for those before you finish.': '仅在那里读取配置的应用无法得知。请自行检查，然后完成。',
+  'Applications that only read configs from it cannot be detected. Check for those before you finish.':
+    '仅在那里读取配置的应用无法得知。请自行检查，然后完成。',
   'Backup token': '备份令牌',
   'Before you migrate': '迁移前须知',
   'Start sync': '开始同步',
@@ -16,7 +18,8 @@ export const migration: Record<string, string> = {
   'Last compared': '上次比较',
   'Configs that differ from the source': '两边内容不同的配置',
   'Connecting…': '正在连接…',
-  'Copies data from another registry without changing the source. You can repeat the import; unchanged items are skipped.': '复制其他注册中心的数据。源端不会有任何更改，可以重复执行：相同的内容会跳过。',
+  'Copies data from another registry without changing the source. You can repeat the import; unchanged items are skipped.':
+    '复制其他注册中心的数据。源端不会有任何更改，可以重复执行：相同的内容会跳过。',
   'Failed to import': '导入失败',
   Created: '已创建',
   'Skipped (different content)': '此处内容不同，保持不变',
@@ -44,10 +47,13 @@ export const migration: Record<string, string> = {
   Interrupted: '已中断',
   registered: '已注册',
   'The import was interrupted. A new import continues from there.': '导入提前结束。再次导入会从那里继续。',
-  'The import was canceled. Imported items are kept, and a new import continues from there.': '已停止。已写入的内容会保留，再次导入会从那里继续。',
-  'Changes are synced in both directions, so the remote registry is also modified.': '变更会双向同步，也会写入源端注册中心。',
+  'The import was canceled. Imported items are kept, and a new import continues from there.':
+    '已停止。已写入的内容会保留，再次导入会从那里继续。',
+  'Changes are synced in both directions, so the remote registry is also modified.':
+    '变更会双向同步，也会写入源端注册中心。',
   'Available after the first comparison.': '首次比较双方之后才能得知。',
-  'Keeps configs, services and instances in sync with another registry, so that you can migrate applications one at a time.': '使本集群与其他注册中心的配置、服务和实例保持一致。应用可以逐个迁移，期间仍能互相发现。',
+  'Keeps configs, services and instances in sync with another registry, so that you can migrate applications one at a time.':
+    '使本集群与其他注册中心的配置、服务和实例保持一致。应用可以逐个迁移，期间仍能互相发现。',
   'Sync from this cluster instead, and pause the other one': '改由本集群同步，另一个集群会暂停。',
   Migration: '迁移',
   'More than half of the data is missing on one side.': '有一边缺少了一半以上的内容。',
@@ -74,31 +80,41 @@ export const migration: Record<string, string> = {
   Overwritten: '已覆盖',
   Report: '报告',
   Resume: '继续',
-  'RNACOS_BACKUP_TOKEN of r-nacos. With this token, users, history and descriptions are also imported.': 'r-nacos 的 RNACOS_BACKUP_TOKEN。提供后，用户、历史和描述也会一并导入。',
+  'RNACOS_BACKUP_TOKEN of r-nacos. With this token, users, history and descriptions are also imported.':
+    'r-nacos 的 RNACOS_BACKUP_TOKEN。提供后，用户、历史和描述也会一并导入。',
   'Service still in use': '仍在源端使用的服务',
   subscribed: '已订阅',
-  'For example, http://10.0.0.1:8848. Separate multiple nodes with commas. They must be reachable from this cluster.': '例如 http://10.0.0.1:8848；多个节点用逗号分隔。本集群的节点必须能访问它们。',
+  'For example, http://10.0.0.1:8848. Separate multiple nodes with commas. They must be reachable from this cluster.':
+    '例如 http://10.0.0.1:8848；多个节点用逗号分隔。本集群的节点必须能访问它们。',
   'Out of sync': '两侧不一致',
-  'Paused: the remote site has a different cluster ID, probably after a restore from a backup.': '已暂停：对方站点已是另一个集群，很可能是从备份恢复的。',
-  'This site may have the only copy of newer data. Export it before you continue.': '较新的数据可能只存在于本站点。继续之前请先导出。',
+  'Paused: the remote site has a different cluster ID, probably after a restore from a backup.':
+    '已暂停：对方站点已是另一个集群，很可能是从备份恢复的。',
+  'This site may have the only copy of newer data. Export it before you continue.':
+    '较新的数据可能只存在于本站点。继续之前请先导出。',
   'Sync anyway…': '仍然同步…',
   'Sync with the restored site?': '同步恢复后的站点？',
-  'Its configs replace the local ones, and newer local configs are deleted. They remain in the history.': '对方的配置会替换此处的配置，较新的配置会被删除。它们仍保留在历史记录中。',
+  'Its configs replace the local ones, and newer local configs are deleted. They remain in the history.':
+    '对方的配置会替换此处的配置，较新的配置会被删除。它们仍保留在历史记录中。',
   'Differences between the registries: {{count}}': '应用在两侧得到的内容不同：{{count}} 项',
   'Sync has stalled for {{seconds}} s.': '同步已停滞 {{seconds}} 秒。',
   'Sync cannot continue until this is fixed.': '解决此问题之前无法同步对方注册中心。',
-  'The registries are out of sync. If you finish now, the differences remain.': '两侧不一致。如果现在结束，将保持不一致。',
-  'For example, http://10.0.0.1:8848. It must be reachable from this cluster.': '例如 http://10.0.0.1:8848。本集群的节点必须能访问它。',
-  'Export it from the r-nacos console. For a SQLite file or data directory, run rnacos import r-nacos FILE.': '由 r-nacos 的控制台导出。如需导入其 SQLite 文件或数据目录，请使用命令 rnacos import r-nacos FILE。',
+  'The registries are out of sync. If you finish now, the differences remain.':
+    '两侧不一致。如果现在结束，将保持不一致。',
+  'For example, http://10.0.0.1:8848. It must be reachable from this cluster.':
+    '例如 http://10.0.0.1:8848。本集群的节点必须能访问它。',
+  'Export it from the r-nacos console. For a SQLite file or data directory, run rnacos import r-nacos FILE.':
+    '由 r-nacos 的控制台导出。如需导入其 SQLite 文件或数据目录，请使用命令 rnacos import r-nacos FILE。',
   'Synced instances are removed on both sides. Configs are kept.': '两边的副本都会撤回，配置保持不变。',
   'Initial sync in progress': '正在进行首次同步',
   'Sync is temporarily unavailable.': '目前无法同步源端注册中心。',
-  'The remote registry is not responding. Its synced instances may be outdated.': '源端注册中心没有响应：其实例的副本可能已过时。',
+  'The remote registry is not responding. Its synced instances may be outdated.':
+    '源端注册中心没有响应：其实例的副本可能已过时。',
   'The remote registry rejected the login: {{why}}': '源端注册中心拒绝此登录：{{why}}',
   'The remote registry is shut down; do not contact it': '源端注册中心已不存在：不再询问它',
   'the remote registry wins': '以源端注册中心为准',
   'The overwritten version is in the history of the config.': '未采用的内容保存在该配置的历史中。',
-  'These applications still use the remote registry. If you finish now, they and the applications in this cluster can no longer discover each other.': '以下应用仍在使用源端注册中心。如果现在完成，它们与此处的应用将无法互相发现。',
+  'These applications still use the remote registry. If you finish now, they and the applications in this cluster can no longer discover each other.':
+    '以下应用仍在使用源端注册中心。如果现在完成，它们与此处的应用将无法互相发现。',
   'this cluster wins': '以本集群为准',
   'This cluster is a read-only replica': '本集群拥有只读副本',
   'To migrate applications one at a time, use': '要逐个迁移应用，请使用',
@@ -117,16 +133,19 @@ export const migration: Record<string, string> = {
   '{{seconds}} s ago': '{{seconds}} 秒前',
   'Confirm deletions…': '确认删除…',
   'Delete {{count}} configs and instances?': '删除 {{count}} 个配置和实例？',
-  'They are missing on one side and will be deleted on the other. Configs can be restored from their history.': '它们在一侧已不存在，将从另一侧删除。配置可以从历史中恢复。',
+  'They are missing on one side and will be deleted on the other. Configs can be restored from their history.':
+    '它们在一侧已不存在，将从另一侧删除。配置可以从历史中恢复。',
   'Start sync…': '开始同步…',
   'Sync with {{url}}?': '与 {{url}} 同步？',
-  'No import has recorded a sync base with this registry. Items that exist on only one side are treated as new, even if they were deleted on the other side.': '尚无导入记录与该注册中心的同步基线。仅存在于一侧的内容都会被视为新增，即使另一侧已将其删除。',
+  'No import has recorded a sync base with this registry. Items that exist on only one side are treated as new, even if they were deleted on the other side.':
+    '尚无导入记录与该注册中心的同步基线。仅存在于一侧的内容都会被视为新增，即使另一侧已将其删除。',
   'Writes to the remote registry: {{number}}': '写入对端：{{number}} 项',
   'Writes to this cluster: {{number}}': '写入本集群：{{number}} 项',
   Update: '更新',
   Conflict: '冲突',
   'On conflict:': '发生冲突时：',
-  'Create the users that were not imported, with new passwords. Then import again to assign their roles.': '请在此处创建未导入的用户并设置新密码，然后再次导入，他们会得到原有角色。',
+  'Create the users that were not imported, with new passwords. Then import again to assign their roles.':
+    '请在此处创建未导入的用户并设置新密码，然后再次导入，他们会得到原有角色。',
   'Open users': '打开用户列表',
   'Cannot be imported': '无法导入',
   Other: '其他',
@@ -144,5 +163,6 @@ export const migration: Record<string, string> = {
   'Local version': '本地版本',
   'Remote version': '远端版本',
   'These items are not synced until you choose a version.': '选择要保留的版本之前，这些条目不会同步。',
-  'Deletion of {{count}} configs and instances needs confirmation. To keep them, choose a version below.': '删除 {{count}} 个配置和实例需要确认。如需保留，请在下方选择版本。',
+  'Deletion of {{count}} configs and instances needs confirmation. To keep them, choose a version below.':
+    '删除 {{count}} 个配置和实例需要确认。如需保留，请在下方选择版本。',
 };

@@ -8,13 +8,16 @@ export const namespaces: Record<string, string> = {
   'Hide {{name}}': '隐藏 {{name}}',
   'value changed': '值已修改',
   '{{count}} masked values changed.': '有 {{count}} 个隐藏的值已修改。',
-  'Compare configs across namespaces, and promote them from one to another.': '比较各命名空间，并把配置从一个发布到另一个。',
+  'Compare configs across namespaces, and promote them from one to another.':
+    '比较各命名空间，并把配置从一个发布到另一个。',
   'Different or missing': '有差异或缺失',
   '{{count}} configs are identical in all selected namespaces.': '{{count}} 个配置在各处都相同。',
   'Clear selection': '取消选择',
   'Promote {{count}} configs from {{from}} to {{to}}?': '将 {{from}} 的 {{count}} 个配置发布到 {{to}}？',
-  'These keys are environment-specific, but new configs and list items get the values from {{from}}:': '以下配置项为环境专属，但新建的配置和列表项会沿用 {{from}} 的值：',
-  'These configs are skipped because their environment-specific keys cannot be preserved:': '以下配置无法保留环境专属配置项，因此不会发布：',
+  'These keys are environment-specific, but new configs and list items get the values from {{from}}:':
+    '以下配置项为环境专属，但新建的配置和列表项会沿用 {{from}} 的值：',
+  'These configs are skipped because their environment-specific keys cannot be preserved:':
+    '以下配置无法保留环境专属配置项，因此不会发布：',
   'Publish anyway, with the values from {{from}}': '仍然发布，并使用 {{from}} 的值',
   '{{count}} configs are unchanged and will be skipped.': '{{count}} 个配置不会有变化，已跳过。',
   'Also copy description, tags and application': '同时复制描述、标签和应用',
@@ -23,13 +26,17 @@ export const namespaces: Record<string, string> = {
   yes: '是',
   no: '否',
   'only for {{names}}': '仅限 {{names}}',
-  'These environment-specific keys are stored only in this browser. They have no effect until they are saved on the server:': '此浏览器中存有环境专属配置项，保存到服务器后才会继续生效：',
-  'A user with write access to all configs of a namespace can save them on the namespace page.': '对命名空间的全部配置有写权限的用户，可以在该命名空间的页面上保存它们。',
+  'These environment-specific keys are stored only in this browser. They have no effect until they are saved on the server:':
+    '此浏览器中存有环境专属配置项，保存到服务器后才会继续生效：',
+  'A user with write access to all configs of a namespace can save them on the namespace page.':
+    '对命名空间的全部配置有写权限的用户，可以在该命名空间的页面上保存它们。',
   'Save for {{names}}': '保存到 {{names}}',
   'Discard keys': '不再保留',
-  '{{place}} matches {{from}}, except for environment-specific keys.': '除环境专属配置项外，{{place}} 与 {{from}} 一致。',
+  '{{place}} matches {{from}}, except for environment-specific keys.':
+    '除环境专属配置项外，{{place}} 与 {{from}} 一致。',
   '{{place}} after promotion from {{from}}': '从 {{from}} 发布后的 {{place}}',
-  'A key that is environment-specific in the source or the target keeps its value during promotion. The setting applies to all configs in the namespace and to all users.': '跨环境发布时，只要配置项在来源或目标命名空间中是环境专属的，就会保留目标中的原值。此设置对命名空间的所有配置和所有用户生效。',
+  'A key that is environment-specific in the source or the target keeps its value during promotion. The setting applies to all configs in the namespace and to all users.':
+    '跨环境发布时，只要配置项在来源或目标命名空间中是环境专属的，就会保留目标中的原值。此设置对命名空间的所有配置和所有用户生效。',
   'only comments or formatting': '仅注释或格式不同',
   'Namespace not found': '命名空间不存在',
   'It does not exist, or you do not have access to it.': '它不存在，或者你无权访问。',
@@ -40,7 +47,8 @@ export const namespaces: Record<string, string> = {
   Contents: '包含的资源',
   'Namespace ID': '命名空间 ID',
   'MCP servers, agents, prompts and skills: {{count}}': '其中的 MCP 服务、智能体、提示词和技能：{{count}} 个',
-  'This namespace has an approval rule. Remove the rule first; that requires approval.': '它设有审批规则。请先移除规则，这需要他人审批。',
+  'This namespace has an approval rule. Remove the rule first; that requires approval.':
+    '它设有审批规则。请先移除规则，这需要他人审批。',
   'Emergency delete…': '紧急删除…',
   'Remove rule…': '移除规则…',
   Color: '颜色',
@@ -52,7 +60,8 @@ export const namespaces: Record<string, string> = {
   Purple: '紫色',
   'Shown next to the namespace name.': '显示在命名空间名称旁边。',
   'Environment-specific keys': '环境专属配置项',
-  'Promotion does not overwrite these keys, for example a database address.': '从其他环境发布过来时，这些配置项会保留原值，例如数据库地址。',
+  'Promotion does not overwrite these keys, for example a database address.':
+    '从其他环境发布过来时，这些配置项会保留原值，例如数据库地址。',
   'No keys defined.': '暂无。',
   'Remove key {{key}}': '移除配置项 {{key}}',
   'Add key': '添加配置项',
@@ -75,7 +84,8 @@ export const namespaces: Record<string, string> = {
   'Data ID {{name}}': 'Data ID {{name}}',
   '{{name}} in group {{group}}': '分组 {{group}} 中的 {{name}}',
   'No rule: users with write access can publish immediately.': '没有规则：有写权限的用户可以直接发布。',
-  'The rule applies to everyone, including administrators and API clients. Relaxing it later requires approval from other administrators.': '规则对所有人生效，包括管理员和 API 客户端。以后放宽规则需要其他管理员审批。',
+  'The rule applies to everyone, including administrators and API clients. Relaxing it later requires approval from other administrators.':
+    '规则对所有人生效，包括管理员和 API 客户端。以后放宽规则需要其他管理员审批。',
   'Required approvals': '审批人数',
   'all groups': '全部分组',
   'Data ID': 'Data ID',
@@ -83,8 +93,10 @@ export const namespaces: Record<string, string> = {
   'Add a rule': '添加规则',
   'Could not determine the eligible approvers.': '无法获知谁可以审批。',
   'Eligible approvers ({{number}}): {{names}}': '可审批的用户（{{number}}）：{{names}}',
-  'Not enough approvers: this rule requires {{needed}} users with write access, including the author.': '人数不足：连同申请人，需要 {{needed}} 个有写权限的用户，否则变更将无人审批。',
-  'Relaxing this rule later requires {{needed}} administrators. Current administrators: {{names}}. To add one, assign the role ROLE_ADMIN to a user.': '之后放宽此规则需要 {{needed}} 位管理员。当前的管理员：{{names}}。如需增加，请为用户分配 ROLE_ADMIN 角色。',
+  'Not enough approvers: this rule requires {{needed}} users with write access, including the author.':
+    '人数不足：连同申请人，需要 {{needed}} 个有写权限的用户，否则变更将无人审批。',
+  'Relaxing this rule later requires {{needed}} administrators. Current administrators: {{names}}. To add one, assign the role ROLE_ADMIN to a user.':
+    '之后放宽此规则需要 {{needed}} 位管理员。当前的管理员：{{names}}。如需增加，请为用户分配 ROLE_ADMIN 角色。',
   'Open users and roles': '打开用户和角色',
   'No approval required': '无需审批的内容',
   'Configs that match no rule': '规则未涉及的配置',
@@ -98,15 +110,20 @@ export const namespaces: Record<string, string> = {
   'New rules': '修改后的规则',
   'Only administrators can approve this: {{names}}': '只有管理员可以审批：{{names}}',
   'Pending proposal:': '有变更申请要修改此规则：',
-  'There are not enough approvers. Other administrators required: {{count}}.': '变更申请将无人审批：它需要另外 {{count}} 位管理员审批。',
-  'Use an emergency publish, or add an administrator and then propose the change.': '你可以紧急放宽规则，或者先添加管理员再提交审批。',
-  'Add an administrator and then propose the change, or assign the role ROLE_EMERGENCY to yourself.': '请先添加管理员再提交审批，或者给自己授予 ROLE_EMERGENCY 角色。',
+  'There are not enough approvers. Other administrators required: {{count}}.':
+    '变更申请将无人审批：它需要另外 {{count}} 位管理员审批。',
+  'Use an emergency publish, or add an administrator and then propose the change.':
+    '你可以紧急放宽规则，或者先添加管理员再提交审批。',
+  'Add an administrator and then propose the change, or assign the role ROLE_EMERGENCY to yourself.':
+    '请先添加管理员再提交审批，或者给自己授予 ROLE_EMERGENCY 角色。',
   '{{id}} (unknown namespace)': '{{id}}（未知命名空间）',
   'No namespace has the ID “{{id}}”.': '不存在 ID 为“{{id}}”的命名空间。',
-  'The namespace {{name}} has the ID “{{id}}”, and its clients do not see what is on this page.': '命名空间 {{name}} 的 ID 是“{{id}}”，其客户端看不到本页的内容。',
+  'The namespace {{name}} has the ID “{{id}}”, and its clients do not see what is on this page.':
+    '命名空间 {{name}} 的 ID 是“{{id}}”，其客户端看不到本页的内容。',
   'Only clients that use exactly this ID see what is on this page.': '只有使用此 ID 的客户端才能看到本页的内容。',
   'Open in {{id}}': '在 {{id}} 中打开',
   'All other values in {{to}} are overwritten.': '{{to}} 中的其他值都会被覆盖。',
   'These environment-specific keys match nothing here:': '以下环境专属配置项在这些配置中没有匹配项：',
-  'List items are matched by their id or name. Mark a key for all items, as in routes[*].uri.': '列表项按 id 或 name 匹配。请为所有列表项标记该键，例如 routes[*].uri。',
+  'List items are matched by their id or name. Mark a key for all items, as in routes[*].uri.':
+    '列表项按 id 或 name 匹配。请为所有列表项标记该键，例如 routes[*].uri。',
 };

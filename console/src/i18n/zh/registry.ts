@@ -24,11 +24,14 @@ export const registry: Record<string, string> = {
   'failed to publish the config: {}': '未发布：{1}',
   'the config list from the server exceeds the size limit': '配置列表过长',
   'failed to log in as {}: {}': '{1} 登录失败：{2}',
-  'rnacos cluster {} is already syncing with that registry; use --take-over to sync from this cluster instead': 'rnacos 集群 {1} 已在同步该注册中心',
-  'this cluster is already syncing with another registry; finish that sync first': '本集群正在同步另一个注册中心，请先完成',
+  'rnacos cluster {} is already syncing with that registry; use --take-over to sync from this cluster instead':
+    'rnacos 集群 {1} 已在同步该注册中心',
+  'this cluster is already syncing with another registry; finish that sync first':
+    '本集群正在同步另一个注册中心，请先完成',
   'this cluster is not syncing with another registry': '本集群没有同步其他注册中心',
   'the registry sync cannot end until its mirrored instances and sync state are removed': '同步尚未完全结束',
-  'invalid value {} for the parameter `from`: expected `nacos` or `r-nacos`': 'from 应为 `nacos` 或 `r-nacos`，而不是 {1}',
+  'invalid value {} for the parameter `from`: expected `nacos` or `r-nacos`':
+    'from 应为 `nacos` 或 `r-nacos`，而不是 {1}',
   'the URL is longer than {} bytes': '地址超过 {1} 字节',
   'an import is already running: wait for it to finish, or cancel it': '已有导入正在进行：请等待其结束，或将其停止',
   'the source has more than {} items: use `rnacos import`': '来源的内容超过 {1} 项：请使用 `rnacos import`',
@@ -59,9 +62,12 @@ export const registry: Record<string, string> = {
   'config descriptions': '配置的描述',
   'config history': '配置的历史版本',
   'the history cannot be imported through the API': '没有接口可以导入',
-  'not available through the Nacos API; run `rnacos import mysql` if you have not done so yet': 'Nacos 接口无法列出这些内容；如果尚未导入，请运行 `rnacos import mysql`',
-  'the r-nacos API does not provide this data; import a file exported from the r-nacos console': '其接口不提供：请使用 r-nacos 导出文件',
-  'the r-nacos API does not list these instances; import a file exported from the r-nacos console': '其接口不提供列表：请使用 r-nacos 导出文件',
+  'not available through the Nacos API; run `rnacos import mysql` if you have not done so yet':
+    'Nacos 接口无法列出这些内容；如果尚未导入，请运行 `rnacos import mysql`',
+  'the r-nacos API does not provide this data; import a file exported from the r-nacos console':
+    '其接口不提供：请使用 r-nacos 导出文件',
+  'the r-nacos API does not list these instances; import a file exported from the r-nacos console':
+    '其接口不提供列表：请使用 r-nacos 导出文件',
   'the source does not provide the password hash': '来源不提供密码的哈希',
   'the namespace has no data in the source': '来源中没有任何内容',
   "the config's history is too large": '其历史过大',
@@ -73,7 +79,8 @@ export const registry: Record<string, string> = {
   'the password hash is missing': '没有密码的哈希',
   'the password hash must be a bcrypt hash with a cost of at most {}': '密码的哈希不是 cost 不超过 {1} 的 bcrypt 哈希',
   'unknown role': '角色未知',
-  'the file does not specify which namespaces the user can access; assign a role to the user': '文件没有说明该用户可用的命名空间：请为其分配角色',
+  'the file does not specify which namespaces the user can access; assign a role to the user':
+    '文件没有说明该用户可用的命名空间：请为其分配角色',
   'the user has no access to any namespace': '该用户没有可用的命名空间',
   'importing MCP data from r-nacos is not supported': 'rnacos 不支持',
   'this table is not supported by this version of rnacos': '此版本无法识别',
@@ -93,30 +100,48 @@ export const registry: Record<string, string> = {
   'Nacos returns this config only in decrypted form ({})': 'Nacos 只提供解密后的内容（{1}）',
   'SDKs on this host receive the beta version of the config': '此机器上的 SDK 得到的是其 Beta 版本',
   "the server's gRPC port cannot be reached through a proxy": '无法通过代理访问其 gRPC 端口',
-  'the config is encrypted by a client, and this Nacos version accepts the key only over gRPC ({})': '它由客户端加密，而此版本的 Nacos 只通过 gRPC 接收密钥（{1}）',
+  'the config is encrypted by a client, and this Nacos version accepts the key only over gRPC ({})':
+    '它由客户端加密，而此版本的 Nacos 只通过 gRPC 接收密钥（{1}）',
   'wrong user name or password': '用户名或密码错误',
   'the server rejected the request without giving a reason': '服务器拒绝了请求，未说明原因',
-  'the request exceeds the Nacos form size limit of 2 MiB; increase server.tomcat.max-http-form-post-size in Nacos': '内容过大，Nacos 只读取不超过 2 MiB 的表单：请在那里调大 server.tomcat.max-http-form-post-size',
-  'the Nacos database cannot store one of the characters, such as an emoji; convert its tables to utf8mb4': 'Nacos 的数据库无法保存其中的某个字符（如表情符号）：请将其表转换为 utf8mb4',
+  'the request exceeds the Nacos form size limit of 2 MiB; increase server.tomcat.max-http-form-post-size in Nacos':
+    '内容过大，Nacos 只读取不超过 2 MiB 的表单：请在那里调大 server.tomcat.max-http-form-post-size',
+  'the Nacos database cannot store one of the characters, such as an emoji; convert its tables to utf8mb4':
+    'Nacos 的数据库无法保存其中的某个字符（如表情符号）：请将其表转换为 utf8mb4',
   'the value is too long for column {} in the Nacos database': 'Nacos 数据库的列 {1} 长度不足',
   'the beta release is stopped to match the source registry': '其 Beta 版本已停止，与来源一致',
-  'the beta release was stopped in the source registry but is still active locally': '其 Beta 版本已在来源中停止，但在此处仍在运行',
+  'the beta release was stopped in the source registry but is still active locally':
+    '其 Beta 版本已在来源中停止，但在此处仍在运行',
   'without its selector: {}': '不含其选择器：{1}',
   'skipped the settings of cluster {}: {}': '不含集群 {1} 的设置：{2}',
-  'the cluster is below feature level 4, so the service settings are removed after a minute without instances': '功能级别低于 4 时，其设置会在没有实例一分钟后被删除',
-  'Client authentication is enabled in the source but not in this cluster: set RNACOS_ENABLE_OPEN_API_AUTH=true on all nodes, or anyone can read and modify configs': '应用在那里必须登录，在此处则不需要：请在所有节点上设置 RNACOS_ENABLE_OPEN_API_AUTH=true，否则任何人都能读取和修改配置',
-  'Health checks of persistent instances are disabled in this cluster: set RNACOS_NAMING_HEALTH_CHECKS=all on all nodes, or failed instances of these services remain marked as healthy': '此处未开启持久实例的健康检查：请在所有节点上设置 RNACOS_NAMING_HEALTH_CHECKS=all，否则这些服务中已宕机的实例仍显示为健康',
-  'HTTP health checks are disabled in this cluster: set RNACOS_NAMING_HEALTH_CHECKS=all on all nodes for these services': '此处未开启 HTTP 健康检查：请为这些服务在所有节点上设置 RNACOS_NAMING_HEALTH_CHECKS=all',
-  'rnacos does not run health checks of type MYSQL: use TCP for these services': '此处不执行 MYSQL 类型的健康检查：请为这些服务改用 TCP',
-  'rnacos stores selectors but does not apply them: consumers receive all instances of these services': '选择器会被保存，但在此处不生效：消费者会得到这些服务的全部实例',
-  'These services have both ephemeral and persistent instances, but rnacos allows only one type per service: their applications cannot register until the persistent instances are removed': '这些服务同时有临时实例和持久实例，而此处一个服务只能有一种：删除持久实例之前，其应用无法注册',
-  'These configs remain encrypted, and rnacos never decrypts them: only applications whose SDK has the encryption plugin can read them': '这些配置保持加密，本服务器从不解密：只有 SDK 带加密插件的应用才能读取',
-  'These encrypted configs are skipped because the source does not provide the ciphertext and its key: use `rnacos import mysql`, or store them in plain text with --decrypt': '这些加密的配置未导入，因为来源不提供密文及其密钥：请使用 `rnacos import mysql`，或用 --decrypt 以明文保存',
-  'These configs are encrypted in the source but are stored in plain text in this cluster': '这些配置在那里是加密的，在此处以明文保存',
-  'Applications use these namespaces, but they were never created in the source: they are imported and created in this cluster': '应用在使用这些命名空间，但没有人在那里创建过它们：导入会接收其内容并在此处创建',
-  'The source did not report all namespaces that are in use but were never created: import them with --namespace': '来源没有提供全部未经创建而被使用的命名空间：请用 --namespace 导入它们',
-  'Config history, tag gray versions and beta versions without a stable version exist only in the Nacos database: if it is MySQL or MariaDB, import them with `rnacos import mysql`, unless you have already done so': '历史、按标签的灰度版本以及没有正式配置的 Beta 版本只存在于 Nacos 的数据库中：如果它是 MySQL 或 MariaDB，且尚未导入，请运行 `rnacos import mysql`',
-  'Config history, tag gray versions and beta versions without a stable version cannot be imported because Nacos does not use MySQL: publish these gray versions again in this cluster': '历史、按标签的灰度版本以及没有正式配置的 Beta 版本无法导入，因为 Nacos 没有使用 MySQL：请在此处重新发布这些灰度版本',
+  'the cluster is below feature level 4, so the service settings are removed after a minute without instances':
+    '功能级别低于 4 时，其设置会在没有实例一分钟后被删除',
+  'Client authentication is enabled in the source but not in this cluster: set RNACOS_ENABLE_OPEN_API_AUTH=true on all nodes, or anyone can read and modify configs':
+    '应用在那里必须登录，在此处则不需要：请在所有节点上设置 RNACOS_ENABLE_OPEN_API_AUTH=true，否则任何人都能读取和修改配置',
+  'Health checks of persistent instances are disabled in this cluster: set RNACOS_NAMING_HEALTH_CHECKS=all on all nodes, or failed instances of these services remain marked as healthy':
+    '此处未开启持久实例的健康检查：请在所有节点上设置 RNACOS_NAMING_HEALTH_CHECKS=all，否则这些服务中已宕机的实例仍显示为健康',
+  'HTTP health checks are disabled in this cluster: set RNACOS_NAMING_HEALTH_CHECKS=all on all nodes for these services':
+    '此处未开启 HTTP 健康检查：请为这些服务在所有节点上设置 RNACOS_NAMING_HEALTH_CHECKS=all',
+  'rnacos does not run health checks of type MYSQL: use TCP for these services':
+    '此处不执行 MYSQL 类型的健康检查：请为这些服务改用 TCP',
+  'rnacos stores selectors but does not apply them: consumers receive all instances of these services':
+    '选择器会被保存，但在此处不生效：消费者会得到这些服务的全部实例',
+  'These services have both ephemeral and persistent instances, but rnacos allows only one type per service: their applications cannot register until the persistent instances are removed':
+    '这些服务同时有临时实例和持久实例，而此处一个服务只能有一种：删除持久实例之前，其应用无法注册',
+  'These configs remain encrypted, and rnacos never decrypts them: only applications whose SDK has the encryption plugin can read them':
+    '这些配置保持加密，本服务器从不解密：只有 SDK 带加密插件的应用才能读取',
+  'These encrypted configs are skipped because the source does not provide the ciphertext and its key: use `rnacos import mysql`, or store them in plain text with --decrypt':
+    '这些加密的配置未导入，因为来源不提供密文及其密钥：请使用 `rnacos import mysql`，或用 --decrypt 以明文保存',
+  'These configs are encrypted in the source but are stored in plain text in this cluster':
+    '这些配置在那里是加密的，在此处以明文保存',
+  'Applications use these namespaces, but they were never created in the source: they are imported and created in this cluster':
+    '应用在使用这些命名空间，但没有人在那里创建过它们：导入会接收其内容并在此处创建',
+  'The source did not report all namespaces that are in use but were never created: import them with --namespace':
+    '来源没有提供全部未经创建而被使用的命名空间：请用 --namespace 导入它们',
+  'Config history, tag gray versions and beta versions without a stable version exist only in the Nacos database: if it is MySQL or MariaDB, import them with `rnacos import mysql`, unless you have already done so':
+    '历史、按标签的灰度版本以及没有正式配置的 Beta 版本只存在于 Nacos 的数据库中：如果它是 MySQL 或 MariaDB，且尚未导入，请运行 `rnacos import mysql`',
+  'Config history, tag gray versions and beta versions without a stable version cannot be imported because Nacos does not use MySQL: publish these gray versions again in this cluster':
+    '历史、按标签的灰度版本以及没有正式配置的 Beta 版本无法导入，因为 Nacos 没有使用 MySQL：请在此处重新发布这些灰度版本',
   'the existing namespace is named {}': '此处名称为 {1}',
   'its description differs': '描述不同',
   'the namespace was created with its ID as its name: {}': '以 ID 作为名称：{1}',
@@ -128,8 +153,11 @@ export const registry: Record<string, string> = {
   'the local user has a different password; --policy overwrite replaces it': '此处的用户密码不同；选择覆盖会替换该密码',
   'the password of the source replaces the local one': '来源的密码会替换此处的密码',
   'the instance was not found in the source': '来源中未找到该实例',
-  'the instance exists only on this server; if it was retired, run `rnacos service deregister`': '该实例仅存在于本服务器；如果它已下线，请运行 `rnacos service deregister`',
+  'the instance exists only on this server; if it was retired, run `rnacos service deregister`':
+    '该实例仅存在于本服务器；如果它已下线，请运行 `rnacos service deregister`',
   '{}; check whether it was changed in the remote registry': '{1}；请检查它在远端注册中心是否有改动',
-  'the sync is finishing, so it cannot be paused or resumed; if it does not end, run `rnacos follow finish --force`': '同步正在结束，不能暂停或恢复；如果一直未结束，请运行 `rnacos follow finish --force`',
-  'the password is managed by LDAP: Nacos stores the same placeholder password for all LDAP users': '密码由 LDAP 保存：Nacos 为这些用户保存了相同的密码',
+  'the sync is finishing, so it cannot be paused or resumed; if it does not end, run `rnacos follow finish --force`':
+    '同步正在结束，不能暂停或恢复；如果一直未结束，请运行 `rnacos follow finish --force`',
+  'the password is managed by LDAP: Nacos stores the same placeholder password for all LDAP users':
+    '密码由 LDAP 保存：Nacos 为这些用户保存了相同的密码',
 };

@@ -19,27 +19,37 @@ export const server: Record<string, string> = {
   'a client limit requires a maximum number of requests, writes or connections': '限流规则需要请求数、写入数或连接数',
   'a client limit requires an address or a user': '限流规则需要地址或用户',
   'per-user connection limits are not supported: use a per-address limit': '连接不属于某个用户：请只按地址限制连接数',
-  'the address of a client limit must be an IP address or a CIDR range such as 10.0.7.0/24': '限流规则的地址应为 IP 地址或网段，例如 10.0.7.0/24',
-  'the client limit has no effect yet: no user or API token has this name': '限流规则暂不生效：没有该名称的用户或 API 令牌',
+  'the address of a client limit must be an IP address or a CIDR range such as 10.0.7.0/24':
+    '限流规则的地址应为 IP 地址或网段，例如 10.0.7.0/24',
+  'the client limit has no effect yet: no user or API token has this name':
+    '限流规则暂不生效：没有该名称的用户或 API 令牌',
   'the client limit has no effect: administrators are exempt from limits': '限流规则不生效：管理员不受限流规则约束',
   'the client limit has an invalid username': '限流规则的用户名无效',
   'the maximum of {} client limits is reached: remove one first': '已有 {1} 条限流规则：请先移除一条',
   'limit {} not found': '限流规则 {1} 不存在',
-  'this address has more connections than client limit rule {} allows: close some connections': '此地址的连接数超过了限流规则 {1} 的上限：请关闭一些连接',
-  'this client exceeds rate limit rule {}: the request was not processed, try again later': '此客户端超出了限流规则 {1}：未执行任何操作，请稍后重试',
+  'this address has more connections than client limit rule {} allows: close some connections':
+    '此地址的连接数超过了限流规则 {1} 的上限：请关闭一些连接',
+  'this client exceeds rate limit rule {}: the request was not processed, try again later':
+    '此客户端超出了限流规则 {1}：未执行任何操作，请稍后重试',
   '{} must be an integer from 0 to {}': '{1} 必须是 0 到 {2} 之间的整数',
-  'this client is sending more requests than this node can handle: the request was not processed, try again later': '此客户端的请求超出了节点的处理能力：未执行任何操作，请稍后重试',
+  'this client is sending more requests than this node can handle: the request was not processed, try again later':
+    '此客户端的请求超出了节点的处理能力：未执行任何操作，请稍后重试',
   'too many concurrent searches, exports and downloads: try again later': '同时进行的搜索、导出和下载过多：请稍后重试',
-  'others must approve this change first: propose it in the console, or add --propose to the command; --emergency needs the role ROLE_EMERGENCY': '此变更须先经他人审批：请在控制台提交审批',
+  'others must approve this change first: propose it in the console, or add --propose to the command; --emergency needs the role ROLE_EMERGENCY':
+    '此变更须先经他人审批：请在控制台提交审批',
   'undo requires exactly one of the fields `releases` and `reason`': '撤销需要指定 releases 或 reason 之一',
   'unknown field {} in a config change': '变更中没有字段 {1}',
-  'this endpoint publishes immediately: use /v3/console/rnacos/releases for dry runs, proposals and scheduled releases': '该接口会立即发布：试运行、变更申请和定时发布请使用 /v3/console/rnacos/releases',
+  'this endpoint publishes immediately: use /v3/console/rnacos/releases for dry runs, proposals and scheduled releases':
+    '该接口会立即发布：试运行、变更申请和定时发布请使用 /v3/console/rnacos/releases',
   'partOf must be the ID of one of your recent releases': 'partOf 必须是你最近一次发布的 ID',
-  'an import cannot be submitted as a proposal: import into another namespace, then open a proposal to promote its configs': '导入不能提交审批：请先导入到另一个命名空间，再提交审批同步到目标',
-  'an emergency change is published immediately: it cannot be proposed or scheduled': '紧急变更会立即发布：不能作为变更申请，也不能定时',
+  'an import cannot be submitted as a proposal: import into another namespace, then open a proposal to promote its configs':
+    '导入不能提交审批：请先导入到另一个命名空间，再提交审批同步到目标',
+  'an emergency change is published immediately: it cannot be proposed or scheduled':
+    '紧急变更会立即发布：不能作为变更申请，也不能定时',
   "failed to parse the server's response: {}": '无法读取服务器的响应：{}',
   "invalid kind '{}': expected mcpServer, agent, prompt or skill": '类型 {1} 须为 mcpServer、agent、prompt 或 skill',
-  "invalid colour '{}': expected red, orange, green, blue or purple": '颜色 {1} 须为 red、orange、green、blue 或 purple',
+  "invalid colour '{}': expected red, orange, green, blue or purple":
+    '颜色 {1} 须为 red、orange、green、blue 或 purple',
   '{} must be a JSON array: {}': '{1} 不是 JSON 列表：{2}',
   'an environment-specific config key must be 1 to {} bytes long': '键的长度须为 1 到 {1} 字节',
   'at most {} config keys per namespace can be marked as environment-specific': '每个命名空间最多允许 {1} 个键不同',
@@ -49,92 +59,136 @@ export const server: Record<string, string> = {
   'the proposal is already closed': '该变更申请已结束',
   'the proposal has changed since you loaded it: review it again': '该变更申请已被修改：请重新查看',
   'only a logged-in user can approve a proposal': '只有已登录的用户才能批准变更申请',
-  'you cannot approve a proposal that you created or edited: another user must approve it': '你参与了该变更申请的编写：须由他人批准',
-  'your account or password is newer than the proposal: ask another approver, or submit it again': '你的账号创建或密码修改晚于该变更申请：请由他人审批，或重新提交申请',
-  'you have reached the limit of {} open proposals: publish or withdraw some; `rnacos config proposals` lists them': '你已有 {1} 个未结束的变更申请：请先发布或撤回一些',
-  'the limit of {} open proposals has been reached: publish, reject or withdraw some; `rnacos config proposals` lists them': '已有 {1} 个未结束的变更申请：请先发布、驳回或撤回一些',
-  'it was closed: it is outdated, and nobody has changed it for 30 days': '已自动关闭：该变更申请已失效，且 30 天内无人修改',
+  'you cannot approve a proposal that you created or edited: another user must approve it':
+    '你参与了该变更申请的编写：须由他人批准',
+  'your account or password is newer than the proposal: ask another approver, or submit it again':
+    '你的账号创建或密码修改晚于该变更申请：请由他人审批，或重新提交申请',
+  'you have reached the limit of {} open proposals: publish or withdraw some; `rnacos config proposals` lists them':
+    '你已有 {1} 个未结束的变更申请：请先发布或撤回一些',
+  'the limit of {} open proposals has been reached: publish, reject or withdraw some; `rnacos config proposals` lists them':
+    '已有 {1} 个未结束的变更申请：请先发布、驳回或撤回一些',
+  'it was closed: it is outdated, and nobody has changed it for 30 days':
+    '已自动关闭：该变更申请已失效，且 30 天内无人修改',
   'the proposal is outdated and cannot be published: create a new proposal': '该变更申请已失效，无法发布：请重新提交',
-  'too few users can approve this proposal: grant more users permission to publish it. Accounts created after the proposal cannot approve it, so create a new proposal after adding a user. In an emergency, a user with the role ROLE_EMERGENCY can make the change': '能批准该变更申请的用户不足：请授予他人发布权限。晚于变更申请创建的账号不能批准，新增账号后请重新提交。紧急情况下，拥有 ROLE_EMERGENCY 角色的用户可直接变更',
-  'the permissions of an approver or the scheduling user expire before the scheduled time. API tokens expire; SSO and LDAP roles last 30 days after login. Log in again to renew the roles, or schedule an earlier time': '届时设定时间或批准的人将不再有权限：API 令牌会过期，企业账号的角色在登录后 30 天内有效。请在该时间前重新登录，或改为更早的时间',
-  'a release requires exactly one of the fields `changes`, `gray` and `undo`': '一次发布必须且只能包含 `changes`、`gray` 和 `undo` 中的一个字段',
+  'too few users can approve this proposal: grant more users permission to publish it. Accounts created after the proposal cannot approve it, so create a new proposal after adding a user. In an emergency, a user with the role ROLE_EMERGENCY can make the change':
+    '能批准该变更申请的用户不足：请授予他人发布权限。晚于变更申请创建的账号不能批准，新增账号后请重新提交。紧急情况下，拥有 ROLE_EMERGENCY 角色的用户可直接变更',
+  'the permissions of an approver or the scheduling user expire before the scheduled time. API tokens expire; SSO and LDAP roles last 30 days after login. Log in again to renew the roles, or schedule an earlier time':
+    '届时设定时间或批准的人将不再有权限：API 令牌会过期，企业账号的角色在登录后 30 天内有效。请在该时间前重新登录，或改为更早的时间',
+  'a release requires exactly one of the fields `changes`, `gray` and `undo`':
+    '一次发布必须且只能包含 `changes`、`gray` 和 `undo` 中的一个字段',
   'the field {} is missing, or not valid for this gray step': '缺少字段 {1}，或该字段不适用于此灰度操作',
   '{} already has a gray release named {}': '{1} 已有名为 {2} 的灰度发布',
   '{} has no stable version; publish one first': '{1} 没有正式版本，请先发布正式版本',
   '{} has no gray release; start one with `rnacos config put --percent`': '{1} 没有进行中的灰度发布',
   '{} has no gray release named {}, but only: {}': '{1} 没有名为 {2} 的灰度发布，只有：{3}',
-  '{}: a new base needs feature level 7; stop the gray release, and start it again with the merged content': '{1}：更新基准版本需要功能级别 7，请停止灰度，再用合并后的内容重新开始',
-  '{}: the stable version has changed since this gray release was proposed; withdraw the proposal, and start from the current version': '{1}：提交此灰度申请后正式版本已被修改，请撤回申请，再基于当前版本重新开始',
-  'a gray release by percent is running; end it, or update it with --gray {}': '已有按百分比的灰度发布 {1}，请先结束它，或直接更新它',
-  'the name {} belongs to a gray release of type {}; choose another name with --gray': '名称 {1} 属于 {2} 类型的灰度发布，请使用其他名称',
+  '{}: a new base needs feature level 7; stop the gray release, and start it again with the merged content':
+    '{1}：更新基准版本需要功能级别 7，请停止灰度，再用合并后的内容重新开始',
+  '{}: the stable version has changed since this gray release was proposed; withdraw the proposal, and start from the current version':
+    '{1}：提交此灰度申请后正式版本已被修改，请撤回申请，再基于当前版本重新开始',
+  'a gray release by percent is running; end it, or update it with --gray {}':
+    '已有按百分比的灰度发布 {1}，请先结束它，或直接更新它',
+  'the name {} belongs to a gray release of type {}; choose another name with --gray':
+    '名称 {1} 属于 {2} 类型的灰度发布，请使用其他名称',
   '{}: the history entry {} is not an earlier gray version': '{1}：历史记录 {2} 不是之前的灰度版本',
-  '{}: the stable version has changed since that gray version, and restoring it would revert that change; edit the current version instead': '{1}：该灰度版本之后正式版本已被修改，恢复它会撤销这项修改，请改为编辑当前版本',
+  '{}: the stable version has changed since that gray version, and restoring it would revert that change; edit the current version instead':
+    '{1}：该灰度版本之后正式版本已被修改，恢复它会撤销这项修改，请改为编辑当前版本',
   'this node or this connection has reached its instance limit': '此节点或此连接的实例数已达上限',
   'a batch can contain at most {} instances, got {}': '一个批次最多包含 {1} 个实例，实际为 {2} 个',
-  'proposal {} is scheduled to change the same config first, so this gray step will be outdated and fail': '变更申请 {1} 会在更早的时间修改同一配置，因此本灰度操作将会过期并失败',
-  'proposal {} is a gray step that is scheduled after this change, so it will be outdated and fail': '变更申请 {1} 是安排在本次修改之后的灰度操作，因此它将会过期并失败',
-  '{}% would reach {} of {} clients, because they share addresses; select them by label with --label, or pass --allow-shared-addresses': '由于客户端共用地址，{1}% 将覆盖 {3} 个客户端中的 {2} 个，请改为按标签灰度',
-  '{}: the clients of the gray release {} ({}) do not get this change; merge it into the gray version, or run `rnacos config gray stop`': '{1}：灰度发布 {2}（{3}）的客户端不会收到此修改，请将其合并到灰度版本，或停止灰度',
-  '{}: the gray release {} ({}) resumes, so its clients get the gray version; to end it, run `rnacos config gray stop`': '{1}：灰度发布 {2}（{3}）将恢复，其客户端会收到灰度版本；如需结束，请停止灰度',
-  '{}: the gray version {} may be missing changes of the stable version, which its clients then do not get': '{1}：灰度版本 {2} 可能缺少正式版本的修改，其客户端不会收到这些修改',
-  '{}: the stable version has changed since the gray release {} began, and this step would revert that change{}': '{1}：灰度发布 {2} 开始后正式版本已被修改，此操作会撤销这项修改，请先合并两个版本',
-  '{}: the base is not the current stable version; somebody has changed it meanwhile; nothing was changed': '{1}：正式版本已被他人修改，未做任何更改',
+  'proposal {} is scheduled to change the same config first, so this gray step will be outdated and fail':
+    '变更申请 {1} 会在更早的时间修改同一配置，因此本灰度操作将会过期并失败',
+  'proposal {} is a gray step that is scheduled after this change, so it will be outdated and fail':
+    '变更申请 {1} 是安排在本次修改之后的灰度操作，因此它将会过期并失败',
+  '{}% would reach {} of {} clients, because they share addresses; select them by label with --label, or pass --allow-shared-addresses':
+    '由于客户端共用地址，{1}% 将覆盖 {3} 个客户端中的 {2} 个，请改为按标签灰度',
+  '{}: the clients of the gray release {} ({}) do not get this change; merge it into the gray version, or run `rnacos config gray stop`':
+    '{1}：灰度发布 {2}（{3}）的客户端不会收到此修改，请将其合并到灰度版本，或停止灰度',
+  '{}: the gray release {} ({}) resumes, so its clients get the gray version; to end it, run `rnacos config gray stop`':
+    '{1}：灰度发布 {2}（{3}）将恢复，其客户端会收到灰度版本；如需结束，请停止灰度',
+  '{}: the gray version {} may be missing changes of the stable version, which its clients then do not get':
+    '{1}：灰度版本 {2} 可能缺少正式版本的修改，其客户端不会收到这些修改',
+  '{}: the stable version has changed since the gray release {} began, and this step would revert that change{}':
+    '{1}：灰度发布 {2} 开始后正式版本已被修改，此操作会撤销这项修改，请先合并两个版本',
+  '{}: the base is not the current stable version; somebody has changed it meanwhile; nothing was changed':
+    '{1}：正式版本已被他人修改，未做任何更改',
   'MD5 mismatch for {}: found {}; somebody has changed it meanwhile': '{1} 已被他人修改，当前 MD5 为 {2}',
-  'the base of this gray version is unknown: merge it with the stable version before you promote it': '该灰度版本的基准未知：全量发布前请先与正式版本合并',
+  'the base of this gray version is unknown: merge it with the stable version before you promote it':
+    '该灰度版本的基准未知：全量发布前请先与正式版本合并',
   'proposal {} (scheduled for {} UTC)': '变更申请 {1}（定于 {2} UTC）',
   'proposal {}': '变更申请 {1}',
   'changedAtMs must be a time in milliseconds': 'changedAtMs 必须是以毫秒为单位的时间',
-  '{} is outdated after this change, which cancels its schedule; to keep it, propose it again': '此变更会使 {1} 过期，并取消其定时发布；如需保留，请重新提交',
+  '{} is outdated after this change, which cancels its schedule; to keep it, propose it again':
+    '此变更会使 {1} 过期，并取消其定时发布；如需保留，请重新提交',
   '{} is outdated: withdraw it, and propose it again': '{1} 已过期：请撤回后重新提交',
-  '{} made the proposal outdated, so its schedule was cancelled: propose it again': '{1}使该申请过期，其定时发布已取消：请重新提交',
+  '{} made the proposal outdated, so its schedule was cancelled: propose it again':
+    '{1}使该申请过期，其定时发布已取消：请重新提交',
   'another change': '另一项变更',
   'a change by {}': '{1} 的变更',
-  'failed to check whether this change outdates a scheduled proposal: {}; see `rnacos config proposals`': '无法检查此变更是否使定时发布的申请过期：{1}；请查看 `rnacos config proposals`',
-  'proposal {} is scheduled for the same gray release, and an undo behind a gray step cannot lower the percentage: withdraw that proposal first': '变更申请 {1} 已为同一灰度发布设置定时，排在灰度步骤之后的撤销无法降低比例：请先撤回该申请',
-  'proposal {} is scheduled to change the same config first: this proposal replaces that content, so include its changes to keep them. This proposal may fail if that one is not published': '变更申请 {1} 会在更早的时间修改同一配置：本变更申请会替换其内容，如需保留它的修改，请一并包含。若它失败，本变更申请也可能失败',
-  'proposals require a login: send this request to the corresponding path under /v3/console': '变更申请需要登录：请将请求发送到 /v3/console 下的对应路径',
-  'the approval rule for group {} applies only to configs. To include prompts and skills, set the rule again after the cluster reaches feature level 4': '分组 {1} 的规则仅适用于配置。如需覆盖提示词和技能，请在集群达到功能级别 4 后重新设置',
-  'proposal {} is already scheduled to change this MCP server or agent: withdraw it, or wait until it is published': '变更申请 {1} 将定时修改该 MCP 服务器或智能体：请撤回它，或等它发布',
-  'proposal {} is already scheduled to change this prompt or skill: withdraw it, or wait until it is published': '变更申请 {1} 将定时修改该提示词或技能：请撤回它，或等它发布',
-  'a proposal can change either configs or one prompt or skill: withdraw it and open a new one': '变更申请只能修改配置，或修改一个提示词或技能：请撤回后另建变更申请',
+  'failed to check whether this change outdates a scheduled proposal: {}; see `rnacos config proposals`':
+    '无法检查此变更是否使定时发布的申请过期：{1}；请查看 `rnacos config proposals`',
+  'proposal {} is scheduled for the same gray release, and an undo behind a gray step cannot lower the percentage: withdraw that proposal first':
+    '变更申请 {1} 已为同一灰度发布设置定时，排在灰度步骤之后的撤销无法降低比例：请先撤回该申请',
+  'proposal {} is scheduled to change the same config first: this proposal replaces that content, so include its changes to keep them. This proposal may fail if that one is not published':
+    '变更申请 {1} 会在更早的时间修改同一配置：本变更申请会替换其内容，如需保留它的修改，请一并包含。若它失败，本变更申请也可能失败',
+  'proposals require a login: send this request to the corresponding path under /v3/console':
+    '变更申请需要登录：请将请求发送到 /v3/console 下的对应路径',
+  'the approval rule for group {} applies only to configs. To include prompts and skills, set the rule again after the cluster reaches feature level 4':
+    '分组 {1} 的规则仅适用于配置。如需覆盖提示词和技能，请在集群达到功能级别 4 后重新设置',
+  'proposal {} is already scheduled to change this MCP server or agent: withdraw it, or wait until it is published':
+    '变更申请 {1} 将定时修改该 MCP 服务器或智能体：请撤回它，或等它发布',
+  'proposal {} is already scheduled to change this prompt or skill: withdraw it, or wait until it is published':
+    '变更申请 {1} 将定时修改该提示词或技能：请撤回它，或等它发布',
+  'a proposal can change either configs or one prompt or skill: withdraw it and open a new one':
+    '变更申请只能修改配置，或修改一个提示词或技能：请撤回后另建变更申请',
   'no namespace has the ID {}: run `rnacos namespace ls` to list the IDs': '不存在 ID 为 {1} 的命名空间',
-  'too few users can approve changes to {}/{}: the rule requires {} users with write permission, including the author, and the cluster has {}. Grant write permission to more users': '能批准 {1}/{2} 变更的用户不足：{4} 人有写权限，而规则连同作者需要 {3} 人。请为更多用户授予写权限',
-  'relaxing these rules later requires {} administrators, and the cluster has {}. To add one, assign the role {} in the console, or run `rnacos role add {} USER`': '之后放宽这些规则需要 {1} 名管理员，集群中只有 {2} 名。如需增加，请在控制台中分配 {3} 角色，或执行 rnacos role add {4} USER',
-  'the proposal has {} of {} required approvals, and is published at the scheduled time only if it is fully approved by then': '该申请已获得 {1} 个批准（共需 {2} 个），只有在计划时间前获得全部批准才会发布',
+  'too few users can approve changes to {}/{}: the rule requires {} users with write permission, including the author, and the cluster has {}. Grant write permission to more users':
+    '能批准 {1}/{2} 变更的用户不足：{4} 人有写权限，而规则连同作者需要 {3} 人。请为更多用户授予写权限',
+  'relaxing these rules later requires {} administrators, and the cluster has {}. To add one, assign the role {} in the console, or run `rnacos role add {} USER`':
+    '之后放宽这些规则需要 {1} 名管理员，集群中只有 {2} 名。如需增加，请在控制台中分配 {3} 角色，或执行 rnacos role add {4} USER',
+  'the proposal has {} of {} required approvals, and is published at the scheduled time only if it is fully approved by then':
+    '该申请已获得 {1} 个批准（共需 {2} 个），只有在计划时间前获得全部批准才会发布',
   'proposal {} has reached the comment limit for your account': '变更申请 {1} 的评论过多，剩余名额保留给其他用户',
   'the proposal needs more approvals': '该变更申请需要更多批准',
-  'the user who scheduled this proposal does not have write permission for all of its configs': '设置时间的用户无权发布所有这些配置',
+  'the user who scheduled this proposal does not have write permission for all of its configs':
+    '设置时间的用户无权发布所有这些配置',
   '{}; nothing was published': '{1}；未发布任何内容',
   'at most {} approval rules can be set per request': '一次最多 {1} 条规则',
   'the group or Data ID pattern exceeds the maximum length of {} bytes': '文本超过 {1} 字节',
   'the reason or comment exceeds the maximum length of {} bytes': '文本超过 {1} 字节',
   'the request body must be a JSON object with a `changes` field: {}': '请求内容不是包含变更的 JSON 对象：{1}',
   'a proposal must contain either config changes or approval rules': '变更申请须包含配置变更或审批规则',
-  "invalid action '{}': expected approve, reject, withdraw, comment, schedule or publish": '操作 {1} 不是 approve、reject、withdraw、comment、schedule 或 publish',
+  "invalid action '{}': expected approve, reject, withdraw, comment, schedule or publish":
+    '操作 {1} 不是 approve、reject、withdraw、comment、schedule 或 publish',
   'changes must be a JSON array of changes: {}': 'changes 不是变更的 JSON 列表：{1}',
   'the request body must be a JSON array of items: {}': '请求内容不是条目的 JSON 列表：{1}',
   'variables must be a JSON array of variables: {}': 'variables 不是变量的 JSON 列表：{1}',
   '{} is not a valid MD5 hash': '{1} 不是有效的 MD5',
   'rules must be a JSON array: {}': 'rules 不是 JSON 列表：{1}',
-  'the scheduled time was missed by more than an hour: publish the proposal now, or reschedule it': '错过发布时间超过一小时：请立即发布或重新设置时间',
+  'the scheduled time was missed by more than an hour: publish the proposal now, or reschedule it':
+    '错过发布时间超过一小时：请立即发布或重新设置时间',
   'the cluster was restored from a backup: set the time again': '集群已从备份恢复：请重新设置时间',
   'webhook {} not found': '没有 Webhook {1}',
   'the maximum of {} webhooks is reached': '已有 {1} 个 Webhook',
   'the stored value of {} would exceed the limit of {} bytes': '{1} 将超过 {2} 字节',
   'the stored value of {} is invalid: set it again, or delete it': '无法读取 {1} 的已存值：请重新设置或删除',
   'too many concurrent updates of this setting: try again': '其他人正在同时修改：请重试',
-  'the maximum of {} quotas is reached: reset one to the default values first': '已有 {1} 个配额：请将其中一个恢复为默认值',
+  'the maximum of {} quotas is reached: reset one to the default values first':
+    '已有 {1} 个配额：请将其中一个恢复为默认值',
   "invalid language '{}': expected en or zh": '语言 {1} 既不是 en 也不是 zh',
-  'invalid webhook URL: check the port, and encode / in a password as %2F': 'Webhook 的地址不是有效的 URL：请检查端口，并把密码中的 / 写成 %2F',
+  'invalid webhook URL: check the port, and encode / in a password as %2F':
+    'Webhook 的地址不是有效的 URL：请检查端口，并把密码中的 / 写成 %2F',
   'the webhook URL must start with http:// or https://': 'Webhook 的地址须以 http:// 或 https:// 开头',
-  '{} is not allowed: it is this host, a link-local address or a metadata service; use RNACOS_WEBHOOK_NETWORKS to allow additional networks': '不能连接 {1}：它是本机、链路本地地址或元数据服务；可用 RNACOS_WEBHOOK_NETWORKS 允许其他网络',
-  'the webhook secret must be {} followed by 24 to 64 bytes in base64': 'Webhook 的密钥须为 {1} 加 24 到 64 字节的 base64',
+  '{} is not allowed: it is this host, a link-local address or a metadata service; use RNACOS_WEBHOOK_NETWORKS to allow additional networks':
+    '不能连接 {1}：它是本机、链路本地地址或元数据服务；可用 RNACOS_WEBHOOK_NETWORKS 允许其他网络',
+  'the webhook secret must be {} followed by 24 to 64 bytes in base64':
+    'Webhook 的密钥须为 {1} 加 24 到 64 字节的 base64',
   'webhook filter exceeds the maximum length of {} bytes': '过滤条件超过 {1} 个字符',
-  "invalid payload format '{}' in `form`: expected plain, dingtalk, feishu, wecom or slack": '格式 {1} 不是 plain、dingtalk、feishu、wecom 或 slack',
+  "invalid payload format '{}' in `form`: expected plain, dingtalk, feishu, wecom or slack":
+    '格式 {1} 不是 plain、dingtalk、feishu、wecom 或 slack',
   'filter must be a JSON object: {}': 'filter 不是 JSON 对象：{1}',
   'the webhook receiver returned code {}: {}': '接收方返回代码 {1}：{2}',
   'the webhook response contains no result code': '接收方的应答没有代码',
-  'the URL contains an @ after the host: specify the username and password separately': '地址的主机名之后含有 @：请单独填写用户名和密码',
+  'the URL contains an @ after the host: specify the username and password separately':
+    '地址的主机名之后含有 @：请单独填写用户名和密码',
   'invalid URL': '地址不是有效的 URL',
   'the webhook receiver sent no complete response within {} s': '{1} 秒内没有收到完整应答',
   'no valid {}, line {}, column {}: {}': '{1} 语法错误，第 {2} 行第 {3} 列：{4}',
@@ -206,13 +260,18 @@ export const server: Record<string, string> = {
   "invalid action '{}': expected r, w or rw": '操作 {1} 不是 r、w 或 rw',
   'have admin user cannot use it': '已有管理员',
   'the {} must be 1 to {} bytes long and contain no control characters': '{1} 须为 1 到 {2} 字节，且不含控制字符',
-  'RNACOS_ENABLE_OPEN_API_AUTH is set on this node and overrides the cluster-wide authentication setting: unset the variable first': '此节点设置了 RNACOS_ENABLE_OPEN_API_AUTH，它优先于此开关：请先移除该设置',
-  'requests from the last 6 hours would have been rejected (distinct kinds: {}); see /v3/console/rnacos/access/observed, or set force=true': '最近 6 小时有 {1} 类请求会被拒绝：请先查看“会被拒绝的请求”',
+  'RNACOS_ENABLE_OPEN_API_AUTH is set on this node and overrides the cluster-wide authentication setting: unset the variable first':
+    '此节点设置了 RNACOS_ENABLE_OPEN_API_AUTH，它优先于此开关：请先移除该设置',
+  'requests from the last 6 hours would have been rejected (distinct kinds: {}); see /v3/console/rnacos/access/observed, or set force=true':
+    '最近 6 小时有 {1} 类请求会被拒绝：请先查看“会被拒绝的请求”',
   "invalid type '{}': expected config, naming, ai or lock": '类型 {1} 不是 config、naming、ai 或 lock',
-  'no administrator exists yet: create one on the setup page of the web console, or set RNACOS_INIT_ADMIN_PASSWORD': '还没有管理员：请在控制台首页创建，或设置 RNACOS_INIT_ADMIN_PASSWORD',
+  'no administrator exists yet: create one on the setup page of the web console, or set RNACOS_INIT_ADMIN_PASSWORD':
+    '还没有管理员：请在控制台首页创建，或设置 RNACOS_INIT_ADMIN_PASSWORD',
   'login failed because of an incorrect username or password: log in again!': '登录时的用户名或密码不正确：请重新登录',
-  'server is STARTING now: users are not loaded yet, please try again later!': '服务器正在启动，尚未加载用户，请稍后再试',
-  '{} in group {} is selected in more than one namespace: export one namespace at a time': '所选配置中，分组 {2} 的 {1} 存在于多个命名空间：请逐个命名空间导出',
+  'server is STARTING now: users are not loaded yet, please try again later!':
+    '服务器正在启动，尚未加载用户，请稍后再试',
+  '{} in group {} is selected in more than one namespace: export one namespace at a time':
+    '所选配置中，分组 {2} 的 {1} 存在于多个命名空间：请逐个命名空间导出',
   'the user, role assignment, API token or signing secret already exists': '已存在',
   'user not found': '没有该用户',
   'role not found': '没有该角色',
@@ -228,23 +287,32 @@ export const server: Record<string, string> = {
   'the username is already in use': '其他用户已使用该名称',
   'the first administrator must have a local password': '第一个管理员必须使用此处的密码登录',
   'the user is locked: contact an administrator': '用户已被锁定：请联系管理员',
-  'local passwords are for applications only: log in with your SSO or LDAP account': '此服务器的密码仅供应用使用：请使用企业账号登录',
-  'another user has the same name as your external account: ask an administrator to link the two accounts': '你的企业账号名称已被其他用户使用：请联系管理员关联账号',
+  'local passwords are for applications only: log in with your SSO or LDAP account':
+    '此服务器的密码仅供应用使用：请使用企业账号登录',
+  'another user has the same name as your external account: ask an administrator to link the two accounts':
+    '你的企业账号名称已被其他用户使用：请联系管理员关联账号',
   'the LDAP server or identity provider is not responding: try again later': 'LDAP 或身份提供方没有响应：请稍后再试',
-  'login failed because the cluster cannot update your account right now: try again later': '集群目前无法保存你的登录：请稍后再试',
+  'login failed because the cluster cannot update your account right now: try again later':
+    '集群目前无法保存你的登录：请稍后再试',
   'the account is already linked to user {}': '该账号已属于用户 {1}',
   'access denied': '拒绝访问',
   'no client is connected with ID {}': '没有 ID 为 {1} 的已连接客户端',
   'invalid redirectAddress {}: expected ip:port': 'redirectAddress {1} 不是 ip:port 格式',
-  'client {} is connected to another node and has too many subscriptions to list here: query that node directly': '客户端 {1} 订阅的服务过多，其他节点无法列出：请在它所连接的节点上查询',
+  'client {} is connected to another node and has too many subscriptions to list here: query that node directly':
+    '客户端 {1} 订阅的服务过多，其他节点无法列出：请在它所连接的节点上查询',
   'clientId [ {} ] not exist': '客户端 {1} 不存在',
   'the cluster has no leader': '集群没有领导者',
-  'this node cannot create a backup because a file is corrupt ({}): see `rnacos cluster status`': '此节点有文件损坏（{1}），无法备份：请查看 `rnacos cluster status`',
+  'this node cannot create a backup because a file is corrupt ({}): see `rnacos cluster status`':
+    '此节点有文件损坏（{1}），无法备份：请查看 `rnacos cluster status`',
   'the leader did not respond: check whether the change was applied': '领导者没有响应：请检查操作是否已完成',
-  'server is STARTING now, its members may belong to another cluster; see `rnacos health`': '服务器正在启动，其成员可能属于另一个集群；请运行 `rnacos health` 查看',
-  'server is STARTING now, it has not caught up with its leader, please try again later!': '服务器正在启动，尚未与领导者同步，请稍后再试',
-  'label-based gray releases need feature level {}: every node of the cluster must run this version': '按标签发布灰度版本需要功能级别 {1}：集群的所有节点都须运行此版本',
-  '{} need feature level {}, which is enabled once every node of the cluster runs this version': '此操作需要功能级别 {2}：集群的所有节点都运行此版本后即可使用',
+  'server is STARTING now, its members may belong to another cluster; see `rnacos health`':
+    '服务器正在启动，其成员可能属于另一个集群；请运行 `rnacos health` 查看',
+  'server is STARTING now, it has not caught up with its leader, please try again later!':
+    '服务器正在启动，尚未与领导者同步，请稍后再试',
+  'label-based gray releases need feature level {}: every node of the cluster must run this version':
+    '按标签发布灰度版本需要功能级别 {1}：集群的所有节点都须运行此版本',
+  '{} need feature level {}, which is enabled once every node of the cluster runs this version':
+    '此操作需要功能级别 {2}：集群的所有节点都运行此版本后即可使用',
   'no leader is known': '没有已知的领导者',
   'not the leader; the leader is node {}': '领导者是节点 {1}',
   'the uncommitted Raft log entries exceed the size limit': '未提交的数据过多',
@@ -260,49 +328,73 @@ export const server: Record<string, string> = {
   'node {} cannot become the leader now': '节点 {1} 目前不能成为领导者',
   'no leader is known: nothing was written, try again': '没有已知的领导者：未写入任何内容，请重试',
   'the cluster is overloaded: nothing was written, try again later': '集群过载：未写入任何内容，请稍后重试',
-  'disk space is low: nothing was written; free space on the data volume': '磁盘空间不足：未写入任何内容，请释放数据卷的空间',
+  'disk space is low: nothing was written; free space on the data volume':
+    '磁盘空间不足：未写入任何内容，请释放数据卷的空间',
   'the write exceeds the size limit': '写入内容超过大小限制',
   'the node is stopping: nothing was written, try another node': '节点正在停止：未写入任何内容，请使用其他节点',
   'the raft log of this node has failed ({}): writes are rejected': '此节点的日志发生故障（{1}）：不接受写入',
   'the outcome is unknown: the write may have been applied': '结果未知：写入可能已完成',
   'timed out waiting for a leader with a quorum': '拥有多数节点的领导者没有及时响应',
-  'this node is overloaded and did not catch up in time: try again, or try another node': '此节点繁忙：请重试，或使用其他节点',
+  'this node is overloaded and did not catch up in time: try again, or try another node':
+    '此节点繁忙：请重试，或使用其他节点',
   'too many pending reads': '等待的读取请求过多',
   'the node is stopping': '节点正在停止',
-  'the Raft log of this node has failed ({}): the node rejects writes and is stopping': '此节点的日志发生故障（{1}）：不接受写入，正在停止',
-  'this node may have lost part of its Raft log and does not count towards a quorum until it has caught up with a leader; if it is the only node, see `rnacos recover inspect`': '此节点可能丢失了部分日志，在领导者补全之前不参与表决；如果它是唯一的节点，请运行 `rnacos recover inspect`',
-  'disk space is low: writes are rejected; free up space on the data volume': '磁盘空间不足：拒绝写入，请释放数据卷的空间',
+  'the Raft log of this node has failed ({}): the node rejects writes and is stopping':
+    '此节点的日志发生故障（{1}）：不接受写入，正在停止',
+  'this node may have lost part of its Raft log and does not count towards a quorum until it has caught up with a leader; if it is the only node, see `rnacos recover inspect`':
+    '此节点可能丢失了部分日志，在领导者补全之前不参与表决；如果它是唯一的节点，请运行 `rnacos recover inspect`',
+  'disk space is low: writes are rejected; free up space on the data volume':
+    '磁盘空间不足：拒绝写入，请释放数据卷的空间',
   'no leader is known: writes are rejected, reads may be stale': '没有已知的领导者：拒绝写入，读取的数据可能已过时',
   'this node is catching up with the leader': '此节点正在与领导者同步',
-  'this node is lagging behind the cluster and did not process the request; retry on another node': '此节点已落后于集群：未执行任何操作，请使用其他节点',
-  'this node has just resumed from a pause and did not process the request; retry on another node': '该节点刚从暂停中恢复，未处理该请求；请在其他节点上重试',
+  'this node is lagging behind the cluster and did not process the request; retry on another node':
+    '此节点已落后于集群：未执行任何操作，请使用其他节点',
+  'this node has just resumed from a pause and did not process the request; retry on another node':
+    '该节点刚从暂停中恢复，未处理该请求；请在其他节点上重试',
   'this node is lagging behind the cluster: {}': '此节点已落后于集群：{1}',
   'this node is redirecting its clients; retry on another node': '此节点正在迁出客户端，请使用其他节点',
   "the local Raft log conflicts with the leader's log": '它的日志与 Leader 冲突',
   'the data volume is low on space': '它的数据盘空间不足',
   'the node cannot reach the leader': '它无法连接 Leader',
   'local disk writes are stalled': '它的磁盘无法完成写入',
-  'the node receives no log entries from the leader, or is receiving a snapshot': '它收不到 Leader 的日志条目，或正在接收快照',
-  "the configs would use more than {} MiB, three quarters of this node's memory: nothing was written; delete configs, or add memory (RNACOS_MEMORY)": '配置总量将超过 {1} MiB，即此节点内存的四分之三：未写入任何内容；请删除一些配置，或增加内存（RNACOS_MEMORY）',
-  'your permissions changed during the request: the change was not written, try again': '请求期间你的权限发生了变化：变更未写入，请重试',
-  'no leader has been found since this node started: start the other nodes, or check the network': '此节点启动后尚未找到 Leader：请启动其他节点，或检查网络',
-  'failed to reload {}, so the previously loaded version stays in use: {}. Corrected files are reloaded within 10 s': '{1} 的当前内容无法使用，仍沿用之前读取的内容：{2}。修正后 10 秒内会重新读取',
-  'API token {} {}: create a replacement if it is still needed, then revoke it (docs/guides/api-tokens.md)': 'API 令牌 {1} {2}：如仍需要，请新建一个，然后撤销它',
-  'connections to node {} are unencrypted, although both nodes have a certificate ({}): once all nodes have a certificate and run the same version, set RNACOS_PEER_TLS=require on each': '与节点 {1} 的连接使用明文，尽管两个节点都有证书（{2}）：当所有节点都有证书且版本相同时，请在每个节点上设置 RNACOS_PEER_TLS=require',
+  'the node receives no log entries from the leader, or is receiving a snapshot':
+    '它收不到 Leader 的日志条目，或正在接收快照',
+  "the configs would use more than {} MiB, three quarters of this node's memory: nothing was written; delete configs, or add memory (RNACOS_MEMORY)":
+    '配置总量将超过 {1} MiB，即此节点内存的四分之三：未写入任何内容；请删除一些配置，或增加内存（RNACOS_MEMORY）',
+  'your permissions changed during the request: the change was not written, try again':
+    '请求期间你的权限发生了变化：变更未写入，请重试',
+  'no leader has been found since this node started: start the other nodes, or check the network':
+    '此节点启动后尚未找到 Leader：请启动其他节点，或检查网络',
+  'failed to reload {}, so the previously loaded version stays in use: {}. Corrected files are reloaded within 10 s':
+    '{1} 的当前内容无法使用，仍沿用之前读取的内容：{2}。修正后 10 秒内会重新读取',
+  'API token {} {}: create a replacement if it is still needed, then revoke it (docs/guides/api-tokens.md)':
+    'API 令牌 {1} {2}：如仍需要，请新建一个，然后撤销它',
+  'connections to node {} are unencrypted, although both nodes have a certificate ({}): once all nodes have a certificate and run the same version, set RNACOS_PEER_TLS=require on each':
+    '与节点 {1} 的连接使用明文，尽管两个节点都有证书（{2}）：当所有节点都有证书且版本相同时，请在每个节点上设置 RNACOS_PEER_TLS=require',
   'scheduled backups are failing: {}': '定时备份失败：{1}',
   'webhook {} is disabled, and sends nothing (docs/guides/webhooks.md)': 'Webhook {1} 已禁用，不会发送任何消息',
   'webhook {} has stopped, and sends nothing (docs/guides/webhooks.md)': 'Webhook {1} 已停止，不会发送任何消息',
-  'RNACOS_RAFT_MEMBERS lists {}, which is not a member, and omits {}: update it, so that this node can rejoin if it loses its data': 'RNACOS_RAFT_MEMBERS 中的 {1} 不是成员，且缺少 {2}：请更新该设置，以便此节点丢失数据后能重新加入',
-  'node {} still uses the old cluster token: set RNACOS_CLUSTER_TOKEN=NEW,OLD on it and restart it (docs/operations/cluster.md)': '节点 {1} 仍使用旧的集群令牌：请在其上设置 RNACOS_CLUSTER_TOKEN=新令牌,旧令牌 并重启',
-  'this node also accepts the old cluster token, because RNACOS_CLUSTER_TOKEN lists more than one: once all nodes use the new token, set only that one and restart the node (docs/operations/cluster.md)': '此节点也接受旧的集群令牌，因为 RNACOS_CLUSTER_TOKEN 含有逗号：当所有节点都使用新令牌后，请只保留新令牌并重启节点',
-  'over 80 % of the capacity for {} is in use: see docs/operations/capacity.md': '{1} 的容量已使用超过 80%：请参阅 docs/zh/operations/capacity.md',
-  'if node {} fails, the other nodes do not have enough capacity for its {}: add a node, or give the nodes more memory': '如果节点 {1} 故障，其他节点没有足够的容量接管它的 {2}：请添加节点，或为节点增加内存',
-  'the instance list of service {} in namespace {} is larger than {} MiB, and some SDKs accept only 4 MiB: see docs/operations/large-services.md': '命名空间 {2} 中服务 {1} 的实例列表已超过 {3} MiB，而某些 SDK 最多只接受 4 MiB：请参阅 docs/zh/operations/large-services.md',
-  'the client addresses of most nodes are unknown: start each node with RNACOS_CLIENT_ADDR set': '多数节点的地址未知：请启动这些节点，并为每个节点设置 RNACOS_CLIENT_ADDR',
+  'RNACOS_RAFT_MEMBERS lists {}, which is not a member, and omits {}: update it, so that this node can rejoin if it loses its data':
+    'RNACOS_RAFT_MEMBERS 中的 {1} 不是成员，且缺少 {2}：请更新该设置，以便此节点丢失数据后能重新加入',
+  'node {} still uses the old cluster token: set RNACOS_CLUSTER_TOKEN=NEW,OLD on it and restart it (docs/operations/cluster.md)':
+    '节点 {1} 仍使用旧的集群令牌：请在其上设置 RNACOS_CLUSTER_TOKEN=新令牌,旧令牌 并重启',
+  'this node also accepts the old cluster token, because RNACOS_CLUSTER_TOKEN lists more than one: once all nodes use the new token, set only that one and restart the node (docs/operations/cluster.md)':
+    '此节点也接受旧的集群令牌，因为 RNACOS_CLUSTER_TOKEN 含有逗号：当所有节点都使用新令牌后，请只保留新令牌并重启节点',
+  'over 80 % of the capacity for {} is in use: see docs/operations/capacity.md':
+    '{1} 的容量已使用超过 80%：请参阅 docs/zh/operations/capacity.md',
+  'if node {} fails, the other nodes do not have enough capacity for its {}: add a node, or give the nodes more memory':
+    '如果节点 {1} 故障，其他节点没有足够的容量接管它的 {2}：请添加节点，或为节点增加内存',
+  'the instance list of service {} in namespace {} is larger than {} MiB, and some SDKs accept only 4 MiB: see docs/operations/large-services.md':
+    '命名空间 {2} 中服务 {1} 的实例列表已超过 {3} MiB，而某些 SDK 最多只接受 4 MiB：请参阅 docs/zh/operations/large-services.md',
+  'the client addresses of most nodes are unknown: start each node with RNACOS_CLIENT_ADDR set':
+    '多数节点的地址未知：请启动这些节点，并为每个节点设置 RNACOS_CLIENT_ADDR',
   'renew the certificate; the new files are loaded without a restart': '请更新证书，新文件无需重启即可生效',
-  'TLS clients reject this node. Renew the certificate; the new files are loaded without a restart': '使用 TLS 的客户端会拒绝此节点。请更新证书，新文件无需重启即可生效',
-  'add the new CA certificate to the file, and issue client certificates from the new CA': '请把后继的颁发机构加入该文件，并为客户端签发它的证书',
-  'clients with certificates from this CA are rejected. Replace the expired CA certificate': '持有其证书的客户端会被拒绝。请换成后继的颁发机构',
+  'TLS clients reject this node. Renew the certificate; the new files are loaded without a restart':
+    '使用 TLS 的客户端会拒绝此节点。请更新证书，新文件无需重启即可生效',
+  'add the new CA certificate to the file, and issue client certificates from the new CA':
+    '请把后继的颁发机构加入该文件，并为客户端签发它的证书',
+  'clients with certificates from this CA are rejected. Replace the expired CA certificate':
+    '持有其证书的客户端会被拒绝。请换成后继的颁发机构',
   'certificate {} in {} {}: {}': '{2} 中的证书 {1} {3}：{4}',
   'certificate {} in {} has expired ({} UTC): {}': '{2} 中的证书 {1} 已于 {3} UTC 过期：{4}',
   'certificate {} in {} expires on {} UTC: {}': '{2} 中的证书 {1} 将于 {3} UTC 过期：{4}',
@@ -315,7 +407,8 @@ export const server: Record<string, string> = {
   '{} is an address of this cluster': '{1} 就是本集群',
   'cannot replicate from {} as a remote site: {}': '无法把 {1} 作为另一站点同步：{2}',
   'not connected to the remote registry': '没有连接',
-  'this config or instance exists only in the local cluster; it is kept, but cannot be changed while the namespace is a read-only copy': '它只存在于此处；会保留，但在该命名空间为只读副本期间不能修改',
+  'this config or instance exists only in the local cluster; it is kept, but cannot be changed while the namespace is a read-only copy':
+    '它只存在于此处；会保留，但在该命名空间为只读副本期间不能修改',
   'does not exist in the remote registry': '对方没有创建它',
   'at most {} configs can be deleted per request': '一次最多 {1} 个配置',
   'Config gray version not found': '找不到该灰度版本',
@@ -327,7 +420,8 @@ export const server: Record<string, string> = {
   'at most {} services can be queried per request, got {}': '一次最多查询 {1} 个服务，不能是 {2} 个',
   'services must be a JSON array of service names: {}': 'services 不是名称的 JSON 列表：{1}',
   'at most {} namespaces can be compared, got {}': '最多比较 {1} 个命名空间，不能是 {2} 个',
-  "invalid state '{}': expected same, differs, missing, unequal or unknown": '状态 {1} 不是 same、differs、missing、unequal 或 unknown',
+  "invalid state '{}': expected same, differs, missing, unequal or unknown":
+    '状态 {1} 不是 same、differs、missing、unequal 或 unknown',
   "invalid order '{}': expected changed or name": '排序方式 {1} 不是 changed 或 name',
   'configs must be a JSON array of groups and Data IDs: {}': 'configs 不是由 Group 和 Data ID 组成的 JSON 列表：{1}',
   'the search text is too long': '搜索内容过长',
@@ -371,18 +465,22 @@ export const server: Record<string, string> = {
   'the health checker is longer than {} bytes': '健康检查配置超过 {1} 字节',
   'no matched ip found!': '没有匹配的 IP',
   'protectThreshold is not a number': '保护阈值不是数字',
-  "more than {} instances have '{}' in their address: enter a more specific address": '地址包含 {2} 的实例超过 {1} 个：请输入更完整的地址',
+  "more than {} instances have '{}' in their address: enter a more specific address":
+    '地址包含 {2} 的实例超过 {1} 个：请输入更完整的地址',
   'cluster {} is not found!': '找不到集群 {1}',
   'service not found, namespace: {}, serviceName: {}': '命名空间 {1} 中没有服务 {2}',
   'service {} is not found!': '找不到服务 {1}',
-  'there are {} subscribers, but only the first {} MiB from each node can be listed: request an earlier page': '共有 {1} 个订阅者，每个节点只能列出前 {2} MiB：请查看靠前的页',
+  'there are {} subscribers, but only the first {} MiB from each node can be listed: request an earlier page':
+    '共有 {1} 个订阅者，每个节点只能列出前 {2} MiB：请查看靠前的页',
   'instances must be a JSON array of instances: {}': 'instances 不是实例的 JSON 列表：{1}',
   '{} instances exceed the limit of {}: update them in batches': '{1} 个实例超过上限 {2}：请分批更改',
   'seconds must be from 1 to {}, and is only valid when taking instances offline': 'seconds 仅用于下线实例：1 到 {1}',
-  "Param 'healthChecker' is illegal, its path must not contain a host: the check connects to the instance": '健康检查的路径不能包含主机：检查只连接实例本身',
+  "Param 'healthChecker' is illegal, its path must not contain a host: the check connects to the instance":
+    '健康检查的路径不能包含主机：检查只连接实例本身',
   'Console only supports deregistering persistent instances': '控制台只能注销持久化实例',
   'the healthChecker is not a JSON object': '健康检查配置不是 JSON 对象',
-  'the healthChecker type must be TCP, HTTP, MYSQL or NONE, not {}': '健康检查的类型须为 TCP、HTTP、MYSQL 或 NONE，而不是 {1}',
+  'the healthChecker type must be TCP, HTTP, MYSQL or NONE, not {}':
+    '健康检查的类型须为 TCP、HTTP、MYSQL 或 NONE，而不是 {1}',
   'invalid {} in healthChecker': '健康检查的 {1} 无效',
   'the service already exists': '服务已存在',
   'service not found': '没有该服务',
@@ -406,13 +504,15 @@ export const server: Record<string, string> = {
   'over max size': '超过大小限制',
   'parameter validate error': '参数无效',
   'server error': '服务器错误',
-  'too many concurrent large requests: the request was not processed, try again': '同时处理的大请求过多：未执行任何操作，请重试',
+  'too many concurrent large requests: the request was not processed, try again':
+    '同时处理的大请求过多：未执行任何操作，请重试',
   "Param '{}' is illegal, it must be a single string value.": '参数 {1} 只能有一个值',
   'no such api:{}:{}': '没有接口 {1} {2}',
   'too many concurrent uploads: the upload was not processed, try again': '正在接收其他文件：未执行任何操作，请重试',
   'not enough free disk space to store and process the file': '磁盘空间不足以存放该文件及其内容',
   'failed to store the uploaded file; see the server log for details': '服务器无法保存该文件，原因见其日志',
-  'serialize page error, dataId={}, group={};caused: pageNo and pageSize must be greater than zero': '页码和每页数量必须大于零',
+  'serialize page error, dataId={}, group={};caused: pageNo and pageSize must be greater than zero':
+    '页码和每页数量必须大于零',
   "Required parameter '{}' should be positive integer, current is {}": '参数 {1} 须为正整数，当前为 {2}',
   "Required request parameter '{}' for method parameter type {} is not present": '缺少参数 {1}',
   "required parameter '{}' is missing": '缺少参数 {1}',
@@ -428,17 +528,21 @@ export const server: Record<string, string> = {
   'invalid {} : {}': '{1} 无效：{2}',
   'at most {} configs can be changed together, got {}': '一次最多同时更改 {1} 个配置，而不是 {2} 个',
   'somebody has changed it meanwhile': '已被他人更改',
-  'the permissions of an OIDC client cannot be verified at the scheduled time: schedule the proposal as a user or with an API token': '以后无法检查此程序的权限：请由用户或 API 令牌设置时间',
+  'the permissions of an OIDC client cannot be verified at the scheduled time: schedule the proposal as a user or with an API token':
+    '以后无法检查此程序的权限：请由用户或 API 令牌设置时间',
   'the scheduled time is in the past': '该时间已过',
-  'you do not have write permission for all configs in this proposal: another user must approve it': '你无权发布所有这些配置，须由他人批准',
+  'you do not have write permission for all configs in this proposal: another user must approve it':
+    '你无权发布所有这些配置，须由他人批准',
   'an approval rule can require at most {} approvals': '最多要求 {1} 人批准',
   'the approval rules in a proposal cannot be edited: open a new proposal': '若要设置其他规则，请新建变更申请',
-  'invalid action {}: expected `pause`, `resume`, `confirm` or `dismiss`': 'action 应为 `pause`、`resume`、`confirm` 或 `dismiss`，而不是 {1}',
+  'invalid action {}: expected `pause`, `resume`, `confirm` or `dismiss`':
+    'action 应为 `pause`、`resume`、`confirm` 或 `dismiss`，而不是 {1}',
   "invalid policy '{}': expected SKIP or OVERWRITE": 'policy {1} 既不是 SKIP 也不是 OVERWRITE',
   'remote registry: {}': '源端注册中心：{1}',
   'this node has not loaded all instances yet': '该节点尚未获知全部实例',
   'more than {} instances are offline: filter by part of the address': '已下线的实例超过 {1} 个：请输入地址的一部分',
-  "'{}' is not an IP address: enter addresses such as 10.0.0.7, separated by commas": '{1} 不是 IP 地址：请输入类似 10.0.0.7 的地址，用逗号分隔',
+  "'{}' is not an IP address: enter addresses such as 10.0.0.7, separated by commas":
+    '{1} 不是 IP 地址：请输入类似 10.0.0.7 的地址，用逗号分隔',
   'this binary was built without `--features mysql`': '构建该程序时未启用 `--features mysql`',
   'an SQL dump has its own namespaces; remove `{}=`': 'SQL 文件自带命名空间，请去掉 `{1}=`',
   'line {}: {}': '第 {1} 行：{2}',
@@ -446,61 +550,96 @@ export const server: Record<string, string> = {
   'the file is compressed; extract the dump first': '文件已压缩，请先解压',
   'unknown encoding; save the file as UTF-8': '无法识别编码，请将文件另存为 UTF-8',
   'invalid DELIMITER': 'DELIMITER 无效',
-  'the file ends inside this statement; it is incomplete, or lacks the final `;`': '文件在这条语句中间结束：文件不完整，或缺少结尾的 `;`',
+  'the file ends inside this statement; it is incomplete, or lacks the final `;`':
+    '文件在这条语句中间结束：文件不完整，或缺少结尾的 `;`',
   'the statement exceeds the limit of {} MiB': '语句超过 {1} MiB 的上限',
-  'unsupported SQL at `{}`; remove the statement, or load the file into MySQL and use `rnacos import mysql`': '不支持 `{1}` 处的 SQL：请删除该语句，或先将文件加载到 MySQL，再使用 `rnacos import mysql`',
+  'unsupported SQL at `{}`; remove the statement, or load the file into MySQL and use `rnacos import mysql`':
+    '不支持 `{1}` 处的 SQL：请删除该语句，或先将文件加载到 MySQL，再使用 `rnacos import mysql`',
   'a value must be an integer': '取值必须是整数',
-  'the encoding of a value is not UTF-8; convert the file, or dump with --default-character-set=utf8mb4': '取值不是 UTF-8 编码：请转换文件编码，或在导出时加上 --default-character-set=utf8mb4',
+  'the encoding of a value is not UTF-8; convert the file, or dump with --default-character-set=utf8mb4':
+    '取值不是 UTF-8 编码：请转换文件编码，或在导出时加上 --default-character-set=utf8mb4',
   'failed to write a temporary file: {}': '写入临时文件失败：{1}',
   'the table has no column `{}`': '表中没有 `{1}` 列',
   'a row ID is out of range': '行 ID 超出范围',
   'duplicate entry for a unique key': '唯一键重复',
-  'the order of the columns is unknown; add the CREATE TABLE statement to the file': '无法确定列的顺序，请在文件中加上 CREATE TABLE 语句',
+  'the order of the columns is unknown; add the CREATE TABLE statement to the file':
+    '无法确定列的顺序，请在文件中加上 CREATE TABLE 语句',
   'the number of values differs from the number of columns': '值的个数与列数不一致',
-  'this change is never committed; the file is incomplete, or uses ROLLBACK': '该修改未提交：文件不完整，或使用了 ROLLBACK',
+  'this change is never committed; the file is incomplete, or uses ROLLBACK':
+    '该修改未提交：文件不完整，或使用了 ROLLBACK',
   'the table exists already': '表已存在',
-  'the dump exceeds a limit; see docs/guides/migrate-from-sql-dump.md#supported-sql': 'SQL 文件超出上限，请参见 docs/zh/guides/migrate-from-sql-dump.md',
+  'the dump exceeds a limit; see docs/guides/migrate-from-sql-dump.md#supported-sql':
+    'SQL 文件超出上限，请参见 docs/zh/guides/migrate-from-sql-dump.md',
   'the file has no Nacos tables: config_info is missing': '文件中没有 Nacos 的数据表：缺少 config_info',
-  'the file has the Nacos databases {}; select one with `rnacos import sql --database`': '文件中的 Nacos 数据库为 {1}，请用 `rnacos import sql --database` 选择其一',
-  'invalid time zone {}: use a name such as Asia/Shanghai, or an offset such as +08:00': '时区 {1} 无效：请使用 Asia/Shanghai 这样的名称，或 +08:00 这样的偏移量',
-  'the gray release already reaches {}% and can only expand; to reach fewer clients, stop it first': '灰度范围已达 {1}%，只能扩大；如需缩小，请先停止灰度',
+  'the file has the Nacos databases {}; select one with `rnacos import sql --database`':
+    '文件中的 Nacos 数据库为 {1}，请用 `rnacos import sql --database` 选择其一',
+  'invalid time zone {}: use a name such as Asia/Shanghai, or an offset such as +08:00':
+    '时区 {1} 无效：请使用 Asia/Shanghai 这样的名称，或 +08:00 这样的偏移量',
+  'the gray release already reaches {}% and can only expand; to reach fewer clients, stop it first':
+    '灰度范围已达 {1}%，只能扩大；如需缩小，请先停止灰度',
   'the percentage must be between 1 and 100': '百分比必须在 1 到 100 之间',
   'the gray release {} does not select clients by percent': '灰度发布 {1} 不是按百分比选择客户端的',
   'gray releases by percent need feature level 6: upgrade all nodes': '按百分比灰度需要功能级别 6，请升级所有节点',
-  'the file is incomplete: it lacks the line `-- Dump completed`. If you shortened it on purpose, append that line': '文件不完整：缺少 `-- Dump completed` 一行。如果是有意删减的，请在末尾补上这一行',
+  'the file is incomplete: it lacks the line `-- Dump completed`. If you shortened it on purpose, append that line':
+    '文件不完整：缺少 `-- Dump completed` 一行。如果是有意删减的，请在末尾补上这一行',
   'this statement lacks its `;`': '该语句缺少 `;`',
-  'the database of the earlier tables is unknown; begin the file with a USE statement': '无法确定之前的表属于哪个数据库，请在文件开头添加 USE 语句',
-  'the list of clients that would be rejected is incomplete, because node {} did not respond; try again, or set force=true': '节点 {1} 没有响应，将被拒绝的客户端列表不完整；请重试，或设置 force=true',
-  'the list of clients that would be rejected is incomplete: it has only the latest {} entries; update these clients, or set force=true': '将被拒绝的客户端列表不完整：只包含最近的 {1} 条；请更新这些客户端，或设置 force=true',
-  'an LDAP or SSO account has this name: assign its roles yourself if it is the same person': '已有同名的 LDAP 或 SSO 账号：如果是同一个人，请手动分配角色',
+  'the database of the earlier tables is unknown; begin the file with a USE statement':
+    '无法确定之前的表属于哪个数据库，请在文件开头添加 USE 语句',
+  'the list of clients that would be rejected is incomplete, because node {} did not respond; try again, or set force=true':
+    '节点 {1} 没有响应，将被拒绝的客户端列表不完整；请重试，或设置 force=true',
+  'the list of clients that would be rejected is incomplete: it has only the latest {} entries; update these clients, or set force=true':
+    '将被拒绝的客户端列表不完整：只包含最近的 {1} 条；请更新这些客户端，或设置 force=true',
+  'an LDAP or SSO account has this name: assign its roles yourself if it is the same person':
+    '已有同名的 LDAP 或 SSO 账号：如果是同一个人，请手动分配角色',
   'this proposal builds on proposal {}, which is not approved yet': '该申请基于变更申请 {1}，而后者尚未通过审批',
-  'proposal {} is outdated, and this release would fail with it: withdraw it first': '变更申请 {1} 已失效，本次发布会随之失败：请先撤回它',
-  'not imported because access was changed in this cluster; --ignore-base imports it': '本集群已修改过该访问权限，因此未导入；使用 --ignore-base 可强制导入',
-  'a local password unlinks the SSO or LDAP account, so its logins cannot be kept': '设置本地密码会解除与 SSO 或 LDAP 账号的关联，因此无法保留其登录状态',
-  'the user or API token that scheduled the proposal is no longer allowed to publish it, so it will fail: schedule it again': '设置定时发布的用户或 API 令牌已无权发布该变更申请，因此发布将会失败：请重新设置定时发布',
-  'an approver is no longer allowed to publish the proposal, so it will fail unless another user approves it': '有审批人已无权发布该变更申请，除非由其他用户批准，否则发布将会失败',
-  'user {} still has role {} through a group of its SSO or LDAP account: remove the account from that group, or lock the user': '用户 {1} 仍通过其 SSO 或 LDAP 账号的用户组拥有角色 {2}：请将账号移出该用户组，或锁定该用户',
-  'these users still have role {} through a group of their SSO or LDAP account: {}': '以下用户仍通过其 SSO 或 LDAP 账号的用户组拥有角色 {1}：{2}',
+  'proposal {} is outdated, and this release would fail with it: withdraw it first':
+    '变更申请 {1} 已失效，本次发布会随之失败：请先撤回它',
+  'not imported because access was changed in this cluster; --ignore-base imports it':
+    '本集群已修改过该访问权限，因此未导入；使用 --ignore-base 可强制导入',
+  'a local password unlinks the SSO or LDAP account, so its logins cannot be kept':
+    '设置本地密码会解除与 SSO 或 LDAP 账号的关联，因此无法保留其登录状态',
+  'the user or API token that scheduled the proposal is no longer allowed to publish it, so it will fail: schedule it again':
+    '设置定时发布的用户或 API 令牌已无权发布该变更申请，因此发布将会失败：请重新设置定时发布',
+  'an approver is no longer allowed to publish the proposal, so it will fail unless another user approves it':
+    '有审批人已无权发布该变更申请，除非由其他用户批准，否则发布将会失败',
+  'user {} still has role {} through a group of its SSO or LDAP account: remove the account from that group, or lock the user':
+    '用户 {1} 仍通过其 SSO 或 LDAP 账号的用户组拥有角色 {2}：请将账号移出该用户组，或锁定该用户',
+  'these users still have role {} through a group of their SSO or LDAP account: {}':
+    '以下用户仍通过其 SSO 或 LDAP 账号的用户组拥有角色 {1}：{2}',
   'revoked the API tokens of role {}: {}': '已撤销角色 {1} 的 API 令牌：{2}',
   'role {} still grants access to these resources through: {}': '角色 {1} 仍可通过以下权限访问这些资源：{2}',
-  'these scheduled proposals will now fail, unless they are scheduled and approved again: {}': '以下定时变更申请将会失败，除非重新设置定时发布并重新批准：{1}',
+  'these scheduled proposals will now fail, unless they are scheduled and approved again: {}':
+    '以下定时变更申请将会失败，除非重新设置定时发布并重新批准：{1}',
   'failed to check the scheduled proposals: {}': '检查定时变更申请失败：{1}',
-  'the SSO or LDAP account of {} can log in again, which recreates the user, unlocked and with the roles of its groups: disable the account at its source': '{1} 的 SSO 或 LDAP 账号仍可登录，登录后会重新创建用户，新用户未被锁定，并拥有其用户组对应的角色：请在账号来源处禁用该账号',
-  'the API tokens that {} has created stay valid until you revoke them: {}': '{1} 创建的 API 令牌在撤销之前仍然有效：{2}',
-  'user {} still has access to the same resources through these roles: {}': '用户 {1} 仍可通过以下角色访问相同的资源：{2}',
-  'some users of role {} still have access to these resources through other roles: {}': '角色 {1} 的部分用户仍可通过其他角色访问这些资源：{2}',
-  'these API tokens have role {}, and get every permission that you grant it: {}': '以下 API 令牌拥有角色 {1}，会获得授予该角色的所有权限：{2}',
-  '{} is now a local user; to restore its LDAP or SSO login, link it again': '{1} 现在是本地用户；如需恢复其 LDAP 或 SSO 登录，请重新关联账号',
-  'each login of {} lasts only for the rest of its lifetime, which can be seconds: give its applications the new password now': '{1} 的每个登录仅在其剩余有效期内有效，可能只有几秒：请立即为其应用配置新密码',
-  'the logins of {} have ended: restart its applications with the new password': '{1} 的登录已失效：请使用新密码重启其应用',
-  'client authentication is enabled for the cluster, but RNACOS_ENABLE_OPEN_API_AUTH disables it on this node: remove the setting and restart the node': '集群已开启客户端鉴权，但 RNACOS_ENABLE_OPEN_API_AUTH 在此节点上将其关闭：请删除该参数并重启节点',
-  'client authentication is required on node {}, but disabled on this node: use the same RNACOS_ENABLE_OPEN_API_AUTH on all nodes': '节点 {1} 要求客户端鉴权，但此节点未开启：请在所有节点上使用相同的 RNACOS_ENABLE_OPEN_API_AUTH',
+  'the SSO or LDAP account of {} can log in again, which recreates the user, unlocked and with the roles of its groups: disable the account at its source':
+    '{1} 的 SSO 或 LDAP 账号仍可登录，登录后会重新创建用户，新用户未被锁定，并拥有其用户组对应的角色：请在账号来源处禁用该账号',
+  'the API tokens that {} has created stay valid until you revoke them: {}':
+    '{1} 创建的 API 令牌在撤销之前仍然有效：{2}',
+  'user {} still has access to the same resources through these roles: {}':
+    '用户 {1} 仍可通过以下角色访问相同的资源：{2}',
+  'some users of role {} still have access to these resources through other roles: {}':
+    '角色 {1} 的部分用户仍可通过其他角色访问这些资源：{2}',
+  'these API tokens have role {}, and get every permission that you grant it: {}':
+    '以下 API 令牌拥有角色 {1}，会获得授予该角色的所有权限：{2}',
+  '{} is now a local user; to restore its LDAP or SSO login, link it again':
+    '{1} 现在是本地用户；如需恢复其 LDAP 或 SSO 登录，请重新关联账号',
+  'each login of {} lasts only for the rest of its lifetime, which can be seconds: give its applications the new password now':
+    '{1} 的每个登录仅在其剩余有效期内有效，可能只有几秒：请立即为其应用配置新密码',
+  'the logins of {} have ended: restart its applications with the new password':
+    '{1} 的登录已失效：请使用新密码重启其应用',
+  'client authentication is enabled for the cluster, but RNACOS_ENABLE_OPEN_API_AUTH disables it on this node: remove the setting and restart the node':
+    '集群已开启客户端鉴权，但 RNACOS_ENABLE_OPEN_API_AUTH 在此节点上将其关闭：请删除该参数并重启节点',
+  'client authentication is required on node {}, but disabled on this node: use the same RNACOS_ENABLE_OPEN_API_AUTH on all nodes':
+    '节点 {1} 要求客户端鉴权，但此节点未开启：请在所有节点上使用相同的 RNACOS_ENABLE_OPEN_API_AUTH',
   'client authentication is required, but {} allows anyone to use {}': '客户端鉴权已开启，但 {1} 允许任何人使用 {2}',
   'the admin API': '管理 API',
   'the console and its API': '控制台及其 API',
   'the public entries of the AI registry': 'AI 注册中心的公开条目',
   'DNS lookups of instances': 'DNS 查询实例',
-  'administrator {} has a publicly known password, so anyone can log in as this user: change it in the console, or with `rnacos user reset-password {}`': '管理员 {1} 使用了众所周知的密码，任何人都能以该用户身份登录：请在控制台中修改密码，或执行 rnacos user reset-password {2}',
-  'RNACOS_ENABLE_OPEN_API_AUTH is set on node {} and overrides the cluster-wide authentication setting: unset the variable and restart that node': '节点 {1} 设置了 RNACOS_ENABLE_OPEN_API_AUTH，它优先于集群的鉴权开关：请删除该参数并重启该节点',
-  'node {} did not report its authentication setting: check that RNACOS_ENABLE_OPEN_API_AUTH is not set there': '节点 {1} 未报告其鉴权参数：请确认该节点未设置 RNACOS_ENABLE_OPEN_API_AUTH',
+  'administrator {} has a publicly known password, so anyone can log in as this user: change it in the console, or with `rnacos user reset-password {}`':
+    '管理员 {1} 使用了众所周知的密码，任何人都能以该用户身份登录：请在控制台中修改密码，或执行 rnacos user reset-password {2}',
+  'RNACOS_ENABLE_OPEN_API_AUTH is set on node {} and overrides the cluster-wide authentication setting: unset the variable and restart that node':
+    '节点 {1} 设置了 RNACOS_ENABLE_OPEN_API_AUTH，它优先于集群的鉴权开关：请删除该参数并重启该节点',
+  'node {} did not report its authentication setting: check that RNACOS_ENABLE_OPEN_API_AUTH is not set there':
+    '节点 {1} 未报告其鉴权参数：请确认该节点未设置 RNACOS_ENABLE_OPEN_API_AUTH',
 };

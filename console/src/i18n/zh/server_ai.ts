@@ -9,11 +9,13 @@ export const aiMessages: Record<string, string> = {
   'the limit of {} prompts and skills is reached': '提示词和技能已达上限 {1} 个',
   'the prompt template exceeds the limit of {} KiB': '提示词模板最大 {1} KiB',
   'promptKey must be 1 to {} printable characters': '提示词名称须为 1 到 {1} 个可见字符',
-  'too many skills are being unpacked concurrently: the request was not processed, try again': '正在解压其他技能：未执行任何操作，请重试',
+  'too many skills are being unpacked concurrently: the request was not processed, try again':
+    '正在解压其他技能：未执行任何操作，请重试',
   '{}/{}: {}; nothing was changed': '{1}/{2}：{3}；未做任何更改',
   'version {} not found': '版本 {1} 不存在',
   'version {} has the label {}: move or remove the label first': '版本 {1} 带有标签 {2}：请先移动或删除该标签',
-  'a prompt or skill can have at most {} versions: delete old ones with `rnacos prompt rm` or `skill rm` and --keep': '最多 {1} 个版本：请用 rnacos prompt rm 或 skill rm 加 --keep 删除旧版本',
+  'a prompt or skill can have at most {} versions: delete old ones with `rnacos prompt rm` or `skill rm` and --keep':
+    '最多 {1} 个版本：请用 rnacos prompt rm 或 skill rm 加 --keep 删除旧版本',
   'failed to read prompt: {}': '无法读取提示词：{1}',
   'failed to parse a prompt: {}': '无法读取提示词：{1}',
   'exists only in this cluster': '仅存在于此处',
@@ -25,21 +27,31 @@ export const aiMessages: Record<string, string> = {
   'version {} already exists': '版本 {1} 已存在',
   'version {} is {}: this operation requires {}': '版本 {1} 的状态为 {2}，此操作需要 {3}',
   'version {} is not a semantic version such as 1.0.0': '版本 {1} 不是语义化版本号，例如 1.0.0',
-  'a skill is limited to {} files, {} MiB uncompressed and {} MiB compressed': '技能最多 {1} 个文件，解压后 {2} MiB，压缩后 {3} MiB',
-  'file {} is a link, is outside the skill directory, or has a name that is invalid on Windows': '文件 {1} 是链接、位于文件夹之外，或其名称在 Windows 上不可用',
-  'file name {} is not valid UTF-8: create the zip file with UTF-8 names, or use `rnacos skill push`': '文件名 {1} 不是 UTF-8：请用 UTF-8 文件名重新打包，或使用 `rnacos skill push`',
-  'the zip file contains multiple skills ({}): upload them one by one, or use upload/batch': '文件中有多个技能（{1}）：请逐个上传，或通过 upload/batch 一次上传',
+  'a skill is limited to {} files, {} MiB uncompressed and {} MiB compressed':
+    '技能最多 {1} 个文件，解压后 {2} MiB，压缩后 {3} MiB',
+  'file {} is a link, is outside the skill directory, or has a name that is invalid on Windows':
+    '文件 {1} 是链接、位于文件夹之外，或其名称在 Windows 上不可用',
+  'file name {} is not valid UTF-8: create the zip file with UTF-8 names, or use `rnacos skill push`':
+    '文件名 {1} 不是 UTF-8：请用 UTF-8 文件名重新打包，或使用 `rnacos skill push`',
+  'the zip file contains multiple skills ({}): upload them one by one, or use upload/batch':
+    '文件中有多个技能（{1}）：请逐个上传，或通过 upload/batch 一次上传',
   'two directories contain a skill named {}: rename one of them': '另一个文件夹中也有名为 {1} 的技能：请重命名其中一个',
   'skipped files outside the skill directory: {}': '以下内容位于技能文件夹之外，未上传：{1}',
-  'the MCP server references {}@@{} for its endpoints, which is not a valid service name: {}': 'MCP 服务将从 {1}@@{2} 获取地址，但这不是合法的服务名：{3}',
+  'the MCP server references {}@@{} for its endpoints, which is not a valid service name: {}':
+    'MCP 服务将从 {1}@@{2} 获取地址，但这不是合法的服务名：{3}',
   'updated_since must be a timestamp such as 2026-01-31T12:00:00Z': 'updated_since 须为时间，例如 2026-01-31T12:00:00Z',
   'the zip file contains no SKILL.md': '文件中没有 SKILL.md',
   'SKILL.md, line {}: invalid UTF-8; save the file as UTF-8': 'SKILL.md 第 {1} 行不是 UTF-8：请将文件保存为 UTF-8',
-  'SKILL.md, line 1: the file must begin with front matter (a name and a description between two --- lines)': 'SKILL.md 第 1 行：文件开头的两行 --- 之间必须写明 name 和 description',
-  'SKILL.md, line {}: invalid YAML; use only NAME: VALUE between the --- lines, and quote multi-line values': 'SKILL.md 第 {1} 行不是 YAML：两行 --- 之间只能写“名称: 值”，多行的值须加引号',
-  'SKILL.md has no {}: add it to the front matter, between the --- lines': 'SKILL.md 缺少 {1}：请写在开头的两行 --- 之间',
-  'SKILL.md, line {}: version {} is not a semantic version such as 1.2.0': 'SKILL.md 第 {1} 行：版本 {2} 不是语义化版本号，请写成 1.2.0 这样的形式',
+  'SKILL.md, line 1: the file must begin with front matter (a name and a description between two --- lines)':
+    'SKILL.md 第 1 行：文件开头的两行 --- 之间必须写明 name 和 description',
+  'SKILL.md, line {}: invalid YAML; use only NAME: VALUE between the --- lines, and quote multi-line values':
+    'SKILL.md 第 {1} 行不是 YAML：两行 --- 之间只能写“名称: 值”，多行的值须加引号',
+  'SKILL.md has no {}: add it to the front matter, between the --- lines':
+    'SKILL.md 缺少 {1}：请写在开头的两行 --- 之间',
+  'SKILL.md, line {}: version {} is not a semantic version such as 1.2.0':
+    'SKILL.md 第 {1} 行：版本 {2} 不是语义化版本号，请写成 1.2.0 这样的形式',
   '{}: version {} is not a semantic version such as 1.2.0': '{1}：版本 {2} 不是语义化版本号，请写成 1.2.0 这样的形式',
   'SKILL.md, line {}: {}': 'SKILL.md 第 {1} 行：{2}',
-  'the name {} must have 1 to {} lower-case letters, digits and single hyphens': '名称 {1} 须为 1 到 {2} 个小写字母、数字或单个连字符',
+  'the name {} must have 1 to {} lower-case letters, digits and single hyphens':
+    '名称 {1} 须为 1 到 {2} 个小写字母、数字或单个连字符',
 };

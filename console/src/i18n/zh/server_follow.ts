@@ -2,13 +2,16 @@
 
 export const syncMessages: Record<string, string> = {
   '{} belongs to a different registry than the first address in the list': '{1} 与第一个地址不属于同一个注册中心',
-  'the ID of the remote cluster has changed since the last sync, so sync is paused': '它已不是之前复制的那个集群，因此本集群暂停',
-  'the service has persistent instances in one registry and ephemeral instances in the other': '它在一侧是持久实例，在另一侧是临时实例',
+  'the ID of the remote cluster has changed since the last sync, so sync is paused':
+    '它已不是之前复制的那个集群，因此本集群暂停',
+  'the service has persistent instances in one registry and ephemeral instances in the other':
+    '它在一侧是持久实例，在另一侧是临时实例',
   'the namespace was deleted in the remote registry, but kept locally': '对方已删除它，此处仍保留',
   'the namespace was deleted locally, but kept in the remote registry': '此处已删除它，对方仍保留',
   'gray version {} of {}: {}': '{2} 的灰度版本 {1}：{3}',
   'the content differs in the remote registry': '对方的内容不同',
-  'this gray release is active only in this cluster; stop it here if its clients should get the stable version': '它的客户端只在此处得到它；如果应使用正式配置，请在此处停止它',
+  'this gray release is active only in this cluster; stop it here if its clients should get the stable version':
+    '它的客户端只在此处得到它；如果应使用正式配置，请在此处停止它',
   '{} is served only by the remote registry': '{1} 只在对方提供',
   '{} is served only by the local cluster': '{1} 只在此处提供',
   'only the remote registry serves this config': '只在对方提供',
@@ -23,16 +26,21 @@ export const syncMessages: Record<string, string> = {
   copying: '复制',
   'in the remote registry, {}': '对端：{1}',
   'namespace {} does not exist; did you mean {}?': '命名空间 {1} 不存在，是否应为 {2}？',
-  'namespace {} does not exist; `rnacos namespace ls` lists the IDs': '命名空间 {1} 不存在，可用 rnacos namespace ls 查看 ID',
+  'namespace {} does not exist; `rnacos namespace ls` lists the IDs':
+    '命名空间 {1} 不存在，可用 rnacos namespace ls 查看 ID',
   '{} is the display name of a namespace, not its ID; use {}': '{1} 是命名空间的名称而不是 ID，请使用 {2}',
   'the request body is larger than {} bytes: send the entries in batches': '请求体超过 {1} 字节，请分批发送',
   'invalid list of last-synced state entries: {}': '同步基线条目列表无效：{1}',
-  'a namespace, group, Data ID, service, IP or cluster name is too long or contains a null character': '名称过长或包含空字符',
-  'the item was changed only in the target since the last sync; use --ignore-base --policy overwrite to replace it': '上次同步后仅在目标端修改过；--ignore-base --policy overwrite 可覆盖它',
-  'the item was deleted in the target since the last sync; use --ignore-base to recreate it': '上次同步后已在目标端删除；--ignore-base 可重新创建它',
+  'a namespace, group, Data ID, service, IP or cluster name is too long or contains a null character':
+    '名称过长或包含空字符',
+  'the item was changed only in the target since the last sync; use --ignore-base --policy overwrite to replace it':
+    '上次同步后仅在目标端修改过；--ignore-base --policy overwrite 可覆盖它',
+  'the item was deleted in the target since the last sync; use --ignore-base to recreate it':
+    '上次同步后已在目标端删除；--ignore-base 可重新创建它',
   "conflict: changed on both sides; the target's version is overwritten": '冲突：两侧都已修改，目标端的版本被覆盖',
   'conflict: changed on both sides; {}': '冲突：两侧都已修改；{1}',
-  'conflict: deleted in the target and changed in the source; recreated in the target': '冲突：目标端已删除而源端已修改，已重新创建',
+  'conflict: deleted in the target and changed in the source; recreated in the target':
+    '冲突：目标端已删除而源端已修改，已重新创建',
   'paused, so the two registries may differ; resume it first': '已暂停，两侧可能不一致；请先恢复',
   'registry sync has been stalled for {} s': '已停滞 {1} 秒',
   'consistency check failed: {}': '检查消费者得到的内容：{1}',
@@ -42,29 +50,38 @@ export const syncMessages: Record<string, string> = {
   'invalid update of a sync base: {}': '同步基线的更新无效：{1}',
   'the parameter keep must be `ours` or `theirs`': '参数 keep 必须是 `ours` 或 `theirs`',
   'open the sync base first, and send at most {} items': '请先打开同步基线，且每次最多发送 {1} 项',
-  'the address given with --same-as has no sync base; known addresses: [{}]': '--same-as 指定的地址没有同步基线；已知地址：[{1}]',
+  'the address given with --same-as has no sync base; known addresses: [{}]':
+    '--same-as 指定的地址没有同步基线；已知地址：[{1}]',
   '{} is not undecided': '{1} 不是待定项',
   'the server sent an invalid response instead of {}': '服务端返回了无效的响应（预期为 {1}）',
-  'the registry accepted the instance but does not list it with the written values': '注册中心已接受该实例，但列表中的值与写入的不同',
+  'the registry accepted the instance but does not list it with the written values':
+    '注册中心已接受该实例，但列表中的值与写入的不同',
   '{} cannot be written to the remote registry': '无法将 {1} 写入远端注册中心',
-  'undecided: it is unknown which side changed the item; choose one with `rnacos follow resolve`': '待定：无法确定是哪一侧修改了此项；请用 `rnacos follow resolve` 选择一侧',
-  'undecided: it is unknown which side changed the attributes; choose one with `rnacos follow resolve`': '待定：无法确定是哪一侧修改了属性；请用 `rnacos follow resolve` 选择一侧',
+  'undecided: it is unknown which side changed the item; choose one with `rnacos follow resolve`':
+    '待定：无法确定是哪一侧修改了此项；请用 `rnacos follow resolve` 选择一侧',
+  'undecided: it is unknown which side changed the attributes; choose one with `rnacos follow resolve`':
+    '待定：无法确定是哪一侧修改了属性；请用 `rnacos follow resolve` 选择一侧',
   'a write to the remote registry is not confirmed yet': '对远端注册中心的写入尚未确认',
   'only the remote registry has it': '只有远端注册中心有此项',
   'only this cluster has it': '只有本集群有此项',
   'a change has not been copied yet': '有变更尚未同步',
-  'this cluster cannot decrypt its secrets; copy the key file of the primary site': '本集群无法解密它的密钥；请复制主站点的密钥文件',
-  'this cluster was restored, and the sync still belongs to the original cluster': '本集群是从备份恢复的，同步仍属于原集群',
+  'this cluster cannot decrypt its secrets; copy the key file of the primary site':
+    '本集群无法解密它的密钥；请复制主站点的密钥文件',
+  'this cluster was restored, and the sync still belongs to the original cluster':
+    '本集群是从备份恢复的，同步仍属于原集群',
   'cluster {} has taken over the sync': '集群 {1} 已接管同步',
-  'the config rnacos.follow is missing, so the remote registry may have been restored from a backup': '配置 rnacos.follow 不存在，远端注册中心可能已从备份恢复',
+  'the config rnacos.follow is missing, so the remote registry may have been restored from a backup':
+    '配置 rnacos.follow 不存在，远端注册中心可能已从备份恢复',
   'the remote registry was restored': '远端注册中心已从备份恢复',
   'its deletion in this cluster is held': '在本集群中的删除等待确认',
   'its deletion in the remote registry is held': '在远端注册中心的删除等待确认',
   'a write to the remote registry was interrupted': '写入远端注册中心时被中断',
   'the sync base does not show which side changed it': '无法根据同步基线判断是哪一侧修改的',
-  'Anyone can log in as these users, because their passwords are publicly known: change the passwords, or import without users': '这些用户的密码是公开的，任何人都能登录：请修改密码，或不导入用户',
+  'Anyone can log in as these users, because their passwords are publicly known: change the passwords, or import without users':
+    '这些用户的密码是公开的，任何人都能登录：请修改密码，或不导入用户',
   'the password is publicly known or the same as the username: change it': '密码是公开的或与用户名相同：请修改',
   'kept the existing password because the imported one is publicly known': '导入的密码是公开的，已保留现有密码',
   '{} is not undecided in a running sync': '{1} 不是当前同步中的待定条目',
-  'Nacos does not store services in its database; import them with `rnacos import nacos URL`': 'Nacos 不在数据库中保存服务，请用 `rnacos import nacos URL` 导入',
+  'Nacos does not store services in its database; import them with `rnacos import nacos URL`':
+    'Nacos 不在数据库中保存服务，请用 `rnacos import nacos URL` 导入',
 };

@@ -5,13 +5,16 @@ export const services: Record<string, string> = {
   'Address or metadata, such as version=2.8.1': '地址或元数据，例如 version=2.8.1',
   'Address, application or version': '地址、应用或版本',
   'Full or partial IP address': '地址或其中一部分',
-  'A restarted application has a new connection, which is listed separately.': '应用重启后会建立新的连接，对应新的页面。',
+  'A restarted application has a new connection, which is listed separately.':
+    '应用重启后会建立新的连接，对应新的页面。',
   'The search covers all services that you can read.': '已搜索你有权查看的全部服务。',
   'Top clients': '请求最多',
-  'A read costs 1 and a write costs 5. Large responses and searches cost more.': '一次读取的开销为 1，一次写入为 5；大的响应和搜索开销更高。',
+  'A read costs 1 and a write costs 5. Large responses and searches cost more.':
+    '一次读取的开销为 1，一次写入为 5；大的响应和搜索开销更高。',
   'Add limit': '添加限流规则',
   'Administrators and health checks are exempt.': '管理员和健康检查不受限流规则约束。',
-  'An IP address or network. Limits apply per address and per node.': '一个地址或网段。各项数值对每个节点上的每个地址分别生效。',
+  'An IP address or network. Limits apply per address and per node.':
+    '一个地址或网段。各项数值对每个节点上的每个地址分别生效。',
   Maximum: '上限',
   'When exceeded': '超出上限时',
   'Cost per second': '每秒开销',
@@ -29,7 +32,8 @@ export const services: Record<string, string> = {
   'Monitor only': '仅监控',
   'monitor only': '仅监控',
   'Remove limit {{number}}?': '移除限流规则 {{number}}？',
-  'Requests over a limit are delayed for up to two seconds, then rejected.': '超出上限的请求最多等待两秒，之后会被拒绝。',
+  'Requests over a limit are delayed for up to two seconds, then rejected.':
+    '超出上限的请求最多等待两秒，之后会被拒绝。',
   'Requests per second': '每秒请求数',
   'Until removed': '直到被移除',
   'Writes per second': '每秒写入数',
@@ -46,7 +50,8 @@ export const services: Record<string, string> = {
   'Connected applications': '已连接的应用',
   'Connected since': '连接时间',
   'This service no longer exists': '该服务已不存在',
-  'A service and its settings are removed one minute after its last instance.': '最后一个实例离开一分钟后，服务器会删除该服务及其设置。',
+  'A service and its settings are removed one minute after its last instance.':
+    '最后一个实例离开一分钟后，服务器会删除该服务及其设置。',
   Connections: '连接',
   'Delete service…': '删除此服务…',
   'Every service has other instances that will receive the traffic.': '每个服务都有其他实例承接流量。',
@@ -57,13 +62,15 @@ export const services: Record<string, string> = {
   'Health check for persistent instances': '持久化实例的健康检查',
   'Health check: {{kind}}': '健康检查：{{kind}}',
   Healthy: '健康',
-  'If the ratio of healthy instances is at or below this value, callers get all instances, including unhealthy ones. 0 disables protection.': '健康实例的比例不高于该值时，调用方会得到全部实例，包括异常实例。0 表示关闭。',
+  'If the ratio of healthy instances is at or below this value, callers get all instances, including unhealthy ones. 0 disables protection.':
+    '健康实例的比例不高于该值时，调用方会得到全部实例，包括异常实例。0 表示关闭。',
   Instances: '实例',
   'Instances by cluster': '按集群列出的实例',
   'Registered instances': '注册的实例',
   'Its settings are also deleted.': '它的设置也会一并删除。',
   'registered at {{site}}': '注册于 {{site}}',
-  'Each of these is the last instance of its service. Uncheck the option to take them offline.': '它们都是各自服务的最后一个实例。取消勾选后才能下线。',
+  'Each of these is the last instance of its service. Uncheck the option to take them offline.':
+    '它们都是各自服务的最后一个实例。取消勾选后才能下线。',
   'Keep the last instance online': '保留它们的最后一个实例',
   'last heartbeat': '最近心跳',
   'Last message': '最近消息',
@@ -74,13 +81,15 @@ export const services: Record<string, string> = {
   'New service…': '新建服务…',
   'No recent requests': '还没有客户端发送请求',
   'No connected clients': '没有客户端连接',
-  'No instances will remain. Callers of this service will get an empty list.': '之后将没有可用实例：调用方会得到空列表。',
+  'No instances will remain. Callers of this service will get an empty list.':
+    '之后将没有可用实例：调用方会得到空列表。',
   'No instances': '没有实例',
   'No services with unhealthy instances': '没有含不健康实例的服务',
   '{{name}} has no instances': '{{name}} 没有实例',
   'No instances since': '没有实例，始于',
   'The last instance, {{address}}, was deregistered.': '最后一个实例 {{address}} 已注销。',
-  'The last instance, {{address}}, disappeared without deregistering. It may still reconnect.': '最后一个实例 {{address}} 未经注销就消失了，仍有可能重新连接。',
+  'The last instance, {{address}}, disappeared without deregistering. It may still reconnect.':
+    '最后一个实例 {{address}} 未经注销就消失了，仍有可能重新连接。',
   'No service problems reported': '没有异常的服务',
   'No matching services': '没有匹配的服务',
   'No services visible to you': '没有你可以查看的服务',
@@ -90,8 +99,10 @@ export const services: Record<string, string> = {
   'None known to this node': '此节点未发现',
   'No instances are registered at {{address}}': '{{address}} 上没有注册任何实例',
   'Includes all processes at this address.': '包含该地址上的所有进程。',
-  'Line {{number}} of the metadata is not name=value. Nothing was saved.': '元数据第 {{number}} 行不是 name=value 格式，未保存任何内容。',
-  'Metadata registered by the instance can be overridden but not removed. Deleting a line restores the registered value.': '实例自己注册的元数据可以修改，但不能删除：删掉的行会恢复为注册时的值。',
+  'Line {{number}} of the metadata is not name=value. Nothing was saved.':
+    '元数据第 {{number}} 行不是 name=value 格式，未保存任何内容。',
+  'Metadata registered by the instance can be overridden but not removed. Deleting a line restores the registered value.':
+    '实例自己注册的元数据可以修改，但不能删除：删掉的行会恢复为注册时的值。',
   'One name=value per line.': '每行一个 name=value。',
   'Only a service without instances can be deleted.': '只有没有实例的服务可以删除。',
   'Only with instances': '仅显示有实例的',
@@ -106,8 +117,10 @@ export const services: Record<string, string> = {
   Requests: '请求数',
   'HTTP and gRPC requests in the last five minutes.': '最近五分钟内通过 HTTP 和 gRPC 的请求。',
   'Saved.': '已保存。',
-  'Nacos SDKs 2.0 and later connect over gRPC. Older SDKs are listed under “Top clients”.': 'Nacos SDK 从 2.0 版本起通过 gRPC 连接。更早的版本请看“请求最多”。',
-  'Services appear when their first instance registers. Create one here only for settings or persistent instances.': '第一个实例注册后，服务会自动出现。只有需要设置或持久化实例时才在这里创建。',
+  'Nacos SDKs 2.0 and later connect over gRPC. Older SDKs are listed under “Top clients”.':
+    'Nacos SDK 从 2.0 版本起通过 gRPC 连接。更早的版本请看“请求最多”。',
+  'Services appear when their first instance registers. Create one here only for settings or persistent instances.':
+    '第一个实例注册后，服务会自动出现。只有需要设置或持久化实例时才在这里创建。',
   'Subscribed services': '订阅的服务',
   'Relative share of traffic. 0 means no traffic.': '承接流量的份额。0 表示不承接。',
   since: '始于',
@@ -127,7 +140,8 @@ export const services: Record<string, string> = {
   'Search for a machine': '搜索机器',
   Unnamed: '未命名',
   '{{count}} instances': '{{count}} 个实例',
-  '{{count}} other instances will receive the traffic. Offline instances stay registered, and you can bring them online again.': '其他 {{count}} 个实例会承接流量。已下线的实例仍保持注册，可以随时上线。',
+  '{{count}} other instances will receive the traffic. Offline instances stay registered, and you can bring them online again.':
+    '其他 {{count}} 个实例会承接流量。已下线的实例仍保持注册，可以随时上线。',
   '{{count}} processes': '{{count}} 个进程',
   '{{count}} services': '{{count}} 个服务',
   '{{count}} subscribers': '{{count}} 个订阅者',
@@ -135,11 +149,13 @@ export const services: Record<string, string> = {
   '{{healthy}} of {{all}}': '{{healthy}} / {{all}}',
   '{{some}} of {{all}} instances receive traffic.': '{{all}} 个实例中有 {{some}} 个承接流量。',
   '{{some}} of {{all}} receive traffic': '{{all}} 个中有 {{some}} 个承接流量',
-  'Updated {{some}} of {{all}} instances. The others are no longer registered.': '已修改 {{all}} 个中的 {{some}} 个。其余的已不再注册。',
+  'Updated {{some}} of {{all}} instances. The others are no longer registered.':
+    '已修改 {{all}} 个中的 {{some}} 个。其余的已不再注册。',
   'Available instances': '可用实例',
   'No health check': '无健康检查',
   'No health check: health is based on heartbeats or connections': '无健康检查：由心跳或连接判断实例是否健康',
-  'No health check: {{kind}} checks are off on this server (RNACOS_NAMING_HEALTH_CHECKS)': '无健康检查：此服务器未启用 {{kind}} 检查（RNACOS_NAMING_HEALTH_CHECKS）',
+  'No health check: {{kind}} checks are off on this server (RNACOS_NAMING_HEALTH_CHECKS)':
+    '无健康检查：此服务器未启用 {{kind}} 检查（RNACOS_NAMING_HEALTH_CHECKS）',
   'No offline instances': '没有已下线的实例',
   'No offline instances at {{address}}': '{{address}} 上没有已下线的实例',
   'Only offline instances': '仅显示已下线的',
@@ -147,7 +163,8 @@ export const services: Record<string, string> = {
   '{{count}} offline': '{{count}} 个已下线',
   'More services that lost all instances: {{count}}': '另有 {{count}} 个失去实例的服务未在此列出',
   'Could not check whether this service lost its instances.': '无法确定此服务是否已失去全部实例。',
-  'The last instance was not deregistered. The application crashed or cannot reach the cluster.': '该实例没有注销：应用已崩溃，或无法连接集群。',
+  'The last instance was not deregistered. The application crashed or cannot reach the cluster.':
+    '该实例没有注销：应用已崩溃，或无法连接集群。',
   'No other matching services': '没有其他匹配的服务',
   'Brought online: {{machines}}': '已上线：{{machines}}',
   'Bring {{address}} online': '上线 {{address}}',
@@ -157,23 +174,30 @@ export const services: Record<string, string> = {
   'not reachable by DNS': '无法通过 DNS 访问',
   'Not reachable by DNS.': '无法通过 DNS 访问。',
   'The DNS name of this service is unknown.': '无法获取此服务的 DNS 名称。',
-  'DNS is disabled on this node. Set RNACOS_DNS_PORT to enable it.': '此节点未开启 DNS 端口，可通过 RNACOS_DNS_PORT 开启。',
-  'DNS is not enabled for this namespace. Add it to RNACOS_DNS_NAMESPACES.': '此命名空间未对 DNS 开放，请将它加入 RNACOS_DNS_NAMESPACES。',
-  'Each DNS label must consist of 1 to 63 ASCII letters, digits, - and _.': 'DNS 名称只能包含英文字母、数字、- 和 _，以点分隔的每一段须为 1 到 63 个字符。',
+  'DNS is disabled on this node. Set RNACOS_DNS_PORT to enable it.':
+    '此节点未开启 DNS 端口，可通过 RNACOS_DNS_PORT 开启。',
+  'DNS is not enabled for this namespace. Add it to RNACOS_DNS_NAMESPACES.':
+    '此命名空间未对 DNS 开放，请将它加入 RNACOS_DNS_NAMESPACES。',
+  'Each DNS label must consist of 1 to 63 ASCII letters, digits, - and _.':
+    'DNS 名称只能包含英文字母、数字、- 和 _，以点分隔的每一段须为 1 到 63 个字符。',
   'The name would exceed 253 characters.': '名称将超过 253 个字符。',
   'The name addr is reserved for instance addresses.': '名称 addr 保留给实例地址使用。',
   'DNS is case-insensitive and prefers the lowercase name.': 'DNS 不区分大小写，只有全小写的名称会被解析。',
   'Its short name resolves to another service.': '它的短域名解析到了另一个服务。',
-  'This is not a valid host name: Tomcat and Java clients reject it. Use only letters, digits and inner hyphens.': '这不是合法的主机名：Tomcat 和 Java 客户端会拒绝它。请只使用字母、数字和位于中间的连字符。',
+  'This is not a valid host name: Tomcat and Java clients reject it. Use only letters, digits and inner hyphens.':
+    '这不是合法的主机名：Tomcat 和 Java 客户端会拒绝它。请只使用字母、数字和位于中间的连字符。',
   'Another service has this DNS name.': '它的名称已指向另一个服务。',
   'The service gets a DNS name when its first instance registers.': '第一个实例注册后才会有名称。',
   'These services differ only in case, and are not reachable by DNS:': '以下服务仅大小写不同，无法通过 DNS 访问：',
   'Services with the same DNS name:': 'DNS 名称相同的服务：',
-  'Possible cause: the last instance of {{name}} listened to this config.': '可能的原因：{{name}} 的最后一个实例监听了此配置。',
+  'Possible cause: the last instance of {{name}} listened to this config.':
+    '可能的原因：{{name}} 的最后一个实例监听了此配置。',
   'Possible cause: {{name}} listens to this config.': '可能的原因：{{name}} 正在监听此配置。',
-  'Possible cause: a process on the same host as {{name}} listens to this config.': '可能的原因：与 {{name}} 同一主机上的进程正在监听此配置。',
+  'Possible cause: a process on the same host as {{name}} listens to this config.':
+    '可能的原因：与 {{name}} 同一主机上的进程正在监听此配置。',
   'These instances currently receive no traffic.': '所选实例当前不承接流量。',
   'The instance is no longer registered.': '该实例已不再注册。',
   'not registered; stays offline when it returns': '未注册，重新注册后仍保持下线',
-  'A service has lost its other instances in the meantime. Check the list again.': '某个服务的其他实例刚刚变为不可用，请重新检查列表。',
+  'A service has lost its other instances in the meantime. Check the list again.':
+    '某个服务的其他实例刚刚变为不可用，请重新检查列表。',
 };

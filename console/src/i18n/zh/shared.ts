@@ -17,7 +17,8 @@ export const shared: Record<string, string> = {
   'Change password': '修改密码',
   Client: '客户端',
   Clients: '客户端',
-  'Clients of nodes {{nodes}} are not listed because the nodes did not respond.': '节点 {{nodes}} 没有响应，因此未列出其客户端。',
+  'Clients of nodes {{nodes}} are not listed because the nodes did not respond.':
+    '节点 {{nodes}} 没有响应，因此未列出其客户端。',
   Close: '关闭',
   Cluster: '集群',
   Configs: '配置',
@@ -79,14 +80,16 @@ export const shared: Record<string, string> = {
   'Until brought online': '直到手动上线',
   'Your input is kept. The page resumes when the node is back.': '已输入的内容会保留。节点恢复后，页面会自动继续。',
   'Access denied': '你没有权限查看',
-  'You do not have permission to do this. An administrator can grant it under Access.': '你没有执行此操作的权限。管理员可以在“访问控制”中授予。',
+  'You do not have permission to do this. An administrator can grant it under Access.':
+    '你没有执行此操作的权限。管理员可以在“访问控制”中授予。',
   '{{count}} selected': '已选 {{count}} 个',
   '{{page}} of {{pages}}': '第 {{page}} / {{pages}} 页',
   'Reverted.': '已撤销。',
   Administration: '系统管理',
   'Discard and log out': '丢弃并退出',
   'Log out and discard {{count}} drafts?': '退出登录并丢弃 {{count}} 份草稿？',
-  'Unpublished drafts are removed from this browser, so that the next user cannot read them.': '尚未发布的内容会从此浏览器中删除，以免被下一位使用者看到。',
+  'Unpublished drafts are removed from this browser, so that the next user cannot read them.':
+    '尚未发布的内容会从此浏览器中删除，以免被下一位使用者看到。',
   '{{count}} proposals need your attention.': '有 {{count}} 个变更申请待你处理。',
   'Outdated version': '旧版本',
   'Suspended: no permission': '已暂停：没有权限',

@@ -40,7 +40,10 @@ export class Rights {
 
   /** For one config or service. */
   one(action: Action, kind: Kind, namespaceId: string, groupName: string, name: string): boolean {
-    return this.some(action, resource => appliesTo(resource, kind) && matches(resource, `${namespaceId}:${groupName}:${kind}/${name}`));
+    return this.some(
+      action,
+      resource => appliesTo(resource, kind) && matches(resource, `${namespaceId}:${groupName}:${kind}/${name}`),
+    );
   }
 
   /** For one MCP server, agent, prompt or skill. */

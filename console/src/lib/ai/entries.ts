@@ -29,14 +29,20 @@ export interface AiHit extends AiName {
 }
 
 /** The URL segment of each kind. */
-export const AI_PARTS: Record<AiKind, string> = { mcpServer: 'mcp', agent: 'agents', prompt: 'prompts', skill: 'skills' };
+export const AI_PARTS: Record<AiKind, string> = {
+  mcpServer: 'mcp',
+  agent: 'agents',
+  prompt: 'prompts',
+  skill: 'skills',
+};
 
 /** The list of a kind. */
 export const aiListPath = (kind: AiKind, namespaceId?: string): string =>
   `/ai${kind === 'mcpServer' ? '' : `/${AI_PARTS[kind]}`}${namespaceId ? `?${new URLSearchParams({ namespaceId })}` : ''}`;
 
 /** The page of an entry. */
-export const aiPath = (kind: AiKind, namespaceId: string, name: string): string => pathOf('ai', AI_PARTS[kind], namespaceId || 'public', name);
+export const aiPath = (kind: AiKind, namespaceId: string, name: string): string =>
+  pathOf('ai', AI_PARTS[kind], namespaceId || 'public', name);
 
 /** The versions page of an entry, with the diff of one version. */
 export const aiVersionsPath = (kind: AiKind, namespaceId: string, name: string, version?: string | null): string =>
@@ -47,7 +53,8 @@ export const aiKindName = (t: TFunction, kind: AiKind): string =>
   ({ mcpServer: t('MCP server'), agent: t('Agent'), prompt: t('Prompt'), skill: t('Skill') })[kind];
 
 /** Entries that the user may read, by a part of their `name`, by `namespaceId` and by `kind`. */
-export const findAi = (params: Params): Promise<Page<AiHit>> => get('v3/console/rnacos/ai', { ...params, uncreated: true });
+export const findAi = (params: Params): Promise<Page<AiHit>> =>
+  get('v3/console/rnacos/ai', { ...params, uncreated: true });
 
 /** Groups of the configs that store MCP servers and agents. */
 export const AI_GROUPS: Partial<Record<string, AiKind>> = {
@@ -55,7 +62,7 @@ export const AI_GROUPS: Partial<Record<string, AiKind>> = {
   'mcp-server': 'mcpServer',
   'mcp-tools': 'mcpServer',
   'mcp-resources': 'mcpServer',
-  'agent': 'agent',
+  agent: 'agent',
   'agent-version': 'agent',
 };
 

@@ -79,20 +79,43 @@ export interface ActivityPage {
   older: ActivityCursor | null;
 }
 
-export const paramsOf = ({ kind, ...rest }: ActivityFilter): Params => ({ ...rest, kind: kind && KINDS[kind].join(',') });
+export const paramsOf = ({ kind, ...rest }: ActivityFilter): Params => ({
+  ...rest,
+  kind: kind && KINDS[kind].join(','),
+});
 
-const has = (part = '', ...texts: string[]): boolean => texts.some(text => matches(`*${part.toLowerCase()}*`, text.toLowerCase()));
+const has = (part = '', ...texts: string[]): boolean =>
+  texts.some(text => matches(`*${part.toLowerCase()}*`, text.toLowerCase()));
 
-async function changes(wanted: ActivityFilter, pageSize: number, below?: number): Promise<{ items: AuditRow[]; next: number | null }> {
+async function changes(
+  wanted: ActivityFilter,
+  pageSize: number,
+  below?: number,
+): Promise<{ items: AuditRow[]; next: number | null }> {
   return wanted.kind === 'logins' ? { items: [], next: null } : get(ACTIVITY, { ...paramsOf(wanted), pageSize, below });
 }
 
-async function losses({ fromMs = 0, kind = 'services', part, user, namespaceId, action, emergency }: ActivityFilter): Promise<ActivityEvent[]> {
+async function losses({
+  fromMs = 0,
+  kind = 'services',
+  part,
+  user,
+  namespaceId,
+  action,
+  emergency,
+}: ActivityFilter): Promise<ActivityEvent[]> {
   if (kind !== 'services' || user || action || emergency) return [];
   const all = await get<Loss[]>('v3/console/rnacos/services/lost', { fromMs });
   return all
-    .filter(loss => (!namespaceId || loss.namespaceId === namespaceId) && has(part, loss.name, loss.groupName, loss.namespaceId, loss.lastAddress ?? ''))
-    .flatMap(loss => [{ atMs: loss.atMs, loss, isBack: false }, ...(loss.endMs && !loss.isDismissed ? [{ atMs: loss.endMs, loss, isBack: true }] : [])]);
+    .filter(
+      loss =>
+        (!namespaceId || loss.namespaceId === namespaceId) &&
+        has(part, loss.name, loss.groupName, loss.namespaceId, loss.lastAddress ?? ''),
+    )
+    .flatMap(loss => [
+      { atMs: loss.atMs, loss, isBack: false },
+      ...(loss.endMs && !loss.isDismissed ? [{ atMs: loss.endMs, loss, isBack: true }] : []),
+    ]);
 }
 
 /** Applications log in all the time, so among other events only failed logins are shown, unless one asks for a user. */
@@ -100,24 +123,57 @@ async function logins({ kind, part, user, namespaceId, action, emergency }: Acti
   if ((kind && kind !== 'logins') || namespaceId || action || emergency) return [];
   const found = await get<{ logins: Login[] }>('v3/console/rnacos/access/logins');
   return found.logins
-    .filter(login => (user ? login.user === user : kind === 'logins' || login.event !== 'loggedIn') && has(part, login.user, login.address))
+    .filter(
+      login =>
+        (user ? login.user === user : kind === 'logins' || login.event !== 'loggedIn') &&
+        has(part, login.user, login.address),
+    )
     .map(login => ({ atMs: login.atMs, login }));
 }
 
-async function silences({ kind = 'administration', part, user, namespaceId, action, emergency }: ActivityFilter): Promise<ActivityEvent[]> {
+async function silences({
+  kind = 'administration',
+  part,
+  user,
+  namespaceId,
+  action,
+  emergency,
+}: ActivityFilter): Promise<ActivityEvent[]> {
   if (kind !== 'administration' || user || namespaceId || action || emergency) return [];
   const members = await get<Member[]>('v3/console/rnacos/members');
   return members
     .filter(member => has(part, `node ${member.id}`, member.address))
-    .flatMap(member => (member.silences ?? []).flatMap(silence => [{ atMs: silence.fromMs, member, silence, isBack: false }, ...(silence.toMs ? [{ atMs: silence.toMs, member, silence, isBack: true }] : [])]));
+    .flatMap(member =>
+      (member.silences ?? []).flatMap(silence => [
+        { atMs: silence.fromMs, member, silence, isBack: false },
+        ...(silence.toMs ? [{ atMs: silence.toMs, member, silence, isBack: true }] : []),
+      ]),
+    );
 }
 
 /** At most `size` changes, and the other events of the time that they span. */
-export async function fetchActivity(wanted: ActivityFilter, sees: EventVisibility, size: number, from?: ActivityCursor): Promise<ActivityPage> {
-  const [{ items, next }, ...others] = await Promise.all([changes(wanted, size, from?.below), sees.losses ? losses(wanted) : [], sees.logins ? logins(wanted) : [], sees.nodes ? silences(wanted) : []]);
+export async function fetchActivity(
+  wanted: ActivityFilter,
+  sees: EventVisibility,
+  size: number,
+  from?: ActivityCursor,
+): Promise<ActivityPage> {
+  const [{ items, next }, ...others] = await Promise.all([
+    changes(wanted, size, from?.below),
+    sees.losses ? losses(wanted) : [],
+    sees.logins ? logins(wanted) : [],
+    sees.nodes ? silences(wanted) : [],
+  ]);
   const hasMore = items.length >= size && next !== null;
   const fromMs = hasMore ? items.at(-1)!.atMs : (wanted.fromMs ?? 0);
   const toMs = Math.min(wanted.toMs ?? Infinity, from?.beforeMs ?? Infinity);
-  const all = [...items.map((act): ActivityEvent => ({ atMs: act.atMs, act })), ...others.flat().filter(one => one.atMs >= fromMs && one.atMs < toMs)];
-  return { all: all.sort((one, other) => other.atMs - one.atMs), hasMore, older: next === null ? null : { below: next, beforeMs: fromMs } };
+  const all = [
+    ...items.map((act): ActivityEvent => ({ atMs: act.atMs, act })),
+    ...others.flat().filter(one => one.atMs >= fromMs && one.atMs < toMs),
+  ];
+  return {
+    all: all.sort((one, other) => other.atMs - one.atMs),
+    hasMore,
+    older: next === null ? null : { below: next, beforeMs: fromMs },
+  };
 }

@@ -23,9 +23,18 @@ export function partsOfReason(message: string): Reason {
   };
   const isEmergency = cut(/^emergency: /).length > 0;
   const [, format, line = '', column = ''] = cut(/(?:^|; )no valid (\w+), line (\d+), column (\d+)$/);
-  const [, proposer, approver, onlyApprover] = cut(/ ?\((?:proposed by ([^()]*?)(?:, approved by ([^()]*))?|approved by ([^()]*))\)$/);
+  const [, proposer, approver, onlyApprover] = cut(
+    / ?\((?:proposed by ([^()]*?)(?:, approved by ([^()]*))?|approved by ([^()]*))\)$/,
+  );
   const [, undoes = ''] = cut(/(?:^|; )undo: release (\d+)$/);
-  return { words, isEmergency, proposedBy: proposer ?? '', approvedBy: approver ?? onlyApprover ?? '', undoes, syntax: format ? { format, line, column } : null };
+  return {
+    words,
+    isEmergency,
+    proposedBy: proposer ?? '',
+    approvedBy: approver ?? onlyApprover ?? '',
+    undoes,
+    syntax: format ? { format, line, column } : null,
+  };
 }
 
 /** The whole reason in the language of the page. */

@@ -72,7 +72,8 @@ export const ACTION_LABELS: Record<string, string> = {
 };
 
 /** Only administrators get rows with these actions. */
-export const isAdminOnlyAction = (action: string): boolean => /^(user|role|permission|logins|token|audit|webhook|limit|follow)\./.test(action);
+export const isAdminOnlyAction = (action: string): boolean =>
+  /^(user|role|permission|logins|token|audit|webhook|limit|follow)\./.test(action);
 
 /** The fields of an audit row that determine its action. */
 type Row = Pick<AuditRow, 'action' | 'target' | 'kind' | 'namespaceId' | 'isEmergency' | 'name' | 'version'>;
@@ -114,7 +115,14 @@ const CLEARER: [RegExp, string][] = [
 /** The translation key for the action of a row. */
 export function actionLabelOf({ action, target, kind = '', isEmergency, version }: Row): string {
   const clearer = CLEARER.find(([pattern]) => pattern.test(`${action} ${target}`))?.[1];
-  return clearer || (isEmergency && IN_EMERGENCY[action]) || (version && OF_VERSIONS[action]) || OF_SETTINGS[kind] || ACTION_LABELS[action] || action;
+  return (
+    clearer ||
+    (isEmergency && IN_EMERGENCY[action]) ||
+    (version && OF_VERSIONS[action]) ||
+    OF_SETTINGS[kind] ||
+    ACTION_LABELS[action] ||
+    action
+  );
 }
 
 /** Details of a target other than its name. */
@@ -140,14 +148,21 @@ type Note = [string, Record<string, string | number>?];
 /** The notes of a row as translation keys with values. A note without values is user input. `show` formats a timestamp. */
 export function notesOf({ more, notes }: Pick<Target, 'more' | 'notes'>, show: (ms: number) => string): Note[] {
   if (notes) return notes;
-  const [, place = '', others = '', changes = ''] = /^((?:variant |cluster |proposal )?[^\s(]\S*)?(?: (and \d+ more))?(?: ?\((.*)\))?$/.exec(more) ?? [];
+  const [, place = '', others = '', changes = ''] =
+    /^((?:variant |cluster |proposal )?[^\s(]\S*)?(?: (and \d+ more))?(?: ?\((.*)\))?$/.exec(more) ?? [];
   // Already implied by the action.
   const isTold = /^(taken out|put back)$/.test(changes);
   const parts = [place.replace(/:DEFAULT$/, ''), others, ...(isTold ? [] : changes.split(', '))].filter(Boolean);
   return parts.map(part => {
     for (const [pattern, text] of NOTES) {
       const groups = pattern.exec(part)?.groups ?? (pattern.test(part) ? {} : undefined);
-      if (groups) return [text, 'time' in groups ? { time: show(Date.parse(groups['time'].replace(' UTC', 'Z').replace(' ', 'T'))) } : { ...groups }];
+      if (groups)
+        return [
+          text,
+          'time' in groups
+            ? { time: show(Date.parse(groups['time'].replace(' UTC', 'Z').replace(' ', 'T'))) }
+            : { ...groups },
+        ];
     }
     return [part];
   });
@@ -191,7 +206,9 @@ const RIGHTS: Record<string, string> = { r: say('read'), w: say('write'), rw: sa
 /** Rows that are not about a config or a service, by the first word of the action. */
 const OTHERS: Record<string, (target: string, action: string) => Omit<Target, 'more'> | undefined> = {
   user: (target, action) => {
-    const [, name = target, roles = ''] = /^user\.(login|link)$/.test(action) ? (/^(.*?) \((.*)\)$/s.exec(target) ?? []) : [];
+    const [, name = target, roles = ''] = /^user\.(login|link)$/.test(action)
+      ? (/^(.*?) \((.*)\)$/s.exec(target) ?? [])
+      : [];
     return { name, ...(roles && { notes: [[roles]] }), ...(action !== 'user.delete' && { path: rightsOf(name) }) };
   },
   role: target => {
@@ -200,15 +217,26 @@ const OTHERS: Record<string, (target: string, action: string) => Omit<Target, 'm
   },
   permission: target => {
     const [, role, resource, action] = /^(.+) (\S+) (r|w|rw)$/s.exec(target) ?? [];
-    return role ? { name: role, notes: [[resource!], [RIGHTS[action!]!, {}]], path: `/access/roles?role=${encodeURIComponent(role)}` } : undefined;
+    return role
+      ? {
+          name: role,
+          notes: [[resource!], [RIGHTS[action!]!, {}]],
+          path: `/access/roles?role=${encodeURIComponent(role)}`,
+        }
+      : undefined;
   },
   token: (target, action) => {
     const [, name, role] = (action === 'token.create' && /^(.+) (\S+)$/s.exec(target)) || [];
     return { name: name ?? target, ...(role && { notes: [[role]] }), path: '/access/tokens' };
   },
-  namespace: (name, action) => ({ name, isNamespace: true, ...(action !== 'namespace.delete' && { path: namespacePath(name) }) }),
+  namespace: (name, action) => ({
+    name,
+    isNamespace: true,
+    ...(action !== 'namespace.delete' && { path: namespacePath(name) }),
+  }),
   secret: target => {
-    const [, namespace, name, version, config] = /^([^:]*):\*:secret\/(\S+)(?: version (\d+))?(?: in (.+))?$/s.exec(target) ?? [];
+    const [, namespace, name, version, config] =
+      /^([^:]*):\*:secret\/(\S+)(?: version (\d+))?(?: in (.+))?$/s.exec(target) ?? [];
     const namespaceId = namespace || 'public';
     const notes: Note[] = config ? [[config]] : version ? [[say('Version {{version}}'), { version }]] : [];
     return name ? { name, namespaceId, path: secretsPath(namespaceId), notes } : undefined;
@@ -221,12 +249,19 @@ const OTHERS: Record<string, (target: string, action: string) => Omit<Target, 'm
   logins: () => ({ name: say('Applications'), isText: true, path: '/access/refused' }),
   webhook: name => ({ name, path: '/webhooks' }),
   limit: name => ({ name, path: '/clients/limits' }),
-  follow: name => ({ ...(name ? { name } : { name: say('Remote registry'), isText: true }), path: '/migration/following' }),
+  follow: name => ({
+    ...(name ? { name } : { name: say('Remote registry'), isText: true }),
+    path: '/migration/following',
+  }),
 };
 
 const rightsOf = (user: string): string => `/access/effective?user=${encodeURIComponent(user)}`;
 
-const ofNamespace = (id: string): Omit<Target, 'more'> => ({ name: id || 'public', isNamespace: true, path: namespacePath(id || 'public') });
+const ofNamespace = (id: string): Omit<Target, 'more'> => ({
+  name: id || 'public',
+  isNamespace: true,
+  path: namespacePath(id || 'public'),
+});
 
 function nameAndValue(target: string): [string, string] {
   const [name = '', ...value] = target.split('=');
@@ -242,9 +277,19 @@ interface Setting {
   mayDiffer?: string[];
 }
 
-const MODES: Record<string, string> = { off: say('syntax check off'), warn: say('syntax errors cause a warning'), refuse: say('syntax errors are rejected') };
+const MODES: Record<string, string> = {
+  off: say('syntax check off'),
+  warn: say('syntax errors cause a warning'),
+  refuse: say('syntax errors are rejected'),
+};
 
-const COLOURS: Record<string, string> = { red: say('marked red'), orange: say('marked orange'), green: say('marked green'), blue: say('marked blue'), purple: say('marked purple') };
+const COLOURS: Record<string, string> = {
+  red: say('marked red'),
+  orange: say('marked orange'),
+  green: say('marked green'),
+  blue: say('marked blue'),
+  purple: say('marked purple'),
+};
 
 /** A setting in words. The row has no value if that is long, and an empty one if the setting was removed. */
 function notesOfSetting(value: string): Note[] {
@@ -267,7 +312,11 @@ function notesOfSetting(value: string): Note[] {
 function ofSetting(target: string): Target {
   const [name, value] = nameAndValue(target);
   const group = /^quota:group:(.*)$/s.exec(name)?.[1];
-  return { ...(group ? { name: group } : ofNamespace(name.split(':').at(-1)!)), more: '', notes: notesOfSetting(value) };
+  return {
+    ...(group ? { name: group } : ofNamespace(name.split(':').at(-1)!)),
+    more: '',
+    notes: notesOfSetting(value),
+  };
 }
 
 export function targetOf(row: Row): Target {
@@ -275,27 +324,59 @@ export function targetOf(row: Row): Target {
   if (isAiKind(kind) && row.name) {
     const namespaceId = row.namespaceId || 'public';
     const shared = { name: version ? `${row.name} ${version}` : row.name, more: '', namespaceId };
-    if (action.endsWith('.delete')) return { ...shared, path: version ? aiPath(kind, namespaceId, row.name) : aiListPath(kind, namespaceId) };
-    return { ...shared, path: aiPath(kind, namespaceId, row.name), versions: aiVersionsPath(kind, namespaceId, row.name, version) };
+    if (action.endsWith('.delete'))
+      return { ...shared, path: version ? aiPath(kind, namespaceId, row.name) : aiListPath(kind, namespaceId) };
+    return {
+      ...shared,
+      path: aiPath(kind, namespaceId, row.name),
+      versions: aiVersionsPath(kind, namespaceId, row.name, version),
+    };
   }
   if (kind in OF_SETTINGS) return ofSetting(target);
   const about = action.split('.')[0]!;
   const more = MORE[about]?.exec(target)?.[1] ?? '';
   const whole = more ? target.slice(0, -more.length - 1) : target;
-  const found = /^(config|service|cluster|instance|proposal|prompt|skill)$/.test(about) ? RESOURCE.exec(whole)?.groups : undefined;
+  const found = /^(config|service|cluster|instance|proposal|prompt|skill)$/.test(about)
+    ? RESOURCE.exec(whole)?.groups
+    : undefined;
   const number = /^proposal (\d+)/.exec(more)?.[1];
   const proposal = number && pathOf('proposals', number);
   // A proposal for rules names their namespace.
-  if (!found) return { ...(proposal ? { ...ofNamespace(whole), path: proposal } : (OTHERS[about]?.(whole, action) ?? { name: whole })), more };
+  if (!found)
+    return {
+      ...(proposal ? { ...ofNamespace(whole), path: proposal } : (OTHERS[about]?.(whole, action) ?? { name: whole })),
+      more,
+    };
   const [namespaceId, groupName, name] = [found['namespaceId'] || 'public', found['groupName']!, found['name']!];
-  if (found['kind'] === 'ai') return { name, more, namespaceId, path: proposal || aiListPath(about === 'skill' ? 'skill' : 'prompt', namespaceId) };
+  if (found['kind'] === 'ai')
+    return {
+      name,
+      more,
+      namespaceId,
+      path: proposal || aiListPath(about === 'skill' ? 'skill' : 'prompt', namespaceId),
+    };
   // The Data IDs of the backing configs are meaningless to users.
   const stored = proposal && AI_GROUPS[groupName];
-  if (stored) return { name: stored === 'agent' ? say('Agent') : say('MCP server'), isText: true, more, namespaceId, path: proposal };
+  if (stored)
+    return {
+      name: stored === 'agent' ? say('Agent') : say('MCP server'),
+      isText: true,
+      more,
+      namespaceId,
+      path: proposal,
+    };
   const isConfig = found['kind'] === 'config';
   const path = proposal || pathOf(isConfig ? 'config' : 'service', namespaceId, groupName, name);
-  return { name, more, namespaceId, groupName, path, ...(isConfig && !more && { config: { namespaceId, groupName, dataId: name } }) };
+  return {
+    name,
+    more,
+    namespaceId,
+    groupName,
+    path,
+    ...(isConfig && !more && { config: { namespaceId, groupName, dataId: name } }),
+  };
 }
 
 /** Whether the action was automatic: the server publishes scheduled proposals and closes those that stay outdated. */
-export const isByServer = ({ action, user, address }: Pick<AuditRow, 'action' | 'user' | 'address'>): boolean => action.startsWith('proposal.') && !user && !address;
+export const isByServer = ({ action, user, address }: Pick<AuditRow, 'action' | 'user' | 'address'>): boolean =>
+  action.startsWith('proposal.') && !user && !address;

@@ -4,7 +4,8 @@
 
 const CONTROLS = 'button, a[href], label, summary, input[type=checkbox], input[type=radio]';
 
-const contains = (box: DOMRect, { clientX, clientY }: MouseEvent): boolean => clientX >= box.left && clientX <= box.right && clientY >= box.top && clientY <= box.bottom;
+const contains = (box: DOMRect, { clientX, clientY }: MouseEvent): boolean =>
+  clientX >= box.left && clientX <= box.right && clientY >= box.top && clientY <= box.bottom;
 
 /** Delivers a click to the control that was pressed, if the pointer is still where that control was. Dragging away still cancels it. */
 export function keepClicksOnTarget(): void {

@@ -34,11 +34,17 @@ export type LazyComponent<Props = object> = ComponentType<Props> & { preload: ()
  * A component by the name under which its file exports it. Once React has shown the fallback of a `Suspense`, it keeps
  * it for 300 ms. A part that was preloaded needs none. Every part but the first page also waits for its translations.
  */
-export function lazyComponent<Module, Name extends keyof Module>(ask: () => Promise<Module>, name: Name, { isFirstPage = false } = {}): LazyComponent<PropsOf<Module[Name]>> {
+export function lazyComponent<Module, Name extends keyof Module>(
+  ask: () => Promise<Module>,
+  name: Name,
+  { isFirstPage = false } = {},
+): LazyComponent<PropsOf<Module[Name]>> {
   type Props = PropsOf<Module[Name]>;
   let loaded: ComponentType<Props> | undefined;
-  const translated = async (): Promise<Module> => (await Promise.all([ask(), isFirstPage || loadRemainingTranslations()]))[0];
-  const preload = async (): Promise<ComponentType<Props>> => (loaded ??= (await load(translated))[name] as ComponentType<Props>);
+  const translated = async (): Promise<Module> =>
+    (await Promise.all([ask(), isFirstPage || loadRemainingTranslations()]))[0];
+  const preload = async (): Promise<ComponentType<Props>> =>
+    (loaded ??= (await load(translated))[name] as ComponentType<Props>);
   const awaited = lazy(async () => ({ default: await preload() }));
   function Shown(props: Props) {
     // Chosen once: another type would lose the state of the component.

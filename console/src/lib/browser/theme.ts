@@ -36,7 +36,8 @@ const subscribe = (listener: () => void): (() => void) => {
 export const useTheme = (): Theme => useSyncExternalStore(subscribe, theme);
 
 /** `light` or `dark`, for what is drawn with colours that CSS does not reach. */
-export const useShownTheme = (): string => useSyncExternalStore(subscribe, () => document.documentElement.dataset['theme'] ?? 'light');
+export const useShownTheme = (): string =>
+  useSyncExternalStore(subscribe, () => document.documentElement.dataset['theme'] ?? 'light');
 
 show();
 system.addEventListener('change', show);

@@ -35,7 +35,17 @@ export interface Process {
 }
 
 /** Labels that SDKs send by themselves. */
-const OF_THE_SDK = new Set(['source', 'module', 'AppName', 'taskId', 'tenant', 'vipserver_tag', 'Vipserver-Tag', 'Amory-Tag', 'Location-Tag']);
+const OF_THE_SDK = new Set([
+  'source',
+  'module',
+  'AppName',
+  'taskId',
+  'tenant',
+  'vipserver_tag',
+  'Vipserver-Tag',
+  'Amory-Tag',
+  'Location-Tag',
+]);
 
 export const moduleOf = ({ client }: Connected): string => client.labels.find(([name]) => name === 'module')?.[1] ?? '';
 
@@ -44,7 +54,9 @@ export const applicationNamed = (name: string | undefined): string => (!name || 
 
 /** Labels from the settings of the application. Those that every SDK sends are left out. */
 export function labelsOf({ connections }: Process): string[] {
-  const set = connections.flatMap(({ client }) => client.labels).filter(([name, value]) => value !== '' && !OF_THE_SDK.has(name));
+  const set = connections
+    .flatMap(({ client }) => client.labels)
+    .filter(([name, value]) => value !== '' && !OF_THE_SDK.has(name));
   return [...new Set(set.map(([name, value]) => `${name}=${value}`))];
 }
 

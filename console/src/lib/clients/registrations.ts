@@ -42,7 +42,9 @@ export function useRegistered(what: 'publish' | 'subscribe', all: Process[], mos
 
 /** Keys as `dataId+group` or `dataId+group+namespace`, with `+` and `%` escaped. */
 function nameOf(key: string): ConfigName {
-  const [dataId = '', groupName = '', namespaceId = ''] = key.split('+').map(part => part.replaceAll('%2B', '+').replaceAll('%25', '%'));
+  const [dataId = '', groupName = '', namespaceId = ''] = key
+    .split('+')
+    .map(part => part.replaceAll('%2B', '+').replaceAll('%25', '%'));
   return { dataId, groupName, namespaceId: namespaceId || 'public' };
 }
 
@@ -51,7 +53,10 @@ export const useListened = (ip: string) =>
   useQuery({
     queryKey: ['listened', ip],
     queryFn: async () => {
-      const { listenersStatus } = await get<{ listenersStatus: Record<string, string> }>('v3/admin/cs/listener', { ip, all: true });
+      const { listenersStatus } = await get<{ listenersStatus: Record<string, string> }>('v3/admin/cs/listener', {
+        ip,
+        all: true,
+      });
       return Object.keys(listenersStatus).sort().map(nameOf);
     },
   });

@@ -4,10 +4,16 @@ import { numbered, axisMarkers } from './axisMarkers';
 const MINUTE_MS = 60_000;
 
 /** Changes at these minutes, newest first as the audit has them. */
-const at = (...minutes: number[]) => minutes.map(minute => ({ number: minute, atMs: minute * MINUTE_MS, user: '', address: '', action: '', target: '' }));
+const at = (...minutes: number[]) =>
+  minutes.map(minute => ({ number: minute, atMs: minute * MINUTE_MS, user: '', address: '', action: '', target: '' }));
 
 test('changes that are close together share a pin', () => {
-  const found = axisMarkers(at(50, 49, 30)).map(pin => [pin.fromMs / MINUTE_MS, pin.toMs / MINUTE_MS, pin.rows.length, pin.hasMore]);
+  const found = axisMarkers(at(50, 49, 30)).map(pin => [
+    pin.fromMs / MINUTE_MS,
+    pin.toMs / MINUTE_MS,
+    pin.rows.length,
+    pin.hasMore,
+  ]);
   expect(found).toEqual([
     [49, 50, 2, false],
     [30, 30, 1, false],
@@ -16,7 +22,9 @@ test('changes that are close together share a pin', () => {
 
 test('a narrow axis has fewer pins', () => {
   const every = at(...Array.from({ length: 60 }, (_, minute) => 60 - minute));
-  expect([Infinity, 368].map(widthPx => axisMarkers(every, undefined, 60 * MINUTE_MS, widthPx).length)).toEqual([20, 9]);
+  expect([Infinity, 368].map(widthPx => axisMarkers(every, undefined, 60 * MINUTE_MS, widthPx).length)).toEqual([
+    20, 9,
+  ]);
 });
 
 test('the oldest pin represents changes that were not fetched', () => {

@@ -22,7 +22,12 @@ export const numbered = (count: number, hasMore: boolean): string => `${count}${
  * Newest first, as the audit has them. With `startMs`, the oldest pin represents additional events since then, too. Pins that are at
  * their `toMs` do not overlap on an axis of this width.
  */
-export function axisMarkers<Row extends { atMs: number }>(rows: Row[], startMs?: number, spanMs = HOUR_MS, widthPx = Infinity): AxisMarker<Row>[] {
+export function axisMarkers<Row extends { atMs: number }>(
+  rows: Row[],
+  startMs?: number,
+  spanMs = HOUR_MS,
+  widthPx = Infinity,
+): AxisMarker<Row>[] {
   const apartMs = spanMs * Math.max(1 / PINS_MAX, PIN_PX / widthPx);
   const all: AxisMarker<Row>[] = [];
   for (const row of rows) {

@@ -8,4 +8,10 @@ interface Backups {
 }
 
 /** The scheduled backups of the node that serves the console. */
-export const useBackups = (enabled = true) => useQuery({ queryKey: ['backups'], enabled, queryFn: () => get<Backups>('v3/console/rnacos/backups'), refetchInterval: 10_000 });
+export const useBackups = (enabled = true) =>
+  useQuery({
+    queryKey: ['backups'],
+    enabled,
+    queryFn: () => get<Backups>('v3/console/rnacos/backups'),
+    refetchInterval: 10_000,
+  });

@@ -6,7 +6,16 @@ const HOUR = { fromMs: 0, toMs: 3_600_000 };
 
 function nodeSince(startMs: number): NodeMetrics {
   const length = Math.floor((HOUR.toMs - startMs) / 10_000);
-  const points = Array.from({ length }, (_, at) => ({ atMs: startMs + (at + 1) * 10_000, http: 5, grpc: 0, pushes: 0, changes: 0, cpu: 0, clients: 0, memory: 0 }));
+  const points = Array.from({ length }, (_, at) => ({
+    atMs: startMs + (at + 1) * 10_000,
+    http: 5,
+    grpc: 0,
+    pushes: 0,
+    changes: 0,
+    cpu: 0,
+    clients: 0,
+    memory: 0,
+  }));
   return { node: 1, points };
 }
 

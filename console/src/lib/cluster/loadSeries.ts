@@ -23,13 +23,21 @@ function pointsIn(points: Point[], middleMs: number, slotMs: number): Point[] {
 const total = (values: number[]): number => values.reduce((sum, value) => sum + value, 0);
 
 /** Sum of all nodes for each slot of a span; `null` where no node has a report. */
-export function totalLoad(nodes: NodeMetrics[], measures: Measure[], startMs: number, spanMs: number): (number | null)[] {
+export function totalLoad(
+  nodes: NodeMetrics[],
+  measures: Measure[],
+  startMs: number,
+  spanMs: number,
+): (number | null)[] {
   const slots = Math.min(SLOTS_MAX, Math.max(2, Math.floor(spanMs / REPORT_MS)));
   const slotMs = spanMs / slots;
-  const average = (points: Point[]): number => total(points.flatMap(point => measures.map(measure => point[measure] ?? 0))) / points.length;
+  const average = (points: Point[]): number =>
+    total(points.flatMap(point => measures.map(measure => point[measure] ?? 0))) / points.length;
   return Array.from({ length: slots }, (_, slot) => {
     const middleMs = startMs + (slot + 0.5) * slotMs;
-    const reports = nodes.map(node => pointsIn(node.points ?? [], middleMs, slotMs)).filter(points => points.length > 0);
+    const reports = nodes
+      .map(node => pointsIn(node.points ?? [], middleMs, slotMs))
+      .filter(points => points.length > 0);
     return reports.length > 0 ? total(reports.map(average)) : null;
   });
 }

@@ -3,7 +3,13 @@ import type { Member } from '../../api/clusterTypes';
 import { toleratedFailures, votersOf } from './nodeHealth';
 
 const tolerated = (healthy: number, ...others: Partial<Member>[]): number =>
-  toleratedFailures(votersOf([...Array.from({ length: healthy }, () => ({})), ...others].map(one => ({ isReachable: true, role: 'follower', replicaState: 'current', ...one }) as Member)));
+  toleratedFailures(
+    votersOf(
+      [...Array.from({ length: healthy }, () => ({})), ...others].map(
+        one => ({ isReachable: true, role: 'follower', replicaState: 'current', ...one }) as Member,
+      ),
+    ),
+  );
 
 test('a cluster tolerates the failure of a minority', () => {
   expect([1, 2, 3, 4, 5].map(size => tolerated(size))).toEqual([0, 0, 1, 1, 2]);

@@ -2,7 +2,8 @@
 
 import type { Member } from '../../api/clusterTypes';
 
-export const isStale = (member: Member): boolean => member.replicaState === 'lagging' || member.replicaState === 'isolated';
+export const isStale = (member: Member): boolean =>
+  member.replicaState === 'lagging' || member.replicaState === 'isolated';
 
 export const isLowOnDisk = (member: Member): boolean => member.isReachable && member.space !== 'ample';
 
@@ -14,4 +15,5 @@ export const isFailed = (member: Member): boolean => !member.isReachable || memb
 export const votersOf = (members: Member[]): Member[] => members.filter(one => one.role !== 'learner');
 
 /** How many more of these voters may fail before writes stop. Below 0, they have no quorum. */
-export const toleratedFailures = (voters: Member[]): number => Math.floor((voters.length - 1) / 2) - voters.filter(isFailed).length;
+export const toleratedFailures = (voters: Member[]): number =>
+  Math.floor((voters.length - 1) / 2) - voters.filter(isFailed).length;

@@ -1,7 +1,7 @@
 // Forms whose values another user may have changed since they were shown.
 
 /** The entered value, or the latest server value if the field was not edited. */
-export const mergeField = <Value,>(shown: Value, typed: Value, now: Value): Value => (typed === shown ? now : typed);
+export const mergeField = <Value>(shown: Value, typed: Value, now: Value): Value => (typed === shown ? now : typed);
 
 type Metadata = Record<string, string>;
 

@@ -10,7 +10,13 @@ test('a timestamp consists of a date and a 24-hour time', () => {
 
 test('common time formats are parsed', () => {
   expect(['9:05', '0905', '23', ' 00:00 '].map(timeOf)).toEqual(['09:05', '09:05', '23:00', '00:00']);
-  expect(['24:00', '9:5', '12:60', '9 PM', ''].map(timeOf)).toEqual([undefined, undefined, undefined, undefined, undefined]);
+  expect(['24:00', '9:5', '12:60', '9 PM', ''].map(timeOf)).toEqual([
+    undefined,
+    undefined,
+    undefined,
+    undefined,
+    undefined,
+  ]);
 });
 
 test('a time range includes its last minute', () => {

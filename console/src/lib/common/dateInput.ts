@@ -8,7 +8,10 @@ const two = (value: number): string => String(value).padStart(2, '0');
 export function partsOf(ms: number | undefined): { day: string; time: string } {
   if (!ms) return { day: '', time: '' };
   const at = new Date(ms);
-  return { day: `${at.getFullYear()}-${two(at.getMonth() + 1)}-${two(at.getDate())}`, time: `${two(at.getHours())}:${two(at.getMinutes())}` };
+  return {
+    day: `${at.getFullYear()}-${two(at.getMonth() + 1)}-${two(at.getDate())}`,
+    time: `${two(at.getHours())}:${two(at.getMinutes())}`,
+  };
 }
 
 /** Reads `9:05`, `09:05`, `0905` or `9`. */
@@ -19,7 +22,10 @@ export function timeOf(text: string): string | undefined {
 
 /** From the start of the first minute to the end of the last one: `18:13` means the whole minute. */
 export function wholeMinutes(fromMs: number, toMs: number): { fromMs?: number; toMs?: number } {
-  return { fromMs: fromMs ? Math.floor(fromMs / MINUTE_MS) * MINUTE_MS : undefined, toMs: toMs ? (Math.floor(toMs / MINUTE_MS) + 1) * MINUTE_MS : undefined };
+  return {
+    fromMs: fromMs ? Math.floor(fromMs / MINUTE_MS) * MINUTE_MS : undefined,
+    toMs: toMs ? (Math.floor(toMs / MINUTE_MS) + 1) * MINUTE_MS : undefined,
+  };
 }
 
 export const msOf = (day: string, time: string): number => new Date(`${day}T${time}`).getTime();

@@ -27,7 +27,8 @@ export const formatClockTime = (at: Date): string => `${two(at.getHours())}:${tw
 const MONTHS = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', 'Oct', 'Nov', 'Dec'];
 
 /** A compact timestamp for lists. Older timestamps include the day or the date. */
-export const formatTime = (ms: number, language: string, now = new Date()): string => (ms ? told(new Date(ms), language, now, formatClockTime) : '–');
+export const formatTime = (ms: number, language: string, now = new Date()): string =>
+  ms ? told(new Date(ms), language, now, formatClockTime) : '–';
 
 /** A timestamp with seconds, to distinguish versions within one minute. */
 export const formatTimeWithSeconds = (ms: number, language: string, now = new Date()): string =>
@@ -58,10 +59,16 @@ export function formatSchedule(ms: number, language: string, now = new Date()): 
   const [hours, minutes] = [Math.floor(Math.abs(east) / 60), Math.abs(east) % 60];
   const zone = east === 0 ? 'UTC' : `UTC${east > 0 ? '+' : '-'}${hours}${minutes ? `:${two(minutes)}` : ''}`;
   const left = Math.round((ms - now.getTime()) / 60_000) || 1;
-  const [count, unit] = Math.abs(left) < 120 ? [left, 'minute' as const] : Math.abs(left) < 2_880 ? [left / 60, 'hour' as const] : [left / 1_440, 'day' as const];
+  const [count, unit] =
+    Math.abs(left) < 120
+      ? [left, 'minute' as const]
+      : Math.abs(left) < 2_880
+        ? [left / 60, 'hour' as const]
+        : [left / 1_440, 'day' as const];
   const away = new Intl.RelativeTimeFormat(language).format(Math.round(count), unit);
   const year = at.getFullYear() === now.getFullYear() ? '' : at.getFullYear();
-  if (language.startsWith('zh')) return `${year && `${year}年`}${at.getMonth() + 1}月${at.getDate()}日 周${'日一二三四五六'[at.getDay()]} ${formatClockTime(at)}（${zone}，${away}）`;
+  if (language.startsWith('zh'))
+    return `${year && `${year}年`}${at.getMonth() + 1}月${at.getDate()}日 周${'日一二三四五六'[at.getDay()]} ${formatClockTime(at)}（${zone}，${away}）`;
   return `${DAYS[at.getDay()]} ${at.getDate()} ${MONTHS[at.getMonth()]}${year && ` ${year}`}, ${formatClockTime(at)} (${zone}), ${away}`;
 }
 

@@ -35,7 +35,8 @@ test('a copy keeps all attributes, including unknown ones', () => {
 
 test('a rollback sends the secrets of the earlier version, but does not list their versions as a change', () => {
   const current = { ...config, secretVersions: { db: 2 } };
-  const rollBack = (attributes: HistoryRow['attributes']) => changeOf(config, current, 'earlier', historicalAttributes({ attributes } as HistoryRow, current));
+  const rollBack = (attributes: HistoryRow['attributes']) =>
+    changeOf(config, current, 'earlier', historicalAttributes({ attributes } as HistoryRow, current));
   expect(stepOf(rollBack({ secretVersions: { mail: 1 } }))['secretVersions']).toEqual({ mail: 1 });
   expect(changedAttributes(rollBack({ secretVersions: { db: 1 } }))).toEqual([]);
   expect(stepOf(rollBack({}))).not.toHaveProperty('secretVersions');
@@ -43,5 +44,12 @@ test('a rollback sends the secrets of the earlier version, but does not list the
 
 test('attributes missing from an old history entry are unchanged', () => {
   const row = { attributes: { type: 'text', appName: '', encryptedDataKey: 'OLD' } } as unknown as HistoryRow;
-  expect(historicalAttributes(row, config)).toEqual({ type: 'text', appName: '', encryptedDataKey: 'OLD', desc: 'about', configTags: '', copy: true });
+  expect(historicalAttributes(row, config)).toEqual({
+    type: 'text',
+    appName: '',
+    encryptedDataKey: 'OLD',
+    desc: 'about',
+    configTags: '',
+    copy: true,
+  });
 });

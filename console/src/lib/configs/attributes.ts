@@ -5,7 +5,18 @@ import type { Attributes, Config, HistoryRow, GrayVersion } from '../../api/conf
 
 /** Response fields that identify a version and its author. All others are attributes. */
 const OF_THE_VERSION = new Set([
-  ...['id', 'namespaceId', 'groupName', 'dataId', 'content', 'md5', 'createTime', 'modifyTime', 'createUser', 'createIp'],
+  ...[
+    'id',
+    'namespaceId',
+    'groupName',
+    'dataId',
+    'content',
+    'md5',
+    'createTime',
+    'modifyTime',
+    'createUser',
+    'createIp',
+  ],
   ...['grayName', 'grayRule'],
 ]);
 

@@ -62,7 +62,10 @@ function pack({ text, base, ...draft }: Draft): Stored {
 }
 
 /** `null`: the published content is gone. */
-function unpack(storage: Storage, { text, baseAt = '', base = storage.getItem(baseAt) ?? undefined, from = 0, to = 0, typed = '', ...draft }: Stored): Draft | null {
+function unpack(
+  storage: Storage,
+  { text, baseAt = '', base = storage.getItem(baseAt) ?? undefined, from = 0, to = 0, typed = '', ...draft }: Stored,
+): Draft | null {
   return base === undefined ? null : { ...draft, base, text: text ?? base.slice(0, from) + typed + base.slice(to) };
 }
 
@@ -97,7 +100,8 @@ function write(storage: Storage, key: string, draft: Draft, packed: Stored): voi
 function dropBases(storage: Storage): void {
   const keys = Object.keys(storage);
   const drafts = keys.filter(key => key.startsWith('draft:')).map(key => storage.getItem(key) ?? '');
-  for (const key of keys) if (key.startsWith(BASE) && !drafts.some(draft => draft.includes(key))) storage.removeItem(key);
+  for (const key of keys)
+    if (key.startsWith(BASE) && !drafts.some(draft => draft.includes(key))) storage.removeItem(key);
 }
 
 /** Drafts of one config in `localStorage`. The oldest are dropped first. */
@@ -154,12 +158,15 @@ export function loadDraft(name: DraftName): Draft | null {
     return stored && unpack(storage, stored);
   };
   const hadNone = attempt(() => sessionStorage.getItem(at)) === 'null';
-  const draft = hadNone ? null : (attempt(() => read(sessionStorage, at)) ?? attempt(() => read(localStorage, `${at}@${ofAllTabs(at).at(-1)}`)));
+  const draft = hadNone
+    ? null
+    : (attempt(() => read(sessionStorage, at)) ?? attempt(() => read(localStorage, `${at}@${ofAllTabs(at).at(-1)}`)));
   if (draft) shown.set(at, draft.at);
   return draft;
 }
 
-const ofUser = (storage: Storage, user: string | null): string[] => Object.keys(storage).filter(one => one.startsWith(`draft:[${JSON.stringify(user)},`));
+const ofUser = (storage: Storage, user: string | null): string[] =>
+  Object.keys(storage).filter(one => one.startsWith(`draft:[${JSON.stringify(user)},`));
 
 /** The event on which open editors write their drafts without waiting for a pause. */
 export const FLUSH_DRAFTS = 'keepdrafts';
@@ -179,9 +186,30 @@ export function discardDraftContent(name: DraftName): void {
 export function draftsOf(user: string | null): DraftName[] {
   dispatchEvent(new Event(FLUSH_DRAFTS));
   dropOutlived(user);
-  const keys = attempt(() => [localStorage, sessionStorage].flatMap(storage => ofUser(storage, user).filter(one => storage.getItem(one) !== 'null'))) ?? [];
-  const names = keys.map(one => JSON.parse(one.slice('draft:'.length, one.lastIndexOf(']') + 1)) as [string | null, string, string, string, string]);
-  return [...new Map(names.map(([, namespaceId, groupName, dataId, gray]) => [JSON.stringify([namespaceId, groupName, dataId]), { user, namespaceId, groupName, dataId, gray }])).values()];
+  const keys =
+    attempt(() =>
+      [localStorage, sessionStorage].flatMap(storage =>
+        ofUser(storage, user).filter(one => storage.getItem(one) !== 'null'),
+      ),
+    ) ?? [];
+  const names = keys.map(
+    one =>
+      JSON.parse(one.slice('draft:'.length, one.lastIndexOf(']') + 1)) as [
+        string | null,
+        string,
+        string,
+        string,
+        string,
+      ],
+  );
+  return [
+    ...new Map(
+      names.map(([, namespaceId, groupName, dataId, gray]) => [
+        JSON.stringify([namespaceId, groupName, dataId]),
+        { user, namespaceId, groupName, dataId, gray },
+      ]),
+    ).values(),
+  ];
 }
 
 /** In `localStorage`: when a user has last logged out. In `sessionStorage`: the last logout that this tab has followed. */
@@ -190,7 +218,8 @@ const LOGOUT = 'logout:';
 /** In `localStorage` from a logout to the next login. A page that is left writes its draft once more, also in other tabs. */
 const AWAY = 'away:';
 
-const hasLoggedOut = (user: string | null): boolean => attempt(() => localStorage.getItem(AWAY + JSON.stringify(user))) !== null;
+const hasLoggedOut = (user: string | null): boolean =>
+  attempt(() => localStorage.getItem(AWAY + JSON.stringify(user))) !== null;
 
 function drop(storage: Storage, user: string | null): void {
   for (const one of ofUser(storage, user)) storage.removeItem(one);
@@ -226,7 +255,8 @@ export function keepDraftsOf(user: string | null): void {
 
 /** Applies logouts from other tabs, immediately or on the next reload. */
 function followLogouts(): void {
-  for (const one of attempt(() => Object.keys(localStorage)) ?? []) if (one.startsWith(LOGOUT)) attempt(() => dropOutlived(JSON.parse(one.slice(LOGOUT.length)) as string | null));
+  for (const one of attempt(() => Object.keys(localStorage)) ?? [])
+    if (one.startsWith(LOGOUT)) attempt(() => dropOutlived(JSON.parse(one.slice(LOGOUT.length)) as string | null));
 }
 
 followLogouts();

@@ -9,7 +9,13 @@ type Row = Pick<HistoryRow, 'id' | 'opType' | 'md5'>;
  * rows of the stable version, newest first. An update row has the previous content, so a version's MD5 is in the next row.
  */
 export const earlierVersionWithSameContent = (formal: Row[], publishedMd5: string | undefined): number =>
-  formal.findIndex((_, at) => at > 1 && formal[at - 1]!.opType.trim() === 'U' && formal[at - 1]!.md5 === publishedMd5 && formal.slice(0, at - 1).some(one => one.md5 !== publishedMd5));
+  formal.findIndex(
+    (_, at) =>
+      at > 1 &&
+      formal[at - 1]!.opType.trim() === 'U' &&
+      formal[at - 1]!.md5 === publishedMd5 &&
+      formal.slice(0, at - 1).some(one => one.md5 !== publishedMd5),
+  );
 
 /** Ids of the versions between these two: earlier content has replaced them. */
 export function replaced(formal: Row[], publishedMd5: string | undefined): Set<string> {

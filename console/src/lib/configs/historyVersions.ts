@@ -34,14 +34,26 @@ export function initialVersionOf(rows: readonly HistoryRow[]): HistoryRow | unde
   return asInitialVersion(oldestStable, String(BigInt(rows.at(-1)!.id) - 1n));
 }
 
-const asInitialVersion = (row: HistoryRow, id: string): HistoryRow => ({ ...row, id, storedIn: row.id, srcUser: null, srcIp: null, changeMessage: '', release: undefined });
+const asInitialVersion = (row: HistoryRow, id: string): HistoryRow => ({
+  ...row,
+  id,
+  storedIn: row.id,
+  srcUser: null,
+  srcIp: null,
+  changeMessage: '',
+  release: undefined,
+});
 
 /** Loads the version from before the oldest change. `storedIn` is the ID of that change. */
-export const initialVersion = async (name: ConfigName, id: string, storedIn: string): Promise<HistoryRow> => asInitialVersion(await whole(name, storedIn), id);
+export const initialVersion = async (name: ConfigName, id: string, storedIn: string): Promise<HistoryRow> =>
+  asInitialVersion(await whole(name, storedIn), id);
 
 const whole = (name: ConfigName, id: string): Promise<HistoryRow> => get('v3/console/cs/history', { ...name, nid: id });
 
-async function currentVersion(name: ConfigName, grayName: string | undefined): Promise<Config | GrayVersion | null | undefined> {
+async function currentVersion(
+  name: ConfigName,
+  grayName: string | undefined,
+): Promise<Config | GrayVersion | null | undefined> {
   if (!grayName) return get<Config | null>('v3/console/cs/config', { ...name });
   const grayVersions = await get<GrayVersion[]>('v3/console/cs/config/gray', { ...name });
   return grayVersions.find(one => one.grayName === grayName);
@@ -57,7 +69,12 @@ async function nextOf(name: ConfigName, row: HistoryRow): Promise<HistoryRow | n
 async function newerThan(name: ConfigName, row: HistoryRow): Promise<HistoryRow[]> {
   const newer: HistoryRow[] = [];
   for (let pageNo = 1; ; pageNo += 1) {
-    const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo, pageSize: ROWS_MAX, withMd5: true });
+    const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', {
+      ...name,
+      pageNo,
+      pageSize: ROWS_MAX,
+      withMd5: true,
+    });
     const at = pageItems.findIndex(one => one.id === row.id);
     newer.push(...(at < 0 ? pageItems : pageItems.slice(0, at)));
     if (at >= 0 || pageItems.length < ROWS_MAX) return newer;

@@ -2,7 +2,13 @@ import { expect, test } from 'vitest';
 import { type Listeners, audienceOf } from './publishedVersions';
 
 const client = (variant: string, isCurrent = true) => ({ ip: '10.0.0.1', id: '', md5: '', variant, isCurrent });
-const found: Listeners = { listening: 4, current: 3, onVariant: 2, clients: [client('beta', false), client('tag_a'), client(''), client('')], silent: [] };
+const found: Listeners = {
+  listening: 4,
+  current: 3,
+  onVariant: 2,
+  clients: [client('beta', false), client('tag_a'), client(''), client('')],
+  silent: [],
+};
 
 test('each listener counts for exactly one version', () => {
   expect(['', 'beta', 'tag_a'].map(name => audienceOf(found, name, 2))).toEqual([

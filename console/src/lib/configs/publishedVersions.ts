@@ -5,13 +5,22 @@ import { get } from '../../api/requests';
 import { partsOf } from '../common/ipAddresses';
 
 /** Extracts the fields that identify a config. */
-export const nameOf = ({ namespaceId, groupName, dataId }: ConfigName): ConfigName => ({ namespaceId, groupName, dataId });
+export const nameOf = ({ namespaceId, groupName, dataId }: ConfigName): ConfigName => ({
+  namespaceId,
+  groupName,
+  dataId,
+});
 
 /** The server-side key of a gray version. */
 export type GrayKey = Pick<GrayVersion, 'grayName' | 'grayRule'>;
 
 /** Default priorities of gray versions by address, tag and label, as in Nacos. */
-const PRIORITIES: Record<string, number> = { beta: 2 ** 31 - 1, tag: 2 ** 31 - 2, label: 2 ** 31 - 3, percent: 2 ** 31 - 4 };
+const PRIORITIES: Record<string, number> = {
+  beta: 2 ** 31 - 1,
+  tag: 2 ** 31 - 2,
+  label: 2 ** 31 - 3,
+  percent: 2 ** 31 - 4,
+};
 
 /** Whether this is one of the default priorities. */
 export const isUsualPriority = (priority: string): boolean => Object.values(PRIORITIES).includes(Number(priority));
@@ -26,7 +35,8 @@ export const ruleOf = ({ grayRule }: Pick<GrayVersion, 'grayRule'>): Rule => JSO
 
 export const addressesOf = (gray: GrayKey): string[] => partsOf(ruleOf(gray).expr);
 
-export const grayVersionsOf = (name: ConfigName): Promise<GrayVersion[]> => get('v3/console/cs/config/gray', { ...name });
+export const grayVersionsOf = (name: ConfigName): Promise<GrayVersion[]> =>
+  get('v3/console/cs/config/gray', { ...name });
 
 /** The current stable or gray version; `null`: there is none. */
 export async function fetchNewestVersion(name: ConfigName, grayName?: string): Promise<Config | GrayVersion | null> {
@@ -43,7 +53,8 @@ export interface ConfigRights {
   emergency: boolean;
 }
 
-export const fetchConfigRights = (name: ConfigName): Promise<ConfigRights> => get('v3/console/rnacos/configs/rights', { ...name });
+export const fetchConfigRights = (name: ConfigName): Promise<ConfigRights> =>
+  get('v3/console/rnacos/configs/rights', { ...name });
 
 /** A client that listens to a config. */
 export interface Listener {
@@ -75,7 +86,8 @@ export interface Listeners {
   silent: number[];
 }
 
-export const listenersOf = (name: ConfigName): Promise<Listeners> => get('v3/console/rnacos/configs/listeners', { ...name });
+export const listenersOf = (name: ConfigName): Promise<Listeners> =>
+  get('v3/console/rnacos/configs/listeners', { ...name });
 
 /** How many clients have received one version. */
 export interface DeliveryStatus {
@@ -88,7 +100,10 @@ export interface DeliveryStatus {
 }
 
 /** For the stable version, or for one gray version. Clients of other versions are counted in `apart`. */
-export function deliveryStatusOf({ listening, current, onVariant = 0, clients }: Listeners, grayName = ''): DeliveryStatus {
+export function deliveryStatusOf(
+  { listening, current, onVariant = 0, clients }: Listeners,
+  grayName = '',
+): DeliveryStatus {
   const addresses = (some: Listener[]): string[] => [...new Set(some.map(one => one.ip))];
   const own = clients.filter(one => one.variant === grayName);
   const late = own.filter(one => !one.isCurrent);
@@ -100,7 +115,9 @@ export function deliveryStatusOf({ listening, current, onVariant = 0, clients }:
   const others = clients.filter(one => one.variant !== '');
   const count = Math.max(onVariant, others.length);
   // Late clients are listed first.
-  const have = isCut ? Math.max(0, current - count + others.filter(one => !one.isCurrent).length) : own.length - late.length;
+  const have = isCut
+    ? Math.max(0, current - count + others.filter(one => !one.isCurrent).length)
+    : own.length - late.length;
   return { have, all: listening, late: addresses(late), apart: { count, addresses: addresses(others) } };
 }
 
@@ -114,7 +131,11 @@ export interface Audience {
 }
 
 /** `grayName` is empty for the stable version. `grayCount`: how many gray versions the config has. */
-export function audienceOf({ listening, onVariant = 0, clients }: Listeners, grayName: string, grayCount: number): Audience {
+export function audienceOf(
+  { listening, onVariant = 0, clients }: Listeners,
+  grayName: string,
+  grayCount: number,
+): Audience {
   const own = clients.filter(one => one.variant === grayName);
   const outdated = own.filter(one => !one.isCurrent).length;
   if (clients.length >= listening) return { count: own.length, outdated, isExact: true };
@@ -123,7 +144,11 @@ export function audienceOf({ listening, onVariant = 0, clients }: Listeners, gra
 }
 
 /** The current listeners that a gray rule would match. */
-export const fetchGrayReach = (name: ConfigName, kind: string, expression: string): Promise<{ listening: number; reached: number; addresses: string[] }> =>
+export const fetchGrayReach = (
+  name: ConfigName,
+  kind: string,
+  expression: string,
+): Promise<{ listening: number; reached: number; addresses: string[] }> =>
   get('v3/console/rnacos/configs/reach', { ...name, grayType: kind, grayRuleExp: expression });
 
 /** The rule for a share of the current listeners. Clients at one address count as one. */
@@ -139,7 +164,8 @@ export interface PercentPlan {
   silent: number[];
 }
 
-export const planPercent = (name: ConfigName, percent: number, grayName = 'percent'): Promise<PercentPlan> => get('v3/console/rnacos/gray/plan', { ...name, grayName, percent });
+export const planPercent = (name: ConfigName, percent: number, grayName = 'percent'): Promise<PercentPlan> =>
+  get('v3/console/rnacos/gray/plan', { ...name, grayName, percent });
 
 /** A rule expression for display. Of a rule by percent, only the share is of interest. */
 export const ruleText = (expression: string): string => expression.replace(/^(\d+);\d+;\d+;.*/, '$1%');

@@ -9,11 +9,31 @@ import { asGray, changeOf, changedAttributes, inBatches, inverse, stepOf } from 
 vi.hoisted(() => Object.assign(globalThis, { location: new URL('http://localhost/nacos/') }));
 
 const name = { namespaceId: 'prod', groupName: 'shop', dataId: 'app.yaml' };
-const config: Config = { ...name, id: '1', type: 'yaml', md5: 'aa', content: 'a: 1', appName: 'shop', desc: 'about', configTags: null, encryptedDataKey: null, createUser: 'ann', createTime: 1, modifyTime: 2 };
+const config: Config = {
+  ...name,
+  id: '1',
+  type: 'yaml',
+  md5: 'aa',
+  content: 'a: 1',
+  appName: 'shop',
+  desc: 'about',
+  configTags: null,
+  encryptedDataKey: null,
+  createUser: 'ann',
+  createTime: 1,
+  modifyTime: 2,
+};
 
 test('a change keeps the attributes, and has only fields that the server knows', () => {
   const change = changeOf(config, config, 'a: 2', { desc: undefined, copy: true });
-  expect(stepOf(change)).toEqual({ ...name, md5: 'aa', content: 'a: 2', type: 'yaml', appName: 'shop', configTags: '' });
+  expect(stepOf(change)).toEqual({
+    ...name,
+    md5: 'aa',
+    content: 'a: 2',
+    type: 'yaml',
+    appName: 'shop',
+    configTags: '',
+  });
   expect(changedAttributes(change)).toEqual([{ name: 'desc', live: 'about', proposed: '' }]);
   expect(stepOf(changeOf(name, config, null))).toEqual({ ...name, md5: 'aa' });
 });
@@ -21,36 +41,64 @@ test('a change keeps the attributes, and has only fields that the server knows',
 test('a gray release creates a gray version, and its inverse stops it', () => {
   const beta = grayKeyFor('beta', '10.0.0.1');
   const grayRelease = asGray(changeOf(name, config, 'a: 2'), beta);
-  expect(stepOf(grayRelease)).toMatchObject({ md5: '', grayName: 'beta', grayType: 'beta', grayRuleExp: '10.0.0.1', content: 'a: 2' });
+  expect(stepOf(grayRelease)).toMatchObject({
+    md5: '',
+    grayName: 'beta',
+    grayType: 'beta',
+    grayRuleExp: '10.0.0.1',
+    content: 'a: 2',
+  });
   expect(inverse([grayRelease])[0]!.after).toBeNull();
   const variant: GrayVersion = { ...config, ...beta };
   expect(stepOf(changeOf(name, variant, null))).toEqual({ ...name, grayName: 'beta', md5: 'aa' });
 });
 
 test('a large release is split by config count and content size', () => {
-  const sizes = (count: number, content: string): number[] => inBatches(Array.from({ length: count }, () => ({ ...name, content }))).map(part => part.length);
+  const sizes = (count: number, content: string): number[] =>
+    inBatches(Array.from({ length: count }, () => ({ ...name, content }))).map(part => part.length);
   expect(sizes(2_001, 'a')).toEqual([1_000, 1_000, 1]);
   expect(sizes(3, 'a'.repeat(1_000_000))).toEqual([2, 1]);
   expect(sizes(2, 'a'.repeat(3_000_000))).toEqual([1, 1]);
 });
 
 test('a client on a gray version does not count for the stable version', () => {
-  const client = (ip: string, variant: string, isCurrent = true): Listener => ({ ip, variant, isCurrent, id: '', md5: '' });
-  const found = { listening: 3, current: 2, onVariant: 1, clients: [client('c', '', false), client('a', 'beta'), client('b', '')], silent: [] };
+  const client = (ip: string, variant: string, isCurrent = true): Listener => ({
+    ip,
+    variant,
+    isCurrent,
+    id: '',
+    md5: '',
+  });
+  const found = {
+    listening: 3,
+    current: 2,
+    onVariant: 1,
+    clients: [client('c', '', false), client('a', 'beta'), client('b', '')],
+    silent: [],
+  };
   expect(deliveryStatusOf(found)).toEqual({ have: 1, all: 3, late: ['c'], apart: { count: 1, addresses: ['a'] } });
   expect(deliveryStatusOf(found, 'beta')).toMatchObject({ have: 1, all: 1 });
-  expect(deliveryStatusOf({ ...found, listening: 5_000, current: 4_999, onVariant: 10 })).toMatchObject({ have: 4_989, all: 5_000 });
+  expect(deliveryStatusOf({ ...found, listening: 5_000, current: 4_999, onVariant: 10 })).toMatchObject({
+    have: 4_989,
+    all: 5_000,
+  });
 });
 
 test('server annotations are separated from the reason for a change', () => {
-  expect(partsOfReason('more (a lot) (proposed by ann, bob, approved by eve); no valid YAML, line 1, column 4')).toMatchObject({
+  expect(
+    partsOfReason('more (a lot) (proposed by ann, bob, approved by eve); no valid YAML, line 1, column 4'),
+  ).toMatchObject({
     words: 'more (a lot)',
     proposedBy: 'ann, bob',
     approvedBy: 'eve',
     syntax: { line: '1' },
   });
   expect(partsOfReason(' (approved by eve)')).toMatchObject({ words: '', approvedBy: 'eve' });
-  expect(partsOfReason('emergency: down; undo: release 7')).toMatchObject({ words: 'down', isEmergency: true, undoes: '7' });
+  expect(partsOfReason('emergency: down; undo: release 7')).toMatchObject({
+    words: 'down',
+    isEmergency: true,
+    undoes: '7',
+  });
 });
 
 test('server messages use sentence case, and names keep their case', () => {
@@ -66,11 +114,15 @@ test('a future time shows its date, time zone and relative time', () => {
 });
 
 test('stored documents are pretty-printed without data loss', () => {
-  expect(readableSpecification('{"a":[9223372036854775807,{}],"b":"x,{\\"y"}')).toBe('{\n  "a": [\n    9223372036854775807,\n    {}\n  ],\n  "b": "x,{\\"y"\n}');
+  expect(readableSpecification('{"a":[9223372036854775807,{}],"b":"x,{\\"y"}')).toBe(
+    '{\n  "a": [\n    9223372036854775807,\n    {}\n  ],\n  "b": "x,{\\"y"\n}',
+  );
   expect(readableSpecification('{ no JSON')).toBe('{ no JSON');
 });
 
 test('clients at one address differ by the port of their connection', () => {
-  const ports = ['1798370574641_10.0.0.1_38206', '1798370574641_::1_59114'].map(id => portOf({ id, ip: '10.0.0.1', md5: '', variant: '', isCurrent: true }));
+  const ports = ['1798370574641_10.0.0.1_38206', '1798370574641_::1_59114'].map(id =>
+    portOf({ id, ip: '10.0.0.1', md5: '', variant: '', isCurrent: true }),
+  );
   expect(ports).toEqual(['38206', '59114']);
 });

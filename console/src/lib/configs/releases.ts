@@ -9,7 +9,14 @@ import { type GrayKey, nameOf, fetchNewestVersion, ruleOf } from './publishedVer
 const RELEASES = 'v3/console/rnacos/releases';
 
 /** Release options. With only a reason, the release is published immediately. */
-export type ReleaseOptions = { reason: string; dryRun?: boolean; propose?: boolean; atMs?: number; emergencyReason?: string; force?: boolean };
+export type ReleaseOptions = {
+  reason: string;
+  dryRun?: boolean;
+  propose?: boolean;
+  atMs?: number;
+  emergencyReason?: string;
+  force?: boolean;
+};
 
 /** The server's response to a release. Below feature level 4, a release has no ID. */
 export interface Released {
@@ -55,7 +62,19 @@ export interface Change extends ConfigName {
 }
 
 /** Attributes that a publish accepts. The server rejects other fields. */
-export const ATTRIBUTES = ['type', 'appName', 'configTags', 'desc', 'use', 'effect', 'schema', 'encryptedDataKey', 'grayType', 'grayRuleExp', 'grayPriority'];
+export const ATTRIBUTES = [
+  'type',
+  'appName',
+  'configTags',
+  'desc',
+  'use',
+  'effect',
+  'schema',
+  'encryptedDataKey',
+  'grayType',
+  'grayRuleExp',
+  'grayPriority',
+];
 
 /**
  * With `secretVersions`, the server rejects content whose secrets are missing in the namespace. It selects the versions itself, so
@@ -65,15 +84,29 @@ const SENT_ATTRIBUTES = [...ATTRIBUTES, 'secretVersions'];
 
 function versionOf(content: string, given: Attributes, gray: GrayKey | undefined): Version {
   const rule = gray && ruleOf(gray);
-  const all: Attributes = { ...given, ...(rule && { grayType: rule.type, grayRuleExp: rule.expr, grayPriority: Number(rule.priority) }) };
-  return { content, attributes: Object.fromEntries(SENT_ATTRIBUTES.filter(name => all[name] !== undefined && all[name] !== null).map(name => [name, all[name]])) };
+  const all: Attributes = {
+    ...given,
+    ...(rule && { grayType: rule.type, grayRuleExp: rule.expr, grayPriority: Number(rule.priority) }),
+  };
+  return {
+    content,
+    attributes: Object.fromEntries(
+      SENT_ATTRIBUTES.filter(name => all[name] !== undefined && all[name] !== null).map(name => [name, all[name]]),
+    ),
+  };
 }
 
 /**
  * Replaces the version that is published `now`, or deletes it. Omitted attributes are kept. A gray version stays gray; `gray` starts
  * one, or changes its rule.
  */
-export function changeOf(name: ConfigName, now: Config | GrayVersion | null | undefined, content: string | null, attributes: Attributes = {}, gray?: GrayKey): Change {
+export function changeOf(
+  name: ConfigName,
+  now: Config | GrayVersion | null | undefined,
+  content: string | null,
+  attributes: Attributes = {},
+  gray?: GrayKey,
+): Change {
   const was = now && 'grayName' in now ? now : undefined;
   const kept = attributesOf(now);
   return {
@@ -86,9 +119,15 @@ export function changeOf(name: ConfigName, now: Config | GrayVersion | null | un
 }
 
 /** The gray version of a change; `undefined` for the stable version. */
-export function grayKeyOf({ grayName, before, after }: Pick<Change, 'grayName' | 'before' | 'after'>): GrayKey | undefined {
+export function grayKeyOf({
+  grayName,
+  before,
+  after,
+}: Pick<Change, 'grayName' | 'before' | 'after'>): GrayKey | undefined {
   const { grayType: type, grayRuleExp: expr, grayPriority: priority } = (after ?? before)?.attributes ?? {};
-  return grayName ? { grayName, grayRule: JSON.stringify({ type: type ?? '', expr: expr ?? grayName, priority }) } : undefined;
+  return grayName
+    ? { grayName, grayRule: JSON.stringify({ type: type ?? '', expr: expr ?? grayName, priority }) }
+    : undefined;
 }
 
 /** Converts a change to a gray release. Description, tags and application belong to the config and are not changed. */
@@ -97,13 +136,29 @@ export function asGray(change: Change, gray: GrayKey, allowSharedAddresses = fal
   const { desc, configTags, appName } = change.before?.attributes ?? {};
   const rule = ruleOf(gray);
   const clients = { [rule.type]: rule.type === 'percent' ? parseInt(rule.expr) : rule.expr };
-  const step: GrayStep = { action: 'start', grayName: gray.grayName, clients, content, type: attributes['type'] as string | undefined, md5: change.md5, allowSharedAddresses };
-  return { ...change, step, grayName: gray.grayName, md5: '', after: versionOf(content, { ...attributes, desc, configTags, appName }, gray) };
+  const step: GrayStep = {
+    action: 'start',
+    grayName: gray.grayName,
+    clients,
+    content,
+    type: attributes['type'] as string | undefined,
+    md5: change.md5,
+    allowSharedAddresses,
+  };
+  return {
+    ...change,
+    step,
+    grayName: gray.grayName,
+    md5: '',
+    after: versionOf(content, { ...attributes, desc, configTags, appName }, gray),
+  };
 }
 
 /** The inverse changes, for display. */
 export const inverse = (changes: readonly Change[]): Change[] =>
-  changes.map(one => ({ ...one, step: undefined, before: one.after, after: one.md5 === '' ? null : one.before })).reverse();
+  changes
+    .map(one => ({ ...one, step: undefined, before: one.after, after: one.md5 === '' ? null : one.before }))
+    .reverse();
 
 export interface AttributeChange {
   name: string;
@@ -113,8 +168,11 @@ export interface AttributeChange {
 
 export function changedAttributes({ before, after }: Pick<Change, 'before' | 'after'>): AttributeChange[] {
   if (!after) return [];
-  const valueOf = (version: Version | null, name: string): string => String((version?.attributes[name] as Params[string]) ?? '');
-  return ATTRIBUTES.map(name => ({ name, live: valueOf(before, name), proposed: valueOf(after, name) })).filter(one => one.live !== one.proposed);
+  const valueOf = (version: Version | null, name: string): string =>
+    String((version?.attributes[name] as Params[string]) ?? '');
+  return ATTRIBUTES.map(name => ({ name, live: valueOf(before, name), proposed: valueOf(after, name) })).filter(
+    one => one.live !== one.proposed,
+  );
 }
 
 export const isApprovalText = (said: string): boolean => said.includes('others must approve this change first');
@@ -124,18 +182,26 @@ export const needsApproval = (error: unknown): boolean => error instanceof ApiEr
 export const isDeniedListenersText = (said: string): boolean => said.includes('would be denied access');
 
 /** Whether the server rejected a reference to a secret that current listeners may not read. The option `force` skips this check. */
-export const deniesListeners = (error: unknown): boolean => error instanceof ApiError && isDeniedListenersText(error.said);
+export const deniesListeners = (error: unknown): boolean =>
+  error instanceof ApiError && isDeniedListenersText(error.said);
 
 /** Code of Nacos for content that has changed since it was read. */
 const CHANGED_MEANWHILE = 20005;
 
 export const isConflict = (error: unknown): boolean =>
-  error instanceof ApiError && (error.code === CHANGED_MEANWHILE || error.said.includes('somebody has changed it meanwhile'));
+  error instanceof ApiError &&
+  (error.code === CHANGED_MEANWHILE || error.said.includes('somebody has changed it meanwhile'));
 
 /** A change in the API's format. */
 export type Step = Attributes & ConfigName & { content?: string };
 
-export const stepOf = (change: Change): Step => ({ ...change.after?.attributes, ...nameOf(change), grayName: change.grayName, content: change.after?.content, md5: change.md5 });
+export const stepOf = (change: Change): Step => ({
+  ...change.after?.attributes,
+  ...nameOf(change),
+  grayName: change.grayName,
+  content: change.after?.content,
+  md5: change.md5,
+});
 
 /** Maximum number of configs in one atomic release. */
 const STEPS_MAX = 1_000;
@@ -157,16 +223,19 @@ export function inBatches(steps: readonly Step[]): Step[][] {
   return parts;
 }
 
-const isBelowLevel3 = (error: unknown): boolean => error instanceof ApiError && error.said.includes('together need feature level 3');
+const isBelowLevel3 = (error: unknown): boolean =>
+  error instanceof ApiError && error.said.includes('together need feature level 3');
 
 /** The parts of a large release share one id. As proposals, each has its own number, and the first is returned. */
 export async function sendSteps(steps: readonly Step[], route: ReleaseOptions): Promise<Released> {
   const all: Released = {};
   for (const changes of inBatches(steps)) {
-    const told = await postJson<Released>(RELEASES, {}, { ...route, changes, partOf: all.release ?? undefined }).catch((error: unknown) => {
-      if (route.propose || !isBelowLevel3(error)) throw error;
-      return sendOneByOne(changes, route);
-    });
+    const told = await postJson<Released>(RELEASES, {}, { ...route, changes, partOf: all.release ?? undefined }).catch(
+      (error: unknown) => {
+        if (route.propose || !isBelowLevel3(error)) throw error;
+        return sendOneByOne(changes, route);
+      },
+    );
     all.release ??= told.release;
     all.proposal ??= told.proposal;
     all.warnings = [...(all.warnings ?? []), ...(told.warnings ?? [])];
@@ -179,7 +248,9 @@ async function sendOneByOne(steps: readonly Step[], { dryRun, reason }: ReleaseO
   for (const { md5, ...step } of dryRun ? [] : (steps as (Step & Params)[])) {
     const path = step['grayName'] ? 'v3/console/cs/config/gray' : 'v3/console/cs/config';
     // No content has the MD5 `none`, so only what does not exist is created.
-    await (step['content'] === undefined ? remove(path, step) : post(path, { ...step, copy: true, casMd5: md5 === '' ? 'none' : md5, changeMessage: reason }));
+    await (step['content'] === undefined
+      ? remove(path, step)
+      : post(path, { ...step, copy: true, casMd5: md5 === '' ? 'none' : md5, changeMessage: reason }));
   }
   return {};
 }
@@ -190,22 +261,32 @@ const COMPARED_MAX = 20;
 export async function sendChanges(changes: readonly Change[], route: ReleaseOptions): Promise<Released> {
   const named = changes.find(change => change.step);
   if (named) {
-    return postJson<Released>(RELEASES, {}, { ...route, gray: { ...nameOf(named), ...named.step } }).catch((error: unknown) => {
-      if (route.propose || !isBelowLevel3(error)) throw error;
-      return sendOneByOne(changes.map(stepOf), route);
-    });
+    return postJson<Released>(RELEASES, {}, { ...route, gray: { ...nameOf(named), ...named.step } }).catch(
+      (error: unknown) => {
+        if (route.propose || !isBelowLevel3(error)) throw error;
+        return sendOneByOne(changes.map(stepOf), route);
+      },
+    );
   }
   if (route.propose && !route.dryRun) {
     // The server would open a proposal that is outdated from the start.
-    const isOld = await Promise.all(changes.slice(0, COMPARED_MAX).map(async one => ((await fetchNewestVersion(nameOf(one), one.grayName))?.md5 ?? '') !== one.md5));
+    const isOld = await Promise.all(
+      changes
+        .slice(0, COMPARED_MAX)
+        .map(async one => ((await fetchNewestVersion(nameOf(one), one.grayName))?.md5 ?? '') !== one.md5),
+    );
     if (isOld.includes(true)) throw new ApiError(409, 'somebody has changed it meanwhile');
   }
   return sendSteps(changes.map(stepOf), route);
 }
 
 /** Replaces the changes of an open proposal, based on a given revision. */
-export const revise = (proposal: number, revision: number, changes: readonly Change[], route: ReleaseOptions): Promise<Released> =>
-  postJson(RELEASES, {}, { ...route, proposal, revision, changes: changes.map(stepOf) });
+export const revise = (
+  proposal: number,
+  revision: number,
+  changes: readonly Change[],
+  route: ReleaseOptions,
+): Promise<Released> => postJson(RELEASES, {}, { ...route, proposal, revision, changes: changes.map(stepOf) });
 
 /** A release that was made: its id, its changes as far as the page knows them, or both. */
 export interface CompletedRelease {
@@ -215,10 +296,15 @@ export interface CompletedRelease {
 
 export interface Undone extends Released {
   /** `keep`: changed after the release, so it is skipped. `final`: irreversible, such as a deleted prompt version. */
-  changes: (ConfigName & { grayName?: string; isResource?: boolean; action: 'create' | 'change' | 'remove' | 'keep' | 'final' })[];
+  changes: (ConfigName & {
+    grayName?: string;
+    isResource?: boolean;
+    action: 'create' | 'change' | 'remove' | 'keep' | 'final';
+  })[];
 }
 
-export const isSkippedByUndo = ({ action }: Undone['changes'][number]): boolean => action === 'keep' || action === 'final';
+export const isSkippedByUndo = ({ action }: Undone['changes'][number]): boolean =>
+  action === 'keep' || action === 'final';
 
 /** An undo that would change nothing, however often it is tried. */
 export class NotRevertibleError extends Error {
@@ -232,10 +318,14 @@ export class NotRevertibleError extends Error {
 
 /** Reverts a release. Configs that were changed later are left as they are. */
 export async function undo({ release, changes = [] }: CompletedRelease, route: ReleaseOptions): Promise<Undone> {
-  const undone = release ? await postJson<Undone | null>(RELEASES, {}, { ...route, undo: { releases: [release] } }) : await publishEarlier(changes, route);
+  const undone = release
+    ? await postJson<Undone | null>(RELEASES, {}, { ...route, undo: { releases: [release] } })
+    : await publishEarlier(changes, route);
   if (!undone) throw new NotRevertibleError(i18next.t('This release is no longer in the history.'), []);
-  if (undone.changes.every(one => one.action === 'final')) throw new NotRevertibleError(i18next.t('This change cannot be reverted.'), undone.changes);
-  if (undone.changes.every(isSkippedByUndo)) throw new NotRevertibleError(i18next.t('Another version was published in the meantime.'), undone.changes);
+  if (undone.changes.every(one => one.action === 'final'))
+    throw new NotRevertibleError(i18next.t('This change cannot be reverted.'), undone.changes);
+  if (undone.changes.every(isSkippedByUndo))
+    throw new NotRevertibleError(i18next.t('Another version was published in the meantime.'), undone.changes);
   return undone;
 }
 

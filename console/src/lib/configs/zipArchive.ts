@@ -36,7 +36,8 @@ export async function configIn(zip: Blob, group: string, dataId: string): Promis
   };
   const usual = `${group}/${dataId}`;
   const listAt = paths.find(path => LIST.test(path));
-  if (listAt === undefined) return { content: await textAt(paths.find(path => `/${path}`.endsWith(`/${usual}`))), attributes: {} };
+  if (listAt === undefined)
+    return { content: await textAt(paths.find(path => `/${path}`.endsWith(`/${usual}`))), attributes: {} };
   const [root, list] = [listAt.replace(LIST, ''), await textAt(listAt)];
   if (listAt.endsWith('.meta.yml')) {
     const key = `${group}.${dataId.replace(/\.(?=[^.]*$)/, '~')}.app=`;
@@ -54,7 +55,9 @@ const ENCRYPTED_CHECKED_MAX = 20;
 export async function encryptedConfigsWithoutKey(zip: Blob): Promise<string[]> {
   const names = [...(await readersIn(zip)).keys()].map(path => normal(path).split('/').slice(-2));
   const found: string[] = [];
-  for (const [group = '', dataId = ''] of names.filter(name => name[1]?.startsWith('cipher-')).slice(0, ENCRYPTED_CHECKED_MAX)) {
+  for (const [group = '', dataId = ''] of names
+    .filter(name => name[1]?.startsWith('cipher-'))
+    .slice(0, ENCRYPTED_CHECKED_MAX)) {
     const { attributes } = await configIn(zip, group, dataId);
     if (!attributes.encryptedDataKey) found.push(`${group} / ${dataId}`);
   }

@@ -5,9 +5,15 @@ import { type Page, type Params, get } from '../../api/requests';
 import type { Rights } from '../access/permissions';
 
 /** Common names of environments, from development to production. */
-const ORDER = [/^(dev|develop|development|开发)/i, /^(test|testing|qa|sit|uat|测试)/i, /^(stag|pre|gray|canary|预发|灰度)/i, /^(prod|production|live|生产|线上)/i];
+const ORDER = [
+  /^(dev|develop|development|开发)/i,
+  /^(test|testing|qa|sit|uat|测试)/i,
+  /^(stag|pre|gray|canary|预发|灰度)/i,
+  /^(prod|production|live|生产|线上)/i,
+];
 
-const rank = ({ namespace, namespaceShowName }: Namespace): number => ORDER.findIndex(one => one.test(namespace) || one.test(namespaceShowName));
+const rank = ({ namespace, namespaceShowName }: Namespace): number =>
+  ORDER.findIndex(one => one.test(namespace) || one.test(namespaceShowName));
 
 /** More columns would be unreadable. */
 const SHOWN = 5;
@@ -49,12 +55,19 @@ export interface Found {
   configs: Page<Row>;
 }
 
-export const fetchComparison = (params: Params): Promise<Found> => get('v3/console/rnacos/configs/stages', { ...params, overlapping: true });
+export const fetchComparison = (params: Params): Promise<Found> =>
+  get('v3/console/rnacos/configs/stages', { ...params, overlapping: true });
 
 export const nameOf = (row: Pick<Row, 'groupName' | 'dataId'>): string => `${row.groupName}/${row.dataId}`;
 
 /** Whether the content in one environment would change the config in another, where the user may read it. */
-export function canPromote({ cells, groupName, dataId }: Row, stages: string[], from: string, to: string, rights: Rights): boolean {
+export function canPromote(
+  { cells, groupName, dataId }: Row,
+  stages: string[],
+  from: string,
+  to: string,
+  rights: Rights,
+): boolean {
   const source = cells[stages.indexOf(from)];
   return !!source && source.md5 !== cells[stages.indexOf(to)]?.md5 && rights.one('r', 'config', to, groupName, dataId);
 }

@@ -12,10 +12,18 @@ export type Keys = Map<string, string>;
 /** A key without the number of its document. */
 export const plainKey = (key: string): string => key.replace(/ \(\d+\)$/, '');
 
-const BY_ENDING: Partial<Record<string, string>> = { yaml: 'yaml', yml: 'yaml', json: 'json', toml: 'toml', properties: 'properties', xml: 'xml' };
+const BY_ENDING: Partial<Record<string, string>> = {
+  yaml: 'yaml',
+  yml: 'yaml',
+  json: 'json',
+  toml: 'toml',
+  properties: 'properties',
+  xml: 'xml',
+};
 
 /** Most SDKs publish without a type. The file extension then determines it. */
-export const formatOf = (type: string | null, dataId: string): string => (type && type !== 'text' && type !== 'unset' ? type : (BY_ENDING[dataId.split('.').at(-1)!.toLowerCase()] ?? 'text'));
+export const formatOf = (type: string | null, dataId: string): string =>
+  type && type !== 'text' && type !== 'unset' ? type : (BY_ENDING[dataId.split('.').at(-1)!.toLowerCase()] ?? 'text');
 
 export interface Entry {
   value: string;
@@ -29,17 +37,25 @@ export const keyIn = (document: number, name: string): string => (document > 0 ?
 export const documentOf = (key: string): number => Number(/ \((\d+)\)$/.exec(key)?.[1] ?? 1) - 1;
 
 const shown = (value: unknown): string =>
-  typeof value === 'string' ? value : value instanceof Date ? value.toISOString() : typeof value === 'bigint' || typeof value === 'number' ? String(value) : JSON.stringify(value);
+  typeof value === 'string'
+    ? value
+    : value instanceof Date
+      ? value.toISOString()
+      : typeof value === 'bigint' || typeof value === 'number'
+        ? String(value)
+        : JSON.stringify(value);
 
 function flattenToml(value: unknown, name: string, add: (name: string, entry: Entry) => void): void {
   if (value === null || typeof value !== 'object' || value instanceof Date || Object.keys(value).length === 0) {
     add(name, { value: shown(value), source: `${typeof value} ${shown(value)}` });
     return;
   }
-  for (const [part, inner] of Object.entries(value)) flattenToml(inner, Array.isArray(value) ? `${name}[${part}]` : childName(name, part), add);
+  for (const [part, inner] of Object.entries(value))
+    flattenToml(inner, Array.isArray(value) ? `${name}[${part}]` : childName(name, part), add);
 }
 
-export const childName = (name: string, key: unknown): string => (name ? `${name}.` : '') + String(isScalar(key) ? key.value : key);
+export const childName = (name: string, key: unknown): string =>
+  (name ? `${name}.` : '') + String(isScalar(key) ? key.value : key);
 
 /** Aliases can multiply a small text. */
 const NODES_MAX = 200_000;
@@ -54,16 +70,26 @@ function flattenYaml(text: string, document: Document, add: (name: string, entry
   };
   const childrenOf = (node: unknown): [unknown, unknown][] => {
     if (isSeq(node)) return node.items.toReversed().flatMap(one => childrenOf(resolved(one)));
-    const pairs = isMap(node) ? node.items.map(({ key, value }): [unknown, unknown] => [isScalar(key) ? key.value : key, value]) : [];
-    return [...new Map([...pairs.flatMap(([key, value]) => (key === '<<' ? childrenOf(resolved(value)) : [])), ...pairs.filter(([key]) => key !== '<<')])];
+    const pairs = isMap(node)
+      ? node.items.map(({ key, value }): [unknown, unknown] => [isScalar(key) ? key.value : key, value])
+      : [];
+    return [
+      ...new Map([
+        ...pairs.flatMap(([key, value]) => (key === '<<' ? childrenOf(resolved(value)) : [])),
+        ...pairs.filter(([key]) => key !== '<<'),
+      ]),
+    ];
   };
   const walk = (node: unknown, name: string): void => {
-    if (isMap(node) && node.items.length > 0) for (const [key, value] of childrenOf(node)) walk(resolved(value), childName(name, key));
-    else if (isSeq(node) && node.items.length > 0) node.items.forEach((one, at) => walk(resolved(one), `${name}[${at}]`));
+    if (isMap(node) && node.items.length > 0)
+      for (const [key, value] of childrenOf(node)) walk(resolved(value), childName(name, key));
+    else if (isSeq(node) && node.items.length > 0)
+      node.items.forEach((one, at) => walk(resolved(one), `${name}[${at}]`));
     else if (isScalar(node)) {
       const raw = text.slice(node.range![0], node.range![1]);
       // This parser ends a block with a line break even if the text has none. SnakeYAML does not.
-      const value = /^[|>]/.test(raw) && !/\n *$/.test(raw) ? String(node.source).replace(/\n$/, '') : String(node.source);
+      const value =
+        /^[|>]/.test(raw) && !/\n *$/.test(raw) ? String(node.source).replace(/\n$/, '') : String(node.source);
       // The indentation of a value with several lines depends on its place.
       if (name || raw) add(name, { value, source: (node.tag ?? '') + (raw.includes('\n') ? raw[0] + value : raw) });
     } else if (name) {
@@ -75,7 +101,9 @@ function flattenYaml(text: string, document: Document, add: (name: string, entry
 }
 
 /** JSON uses this parser too, because it reports positions. It converts no scalar. */
-export const documentsOf = (text: string): Document[] => [...parseAllDocuments(text, { logLevel: 'silent', uniqueKeys: false, prettyErrors: false, schema: 'failsafe' })];
+export const documentsOf = (text: string): Document[] => [
+  ...parseAllDocuments(text, { logLevel: 'silent', uniqueKeys: false, prettyErrors: false, schema: 'failsafe' }),
+];
 
 /** A line of properties with those that continue it. Comments and empty lines have no key. */
 export interface Property {
@@ -89,7 +117,9 @@ const CONTROLS: Partial<Record<string, string>> = { t: '\t', n: '\n', r: '\r', f
 
 /** A key or a value of properties as applications read it. */
 export const unescapeProperty = (text: string): string =>
-  text.replace(/\\(?:u([\da-fA-F]{4})|\r?\n[ \t]*|(.))/g, (_, code?: string, char: string = '') => (code ? String.fromCharCode(parseInt(code, 16)) : (CONTROLS[char] ?? char)));
+  text.replace(/\\(?:u([\da-fA-F]{4})|\r?\n[ \t]*|(.))/g, (_, code?: string, char: string = '') =>
+    code ? String.fromCharCode(parseInt(code, 16)) : (CONTROLS[char] ?? char),
+  );
 
 const HEAD = /^[ \t]*((?:\\.|[^\s\\:=])+)[ \t]*[=:]?[ \t]*/;
 

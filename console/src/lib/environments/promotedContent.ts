@@ -35,32 +35,54 @@ function entriesIn({ type, dataId, content }: Text, marks: readonly string[]): E
   const entries = entriesOf(format, content);
   if (format !== 'properties' || !entries) return entries;
   // Any text is valid as properties, even if its type is wrong or it starts with a byte order mark.
-  const otherKeys = ['properties', 'yaml', 'toml'].flatMap(other => [...(entriesOf(other, content.trimStart())?.keys() ?? [])]);
+  const otherKeys = ['properties', 'yaml', 'toml'].flatMap(other => [
+    ...(entriesOf(other, content.trimStart())?.keys() ?? []),
+  ]);
   const hasMark = (keys: string[], mark: string): boolean => keys.some(key => isEnvironmentKey([mark], key));
   return marks.some(mark => hasMark(otherKeys, mark) && !hasMark([...entries.keys()], mark)) ? null : entries;
 }
 
-const isMarkedInAnySpelling = (marks: readonly string[], key: string): boolean => isEnvironmentKey(marks, key) || isEnvironmentKey(marks.map(unescapeProperty), unescapeProperty(key));
+const isMarkedInAnySpelling = (marks: readonly string[], key: string): boolean =>
+  isEnvironmentKey(marks, key) || isEnvironmentKey(marks.map(unescapeProperty), unescapeProperty(key));
 
 /** Returns the marks that a text has. One that cannot be read has a key only if it has each word of it. */
 export function marksIn(text: Text, marks: readonly string[]): string[] {
   const entries = marks.length > 0 ? entriesIn(text, marks) : null;
   const keys = entries && [...entries.keys()];
-  return marks.filter(mark => keys?.some(key => isMarkedInAnySpelling([mark], key)) ?? mark.split(/[.*]|\[[\d*]+\]/).every(word => text.content.includes(word)));
+  return marks.filter(
+    mark =>
+      keys?.some(key => isMarkedInAnySpelling([mark], key)) ??
+      mark.split(/[.*]|\[[\d*]+\]/).every(word => text.content.includes(word)),
+  );
 }
 
 export function promotedContent(source: Text, target: Text | null, mayDiffer: readonly string[]): Promoted {
   const whole = { text: source.content, kept: [], copied: [] };
   if (source.content === target?.content) return whole;
   if (mayDiffer.length === 0) return whole;
-  const [type, ofSource, ofTarget] = [formatOf(source.type, source.dataId), entriesIn(source, mayDiffer), target && entriesIn(target, mayDiffer)];
-  if (!target) return { ...whole, copied: ofSource ? [...ofSource.keys()].filter(key => isMarkedInAnySpelling(mayDiffer, key)) : marksIn(source, mayDiffer) };
+  const [type, ofSource, ofTarget] = [
+    formatOf(source.type, source.dataId),
+    entriesIn(source, mayDiffer),
+    target && entriesIn(target, mayDiffer),
+  ];
+  if (!target)
+    return {
+      ...whole,
+      copied: ofSource
+        ? [...ofSource.keys()].filter(key => isMarkedInAnySpelling(mayDiffer, key))
+        : marksIn(source, mayDiffer),
+    };
   const skipped = (): Promoted => {
     const kept = [...new Set([target, source].flatMap(one => marksIn(one, mayDiffer)))];
     return kept.length > 0 ? { text: null, kept, copied: [] } : whole;
   };
   if (!ofSource || !ofTarget) return skipped();
-  if ([...ofSource.keys(), ...ofTarget.keys()].some(key => !isEnvironmentKey(mayDiffer, key) && isMarkedInAnySpelling(mayDiffer, key))) return skipped();
+  if (
+    [...ofSource.keys(), ...ofTarget.keys()].some(
+      key => !isEnvironmentKey(mayDiffer, key) && isMarkedInAnySpelling(mayDiffer, key),
+    )
+  )
+    return skipped();
   try {
     const plan = planOf(ofSource, ofTarget, mayDiffer);
     if (plan.kept.length === 0) return { ...whole, copied: plan.copied };
@@ -69,11 +91,19 @@ export function promotedContent(source: Text, target: Text | null, mayDiffer: re
     const text = withTargetValues(type, from, to, plan);
     // Values of several lines and anchors depend on their place: whatever comes out must be what was meant.
     const result = entriesOf(type, text);
-    const isRight = result?.size === plan.wanted.size && [...result].every(([key, one]) => one.source === plan.wanted.get(key)?.source) && (type !== 'json' || isJson(text) || !isJson(source.content));
+    const isRight =
+      result?.size === plan.wanted.size &&
+      [...result].every(([key, one]) => one.source === plan.wanted.get(key)?.source) &&
+      (type !== 'json' || isJson(text) || !isJson(source.content));
     if (!isRight) return skipped();
     const kept = plan.kept.filter(key => plan.wanted.has(key));
     const missing = plan.kept.filter(key => !plan.wanted.has(key));
-    return { text: inTargetLayout(type, text, result, to) ?? text, kept, copied: plan.copied, ...(missing.length > 0 && { missing }) };
+    return {
+      text: inTargetLayout(type, text, result, to) ?? text,
+      kept,
+      copied: plan.copied,
+      ...(missing.length > 0 && { missing }),
+    };
   } catch (error) {
     if (error instanceof Uncertain) return skipped();
     throw error;
@@ -102,25 +132,45 @@ function planOf(source: Entries, target: Entries, mayDiffer: readonly string[]) 
     wanted.set(own, entry);
     taken.push(own);
   }
-  const differing = [...new Set([...marked, ...taken])].filter(key => source.get(key)?.source !== wanted.get(key)?.source);
+  const differing = [...new Set([...marked, ...taken])].filter(
+    key => source.get(key)?.source !== wanted.get(key)?.source,
+  );
   // The order within a marked map belongs to the target too.
-  const kept = differing.length > 0 ? differing : marked.filter(key => !copied.includes(key)).filter((key, at) => key !== taken[at]);
+  const kept =
+    differing.length > 0
+      ? differing
+      : marked.filter(key => !copied.includes(key)).filter((key, at) => key !== taken[at]);
   return { marks, inSource, inTarget, wanted, kept, copied };
 }
 
 /** The text of the source, in which the outermost marked parts are those of the target. */
-function withTargetValues(type: string, source: Parsed, target: Parsed, { marks, inSource, inTarget }: ReturnType<typeof planOf>): string {
+function withTargetValues(
+  type: string,
+  source: Parsed,
+  target: Parsed,
+  { marks, inSource, inTarget }: ReturnType<typeof planOf>,
+): string {
   const isInside = (part: Part | undefined): boolean => hasSpan(part) && isEnvironmentKey(marks, part.key);
-  const outermost = ({ parts }: Parsed): Part[] => [...parts.values()].filter(part => isInside(part) && !isInside(part.parent));
-  const ours = new Map(outermost(source).filter(part => inTarget(part.key) !== null).map(part => [part.key, part]));
+  const outermost = ({ parts }: Parsed): Part[] =>
+    [...parts.values()].filter(part => isInside(part) && !isInside(part.parent));
+  const ours = new Map(
+    outermost(source)
+      .filter(part => inTarget(part.key) !== null)
+      .map(part => [part.key, part]),
+  );
   const theirs = new Map(outermost(target).map(part => [inSource(part.key), part]));
-  let text = replaced(source, target, [...ours].flatMap(([key, part]): [Part, Part][] => (theirs.has(key) ? [[part, theirs.get(key)!]] : [])));
+  let text = replaced(
+    source,
+    target,
+    [...ours].flatMap(([key, part]): [Part, Part][] => (theirs.has(key) ? [[part, theirs.get(key)!]] : [])),
+  );
   for (const key of ours.keys()) {
     const now = theirs.has(key) ? undefined : parse(type, text);
     const part = now?.parts.get(key);
     if (now && hasSpan(part)) text = removed(now, part);
   }
-  for (const [key, part] of theirs) if (key !== null && !ours.has(key)) text = inserted(parse(type, text), target, part, key);
+  for (const [key, part] of theirs)
+    if (key !== null && !ours.has(key)) text = inserted(parse(type, text), target, part, key);
   return text;
 }
 
@@ -133,6 +183,7 @@ function inTargetLayout(type: string, text: string, wanted: Entries, target: Par
   });
   const result = replaced(target, made, pairs);
   // `a.b: 1` and `a: {b: 1}` have the same key, but only Spring reads them alike.
-  const shape = (one: Parsed): string => JSON.stringify([[...one.parts.keys()], [...(entriesOf(type, one.text) ?? [])]]);
+  const shape = (one: Parsed): string =>
+    JSON.stringify([[...one.parts.keys()], [...(entriesOf(type, one.text) ?? [])]]);
   return shape(parse(type, result)) === shape(made) ? result : null;
 }

@@ -12,7 +12,11 @@ const job: Job = {
   configsExpected: 0,
   leftOut: 0,
   differing: 0,
-  report: { dryRun: true, counts: { created: 0, changed: 0, equal: 0, kept: 0, refused: 0 }, brokenOff: 'no server answers at 10.0.0.1:8848' },
+  report: {
+    dryRun: true,
+    counts: { created: 0, changed: 0, equal: 0, kept: 0, refused: 0 },
+    brokenOff: 'no server answers at 10.0.0.1:8848',
+  },
 };
 
 test('an import that fails at the start is a form error, unlike one that fails midway', () => {
@@ -29,7 +33,12 @@ test('progress is known if the source has announced its configs', () => {
 });
 
 test('import issues are grouped by kind, without duplicate reasons', () => {
-  const rows = [{ what: 'role a of ann', why: 'no user' }, { what: 'config p/g/x', why: 'too large' }, { what: 'role b of bob', why: 'no user' }, { what: 'the history', why: 'not told' }];
+  const rows = [
+    { what: 'role a of ann', why: 'no user' },
+    { what: 'config p/g/x', why: 'too large' },
+    { what: 'role b of bob', why: 'no user' },
+    { what: 'the history', why: 'not told' },
+  ];
   expect(byKind(rows)).toEqual([
     { kind: 'config', count: 1, reasons: [['too large', ['config p/g/x']]] },
     { kind: 'role', count: 2, reasons: [['no user', ['role a of ann', 'role b of bob']]] },

@@ -32,7 +32,8 @@ export interface Job {
 }
 
 /** The error if nothing could be read from the source; otherwise empty. */
-export const failureOf = (job: Job): string => (job.state !== 'running' && job.taken === 0 && job.report.brokenOff) || '';
+export const failureOf = (job: Job): string =>
+  (job.state !== 'running' && job.taken === 0 && job.report.brokenOff) || '';
 
 /** The percentage of configs read; `null` if the total is unknown. */
 export function percentOf({ configs, configsExpected }: Job): number | null {
@@ -45,12 +46,26 @@ export interface Row {
   why: string;
 }
 
-export const ITEM_KINDS = ['config', 'variant', 'namespace', 'service', 'instance', 'prompt', 'skill', 'user', 'role', 'permission', 'other'] as const;
+export const ITEM_KINDS = [
+  'config',
+  'variant',
+  'namespace',
+  'service',
+  'instance',
+  'prompt',
+  'skill',
+  'user',
+  'role',
+  'permission',
+  'other',
+] as const;
 
 export type ItemKind = (typeof ITEM_KINDS)[number];
 
 /** The server begins the name of an item with its kind. */
-const kindOf = (what: string): ItemKind => ITEM_KINDS.find(kind => new RegExp(`^(a )?${kind === 'variant' ? '(variant|gray version)' : kind}s? `).test(what)) ?? 'other';
+const kindOf = (what: string): ItemKind =>
+  ITEM_KINDS.find(kind => new RegExp(`^(a )?${kind === 'variant' ? '(variant|gray version)' : kind}s? `).test(what)) ??
+  'other';
 
 /** Rows by their kind, and within it by reason, so that a reason is read once. */
 export function byKind(rows: Row[]): { kind: ItemKind; count: number; reasons: [why: string, items: string[]][] }[] {

@@ -33,7 +33,11 @@ test('removals of configs and instances count together', () => {
 });
 
 test('remaining clients of the source registry are listed by service', () => {
-  const [one, two, other] = ['10.0.0.1:80', '10.0.0.2:80', '10.0.0.3:80'].map((who, at) => ({ service: at < 2 ? 'shop' : 'cart', kind: 'instance', who }));
+  const [one, two, other] = ['10.0.0.1:80', '10.0.0.2:80', '10.0.0.3:80'].map((who, at) => ({
+    service: at < 2 ? 'shop' : 'cart',
+    kind: 'instance',
+    who,
+  }));
   expect(byService([one!, other!, two!])).toEqual([
     { service: 'shop', users: [one, two] },
     { service: 'cart', users: [other] },

@@ -11,15 +11,24 @@ test('an error is assigned to the invalid field', () => {
     ['remote registry: user not found!', 'login'],
     ['failed to download a backup from r-nacos: the token does not fit', 'login'],
     ['an import is already running: wait for it to finish, or cancel it', 'form'],
-    ['remote registry: rnacos cluster 17 is already syncing with that registry; use --take-over to sync from this cluster instead', 'form'],
+    [
+      'remote registry: rnacos cluster 17 is already syncing with that registry; use --take-over to sync from this cluster instead',
+      'form',
+    ],
   ] as const) {
     expect(errorFieldOf(said), said).toBe(about);
   }
 });
 
 test('only the reason of an error is shown', () => {
-  expect(rootCauseOf('remote registry: access denied: Code: 403, Message: login failed because of an incorrect username or password: log in again!.')).toBe('login failed because of an incorrect username or password: log in again!');
-  expect(rootCauseOf('no server answers at nacos:8848 (no connection)')).toBe('no server answers at nacos:8848 (no connection)');
+  expect(
+    rootCauseOf(
+      'remote registry: access denied: Code: 403, Message: login failed because of an incorrect username or password: log in again!.',
+    ),
+  ).toBe('login failed because of an incorrect username or password: log in again!');
+  expect(rootCauseOf('no server answers at nacos:8848 (no connection)')).toBe(
+    'no server answers at nacos:8848 (no connection)',
+  );
 });
 
 test('ID lists accept common separators', () => {

@@ -28,10 +28,17 @@ export const namespacePath = (id: string): string => pathOf('namespaces', 'id', 
 export const readSettings = (): Promise<NamespaceSettings[]> => get(SETTINGS);
 
 /** `isFresh`: for a page that shows the settings themselves. */
-export const useSettingsQuery = (isFresh = false) => useQuery({ queryKey: ['namespace settings'], queryFn: readSettings, staleTime: isFresh ? 0 : 30_000 });
+export const useSettingsQuery = (isFresh = false) =>
+  useQuery({ queryKey: ['namespace settings'], queryFn: readSettings, staleTime: isFresh ? 0 : 30_000 });
 
 export const settingsIn = (all: NamespaceSettings[] | undefined, namespaceId: string): NamespaceSettings =>
-  all?.find(one => one.namespaceId === namespaceId) ?? { namespaceId, colour: null, mayDiffer: [], syntax: { mode: 'off', patterns: [] }, rules: [] };
+  all?.find(one => one.namespaceId === namespaceId) ?? {
+    namespaceId,
+    colour: null,
+    mayDiffer: [],
+    syntax: { mode: 'off', patterns: [] },
+    rules: [],
+  };
 
 /** Until they are loaded, each namespace has nothing set. */
 export function useNamespaceSettings(): (namespaceId: string) => NamespaceSettings {
@@ -40,4 +47,5 @@ export function useNamespaceSettings(): (namespaceId: string) => NamespaceSettin
 }
 
 /** Marks keys as environment-specific, or unmarks them. Concurrent changes of other keys are kept. */
-export const setEnvironmentKeys = (namespaceId: string, keys: string[], may: boolean): Promise<unknown> => put(SETTINGS, { namespaceId, [may ? 'allow' : 'forbid']: JSON.stringify(keys) });
+export const setEnvironmentKeys = (namespaceId: string, keys: string[], may: boolean): Promise<unknown> =>
+  put(SETTINGS, { namespaceId, [may ? 'allow' : 'forbid']: JSON.stringify(keys) });

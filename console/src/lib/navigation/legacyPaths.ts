@@ -6,12 +6,17 @@ import { wholeMinutes } from '../common/dateInput';
 type Move = [path: string, changes?: (old: URLSearchParams) => Record<string, string | null>];
 
 const MOVES: Record<string, Move> = {
-  'happened': ['/activity', old => ({ range: old.get('range') || 'hour' })],
+  happened: ['/activity', old => ({ range: old.get('range') || 'hour' })],
   'access/audit': [
     '/activity',
     old => {
       const { fromMs, toMs } = wholeMinutes(Number(old.get('from')), Number(old.get('to')));
-      return { target: null, part: old.get('target'), from: fromMs ? String(fromMs) : null, to: toMs ? String(toMs) : null };
+      return {
+        target: null,
+        part: old.get('target'),
+        from: fromMs ? String(fromMs) : null,
+        to: toMs ? String(toMs) : null,
+      };
     },
   ],
   'access/logins': ['/activity', () => ({ kind: 'logins' })],

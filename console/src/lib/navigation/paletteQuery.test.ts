@@ -11,7 +11,12 @@ test('action keywords are removed from the search query', () => {
 
 test('exact matches rank before prefix matches', () => {
   const names = ['a-gateway', 'gateway-main.yaml', 'gateway.yaml', 'gateway'];
-  expect(bestMatches(names, name => name, 'Gateway')).toEqual(['gateway', 'gateway.yaml', 'gateway-main.yaml', 'a-gateway']);
+  expect(bestMatches(names, name => name, 'Gateway')).toEqual([
+    'gateway',
+    'gateway.yaml',
+    'gateway-main.yaml',
+    'a-gateway',
+  ]);
 });
 
 test('addresses are distinguished from names', () => {

@@ -23,11 +23,14 @@ export function parseQuery(typed: string): { verb: Verb; text: string } {
 const wordsIn = (text: string): string[] => text.toLowerCase().split(/\s+/).filter(Boolean);
 
 /** Whether each word of the text is a part of one of the names. `*` represents any text. */
-export const hasWords = (text: string, names: string[]): boolean => wordsIn(text).every(word => names.some(name => matches(`*${word}*`, name.toLowerCase())));
+export const hasWords = (text: string, names: string[]): boolean =>
+  wordsIn(text).every(word => names.some(name => matches(`*${word}*`, name.toLowerCase())));
 
 /** Whether each word is a prefix of one of these words. Chinese has no spaces, so it matches at any position. */
 export const beginsWords = (text: string, known: string): boolean =>
-  wordsIn(text).every(word => wordsIn(known).some(one => (/\p{Script=Han}/u.test(word) ? one.includes(word) : one.startsWith(word))));
+  wordsIn(text).every(word =>
+    wordsIn(known).some(one => (/\p{Script=Han}/u.test(word) ? one.includes(word) : one.startsWith(word))),
+  );
 
 /** A search of the server: a part of a name, in one namespace or in all. */
 export type Interpretation = { name: string; namespaceId?: string };
@@ -39,7 +42,10 @@ const PLACES_MAX = 3;
  * The searches that find what several words may mean, the likeliest first: a name and its namespace, parts of a name in
  * their order, or a name with anything else, such as its group.
  */
-export function interpretationsOf(text: string, namespaces: Pick<Namespace, 'namespace' | 'namespaceShowName'>[]): Interpretation[] {
+export function interpretationsOf(
+  text: string,
+  namespaces: Pick<Namespace, 'namespace' | 'namespaceShowName'>[],
+): Interpretation[] {
   const words = wordsIn(text);
   if (words.length < 2) return [{ name: text }];
   const placed = namespaces.flatMap(({ namespace, namespaceShowName }) => {
@@ -51,7 +57,8 @@ export function interpretationsOf(text: string, namespaces: Pick<Namespace, 'nam
 }
 
 /** An address or the beginning of one. */
-export const isLikeAddress = (text: string): boolean => /^\d{1,3}(\.\d{0,3}){1,3}(:\d*)?$/.test(text) || /^[\da-f]*:[\da-f:]+$/i.test(text);
+export const isLikeAddress = (text: string): boolean =>
+  /^\d{1,3}(\.\d{0,3}){1,3}(:\d*)?$/.test(text) || /^[\da-f]*:[\da-f:]+$/i.test(text);
 
 /** The best names for a text first: the same one, then those that begin with it. Others stay in their order. */
 export function bestMatches<One>(all: One[], nameOf: (one: One) => string, text: string): One[] {
@@ -60,5 +67,8 @@ export function bestMatches<One>(all: One[], nameOf: (one: One) => string, text:
     const name = nameOf(one).toLowerCase();
     return name === wanted ? 0 : name.replace(/\.[^.]*$/, '') === wanted ? 1 : name.startsWith(wanted) ? 2 : 3;
   };
-  return all.map(one => ({ one, rank: rank(one) })).sort((one, other) => one.rank - other.rank).map(({ one }) => one);
+  return all
+    .map(one => ({ one, rank: rank(one) }))
+    .sort((one, other) => one.rank - other.rank)
+    .map(({ one }) => one);
 }

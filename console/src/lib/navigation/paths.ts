@@ -5,12 +5,15 @@ import type { ConfigName } from '../../api/configTypes';
 /** The address of a page from its parts, which may have any characters. */
 export const pathOf = (...parts: string[]): string => `/${parts.map(encodeURIComponent).join('/')}`;
 
-export const configPath = ({ namespaceId, groupName, dataId }: ConfigName): string => pathOf('config', namespaceId, groupName, dataId);
+export const configPath = ({ namespaceId, groupName, dataId }: ConfigName): string =>
+  pathOf('config', namespaceId, groupName, dataId);
 
-export const servicePath = (namespaceId: string, groupName: string, name: string): string => pathOf('service', namespaceId, groupName, name);
+export const servicePath = (namespaceId: string, groupName: string, name: string): string =>
+  pathOf('service', namespaceId, groupName, name);
 
 /** The address of a list in one namespace. An empty ID stands for all namespaces. */
-export const inNamespace = (path: string, namespaceId: string): string => (namespaceId === '' ? path : `${path}?namespaceId=${encodeURIComponent(namespaceId)}`);
+export const inNamespace = (path: string, namespaceId: string): string =>
+  namespaceId === '' ? path : `${path}?namespaceId=${encodeURIComponent(namespaceId)}`;
 
 export const secretsPath = (namespaceId: string): string => inNamespace('/secrets', namespaceId);
 
@@ -36,4 +39,5 @@ export function placeOf(path: string): Place | null {
   }
 }
 
-export const pathOfPlace = ({ kind, namespaceId, groupName, name }: Place): string => pathOf(kind, namespaceId, groupName, name);
+export const pathOfPlace = ({ kind, namespaceId, groupName, name }: Place): string =>
+  pathOf(kind, namespaceId, groupName, name);

@@ -7,7 +7,13 @@ import { useSession } from '../../session';
 import { PROPOSALS, type Proposal, waitingFor } from './proposalStatus';
 
 /** `everyMs`: a page that lists them asks more often than the menu. */
-export const useProposals = (everyMs = 30_000) => useQuery({ queryKey: ['proposals'], queryFn: () => get<Proposal[]>(PROPOSALS), refetchInterval: everyMs, staleTime: 2_000 });
+export const useProposals = (everyMs = 30_000) =>
+  useQuery({
+    queryKey: ['proposals'],
+    queryFn: () => get<Proposal[]>(PROPOSALS),
+    refetchInterval: everyMs,
+    staleTime: 2_000,
+  });
 
 /** Maximum number of read rejections that the browser remembers. */
 const READ_MAX = 100;

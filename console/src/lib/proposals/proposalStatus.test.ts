@@ -1,18 +1,50 @@
 import { expect, test, vi } from 'vitest';
-import { type Proposal, type Proposed, type ProposedText, namesOf, successorOf, waitingFor, waitsFor } from './proposalStatus';
+import {
+  type Proposal,
+  type Proposed,
+  type ProposedText,
+  namesOf,
+  successorOf,
+  waitingFor,
+  waitsFor,
+} from './proposalStatus';
 import { stepOf } from '../configs/releases';
 import { changesOf, isRevisable, rebasedContent } from './rebaseProposal';
 
 vi.hoisted(() => Object.assign(globalThis, { location: new URL('http://localhost/nacos/') }));
 
 const proposal = (changes: Partial<Proposal>): Proposal => ({
-  ...{ id: 7, revision: 7, author: 'ann', reason: '', openedMs: 0, configs: [], rules: null, oldRules: [], editors: ['ann'], approvals: [], comments: [] },
-  ...{ schedule: null, phase: 'open', endedBy: '', endedMs: 0, error: '', needed: 1, given: 0, isApproved: false, isOutdated: false, canPublish: true },
+  ...{
+    id: 7,
+    revision: 7,
+    author: 'ann',
+    reason: '',
+    openedMs: 0,
+    configs: [],
+    rules: null,
+    oldRules: [],
+    editors: ['ann'],
+    approvals: [],
+    comments: [],
+  },
+  ...{
+    schedule: null,
+    phase: 'open',
+    endedBy: '',
+    endedMs: 0,
+    error: '',
+    needed: 1,
+    given: 0,
+    isApproved: false,
+    isOutdated: false,
+    canPublish: true,
+  },
   ...changes,
 });
 
 test('a proposal needs attention from users who can take the next step', () => {
-  const waits = (changes: Partial<Proposal>): string[] => ['ann', 'bob'].filter(user => waitsFor(proposal(changes), user));
+  const waits = (changes: Partial<Proposal>): string[] =>
+    ['ann', 'bob'].filter(user => waitsFor(proposal(changes), user));
   expect(waits({})).toEqual(['bob']);
   expect(waits({ approvals: ['bob'], needed: 2 })).toEqual([]);
   expect(waits({ approvals: ['bob'], isApproved: true })).toEqual(['ann', 'bob']);
@@ -32,30 +64,72 @@ test('a rejection waits for its author until it is read or old', () => {
 });
 
 test('an outdated proposal is rebased on the published version', () => {
-  const text: ProposedText = { content: 'a\nB\nc\n', type: 'text', live: 'a\r\nb\r\nc\r\nd\r\n', liveMd5: '5', base: 'a\nb\nc\n', attributes: { desc: 'x' }, isOutdated: true };
+  const text: ProposedText = {
+    content: 'a\nB\nc\n',
+    type: 'text',
+    live: 'a\r\nb\r\nc\r\nd\r\n',
+    liveMd5: '5',
+    base: 'a\nb\nc\n',
+    attributes: { desc: 'x' },
+    isOutdated: true,
+  };
   const names = { mine: 'proposed', theirs: 'published' };
   expect(rebasedContent(text, names)).toBe('a\nB\nc\nd\n');
   expect(rebasedContent({ ...text, live: null }, names)).toBe('a\nB\nc\n');
   expect(rebasedContent({ ...text, isOutdated: false }, names)).toBe('a\nB\nc\n');
   const config = { namespaceId: 'public', groupName: 'g', dataId: 'a', grayName: '', oldMd5: '4', newMd5: '6' };
   const name = { namespaceId: 'public', groupName: 'g', dataId: 'a', md5: '5' };
-  expect(changesOf([config], [text], ['a\nB\nc\nd\n']).map(stepOf)).toEqual([{ ...name, type: 'text', content: 'a\r\nB\r\nc\r\nd\r\n', desc: 'x' }]);
+  expect(changesOf([config], [text], ['a\nB\nc\nd\n']).map(stepOf)).toEqual([
+    { ...name, type: 'text', content: 'a\r\nB\r\nc\r\nd\r\n', desc: 'x' },
+  ]);
   expect(changesOf([config], [{ ...text, content: null }], ['']).map(stepOf)).toEqual([name]);
   expect(changesOf([config], [{ ...text, content: null, live: null }], [''])).toEqual([]);
 });
 
 test('a rejected proposal is followed by the next one for its configs', () => {
-  const config = (dataId: string, newMd5 = 'a') => ({ namespaceId: 'prod', groupName: 'g', dataId, grayName: '', oldMd5: '', newMd5 });
-  const rejected = proposal({ phase: 'rejected', endedBy: 'bob', endedMs: 10, reason: 'pool', configs: [config('one'), config('two')] });
-  const later = (changes: Partial<Proposal>): Proposal => proposal({ id: 9, openedMs: 20, configs: [config('one', 'b')], ...changes });
-  const follows = (changes: Partial<Proposal>): boolean => successorOf(rejected, [later(changes), rejected]) !== undefined;
-  expect([{}, { author: 'cy', reason: 'pool' }, { author: 'cy', configs: [config('one')] }].map(follows)).toEqual([true, true, true]);
-  expect([{ author: 'cy' }, { openedMs: 5 }, { phase: 'withdrawn' as const }, { configs: [config('three')] }, { configs: [] }].filter(follows)).toEqual([]);
+  const config = (dataId: string, newMd5 = 'a') => ({
+    namespaceId: 'prod',
+    groupName: 'g',
+    dataId,
+    grayName: '',
+    oldMd5: '',
+    newMd5,
+  });
+  const rejected = proposal({
+    phase: 'rejected',
+    endedBy: 'bob',
+    endedMs: 10,
+    reason: 'pool',
+    configs: [config('one'), config('two')],
+  });
+  const later = (changes: Partial<Proposal>): Proposal =>
+    proposal({ id: 9, openedMs: 20, configs: [config('one', 'b')], ...changes });
+  const follows = (changes: Partial<Proposal>): boolean =>
+    successorOf(rejected, [later(changes), rejected]) !== undefined;
+  expect([{}, { author: 'cy', reason: 'pool' }, { author: 'cy', configs: [config('one')] }].map(follows)).toEqual([
+    true,
+    true,
+    true,
+  ]);
+  expect(
+    [
+      { author: 'cy' },
+      { openedMs: 5 },
+      { phase: 'withdrawn' as const },
+      { configs: [config('three')] },
+      { configs: [] },
+    ].filter(follows),
+  ).toEqual([]);
   expect(waitingFor([later({}), rejected], 'ann', [], 30)).toEqual([]);
 });
 
 test('equal names in two groups are two configs, and the configs of an agent are one', () => {
-  const config = (groupName: string, subject?: string) => ({ namespaceId: 'prod', groupName, dataId: 'a.yaml', subject });
+  const config = (groupName: string, subject?: string) => ({
+    namespaceId: 'prod',
+    groupName,
+    dataId: 'a.yaml',
+    subject,
+  });
   const configs = [config('one'), config('two'), config('agent', 'helper'), config('agent-version', 'helper')];
   expect(namesOf({ configs } as Proposal)).toEqual(['a.yaml', 'a.yaml', 'helper']);
 });

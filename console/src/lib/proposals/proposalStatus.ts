@@ -100,7 +100,10 @@ export interface Resource {
   /** Covers the latest version and a few versions that the change affects. */
   contents: {
     version: string;
-    prompt?: { template: string; variables: { name: string; defaultValue: string | null; description: string | null }[] };
+    prompt?: {
+      template: string;
+      variables: { name: string; defaultValue: string | null; description: string | null }[];
+    };
     /** A file has no `text` if it is binary or too large. */
     files?: { path: string; bytes: number; md5: string; isExecutable: boolean; text: string | null }[];
   }[];
@@ -113,13 +116,20 @@ export const EMERGENCY = 'Its texts were published in an emergency.';
 export const EMERGENCY_RULES = 'Its rules were set in an emergency.';
 
 /** The last comment of the user who has ended a proposal. */
-export const closingComment = ({ comments, endedBy, endedMs }: Proposal): Proposal['comments'][number] | undefined => comments.findLast(one => one.user === endedBy && one.atMs <= endedMs);
+export const closingComment = ({ comments, endedBy, endedMs }: Proposal): Proposal['comments'][number] | undefined =>
+  comments.findLast(one => one.user === endedBy && one.atMs <= endedMs);
 
 /** Whether it was published in an emergency. To the server, it is rejected or withdrawn. */
-export const isEmergencyPublished = (one: Proposal): boolean => (one.phase === 'rejected' || one.phase === 'withdrawn') && closingComment(one)?.text === (one.rules ? EMERGENCY_RULES : EMERGENCY);
+export const isEmergencyPublished = (one: Proposal): boolean =>
+  (one.phase === 'rejected' || one.phase === 'withdrawn') &&
+  closingComment(one)?.text === (one.rules ? EMERGENCY_RULES : EMERGENCY);
 
 export const canApprove = (one: Proposal, user: string | null): boolean =>
-  one.phase === 'open' && one.canPublish && user !== null && !one.editors.includes(user) && !one.approvals.includes(user);
+  one.phase === 'open' &&
+  one.canPublish &&
+  user !== null &&
+  !one.editors.includes(user) &&
+  !one.approvals.includes(user);
 
 /** Whether the next step is up to this user. */
 export function waitsFor(one: Proposal, user: string | null): boolean {
@@ -129,7 +139,8 @@ export function waitsFor(one: Proposal, user: string | null): boolean {
   return one.isApproved ? one.canPublish && one.schedule === null : canApprove(one, user);
 }
 
-const targetOf = ({ namespaceId, groupName, dataId, grayName }: Proposed): string => JSON.stringify([namespaceId, groupName, dataId, grayName]);
+const targetOf = ({ namespaceId, groupName, dataId, grayName }: Proposed): string =>
+  JSON.stringify([namespaceId, groupName, dataId, grayName]);
 
 /**
  * The proposal that has taken the place of one that cannot be published any more. The server keeps no link between them. So it is the
@@ -137,11 +148,16 @@ const targetOf = ({ namespaceId, groupName, dataId, grayName }: Proposed): strin
  */
 export function successorOf(one: Proposal, all: readonly Proposal[]): Proposal | undefined {
   const texts = new Map(one.configs.map(config => [targetOf(config), config.newMd5]));
-  const isLater = (other: Proposal): boolean => other.id > one.id && (one.phase === 'open' || other.openedMs >= one.endedMs) && (other.phase !== 'withdrawn' || isEmergencyPublished(other));
+  const isLater = (other: Proposal): boolean =>
+    other.id > one.id &&
+    (one.phase === 'open' || other.openedMs >= one.endedMs) &&
+    (other.phase !== 'withdrawn' || isEmergencyPublished(other));
   const isAlike = ({ author, reason, configs }: Proposal): boolean =>
     configs.length > 0 &&
     configs.every(config => texts.has(targetOf(config))) &&
-    (author === one.author || (reason !== '' && reason === one.reason) || configs.every(config => texts.get(targetOf(config)) === config.newMd5));
+    (author === one.author ||
+      (reason !== '' && reason === one.reason) ||
+      configs.every(config => texts.get(targetOf(config)) === config.newMd5));
   return all.filter(other => isLater(other) && isAlike(other)).sort((first, second) => first.id - second.id)[0];
 }
 
@@ -149,14 +165,32 @@ export function successorOf(one: Proposal, all: readonly Proposal[]): Proposal |
 const TOLD_MS = 14 * 86_400_000;
 
 /** The proposals that wait for a user, with own ones that were rejected, unless their ids are among those `read` or they were proposed again. */
-export const waitingFor = (all: readonly Proposal[], user: string | null, read: readonly number[], nowMs: number): Proposal[] =>
-  all.filter(one => (one.phase === 'rejected' ? one.author === user && one.endedBy !== user && !isEmergencyPublished(one) && nowMs - one.endedMs < TOLD_MS && !read.includes(one.id) && !successorOf(one, all) : waitsFor(one, user)));
+export const waitingFor = (
+  all: readonly Proposal[],
+  user: string | null,
+  read: readonly number[],
+  nowMs: number,
+): Proposal[] =>
+  all.filter(one =>
+    one.phase === 'rejected'
+      ? one.author === user &&
+        one.endedBy !== user &&
+        !isEmergencyPublished(one) &&
+        nowMs - one.endedMs < TOLD_MS &&
+        !read.includes(one.id) &&
+        !successorOf(one, all)
+      : waitsFor(one, user),
+  );
 
 /** The distinct names that a proposal changes. Backing configs use the name of their MCP server or agent. */
 export function namesOf({ configs, rotation }: Proposal): string[] {
   if (rotation && configs.length === 0) return [rotation.name];
-  const once = new Map(configs.map(one => [JSON.stringify([one.namespaceId, one.subject ?? [one.groupName, one.dataId]]), one]));
+  const once = new Map(
+    configs.map(one => [JSON.stringify([one.namespaceId, one.subject ?? [one.groupName, one.dataId]]), one]),
+  );
   return [...once.values()].map(one => one.subject ?? one.dataId);
 }
 
-export const namespacesOf = ({ configs, rules, rotation }: Proposal): string[] => [...new Set([rules, rotation, ...configs].flatMap(one => one?.namespaceId ?? []))];
+export const namespacesOf = ({ configs, rules, rotation }: Proposal): string[] => [
+  ...new Set([rules, rotation, ...configs].flatMap(one => one?.namespaceId ?? [])),
+];

@@ -6,20 +6,31 @@ import type { Proposal, Proposed, ProposedText } from './proposalStatus';
 import type { Change } from '../configs/releases';
 
 /** A gray step depends on both the stable and the gray version, so merging its changes one by one would revert one of them. */
-export function isRevisable({ phase, isOutdated, configs }: Pick<Proposal, 'phase' | 'isOutdated' | 'configs'>): boolean {
+export function isRevisable({
+  phase,
+  isOutdated,
+  configs,
+}: Pick<Proposal, 'phase' | 'isOutdated' | 'configs'>): boolean {
   const isCurrent = phase === 'open' && !isOutdated;
   return isCurrent || configs.every(one => !one.grayName);
 }
 
 /** The content of the next revision: the proposal merged with changes published since. */
-export function rebasedContent({ content, base, live, isOutdated }: ProposedText, names: { mine: string; theirs: string }): string {
+export function rebasedContent(
+  { content, base, live, isOutdated }: ProposedText,
+  names: { mine: string; theirs: string },
+): string {
   const proposed = normalizeLineEndings(content ?? '');
   if (!isOutdated || live === null) return proposed;
   return merge(proposed, normalizeLineEndings(base ?? ''), normalizeLineEndings(live), names).text;
 }
 
 /** The changes of a proposal with the edited content. Configs that are already deleted are omitted. */
-export function changesOf(configs: readonly Proposed[], before: readonly ProposedText[], texts: readonly string[]): Change[] {
+export function changesOf(
+  configs: readonly Proposed[],
+  before: readonly ProposedText[],
+  texts: readonly string[],
+): Change[] {
   const all = configs.map(({ namespaceId, groupName, dataId, grayName }, at): Change => {
     const { content, type, live, liveMd5, attributes, changedAttributes = [] } = before[at]!;
     const proposed = content === null ? {} : { ...attributes, type };
@@ -27,7 +38,8 @@ export function changesOf(configs: readonly Proposed[], before: readonly Propose
     return {
       ...{ namespaceId, groupName, dataId, grayName: grayName || undefined, md5: liveMd5 },
       before: live === null ? null : { content: live, attributes: published },
-      after: content === null ? null : { content: restoreLineEndings(live ?? content, texts[at]!), attributes: proposed },
+      after:
+        content === null ? null : { content: restoreLineEndings(live ?? content, texts[at]!), attributes: proposed },
     };
   });
   return all.filter(one => one.before ?? one.after);

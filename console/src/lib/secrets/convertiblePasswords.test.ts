@@ -23,13 +23,19 @@ const CASES: [type: string, content: string, value: string][] = [
   ['text', '-----BEGIN PRIVATE KEY-----\nhush\n-----END PRIVATE KEY-----\n', 'hush'],
 ];
 
-test.each(CASES)('conversion keeps the resolved content, and the reference is not masked: %s %j', (type, content, value) => {
-  const passwords = passwordsIn(content, type);
-  expect(passwords.map(one => one.value)).toEqual([value]);
-  const published = restoreLineEndings(content, normalizeLineEndings(withMasks(content, passwords[0]!.spans, REFERENCE)));
-  expect(published.replace(REFERENCE, () => value)).toBe(content);
-  expect(masked(published, type)).toBe(published);
-});
+test.each(CASES)(
+  'conversion keeps the resolved content, and the reference is not masked: %s %j',
+  (type, content, value) => {
+    const passwords = passwordsIn(content, type);
+    expect(passwords.map(one => one.value)).toEqual([value]);
+    const published = restoreLineEndings(
+      content,
+      normalizeLineEndings(withMasks(content, passwords[0]!.spans, REFERENCE)),
+    );
+    expect(published.replace(REFERENCE, () => value)).toBe(content);
+    expect(masked(published, type)).toBe(published);
+  },
+);
 
 test('a reference is never a part of a password', () => {
   expect(passwordsIn(`password: hush${REFERENCE}`, 'yaml').map(one => one.value)).toEqual(['hush']);
@@ -38,7 +44,11 @@ test('a reference is never a part of a password', () => {
 
 test('equal passwords are converted together, and no key reveals a password', () => {
   const passwords = passwordsIn('password: one\ntokens: [first, second]\nmail:\n  secret: one', 'yaml');
-  expect(passwords.map(({ key, lines }) => [key, lines])).toEqual([['password', [1, 4]], ['tokens', [2]], ['password', [2]]]);
+  expect(passwords.map(({ key, lines }) => [key, lines])).toEqual([
+    ['password', [1, 4]],
+    ['tokens', [2]],
+    ['password', [2]],
+  ]);
 });
 
 test('the suggested name is valid and unused', () => {
@@ -48,6 +58,11 @@ test('the suggested name is valid and unused', () => {
 
 test('a password with escapes is stored as applications read it', () => {
   const found = CASES.map(([type, content]) => unescaped(content, type, passwordsIn(content, type)[0]!));
-  expect(found.flatMap(one => (one ? [`${one.escape} ${one.value}`] : []))).toEqual(['json hu"sh\n', 'json hush$&', 'properties hu:sh', 'xml hu&sh']);
+  expect(found.flatMap(one => (one ? [`${one.escape} ${one.value}`] : []))).toEqual([
+    'json hu"sh\n',
+    'json hush$&',
+    'properties hu:sh',
+    'xml hu&sh',
+  ]);
   expect(passwordsIn(`password: "${referenceTo('db', 'json')}"`, 'yaml')).toEqual([]);
 });

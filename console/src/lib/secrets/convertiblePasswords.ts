@@ -22,7 +22,12 @@ export function passwordsIn(content: string, type: string): Password[] {
   for (const span of secretsIn(content, type)) {
     line += content.slice(previous.from, span.from).split('\n').length - 1;
     // The key is displayed, so the search must not reach the previous password.
-    const key = content.slice(previous.to, span.from).slice(-KEY_MAX).match(/[a-z]\w*(?:[.-]\w+)*/gi)?.at(-1) ?? 'password';
+    const key =
+      content
+        .slice(previous.to, span.from)
+        .slice(-KEY_MAX)
+        .match(/[a-z]\w*(?:[.-]\w+)*/gi)
+        ?.at(-1) ?? 'password';
     const value = content.slice(span.from, span.to);
     const { spans = [], lines = [], ...first } = byValue.get(value) ?? {};
     byValue.set(value, { value, key, ...first, spans: [...spans, span], lines: [...lines, line] });
@@ -34,16 +39,29 @@ export function passwordsIn(content: string, type: string): Password[] {
 const ENTITIES: Partial<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };
 
 /** For a password with escapes: what applications read, and the escape with which the reference writes it. */
-export function unescaped(content: string, type: string, { value, spans }: Password): { value: string; escape: string } | null {
+export function unescaped(
+  content: string,
+  type: string,
+  { value, spans }: Password,
+): { value: string; escape: string } | null {
   const before = spans.map(({ from }) => content.slice(0, from));
   const result = (escape: string, plain: string) => (plain === value ? null : { value: plain, escape });
   if (type === 'properties') return result(type, unescapeProperty(value));
-  if (type === 'xml' && /^([^&\n\t]|&(amp|lt|gt|quot|apos);)*$/.test(value) && before.every(text => text.lastIndexOf('<![CDATA[') <= text.lastIndexOf(']]>'))) {
-    return result(type, value.replace(/&(\w+);/g, (_, name: string) => ENTITIES[name]!));
+  if (
+    type === 'xml' &&
+    /^([^&\n\t]|&(amp|lt|gt|quot|apos);)*$/.test(value) &&
+    before.every(text => text.lastIndexOf('<![CDATA[') <= text.lastIndexOf(']]>'))
+  ) {
+    return result(
+      type,
+      value.replace(/&(\w+);/g, (_, name: string) => ENTITIES[name]!),
+    );
   }
   const isQuoted = before.every(text => /(^|[:=,[-])\s*"([^"\\]|\\.)*$/.test(text.slice(text.lastIndexOf('\n') + 1)));
   const isJson = /^([^"\\\p{Cc}]|\\["\\/bfnrt]|\\u[\da-fA-F]{4})*$/u.test(value);
-  return ['json', 'yaml', 'toml'].includes(type) && isQuoted && isJson ? result('json', JSON.parse(`"${value}"`) as string) : null;
+  return ['json', 'yaml', 'toml'].includes(type) && isQuoted && isJson
+    ? result('json', JSON.parse(`"${value}"`) as string)
+    : null;
 }
 
 /** For each escape, the texts that the server writes. It spells other texts differently. */

@@ -3,16 +3,22 @@
 const oneOf = (words: string): RegExp => new RegExp(`^(?:${words.trim().split(/\s+/).join('|')})s?$`);
 
 /** Each key that holds a password has one of these. Finding them is much quicker than reading every key of a text. */
-export const HINT = /pass|pw|secret|token|credential|key|auth|salt|identity|cookie|[as]k(?![a-z])|密[码碼钥鑰]|秘钥|私钥|口令|令牌|凭[证据]/gi;
+export const HINT =
+  /pass|pw|secret|token|credential|key|auth|salt|identity|cookie|[as]k(?![a-z])|密[码碼钥鑰]|秘钥|私钥|口令|令牌|凭[证据]/gi;
 
 /** Qualifiers that make a `key` secret. `public` and `primary` do not. */
-const OF_KEY = 'private|priv|access|api|app|secret|sign|signing|signature|encrypt|encryption|decrypt|crypto|cipher|aes|des|rsa|sm4|hmac|jwt|master|licen[sc]e|auth|client|shared|account|subscription|ssh|tls|mch|pay|v3';
+const OF_KEY =
+  'private|priv|access|api|app|secret|sign|signing|signature|encrypt|encryption|decrypt|crypto|cipher|aes|des|rsa|sm4|hmac|jwt|master|licen[sc]e|auth|client|shared|account|subscription|ssh|tls|mch|pay|v3';
 
 /** These words also match before other words, as in `password_old`, and apply to nested keys. */
-const STRONG = new RegExp(`(?:password|passwd|passphrase|passcode|pwd|secret|token|credential|(?:^|secret|access|api|private)(?:${OF_KEY})?key(?<!^key)(?:id)?)s?$|^(?:密[码碼钥鑰]|秘钥|私钥|口令|令牌|凭[证据])$`);
+const STRONG = new RegExp(
+  `(?:password|passwd|passphrase|passcode|pwd|secret|token|credential|(?:^|secret|access|api|private)(?:${OF_KEY})?key(?<!^key)(?:id)?)s?$|^(?:密[码碼钥鑰]|秘钥|私钥|口令|令牌|凭[证据])$`,
+);
 
 /** These words match only at the end of a key: `auth.type` and `pass-through` are harmless. */
-const WEAK = oneOf('pass pw ak sk salt cookie auth authorization (?:key|store|require|db|user|admin|root|bind|smtp)pass masterauth identityvalue');
+const WEAK = oneOf(
+  'pass pw ak sk salt cookie auth authorization (?:key|store|require|db|user|admin|root|bind|smtp)pass masterauth identityvalue',
+);
 
 /** Two words that are one name. */
 const PAIR = new RegExp(`^(?:(?:${OF_KEY}) keys?|pass (?:word|phrase|code)|identity value)$`);
@@ -33,7 +39,10 @@ const AMOUNT = oneOf('max min num total input output prompt completion budget');
 
 /** The words of a name in any style: `dbPassword`, `DB_PASSWORD`, `db-password2`, `数据库密码`. */
 function wordsOf(name: string): string[] {
-  const spaced = name.replace(/([a-z\d])([A-Z])/g, '$1 $2').replace(/([A-Z])([A-Z][a-z]{2})/g, '$1 $2').replace(/密[码碼钥鑰]|秘钥|私钥|口令|令牌|凭[证据]/g, ' $& ');
+  const spaced = name
+    .replace(/([a-z\d])([A-Z])/g, '$1 $2')
+    .replace(/([A-Z])([A-Z][a-z]{2})/g, '$1 $2')
+    .replace(/密[码碼钥鑰]|秘钥|私钥|口令|令牌|凭[证据]/g, ' $& ');
   return spaced.toLowerCase().match(/sm4|v3|[a-z]+|[\u4e00-\u9fff]+/g) ?? [];
 }
 
@@ -48,7 +57,11 @@ interface Word {
 const KEY_MAX = 200;
 
 function read(key: string): Word[] {
-  const parts = key.slice(-KEY_MAX).split('.').map(wordsOf).filter(words => words.length > 0);
+  const parts = key
+    .slice(-KEY_MAX)
+    .split('.')
+    .map(wordsOf)
+    .filter(words => words.length > 0);
   const words: Word[] = [];
   parts.forEach((part, number) =>
     part.forEach((text, at) => {
@@ -67,9 +80,15 @@ function judge(key: string): 'itself' | 'weak' | 'within' | null {
   if (WEAK.test(last)) return 'weak';
   if (at < 0) return null;
   const found = words[at]!.text;
-  if (/^(max)?tokens$/.test(found) && (found !== 'tokens' || words.slice(Math.max(0, at - 2), at).some(word => AMOUNT.test(word.text)))) return null;
+  if (
+    /^(max)?tokens$/.test(found) &&
+    (found !== 'tokens' || words.slice(Math.max(0, at - 2), at).some(word => AMOUNT.test(word.text)))
+  )
+    return null;
   if (at === words.length - 1) return 'itself';
-  return SETTING.test(last) || CHINESE_SETTING.test(last) || (last === 'user' && found.includes('credential')) ? null : 'within';
+  return SETTING.test(last) || CHINESE_SETTING.test(last) || (last === 'user' && found.includes('credential'))
+    ? null
+    : 'within';
 }
 
 /** Whether a key such as `spring.datasource.password` holds a password. */

@@ -10,7 +10,7 @@ const wanted = (text: string): string => text.replace(/«[^»]*»/g, MASK);
 const TEXTS: Record<string, string[]> = {
   yaml: [
     'db:\n  password: «a b#c» # rotated\n  pool: 10',
-    'password: "«a \\" b»"\nsecret: \'«it\'\'s»\'\nnext: 1',
+    "password: \"«a \\\" b»\"\nsecret: '«it''s»'\nnext: 1",
     'password: "«one\n  two»"\nnext: 1',
     'password: «one\n  two»\nnext: 1',
     'a:\n  private-key: |\n    «one\n\n    two: x»\n  next: 1',
@@ -65,7 +65,14 @@ const TEXTS: Record<string, string[]> = {
     '{\n  "args": [\n    "--api-key",\n    "«x»",\n    "serve"\n  ]\n}',
     '{"key":"-----BEGIN PRIVATE KEY-----«\\nMIIE\\n»-----END PRIVATE KEY-----\\n"}',
   ],
-  toml: ['password = "«x»" # note\npool = 1', 'secret = """\n«one\ntwo»"""\npool = 1', "db = { user = 'ann', password = '«a\\»' }", 'tokens = [\n  "«a»",\n  "«b»",\n]\npool = 1', '[secrets]\nmail = "«x»"\n[db]\nhost = "h"', '[api]\nkey = "«x»"'],
+  toml: [
+    'password = "«x»" # note\npool = 1',
+    'secret = """\n«one\ntwo»"""\npool = 1',
+    "db = { user = 'ann', password = '«a\\»' }",
+    'tokens = [\n  "«a»",\n  "«b»",\n]\npool = 1',
+    '[secrets]\nmail = "«x»"\n[db]\nhost = "h"',
+    '[api]\nkey = "«x»"',
+  ],
   xml: [
     '<db><password>«x»</password><user>ann</user></db>',
     '<password>\n  «x»\n</password>',
@@ -96,18 +103,25 @@ describe.each(Object.entries(TEXTS))('%s', (type, texts) => {
 });
 
 test('secret keys are detected in every naming style', () => {
-  const secret = 'password DB_PASSWORD dbPassword db-passwd redis.pwd clientSecret secretKey SECRET_KEY accessKeyId APIKey apikey x-api-key private_key key-store-password password2 password_old refreshToken credentials db.pass 密码 数据库密码 appSecret secrets.mail oss.sk oss.ak Cookie';
-  const harmless = 'token.ttl tokenTimeout password.min-length secret-name token-uri passwordless bypass pass-through secretary key primaryKey public-key keys cache.key-prefix max_tokens maxTokens auth.type author task disk break cookie.name token-service.instances 密码有效期';
+  const secret =
+    'password DB_PASSWORD dbPassword db-passwd redis.pwd clientSecret secretKey SECRET_KEY accessKeyId APIKey apikey x-api-key private_key key-store-password password2 password_old refreshToken credentials db.pass 密码 数据库密码 appSecret secrets.mail oss.sk oss.ak Cookie';
+  const harmless =
+    'token.ttl tokenTimeout password.min-length secret-name token-uri passwordless bypass pass-through secretary key primaryKey public-key keys cache.key-prefix max_tokens maxTokens auth.type author task disk break cookie.name token-service.instances 密码有效期';
   expect(secret.split(' ').filter(key => !isSecretKey(key))).toEqual([]);
   expect(harmless.split(' ').filter(isSecretKey)).toEqual([]);
 });
 
 test('a value is masked based on its key or format', () => {
-  expect([maskedValue('a.password', 'x'), maskedValue('url', 'redis://:x@cache'), maskedValue('pool', '10')]).toEqual([MASK, `redis://:${MASK}@cache`, '10']);
+  expect([maskedValue('a.password', 'x'), maskedValue('url', 'redis://:x@cache'), maskedValue('pool', '10')]).toEqual([
+    MASK,
+    `redis://:${MASK}@cache`,
+    '10',
+  ]);
 });
 
 /** Each line of a text, as a search would show it. */
-const found = (content: string, type: string): string[] => content.split('\n').map((line, at) => maskedLine({ line: { number: at + 1, text: line.trim() }, content, type }));
+const found = (content: string, type: string): string[] =>
+  content.split('\n').map((line, at) => maskedLine({ line: { number: at + 1, text: line.trim() }, content, type }));
 
 test.each([
   ['yaml', 'passwords:\n- «one»\n- «two»\npool: 10'],
@@ -116,7 +130,13 @@ test.each([
   ['toml', 'tokens = [\n"«a»",\n"«b»",\n]\n[secrets]\nmail = "«x»"'],
   ['json', '{\n"tokens": [\n"«a»"\n],\n"args": [\n"--api-key",\n"«x»",\n"serve"\n]\n}'],
   ['xml', '<password>\n«x»\n</password>\n<pool>1</pool>'],
-])('a search hit shows no password of several lines: %s %j', (type, text) => expect(found(bare(text), type)).toEqual(wanted(text).split('\n').map(line => line.trim())));
+])('a search hit shows no password of several lines: %s %j', (type, text) =>
+  expect(found(bare(text), type)).toEqual(
+    wanted(text)
+      .split('\n')
+      .map(line => line.trim()),
+  ),
+);
 
 test('a line fragment is masked by position, and a line without context entirely', () => {
   const content = '密\n{"password":"abcdef","pool":1,"token":"ghijkl"}';
@@ -141,14 +161,41 @@ type Tree = { [key: string]: string | string[] | Tree };
 /** Each part of a password has a `Q`, and nothing else has one. */
 function tree(seed: number): Tree {
   const { below, pick } = chance(seed);
-  const signs = [' ', '#', ' #', ': ', '=', '"', "'", '\\', ',', '}', ']', '{', '<', '&', ';', '\n', '\n\n', '密', ' - ', '@'];
-  const password = (): string => Array.from({ length: 1 + below(4) }, () => `Q${below(1_000)}`).reduce((text, part) => text + pick(signs) + part);
+  const signs = [
+    ' ',
+    '#',
+    ' #',
+    ': ',
+    '=',
+    '"',
+    "'",
+    '\\',
+    ',',
+    '}',
+    ']',
+    '{',
+    '<',
+    '&',
+    ';',
+    '\n',
+    '\n\n',
+    '密',
+    ' - ',
+    '@',
+  ];
+  const password = (): string =>
+    Array.from({ length: 1 + below(4) }, () => `Q${below(1_000)}`).reduce((text, part) => text + pick(signs) + part);
   const level = (depth: number): Tree => {
     const entries = Array.from({ length: 1 + below(4) }, (): [string, Tree[string]] => {
       const kind = below(depth < 3 ? 7 : 5);
-      if (kind < 2) return [pick(['password', 'DB_PASSWORD', 'clientSecret', 'api-key', 'accessToken', 'pwd']), password()];
+      if (kind < 2)
+        return [pick(['password', 'DB_PASSWORD', 'clientSecret', 'api-key', 'accessToken', 'pwd']), password()];
       if (kind === 2) return [pick(['passwords', 'apiKeys']), [password(), password()]];
-      if (kind < 5) return [pick(['host', 'pool', 'tokenTtl', 'user', 'password-policy']), pick(['10', 'db.example', 'a b', 'http://a:80/b'])];
+      if (kind < 5)
+        return [
+          pick(['host', 'pool', 'tokenTtl', 'user', 'password-policy']),
+          pick(['10', 'db.example', 'a b', 'http://a:80/b']),
+        ];
       return [pick(['db', 'mail', 'shop']), level(depth + 1)];
     });
     return Object.fromEntries(entries);
@@ -157,17 +204,37 @@ function tree(seed: number): Tree {
 }
 
 const flat = (one: Tree[string], path = ''): [string, string][] =>
-  typeof one === 'string' ? [[path, one]] : Object.entries(one).flatMap(([key, part]) => flat(part, Array.isArray(one) ? `${path}[${key}]` : path ? `${path}.${key}` : key));
+  typeof one === 'string'
+    ? [[path, one]]
+    : Object.entries(one).flatMap(([key, part]) =>
+        flat(part, Array.isArray(one) ? `${path}[${key}]` : path ? `${path}.${key}` : key),
+      );
 
 const inXml = (text: string): string => text.replace(/[<&"]/g, sign => `&#${sign.charCodeAt(0)};`);
 const elements = (one: Tree[string]): string =>
-  typeof one === 'string' ? inXml(one) : Object.entries(one).map(([key, part]) => (Array.isArray(one) ? `<item>${elements(part)}</item>` : `\n<${key}>${elements(part)}</${key}>`)).join('');
-const inlineToml = (one: Tree[string]): string => (typeof one === 'string' || Array.isArray(one) ? JSON.stringify(one) : `{ ${Object.entries(one).map(([key, part]) => `${key} = ${inlineToml(part)}`).join(', ')} }`);
+  typeof one === 'string'
+    ? inXml(one)
+    : Object.entries(one)
+        .map(([key, part]) =>
+          Array.isArray(one) ? `<item>${elements(part)}</item>` : `\n<${key}>${elements(part)}</${key}>`,
+        )
+        .join('');
+const inlineToml = (one: Tree[string]): string =>
+  typeof one === 'string' || Array.isArray(one)
+    ? JSON.stringify(one)
+    : `{ ${Object.entries(one)
+        .map(([key, part]) => `${key} = ${inlineToml(part)}`)
+        .join(', ')} }`;
 
 const WRITERS: [name: string, type: string, write: (one: Tree) => string][] = [
   ['YAML', 'yaml', one => toYaml(one)],
   ['YAML with folded lines', 'yaml', one => toYaml(one, { lineWidth: 12, minContentWidth: 4, indentSeq: false })],
-  ['YAML in quotes', 'yaml', one => toYaml(one, { defaultStringType: 'QUOTE_SINGLE', defaultKeyType: 'PLAIN', lineWidth: 20, minContentWidth: 4 })],
+  [
+    'YAML in quotes',
+    'yaml',
+    one =>
+      toYaml(one, { defaultStringType: 'QUOTE_SINGLE', defaultKeyType: 'PLAIN', lineWidth: 20, minContentWidth: 4 }),
+  ],
   ['YAML in blocks', 'yaml', one => toYaml(one, { defaultStringType: 'BLOCK_LITERAL', defaultKeyType: 'PLAIN' })],
   ['YAML in braces', 'yaml', one => toYaml(one, { collectionStyle: 'flow', lineWidth: 0 })],
   ['YAML without a type', 'text', one => toYaml(one)],
@@ -175,11 +242,39 @@ const WRITERS: [name: string, type: string, write: (one: Tree) => string][] = [
   ['JSON in one line', 'json', one => JSON.stringify(one)],
   ['JSON without a type', 'text', one => JSON.stringify(one)],
   ['JSON within JSON', 'json', one => JSON.stringify({ inner: JSON.stringify(one) })],
-  ['TOML', 'toml', one => Object.entries(one).map(([key, part]) => `${key} = ${inlineToml(part)}`).join('\n')],
-  ['properties', 'properties', one => flat(one).map(([key, value]) => `${key}=${value.replaceAll('\\', '\\\\').replaceAll('\n', '\\n\\\n  ')}`).join('\n')],
-  ['.env', 'text', one => flat(one).map(([key, value]) => `${key.replace(/\W/g, '_')}=${JSON.stringify(value)}`).join('\n')],
+  [
+    'TOML',
+    'toml',
+    one =>
+      Object.entries(one)
+        .map(([key, part]) => `${key} = ${inlineToml(part)}`)
+        .join('\n'),
+  ],
+  [
+    'properties',
+    'properties',
+    one =>
+      flat(one)
+        .map(([key, value]) => `${key}=${value.replaceAll('\\', '\\\\').replaceAll('\n', '\\n\\\n  ')}`)
+        .join('\n'),
+  ],
+  [
+    '.env',
+    'text',
+    one =>
+      flat(one)
+        .map(([key, value]) => `${key.replace(/\W/g, '_')}=${JSON.stringify(value)}`)
+        .join('\n'),
+  ],
   ['elements of XML', 'xml', one => `<all>${elements(one)}</all>`],
-  ['attributes of XML', 'xml', one => flat(one).map(([key, value]) => `<property name="${key}" value="${inXml(value)}"/>`).join('\n')],
+  [
+    'attributes of XML',
+    'xml',
+    one =>
+      flat(one)
+        .map(([key, value]) => `<property name="${key}" value="${inXml(value)}"/>`)
+        .join('\n'),
+  ],
 ];
 
 const SEEDS = Array.from({ length: 300 }, (_, at) => at + 1);
@@ -207,7 +302,41 @@ test('masking changes only the passwords in a document', { timeout: 60_000 }, ()
   }
 });
 
-const PIECES = ['password', 'secrets', 'key', 'name', 'value', ':', ': ', '=', '"', "'", '"""', '\\', '\n', '\r\n', '  ', '- ', '[', ']', '{', '}', '<', '>', '</', '|', '&a ', '*a', '://', '@', '#', ',', 'x', '<![CDATA[', '${'];
+const PIECES = [
+  'password',
+  'secrets',
+  'key',
+  'name',
+  'value',
+  ':',
+  ': ',
+  '=',
+  '"',
+  "'",
+  '"""',
+  '\\',
+  '\n',
+  '\r\n',
+  '  ',
+  '- ',
+  '[',
+  ']',
+  '{',
+  '}',
+  '<',
+  '>',
+  '</',
+  '|',
+  '&a ',
+  '*a',
+  '://',
+  '@',
+  '#',
+  ',',
+  'x',
+  '<![CDATA[',
+  '${',
+];
 
 test('masked spans are ordered and within bounds', () => {
   for (const seed of SEEDS) {
@@ -215,7 +344,10 @@ test('masked spans are ordered and within bounds', () => {
     for (const type of Object.keys(TEXTS)) {
       const text = Array.from({ length: below(80) }, () => pick(PIECES)).join('');
       const places = [-1, ...secretsIn(text, type).flatMap(({ from, to }) => [from, to]), text.length + 1];
-      expect(places.every((place, at) => at === 0 || place > places[at - 1]!), `seed ${seed}, ${type}: ${JSON.stringify(text)}`).toBe(true);
+      expect(
+        places.every((place, at) => at === 0 || place > places[at - 1]!),
+        `seed ${seed}, ${type}: ${JSON.stringify(text)}`,
+      ).toBe(true);
     }
   }
 });
@@ -226,11 +358,40 @@ test('masking time scales with length, even for pathological input', { timeout: 
     secretsIn(text, type);
     return process.cpuUsage(before).user / 1_000;
   };
-  const units = ['password=', 'password: "', 'password: [', 'pwd ', '<password>', '"pwd":"a",', 'secrets:\n ', 'pwd=a\\\n', 'a://b:c', '@a://b:', 'name="pwd" ', 'key: a\n', '[secrets]\n', 'pwd', ' ', '\\', '-----BEGIN PRIVATE KEY-----', 'pwd: *a\n&a ', 'pwd="""', '"name":"pwd","value":', '?pwd=&', ',pwd: {}x', '\n'];
+  const units = [
+    'password=',
+    'password: "',
+    'password: [',
+    'pwd ',
+    '<password>',
+    '"pwd":"a",',
+    'secrets:\n ',
+    'pwd=a\\\n',
+    'a://b:c',
+    '@a://b:',
+    'name="pwd" ',
+    'key: a\n',
+    '[secrets]\n',
+    'pwd',
+    ' ',
+    '\\',
+    '-----BEGIN PRIVATE KEY-----',
+    'pwd: *a\n&a ',
+    'pwd="""',
+    '"name":"pwd","value":',
+    '?pwd=&',
+    ',pwd: {}x',
+    '\n',
+  ];
   const { pick } = chance(1);
-  for (const unit of [...units, ...Array.from({ length: 20 }, () => `pwd${pick(PIECES)}${pick(PIECES)}${pick(PIECES)}`)]) {
+  for (const unit of [
+    ...units,
+    ...Array.from({ length: 20 }, () => `pwd${pick(PIECES)}${pick(PIECES)}${pick(PIECES)}`),
+  ]) {
     const type = pick(Object.keys(TEXTS));
-    const [short, long] = [10_000, 160_000].map(length => cost(`secrets: ${unit.repeat(length / unit.length)}\n${unit.repeat(length / unit.length)}`, type)) as [number, number];
+    const [short, long] = [10_000, 160_000].map(length =>
+      cost(`secrets: ${unit.repeat(length / unit.length)}\n${unit.repeat(length / unit.length)}`, type),
+    ) as [number, number];
     // Sixteen times the length; quadratic time would take 256 times as long.
     expect(long, `${type}: ${JSON.stringify(unit)}`).toBeLessThan(Math.max(short, 5) * 60);
   }

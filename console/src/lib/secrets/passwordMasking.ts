@@ -14,7 +14,10 @@ export const MASK = '••••••••';
 const FORMS: { hint: string; form: RegExp }[] = [
   { hint: 'PRIVATE KEY', form: /-----BEGIN [A-Z ]{0,30}PRIVATE KEY(?: BLOCK)?-----\s*([^]*?)(?:-----END |$)/dg },
   // The login in an address, up to its last @. Digits before a slash are a port.
-  { hint: '@', form: /:\/\/[^\s:/"'<>]{0,200}:(?!\d{1,5}(?:[/?#;]|,[\w.-]+:\d))((?:(?!:\/\/|[?&;]\w+=)[^\s"<>]){1,500})@/dg },
+  {
+    hint: '@',
+    form: /:\/\/[^\s:/"'<>]{0,200}:(?!\d{1,5}(?:[/?#;]|,[\w.-]+:\d))((?:(?!:\/\/|[?&;]\w+=)[^\s"<>]){1,500})@/dg,
+  },
   { hint: '@', form: /:\/\/([\w-]{20,500})@/dg },
   { hint: 'jdbc:oracle:', form: /jdbc:oracle:\w+:[^\s/@:]{1,200}\/(\S{1,200}?)@/dg },
   { hint: '@tcp(', form: /(?<![\w.-])[\w.-]{1,64}:(?!\/\/)([^\s"']{1,200})@tcp\(/dg },
@@ -56,7 +59,10 @@ function mergedSpans(text: string, type: string): Span[] {
 
 /** The text with `mask` in place of each span. */
 export function withMasks(text: string, spans: Span[], mask = MASK): string {
-  return spans.map(({ from }, at) => text.slice(spans[at - 1]?.to ?? 0, from) + mask).join('') + text.slice(spans.at(-1)?.to ?? 0);
+  return (
+    spans.map(({ from }, at) => text.slice(spans[at - 1]?.to ?? 0, from) + mask).join('') +
+    text.slice(spans.at(-1)?.to ?? 0)
+  );
 }
 
 /** A text to show, never to save. */
@@ -80,6 +86,12 @@ export function maskedLine({ line, content, type }: Hit): string {
   const begin = content.split('\n', line.number - 1).reduce((length, above) => length + above.length + 1, 0);
   const at = content.indexOf(line.text, begin);
   if (at < 0) return MASK;
-  const spans = secretsIn(content, type).map(({ from, to }) => ({ from: Math.max(0, from - at), to: Math.min(line.text.length, to - at) }));
-  return withMasks(line.text, spans.filter(({ from, to }) => from < to));
+  const spans = secretsIn(content, type).map(({ from, to }) => ({
+    from: Math.max(0, from - at),
+    to: Math.min(line.text.length, to - at),
+  }));
+  return withMasks(
+    line.text,
+    spans.filter(({ from, to }) => from < to),
+  );
 }

@@ -24,7 +24,8 @@ const TO_ARGUMENT = /(?:\\{0,3}["'],\s*|["']?\r?\n[ \t]*- +)(?!\s|\\{0,3}["']?-)
 const IS_NAME = /(?<=\b(?:name|key)\\*["']?\s*[:=>]\s*\\*["']?)/iy;
 const IN_TAG = /(?<=<([\w:.-]+)(\s[^<>]{0,300}))/y;
 /** From a name to the key `value` of the same entry. */
-const TO_VALUE = /(?:(?!\b(?:name|key)\\*["']?\s*[:=]|<[\w-]*name>|\n\s*(?:- |\[))[^{}]){0,200}?\b(?=value\\*["']?\s*[:=>])/iy;
+const TO_VALUE =
+  /(?:(?!\b(?:name|key)\\*["']?\s*[:=]|<[\w-]*name>|\n\s*(?:- |\[))[^{}]){0,200}?\b(?=value\\*["']?\s*[:=>])/iy;
 const FROM_VALUE = /(?<=\b(value\\*["']?\s*[:=](?:(?!\n\s*(?:- |\[))[^{}]){0,200}?))/iy;
 
 /** The rest of an object of JSON on both sides, up to a brace that is no part of a text such as `{token}`. */
@@ -74,7 +75,7 @@ export class Scan {
 
   /** The values, in no order. They may overlap. */
   all(): Span[] {
-    for (let at = 0; ; ) {
+    for (let at = 0; ;) {
       const hint = this.search(HINT, at);
       if (hint === this.text.length) break;
       const [start, end] = [hint - this.match(KEY_BEFORE, hint)![1]!.length, this.skip(KEY_AFTER, hint)];
@@ -89,7 +90,9 @@ export class Scan {
   /** Inspects the context of a word that may be a secret key. */
   private word(start: number, end: number): void {
     const word = this.text.slice(start, end);
-    const key = /^keys?$/i.test(word) ? `${this.match(WORD_BEFORE, start)?.[1] ?? this.parentOf(start, end)}.${word}` : word;
+    const key = /^keys?$/i.test(word)
+      ? `${this.match(WORD_BEFORE, start)?.[1] ?? this.parentOf(start, end)}.${word}`
+      : word;
     if (!isSecretKey(key)) return;
     if (this.match(/(?<=<(?:[\w-]{1,30}:)?)/y, start)) return this.element(end, word, key);
     if (/^is_?secret$/i.test(word) && this.match(/"\s*:\s*true/y, end)) return this.ofObject(start, key);
@@ -128,12 +131,18 @@ export class Scan {
     // The quote before the key opens a text that holds both key and value.
     const isInText = !quote && (before === '"' || before === "'");
     const lead = isInText ? undefined : this.match(BEGINS_LINE, start)?.[1];
-    const isJson = sign === ':' && !!quote && (this.type !== 'yaml' || lead === undefined) && this.type !== 'properties';
+    const isJson =
+      sign === ':' && !!quote && (this.type !== 'yaml' || lead === undefined) && this.type !== 'properties';
     if (isJson) this.value(this.skip(/\s*/y, at), key, END.ofItem);
     else if (lead === undefined) this.inline(start, at, key, sign!, whole);
     else if (this.type === 'properties') this.toLineEnd(at, key);
     else if (sign === ':' && /^[ \t-]*$/.test(lead)) this.yaml(at, lead.length, key);
-    else if (this.match(/["']/y, at) || (this.type === 'toml' && this.match(/[[{]/y, at)) || this.match(/\[\s*["']|\{\s*[\w"]+ ?=/y, at)) this.value(at, key, END.ofLine, true);
+    else if (
+      this.match(/["']/y, at) ||
+      (this.type === 'toml' && this.match(/[[{]/y, at)) ||
+      this.match(/\[\s*["']|\{\s*[\w"]+ ?=/y, at)
+    )
+      this.value(at, key, END.ofLine, true);
     else this.toLineEnd(at, key);
     return true;
   }
@@ -143,7 +152,8 @@ export class Scan {
     const follows = (what: RegExp): boolean => this.match(what, start) !== null;
     if (follows(/(?<=\$\{)/y)) this.scalar(this.skip(/-/y, at), key, END.ofPlaceholder);
     else if (sign === '=' && follows(/(?<=[?&]|&amp;)/y)) this.mask(at, this.search(END.ofQuery, at), key);
-    else if (sign === '=' && follows(/(?<=; ?)/y)) this.scalar(at, key, this.text[at] === '{' ? END.ofPlaceholder : END.ofProperty);
+    else if (sign === '=' && follows(/(?<=; ?)/y))
+      this.scalar(at, key, this.text[at] === '{' ? END.ofPlaceholder : END.ofProperty);
     else if (separator === '=') this.scalar(at, key, follows(/(?<=["'])/y) ? END.ofSentence : END.ofWord);
     // Without a space, it is a host with its port, or a name such as `token:user:7`.
     else if (separator === ':' && /^[ -~]*$/.test(key) && !follows(/(?<=["'])(?=authorization|x-)/iy)) return;
@@ -180,7 +190,8 @@ export class Scan {
     for (let at = from; at < text.length && (mayWrap || text[at] !== '\n'); at += 1) {
       if (quote === "'" && text.startsWith("''", at)) at += 1;
       // Three quotes close after those that belong to the value.
-      else if (text.startsWith(quote, at) && !(quote.length === 3 && quote[0] !== '\\' && text[at + 3] === quote[0])) return at;
+      else if (text.startsWith(quote, at) && !(quote.length === 3 && quote[0] !== '\\' && text[at + 3] === quote[0]))
+        return at;
       else if (text[at] === '\\' && hasEscapes) at += 1;
       // JSON within a text of JSON has its escapes twice.
       else if (quote === '\\"' && text.startsWith('\\\\', at)) at += text[at + 2] === '\\' ? 3 : 1;
@@ -191,7 +202,8 @@ export class Scan {
   /** The rest of the line, and the lines that a backslash joins to it. */
   private toLineEnd(at: number, key: string): number {
     let to = this.search(END.ofLine, at);
-    while (to < this.text.length && this.match(/(?<=(?<!\\)(?:\\\\)*\\)/y, to)) to = this.search(END.ofLine, this.skip(/\r?\n|\r/y, to));
+    while (to < this.text.length && this.match(/(?<=(?<!\\)(?:\\\\)*\\)/y, to))
+      to = this.search(END.ofLine, this.skip(/\r?\n|\r/y, to));
     return this.mask(at, to, key);
   }
 
@@ -223,7 +235,10 @@ export class Scan {
   /** Returns where the value ends; `null`: the line has none. */
   private yamlValue(start: number, column: number, key: string): number | null {
     const isYaml = this.type === 'yaml';
-    const at = this.skip(isYaml ? /(?:(?:&[\w-]+|!![\w]+)(?:[ \t]+|$)|![\w-]+[ \t]+){1,2}/my : /(?:&[\w-]+|!!?\w+)[ \t]+(?=[|>"'])/y, start);
+    const at = this.skip(
+      isYaml ? /(?:(?:&[\w-]+|!![\w]+)(?:[ \t]+|$)|![\w-]+[ \t]+){1,2}/my : /(?:&[\w-]+|!!?\w+)[ \t]+(?=[|>"'])/y,
+      start,
+    );
     if (this.match(isYaml ? /$|#[ \t]/my : /$/my, at)) return null;
     if (this.match(/["'[{]/y, at)) return this.value(at, key, END.ofLine, true);
     const alias = this.match(/\*([\w-]+)/y, at)?.[1];
@@ -245,8 +260,11 @@ export class Scan {
   private anchors(): void {
     if (this.aliases.size === 0) return;
     let done = 0;
-    for (const { 0: whole, 1: lead, 2: name, index } of this.text.matchAll(/^([ \t-]*)(?:[^\s&-][^\n&]*)?&([\w-]+)[ \t]+/gm)) {
-      if (index >= done && this.aliases.has(name!)) done = this.yamlValue(index + whole.length, lead!.length, 'password') ?? done;
+    for (const { 0: whole, 1: lead, 2: name, index } of this.text.matchAll(
+      /^([ \t-]*)(?:[^\s&-][^\n&]*)?&([\w-]+)[ \t]+/gm,
+    )) {
+      if (index >= done && this.aliases.has(name!))
+        done = this.yamlValue(index + whole.length, lead!.length, 'password') ?? done;
     }
   }
 
@@ -282,7 +300,11 @@ export class Scan {
     let line = this.next('\n', end) + 1;
     while (line < this.text.length && !this.match(/[ \t]*\[/y, line)) {
       const [head, name] = this.match(SECTION_KEY, line) ?? [];
-      line = this.next('\n', head === undefined ? line : this.value(line + head.length, `${key}.${name}`, END.ofLine, true)) + 1;
+      line =
+        this.next(
+          '\n',
+          head === undefined ? line : this.value(line + head.length, `${key}.${name}`, END.ofLine, true),
+        ) + 1;
     }
     [this.nestedTo, this.maskedTo] = [line, 0];
   }
@@ -358,7 +380,8 @@ export class Scan {
     // Variable names and authorization schemes are not secret.
     const variable = /^\$\{[\w.-]+:-?(?=[^}]*\}$)/.exec(value)?.[0];
     const head = variable ?? /^(?:Bearer|Basic|Digest) +/i.exec(value)?.[0] ?? '';
-    if (isSecret(key, value.slice(head.length))) this.spans.push({ from: from + head.length, to: from + value.length - (variable ? 1 : 0) });
+    if (isSecret(key, value.slice(head.length)))
+      this.spans.push({ from: from + head.length, to: from + value.length - (variable ? 1 : 0) });
     this.maskedTo = end;
     return end;
   }

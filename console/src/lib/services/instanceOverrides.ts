@@ -18,13 +18,23 @@ export interface Change {
 }
 
 /** Overrides only the values that differ from those of the instance, so that its application still controls the others. */
-export async function overrideInstance(service: ServiceName, instance: Instance, { weight, metadata }: Change, restoresLabels: boolean): Promise<void> {
+export async function overrideInstance(
+  service: ServiceName,
+  instance: Instance,
+  { weight, metadata }: Change,
+  restoresLabels: boolean,
+): Promise<void> {
   const address = { ip: instance.ip, port: instance.port, clusterName: instance.clusterName };
   const edited = Object.entries(metadata).filter(([name, value]) => instance.metadata[name] !== value);
   const deleted = Object.entries(instance.metadata).filter(([name]) => !Object.hasOwn(metadata, name));
-  const patch = (fields: { weight?: number; metadata?: string }): Promise<void> => put('v3/admin/ns/instance/partial', { ...service, ...address, ...fields });
+  const patch = (fields: { weight?: number; metadata?: string }): Promise<void> =>
+    put('v3/admin/ns/instance/partial', { ...service, ...address, ...fields });
   const changeLabels = async (send: typeof put, labels: [string, string][]): Promise<void> => {
-    const params = { ...service, instances: JSON.stringify([address]), metadata: JSON.stringify(Object.fromEntries(labels)) };
+    const params = {
+      ...service,
+      instances: JSON.stringify([address]),
+      metadata: JSON.stringify(Object.fromEntries(labels)),
+    };
     const { updated } = await send<{ updated: string[] }>('v3/admin/ns/instance/metadata/batch', params);
     if (updated.length === 0) throw new Error(i18next.t('The instance is no longer registered.'));
   };
@@ -41,9 +51,26 @@ export type ServiceInstance = ServiceName & Instance;
 
 /** Brings instances online or takes them offline in one request. `seconds` limits the time offline. */
 export async function setInstancesEnabled(all: ServiceInstance[], enabled: boolean, seconds = 0): Promise<void> {
-  const instances = all.map(({ namespaceId, groupName, serviceName, ip, port, clusterName }) => ({ namespaceId, groupName, serviceName, ip, port, clusterName }));
-  const { count } = await put<{ count: number }>('v3/console/rnacos/instances', { enabled, instances: JSON.stringify(instances), seconds: seconds || undefined });
-  if (count < all.length) throw new Error(i18next.t('Updated {{some}} of {{all}} instances. The others are no longer registered.', { some: count, all: all.length }));
+  const instances = all.map(({ namespaceId, groupName, serviceName, ip, port, clusterName }) => ({
+    namespaceId,
+    groupName,
+    serviceName,
+    ip,
+    port,
+    clusterName,
+  }));
+  const { count } = await put<{ count: number }>('v3/console/rnacos/instances', {
+    enabled,
+    instances: JSON.stringify(instances),
+    seconds: seconds || undefined,
+  });
+  if (count < all.length)
+    throw new Error(
+      i18next.t('Updated {{some}} of {{all}} instances. The others are no longer registered.', {
+        some: count,
+        all: all.length,
+      }),
+    );
 }
 
 /** An instance ID that is unique across services. */
@@ -58,7 +85,9 @@ export function matcherFor(typed: string): (one: Instance) => boolean {
   const wanted = typed.trim().toLowerCase();
   const isExact = COMPLETE_ADDRESS.test(wanted) || COMPLETE_PAIR.test(wanted);
   return one => {
-    const texts = [one.ip, withPort(one), ...Object.entries(one.metadata).map(pair => pair.join('='))].map(text => text.toLowerCase());
+    const texts = [one.ip, withPort(one), ...Object.entries(one.metadata).map(pair => pair.join('='))].map(text =>
+      text.toLowerCase(),
+    );
     return texts.some(text => (isExact ? text === wanted : text.includes(wanted)));
   };
 }

@@ -29,7 +29,8 @@ export function reindentYaml(text: string): string {
   const walk = (token: CST.Token | null | undefined, indent: number): void => {
     if (!token) return;
     if (token.type !== 'block-map' && token.type !== 'block-seq') {
-      const source = 'source' in token && token.type !== 'block-scalar' ? token.source : CST.stringify(token).replace(/\n$/, '');
+      const source =
+        'source' in token && token.type !== 'block-scalar' ? token.source : CST.stringify(token).replace(/\n$/, '');
       const { line } = counter.linePos(token.offset);
       for (let more = source.split('\n').length - 1; more > 0; more -= 1) continued.add(line + more);
       return;
@@ -46,13 +47,21 @@ export function reindentYaml(text: string): string {
     }
   };
   for (const token of tokens) if (token.type === 'document') walk(token.value, 0);
-  const [starts, lines] = [[...items], tokens.map(token => CST.stringify(token)).join('').replace(/\n$/, '').split('\n')];
+  const [starts, lines] = [
+    [...items],
+    tokens
+      .map(token => CST.stringify(token))
+      .join('')
+      .replace(/\n$/, '')
+      .split('\n'),
+  ];
   let [shift, next] = [0, 0];
   const moved = lines.map((line, at) => {
     const [item, old, isInside] = [items.get(at + 1), line.search(/[^ ]|$/), continued.has(at + 1)];
     if (item) [shift, next] = [item.shift, next + 1];
     const isComment = !isInside && line[old] === '#';
-    const indent = item?.indent ?? (old === 0 ? 0 : isComment ? (starts[next]?.[1].indent ?? 0) : Math.max(0, old + shift));
+    const indent =
+      item?.indent ?? (old === 0 ? 0 : isComment ? (starts[next]?.[1].indent ?? 0) : Math.max(0, old + shift));
     const result = ' '.repeat(indent) + line.slice(old);
     return isInside || continued.has(at + 2) ? result : result.replace(/(?<! ) +$/, '');
   });

@@ -20,7 +20,10 @@ test('JSON may have comments, and formatting does not drop them', () => {
 });
 
 test('a duplicate key is an error', () => {
-  expect(findSyntaxIssue('yaml', 'a:\n  b: 1\n  c: {d: 1}\n  b: 2\n')).toEqual({ message: 'Map keys must be unique: b', line: 4 });
+  expect(findSyntaxIssue('yaml', 'a:\n  b: 1\n  c: {d: 1}\n  b: 2\n')).toEqual({
+    message: 'Map keys must be unique: b',
+    line: 4,
+  });
   expect(findSyntaxIssue('yaml', 'a: 1\nlist:\n  - b: 1\n  - b: 2\n    b: 3\n')?.line).toBe(5);
   expect(findSyntaxIssue('yaml', 'a: {b: 1}\nc: {b: 1}\n---\na: 1\n')).toBeNull();
 });

@@ -42,7 +42,8 @@ function ofYaml(text: string): SyntaxIssue | null {
 }
 
 /** The parser compares each key with all others of its map, which takes minutes for large ones: `repeatedKey` looks. */
-const parse = (text: string): Document[] => parseAllDocuments(text, { logLevel: 'silent', uniqueKeys: false, prettyErrors: false });
+const parse = (text: string): Document[] =>
+  parseAllDocuments(text, { logLevel: 'silent', uniqueKeys: false, prettyErrors: false });
 
 function repeatedKey(document: Document): { key: string; offset: number } | null {
   let found: { key: string; offset: number } | null = null;

@@ -75,15 +75,23 @@ export async function check(type: string, text: string): Promise<SyntaxIssue | n
   if (type === 'xml') return ofXml(text);
   if (!canCheck(type) || text.trim() === '') return null;
   // As on the server, a word that is valid with and without quotes replaces each reference to a secret.
-  return (await run({ work: 'check', type, text: text.replace(REFERENCE, reference => 'true'.padEnd(reference.length)) })) as SyntaxIssue | null;
+  return (await run({
+    work: 'check',
+    type,
+    text: text.replace(REFERENCE, reference => 'true'.padEnd(reference.length)),
+  })) as SyntaxIssue | null;
 }
 
-export const format = async (type: string, text: string): Promise<string | null> => (await run({ work: 'format', type, text })) as string | null;
+export const format = async (type: string, text: string): Promise<string | null> =>
+  (await run({ work: 'format', type, text })) as string | null;
 
 function ofXml(text: string): SyntaxIssue | null {
   const error = new DOMParser().parseFromString(text, 'application/xml').querySelector('parsererror');
   if (!error) return null;
   // Chromium wraps the error in two sentences of its own.
   const [, line, message] = /line (\d+)[^:]*: ([^\n]*)/.exec(error.textContent) ?? [];
-  return { message: message?.replace(/Below is a rendering.*$/, '') ?? error.textContent, line: line ? Number(line) : null };
+  return {
+    message: message?.replace(/Below is a rendering.*$/, '') ?? error.textContent,
+    line: line ? Number(line) : null,
+  };
 }

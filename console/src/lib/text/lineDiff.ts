@@ -71,7 +71,10 @@ class Comparison {
 
     let [fromA, fromB] = [0, 0];
     while (fromA < sharedA.length && fromB < sharedB.length) {
-      const [windowA, windowB] = [sharedA.slice(fromA, fromA + WINDOW_LINES), sharedB.slice(fromB, fromB + WINDOW_LINES)];
+      const [windowA, windowB] = [
+        sharedA.slice(fromA, fromA + WINDOW_LINES),
+        sharedB.slice(fromB, fromB + WINDOW_LINES),
+      ];
       const isLast = fromA + WINDOW_LINES >= sharedA.length && fromB + WINDOW_LINES >= sharedB.length;
       const editsMax = Math.min(PART_EDITS_MAX, Math.sqrt(Math.max(1, this.work)));
       const found = this.shortestScript(windowA, windowB, Math.ceil(editsMax));
@@ -111,7 +114,9 @@ class Comparison {
   /** The longest sequence of unique lines that has the same order on both sides. */
   private anchors(): Match[] {
     const [uniqueA, uniqueB] = [uniquePositions(this.a), uniquePositions(this.b)];
-    const pairs = [...uniqueA].flatMap(([text, inA]): Match[] => (uniqueB.has(text) ? [[inA, uniqueB.get(text)!]] : []));
+    const pairs = [...uniqueA].flatMap(([text, inA]): Match[] =>
+      uniqueB.has(text) ? [[inA, uniqueB.get(text)!]] : [],
+    );
     return longestIncreasing(pairs);
   }
 }

@@ -17,12 +17,20 @@ test('a conflict shows both changes', () => {
 });
 
 test('changes to adjacent lines are merged', () => {
-  const merged = merge('db:\n  host: mine\n  port: 1\n  user: a', 'db:\n  host: old\n  port: 1\n  user: a', 'db:\n  host: old\n  port: 2\n  user: a', names);
+  const merged = merge(
+    'db:\n  host: mine\n  port: 1\n  user: a',
+    'db:\n  host: old\n  port: 1\n  user: a',
+    'db:\n  host: old\n  port: 2\n  user: a',
+    names,
+  );
   expect(merged).toEqual({ text: 'db:\n  host: mine\n  port: 2\n  user: a', conflicts: 0 });
   // A line that both have changed stays a conflict.
   const some = merge('A\nb\nmine', 'a\nb\nc', 'a\nB\ntheirs', names);
   expect(some.conflicts).toBe(1);
-  expect([resolveConflicts(some.text, 'mine'), resolveConflicts(some.text, 'theirs')]).toEqual(['A\nb\nmine', 'A\nB\ntheirs']);
+  expect([resolveConflicts(some.text, 'mine'), resolveConflicts(some.text, 'theirs')]).toEqual([
+    'A\nb\nmine',
+    'A\nB\ntheirs',
+  ]);
 });
 
 test('insertions and deletions next to a change are conflicts', () => {

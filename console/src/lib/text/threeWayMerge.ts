@@ -18,7 +18,9 @@ type Conflict = Required<Part>['conflict'] & { o: string[] };
 export function merge(mine: string, base: string, theirs: string, names: { mine: string; theirs: string }): Merged {
   const lines = (text: string): string[] => text.split('\n');
   const parts = regionsOf(lines(mine), lines(base), lines(theirs));
-  const out = parts.flatMap(({ ok = [], conflict }) => (conflict ? [`<<<<<<< ${names.theirs}`, ...conflict.b, '=======', ...conflict.a, `>>>>>>> ${names.mine}`] : ok));
+  const out = parts.flatMap(({ ok = [], conflict }) =>
+    conflict ? [`<<<<<<< ${names.theirs}`, ...conflict.b, '=======', ...conflict.a, `>>>>>>> ${names.mine}`] : ok,
+  );
   return { text: out.join('\n'), conflicts: parts.filter(part => part.conflict).length };
 }
 
@@ -30,7 +32,7 @@ function regionsOf(mine: string[], base: string[], theirs: string[]): Part[] {
   /** For each side, how many more lines than the base it has so far. */
   const growth = [0, 0];
   let done = 0;
-  for (let at = 0; at < hunks.length; ) {
+  for (let at = 0; at < hunks.length;) {
     const from = hunks[at]!.fromA;
     const starts = growth.map(lines => from + lines);
     const changedSides = new Set<number>();
@@ -44,7 +46,10 @@ function regionsOf(mine: string[], base: string[], theirs: string[]): Part[] {
     const a = mine.slice(starts[0], to + growth[0]!);
     const b = theirs.slice(starts[1], to + growth[1]!);
     const isConflict = changedSides.size === 2 && (a.length !== b.length || a.some((line, place) => line !== b[place]));
-    parts.push([{ ok: base.slice(done, from) }], isConflict ? neighbours({ a, o: base.slice(from, to), b }) : [{ ok: changedSides.has(0) ? a : b }]);
+    parts.push(
+      [{ ok: base.slice(done, from) }],
+      isConflict ? neighbours({ a, o: base.slice(from, to), b }) : [{ ok: changedSides.has(0) ? a : b }],
+    );
     done = to;
   }
   return [...parts.flat(), { ok: base.slice(done) }];
@@ -65,7 +70,7 @@ function neighbours({ a, o, b }: Conflict): Part[] {
   if (changes.some(one => Number.isNaN(one.to))) return [{ conflict: { a, b } }];
   const parts: Part[] = [];
   let done = 0;
-  for (let at = 0; at < changes.length; ) {
+  for (let at = 0; at < changes.length;) {
     const { from } = changes[at]!;
     let { to } = changes[at]!;
     const begun = at;
@@ -73,8 +78,12 @@ function neighbours({ a, o, b }: Conflict): Part[] {
     for (at += 1; at < changes.length && changes[at]!.from < to; at += 1) to = Math.max(to, changes[at]!.to);
     const some = changes.slice(begun, at);
     const [mine, theirs] = [a.slice(from, to), b.slice(from, to)];
-    const isShared = some.some(one => one.isMine) && some.some(one => !one.isMine) && mine.join('\n') !== theirs.join('\n');
-    parts.push({ ok: o.slice(done, from) }, isShared ? { conflict: { a: mine, b: theirs } } : { ok: some[0]!.isMine ? mine : theirs });
+    const isShared =
+      some.some(one => one.isMine) && some.some(one => !one.isMine) && mine.join('\n') !== theirs.join('\n');
+    parts.push(
+      { ok: o.slice(done, from) },
+      isShared ? { conflict: { a: mine, b: theirs } } : { ok: some[0]!.isMine ? mine : theirs },
+    );
     done = to;
   }
   return [...parts, { ok: o.slice(done) }];
@@ -82,15 +91,22 @@ function neighbours({ a, o, b }: Conflict): Part[] {
 
 /** Lines of `before` that others have replaced. Without an end if these are more or fewer. */
 function changesOf(before: string[], after: string[], isMine: boolean): Change[] {
-  return diffLines(before, after).hunks.map(({ fromA, toA, fromB, toB }) => ({ from: fromA, to: toA - fromA === toB - fromB ? toA : NaN, isMine }));
+  return diffLines(before, after).hunks.map(({ fromA, toA, fromB, toB }) => ({
+    from: fromA,
+    to: toA - fromA === toB - fromB ? toA : NaN,
+    isMine,
+  }));
 }
 
 export const hasConflictMarkers = (text: string): boolean => /^(<{7} |={7}$|>{7} )/m.test(text);
 
 /** Resolves all conflicts in favour of one side. */
 export function resolveConflicts(text: string, whose: 'mine' | 'theirs'): string {
-  return text.replace(/^<{7} [^\n]*\n([^]*?)^={7}\n([^]*?)^>{7} [^\n]*(\n|$)/gm, (_, theirs: string, mine: string, end: string) => {
-    const chosen = whose === 'mine' ? mine : theirs;
-    return end === '' ? chosen.replace(/\n$/, '') : chosen;
-  });
+  return text.replace(
+    /^<{7} [^\n]*\n([^]*?)^={7}\n([^]*?)^>{7} [^\n]*(\n|$)/gm,
+    (_, theirs: string, mine: string, end: string) => {
+      const chosen = whose === 'mine' ? mine : theirs;
+      return end === '' ? chosen.replace(/\n$/, '') : chosen;
+    },
+  );
 }

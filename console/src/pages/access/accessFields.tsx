@@ -39,7 +39,10 @@ export function AccessFields({ scopes, roleHelp }: { scopes: [Scope, ...Scope[]]
               <NamespaceOptions of={namespaces.data} />
             </select>
           </Field>
-          <Field name={t('Access level')} help={t('Applies to all configs, services and AI entries in the namespace, through a role named after it.')}>
+          <Field
+            name={t('Access level')}
+            help={t('Applies to all configs, services and AI entries in the namespace, through a role named after it.')}
+          >
             <select name="action">
               <option value="r">{t('read')}</option>
               <option value="rw">{t('read and write')}</option>
@@ -48,7 +51,13 @@ export function AccessFields({ scopes, roleHelp }: { scopes: [Scope, ...Scope[]]
         </>
       )}
       {scope === 'role' && <RoleField help={roleHelp} onType={setRole} />}
-      {scope === 'role' && role === ADMINISTRATORS && <p className="warn">{t('Administrators have all permissions. While an approval rule exists, this is audited and reported as an emergency.')}</p>}
+      {scope === 'role' && role === ADMINISTRATORS && (
+        <p className="warn">
+          {t(
+            'Administrators have all permissions. While an approval rule exists, this is audited and reported as an emergency.',
+          )}
+        </p>
+      )}
     </>
   );
 }
@@ -62,7 +71,8 @@ interface Permission {
 /** Names that are tried for the role of a namespace. */
 const NAMES_MAX = 10;
 
-const rowsOf = <Row,>(list: 'role' | 'permission', role: string, more = {}): Promise<Page<Row>> => get(`v3/auth/${list}/list`, { search: 'accurate', role, ...more, pageNo: 1, pageSize: 2 });
+const rowsOf = <Row,>(list: 'role' | 'permission', role: string, more = {}): Promise<Page<Row>> =>
+  get(`v3/auth/${list}/list`, { search: 'accurate', role, ...more, pageNo: 1, pageSize: 2 });
 
 /**
  * A role with exactly the permission that the form asks for, or an unused name for one. A role of that name with other
@@ -74,7 +84,10 @@ async function roleFor(form: FormData): Promise<{ permission: Permission; exists
   const name = `${namespaceId}-${action === 'r' ? 'read' : 'write'}`;
   for (let number = 1; number <= NAMES_MAX; number += 1) {
     const role = number === 1 ? name : `${name}-${number}`;
-    const [{ pageItems: granted }, users] = await Promise.all([rowsOf<Permission>('permission', role), rowsOf('role', role)]);
+    const [{ pageItems: granted }, users] = await Promise.all([
+      rowsOf<Permission>('permission', role),
+      rowsOf('role', role),
+    ]);
     const exists = granted.length === 1 && granted[0]!.resource === resource && granted[0]!.action === action;
     if (exists || granted.length + users.totalCount === 0) return { permission: { role, resource, action }, exists };
   }
@@ -98,7 +111,8 @@ export async function grantAccess(username: string, form: FormData): Promise<voi
   if (form.get('scope') !== 'namespace') return;
   const { permission, exists } = await roleFor(form);
   if (!exists) await createRole(permission, username);
-  else if ((await rowsOf('role', permission.role, { username })).totalCount === 0) await assignRole(permission.role, username);
+  else if ((await rowsOf('role', permission.role, { username })).totalCount === 0)
+    await assignRole(permission.role, username);
 }
 
 /** The confirmation for a successful `grantAccess`. */
@@ -107,9 +121,12 @@ export function useGrantMessage(): (user: string, form: FormData) => string {
   const namespaceName = useNamespaceName();
   return (user, form) => {
     if (form.get('scope') === 'none') return t('User {{name}} was created, but has no access yet.', { name: user });
-    if (form.get('scope') === 'role') return t('Assigned role {{role}} to {{user}}.', { role: formText(form, 'role'), user });
+    if (form.get('scope') === 'role')
+      return t('Assigned role {{role}} to {{user}}.', { role: formText(form, 'role'), user });
     const values = { user, place: namespaceName(formText(form, 'namespaceId')) };
-    return form.get('action') === 'r' ? t('Granted {{user}} read access to {{place}}.', values) : t('Granted {{user}} read and write access to {{place}}.', values);
+    return form.get('action') === 'r'
+      ? t('Granted {{user}} read access to {{place}}.', values)
+      : t('Granted {{user}} read and write access to {{place}}.', values);
   };
 }
 

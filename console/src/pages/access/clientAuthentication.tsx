@@ -22,14 +22,25 @@ interface Seen {
   lastMs: number;
 }
 
-const keyOf = (row: Seen): string => JSON.stringify([row.address, row.client, row.application, row.user, row.request, row.reason]);
+const keyOf = (row: Seen): string =>
+  JSON.stringify([row.address, row.client, row.application, row.user, row.request, row.reason]);
 
 /** Several nodes may report the same client. */
 function together(rows: Seen[]): Seen[] {
   const all = new Map<string, Seen>();
   for (const row of rows) {
     const known = all.get(keyOf(row));
-    all.set(keyOf(row), known ? { ...row, count: known.count + row.count, firstMs: Math.min(known.firstMs, row.firstMs), lastMs: Math.max(known.lastMs, row.lastMs) } : row);
+    all.set(
+      keyOf(row),
+      known
+        ? {
+            ...row,
+            count: known.count + row.count,
+            firstMs: Math.min(known.firstMs, row.firstMs),
+            lastMs: Math.max(known.lastMs, row.lastMs),
+          }
+        : row,
+    );
   }
   return [...all.values()];
 }
@@ -59,14 +70,21 @@ export function ClientAuthentication() {
             <p>
               {found.required ? (
                 <>
-                  <strong>{t('Client authentication is enabled.')}</strong> {t('These clients were rejected in the last 24 hours.')}
+                  <strong>{t('Client authentication is enabled.')}</strong>{' '}
+                  {t('These clients were rejected in the last 24 hours.')}
                 </>
               ) : (
                 <>
-                  <strong>{t('Anyone who can reach this server can read and change configs without logging in.')}</strong> {t('These clients would be rejected if authentication were enabled. Enable it when this list has been empty for a day.')}
+                  <strong>
+                    {t('Anyone who can reach this server can read and change configs without logging in.')}
+                  </strong>{' '}
+                  {t(
+                    'These clients would be rejected if authentication were enabled. Enable it when this list has been empty for a day.',
+                  )}
                 </>
               )}{' '}
-              {found.setByEnvironment && t('This node is configured with RNACOS_ENABLE_OPEN_API_AUTH, which takes precedence.')}
+              {found.setByEnvironment &&
+                t('This node is configured with RNACOS_ENABLE_OPEN_API_AUTH, which takes precedence.')}
             </p>
             {!found.setByEnvironment && (
               <button type="button" className="button" onClick={() => setAsks(true)}>
@@ -75,10 +93,22 @@ export function ClientAuthentication() {
             )}
           </div>
           {found.requests.length === 0 ? (
-            <Empty title={found.required ? t('No client was rejected') : t('No client would be rejected')} about={t('Idle applications may send no requests for hours.')} />
+            <Empty
+              title={found.required ? t('No client was rejected') : t('No client would be rejected')}
+              about={t('Idle applications may send no requests for hours.')}
+            />
           ) : (
             <table>
-              <Columns names={[t('Address'), t('Application'), [t('Request'), 'no-phone'], [t('Reason'), 'no-phone'], [t('Count'), 'n'], [t('Last seen'), 'n']]} />
+              <Columns
+                names={[
+                  t('Address'),
+                  t('Application'),
+                  [t('Request'), 'no-phone'],
+                  [t('Reason'), 'no-phone'],
+                  [t('Count'), 'n'],
+                  [t('Last seen'), 'n'],
+                ]}
+              />
               <tbody>
                 {found.requests.map(row => (
                   <tr key={keyOf(row)} className="two">
@@ -106,13 +136,24 @@ export function ClientAuthentication() {
               action={found.required ? t('Disable authentication') : t('Enable authentication')}
               danger={!found.required && found.requests.length > 0}
               onClose={() => setAsks(false)}
-              onDo={form => put('v3/console/rnacos/access/required', { required: !found.required, force: form.get('force') === 'on' }).then(refresh)}
+              onDo={form =>
+                put('v3/console/rnacos/access/required', {
+                  required: !found.required,
+                  force: form.get('force') === 'on',
+                }).then(refresh)
+              }
             >
-              <p className="second">{found.required ? t('Anyone who can reach the ports will be able to read and change configs and services.') : t('Unauthenticated requests will be rejected.')}</p>
+              <p className="second">
+                {found.required
+                  ? t('Anyone who can reach the ports will be able to read and change configs and services.')
+                  : t('Unauthenticated requests will be rejected.')}
+              </p>
               {!found.required && found.requests.length + found.silent.length > 0 && (
                 <label className="pick">
                   <input type="checkbox" name="force" />
-                  {found.silent.length > 0 ? t('Enable it although a node did not report its clients') : t('Also reject the clients on this list')}
+                  {found.silent.length > 0
+                    ? t('Enable it although a node did not report its clients')
+                    : t('Also reject the clients on this list')}
                 </label>
               )}
             </FormDialog>

@@ -40,9 +40,14 @@ export function EffectivePermissions() {
     groupName: filter('group'),
     name: filter('name'),
   };
-  const query = useQuery({ queryKey: ['effective', params], enabled: params.username !== '', queryFn: () => get<Found>('v3/console/rnacos/access/effective', params) });
+  const query = useQuery({
+    queryKey: ['effective', params],
+    enabled: params.username !== '',
+    queryFn: () => get<Found>('v3/console/rnacos/access/effective', params),
+  });
   const actions = useAllowed();
-  const told = (rule: Rule | null, may: string, mayNot: string): string => (rule ? `${may} (${rule.role}${punct(': ')}${rule.resource})` : mayNot);
+  const told = (rule: Rule | null, may: string, mayNot: string): string =>
+    rule ? `${may} (${rule.role}${punct(': ')}${rule.resource})` : mayNot;
   return (
     <>
       <form
@@ -52,7 +57,11 @@ export function EffectivePermissions() {
         onSubmit={event => {
           event.preventDefault();
           const form = new FormData(event.currentTarget);
-          setFilters(Object.fromEntries(['user', 'kind', 'namespaceId', 'group', 'name'].map(name => [name, formText(form, name)])));
+          setFilters(
+            Object.fromEntries(
+              ['user', 'kind', 'namespaceId', 'group', 'name'].map(name => [name, formText(form, name)]),
+            ),
+          );
         }}
       >
         <Field name={t('User')}>
@@ -85,7 +94,12 @@ export function EffectivePermissions() {
       {params.username === '' ? (
         <Empty title={t('Select a user')} />
       ) : (
-        <Loaded query={query} empty={found => !found.exists && <Empty title={t('User “{{name}}” does not exist.', { name: found.username })} />}>
+        <Loaded
+          query={query}
+          empty={found =>
+            !found.exists && <Empty title={t('User “{{name}}” does not exist.', { name: found.username })} />
+          }
+        >
           {found => (
             <>
               {found.decision && (
@@ -104,11 +118,20 @@ export function EffectivePermissions() {
                 <p>{joinList(found.roles)}</p>
               </div>
               {found.isInactive ? (
-                <Empty title={t('No access')} about={t('The user is locked, or its LDAP account is deleted or disabled.')} />
+                <Empty
+                  title={t('No access')}
+                  about={t('The user is locked, or its LDAP account is deleted or disabled.')}
+                />
               ) : found.isAdministrator ? (
-                <Empty title={t('Administrator: all permissions')} about={t('Only reading the value of a secret requires an explicit permission.')} />
+                <Empty
+                  title={t('Administrator: all permissions')}
+                  about={t('Only reading the value of a secret requires an explicit permission.')}
+                />
               ) : found.permissions.length === 0 ? (
-                <Empty title={t('No permissions yet')} about={t('Assign a role to the user, and add permissions to the role.')} />
+                <Empty
+                  title={t('No permissions yet')}
+                  about={t('Assign a role to the user, and add permissions to the role.')}
+                />
               ) : (
                 <table>
                   <Columns names={[t('Resource'), t('Access level'), t('Granted by role')]} />

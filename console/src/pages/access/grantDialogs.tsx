@@ -33,7 +33,10 @@ export function AssignRole({ role, onClose }: { role?: string; onClose: () => vo
   const [results, setResults] = useState<{ user: string; error: string }[]>([]);
   const [typed, setTyped] = useState(role);
   const assign = async (form: FormData): Promise<unknown> => {
-    const users = formText(form, 'user').split(',').map(user => user.trim()).filter(Boolean);
+    const users = formText(form, 'user')
+      .split(',')
+      .map(user => user.trim())
+      .filter(Boolean);
     const done: typeof results = [];
     for (const user of users) {
       const error = await assignRole(formText(form, 'role'), user).then(
@@ -51,7 +54,13 @@ export function AssignRole({ role, onClose }: { role?: string; onClose: () => vo
   return (
     <FormDialog title={t('Assign a role')} action={t('Assign')} onClose={onClose} onDo={assign}>
       <RoleField role={role} autoFocus={!role} onType={setTyped} />
-      {typed === ADMINISTRATORS && <p className="warn">{t('Administrators have all permissions. While an approval rule exists, this is audited and reported as an emergency.')}</p>}
+      {typed === ADMINISTRATORS && (
+        <p className="warn">
+          {t(
+            'Administrators have all permissions. While an approval rule exists, this is audited and reported as an emergency.',
+          )}
+        </p>
+      )}
       <Field name={t('User')} help={t('Separate multiple users with commas.')}>
         <input name="user" required autoFocus={!!role} list="known-users" autoComplete="off" />
         <NameSuggestions id="known-users" path="v3/auth/user/list" field="username" />
@@ -60,7 +69,9 @@ export function AssignRole({ role, onClose }: { role?: string; onClose: () => vo
         <ul role="alert">
           {results.map(one => (
             <li key={one.user} className={one.error ? 'bad' : 'good'}>
-              <strong>{one.user}</strong>{punct(': ')}{one.error || t('assigned')}
+              <strong>{one.user}</strong>
+              {punct(': ')}
+              {one.error || t('assigned')}
             </li>
           ))}
         </ul>
@@ -103,10 +114,28 @@ export function AddPermission({ role, onClose }: { role?: string; onClose: () =>
           <NamespaceOptions of={namespaces.data} />
         </select>
       </Field>
-      <Field name={t('Group')} help={kind === 'ai' ? t('AI entries have no groups.') : kind === 'secret' ? t('Secrets have no groups.') : t('Leave empty for all groups. * matches any text.')}>
+      <Field
+        name={t('Group')}
+        help={
+          kind === 'ai'
+            ? t('AI entries have no groups.')
+            : kind === 'secret'
+              ? t('Secrets have no groups.')
+              : t('Leave empty for all groups. * matches any text.')
+        }
+      >
         <input name="group" className="mono" disabled={kind === 'ai' || kind === 'secret'} />
       </Field>
-      <Field name={t('Resource type')} help={kind === 'secret' ? t('Read access lets an application get the values. Write access allows setting values and adding references.') : undefined}>
+      <Field
+        name={t('Resource type')}
+        help={
+          kind === 'secret'
+            ? t(
+                'Read access lets an application get the values. Write access allows setting values and adding references.',
+              )
+            : undefined
+        }
+      >
         <select value={kind} onChange={event => setKind(event.target.value)}>
           <option value="*">{t('Configs, services and AI')}</option>
           <option value="config">{t('Configs')}</option>
@@ -127,12 +156,21 @@ function RoleWithUser({ known = '' }: { known?: string }) {
   const { t } = useTranslation();
   const [role, setRole] = useState(known);
   const params = { search: 'accurate', role, pageNo: 1, pageSize: 1 };
-  const query = useQuery({ queryKey: ['v3/auth/role/list', params], enabled: role !== '', queryFn: () => get<Page<object>>('v3/auth/role/list', params) });
+  const query = useQuery({
+    queryKey: ['v3/auth/role/list', params],
+    enabled: role !== '',
+    queryFn: () => get<Page<object>>('v3/auth/role/list', params),
+  });
   return (
     <>
       <RoleField role={known} autoFocus onType={setRole} />
       {role !== '' && query.data?.totalCount === 0 && (
-        <Field name={t('First member of this role')} help={t('Leave empty if the role comes from SSO or LDAP, or belongs to an API token. Otherwise it is created when you assign it to a user.')}>
+        <Field
+          name={t('First member of this role')}
+          help={t(
+            'Leave empty if the role comes from SSO or LDAP, or belongs to an API token. Otherwise it is created when you assign it to a user.',
+          )}
+        >
           <input name="user" list="known-users" autoComplete="off" />
           <NameSuggestions id="known-users" path="v3/auth/user/list" field="username" />
         </Field>

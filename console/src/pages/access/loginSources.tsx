@@ -62,8 +62,14 @@ export function RolesOf({ person }: { person: Person }) {
   return (
     <>
       <span className="roles">{joinList(person.roles)}</span>
-      {person.mappedRoles.length > 0 && <span className="under">{t('From groups: {{roles}}', { roles: joinList(person.mappedRoles) })}</span>}
-      {person.lacksGroups && <span className="under warn">{t('The identity provider did not send the claim “{{claim}}”.', { claim: person.missingClaim ?? '' })}</span>}
+      {person.mappedRoles.length > 0 && (
+        <span className="under">{t('From groups: {{roles}}', { roles: joinList(person.mappedRoles) })}</span>
+      )}
+      {person.lacksGroups && (
+        <span className="under warn">
+          {t('The identity provider did not send the claim “{{claim}}”.', { claim: person.missingClaim ?? '' })}
+        </span>
+      )}
     </>
   );
 }
@@ -88,7 +94,11 @@ export function OnlyAdministrator() {
 
 export const useIsLastAdministrator = (username: string, role: string): boolean => {
   const params = { username, search: 'accurate', pageNo: 1, pageSize: 1 };
-  const query = useQuery({ queryKey: [PATH, params], queryFn: () => get<Page<Person>>(PATH, params), enabled: role === 'ROLE_ADMIN' });
+  const query = useQuery({
+    queryKey: [PATH, params],
+    queryFn: () => get<Page<Person>>(PATH, params),
+    enabled: role === 'ROLE_ADMIN',
+  });
   return query.data?.pageItems[0]?.isLastAdministrator ?? false;
 };
 
@@ -102,13 +112,28 @@ export function LockButton({ person }: { person: Person }) {
   const set = (locked: boolean) => put(`${PATH}/lock`, { username: person.username, locked }).then(refresh);
   return (
     <>
-      <button type="button" className="button" onClick={() => (person.locked ? void attempt(() => set(false)) : setAsks(true))}>
+      <button
+        type="button"
+        className="button"
+        onClick={() => (person.locked ? void attempt(() => set(false)) : setAsks(true))}
+      >
         {person.locked ? t('Unlock') : t('Lock…')}
       </button>
       {asks && (
-        <FormDialog title={t('Lock {{name}}?', { name: person.username })} action={t('Lock')} danger onClose={() => setAsks(false)} onDo={() => set(true)}>
-          <p className="second">{loss(t('All sessions of this user end immediately, including those of running applications.'))} {t('Roles and permissions are kept.')}</p>
-          <p className="second">{t('After an unlock, the open gRPC connections of a local user resume. Other clients must log in again.')}</p>
+        <FormDialog
+          title={t('Lock {{name}}?', { name: person.username })}
+          action={t('Lock')}
+          danger
+          onClose={() => setAsks(false)}
+          onDo={() => set(true)}
+        >
+          <p className="second">
+            {loss(t('All sessions of this user end immediately, including those of running applications.'))}{' '}
+            {t('Roles and permissions are kept.')}
+          </p>
+          <p className="second">
+            {t('After an unlock, the open gRPC connections of a local user resume. Other clients must log in again.')}
+          </p>
         </FormDialog>
       )}
     </>
@@ -130,7 +155,13 @@ export function UnlinkedAccounts() {
         {strangers.map(one => (
           <li key={`${one.source} ${one.id}`} className="row">
             <span className="grow">
-              <strong>{one.user}</strong> <span className="second">{placeOf(one.source)}{punct(': ')}{one.name}</span> <Time ms={one.atMs} />
+              <strong>{one.user}</strong>{' '}
+              <span className="second">
+                {placeOf(one.source)}
+                {punct(': ')}
+                {one.name}
+              </span>{' '}
+              <Time ms={one.atMs} />
             </span>
             <button type="button" className="button" onClick={() => setLinked(one)}>
               {t('Link…')}
@@ -143,12 +174,23 @@ export function UnlinkedAccounts() {
           title={t('Link {{name}} to a user', { name: linked.name || linked.user })}
           action={t('Link')}
           onClose={() => setLinked(null)}
-          onDo={form => put(`${PATH}/link`, { username: formText(form, 'user'), source: linked.source, id: linked.id, name: linked.name }).then(refresh)}
+          onDo={form =>
+            put(`${PATH}/link`, {
+              username: formText(form, 'user'),
+              source: linked.source,
+              id: linked.id,
+              name: linked.name,
+            }).then(refresh)
+          }
         >
           <Field name={t('User')}>
             <input name="user" required autoFocus autoComplete="off" defaultValue={linked.user} />
           </Field>
-          <p className="second">{t('This user will log in with the SSO or LDAP account. The local password is deleted, so applications that use it are rejected.')}</p>
+          <p className="second">
+            {t(
+              'This user will log in with the SSO or LDAP account. The local password is deleted, so applications that use it are rejected.',
+            )}
+          </p>
         </FormDialog>
       )}
     </div>

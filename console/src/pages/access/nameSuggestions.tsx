@@ -7,7 +7,11 @@ import { Field } from '../../ui/formField';
 
 /** Names that the server knows already, offered while the user types. */
 function useKnown(path: string, field: string): string[] {
-  const query = useQuery({ queryKey: [path, 'known'], queryFn: () => getAll<Record<string, string>>(path), staleTime: 30_000 });
+  const query = useQuery({
+    queryKey: [path, 'known'],
+    queryFn: () => getAll<Record<string, string>>(path),
+    staleTime: 30_000,
+  });
   return [...new Set((query.data?.pageItems ?? []).map(one => one[field] ?? ''))].filter(Boolean).sort();
 }
 
@@ -22,11 +26,29 @@ export function NameSuggestions({ id, path, field }: { id: string; path: string;
   );
 }
 
-export function RoleField({ role, autoFocus, help, onType }: { role?: string; autoFocus?: boolean; help?: string; onType?: (role: string) => void }) {
+export function RoleField({
+  role,
+  autoFocus,
+  help,
+  onType,
+}: {
+  role?: string;
+  autoFocus?: boolean;
+  help?: string;
+  onType?: (role: string) => void;
+}) {
   const { t } = useTranslation();
   return (
     <Field name={t('Role')} help={help ?? t('Type a new name to create a role.')}>
-      <input name="role" required defaultValue={role} autoFocus={autoFocus} onChange={event => onType?.(event.target.value.trim())} list="known-roles" autoComplete="off" />
+      <input
+        name="role"
+        required
+        defaultValue={role}
+        autoFocus={autoFocus}
+        onChange={event => onType?.(event.target.value.trim())}
+        list="known-roles"
+        autoComplete="off"
+      />
       <NameSuggestions id="known-roles" path="v3/auth/role/list" field="role" />
     </Field>
   );

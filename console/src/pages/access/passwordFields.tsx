@@ -9,7 +9,13 @@ import { Field } from '../../ui/formField';
 export function NewPassword({ name, isOwn = false }: { name: string; isOwn?: boolean }) {
   const { t } = useTranslation();
   const [isShown, setIsShown] = useState(false);
-  const shared = { type: isShown ? 'text' : 'password', autoComplete: 'new-password', spellCheck: false, autoCapitalize: 'off', required: true };
+  const shared = {
+    type: isShown ? 'text' : 'password',
+    autoComplete: 'new-password',
+    spellCheck: false,
+    autoCapitalize: 'off',
+    required: true,
+  };
   return (
     <>
       <Field name={name} help={t('At least 8 characters.')}>
@@ -50,12 +56,21 @@ export function PasswordFields({ isOwn = false }: { isOwn?: boolean }) {
         <input type="checkbox" name="keep" />
         {t('Keep existing sessions until they expire')}
       </label>
-      <p className="second">{t('Otherwise all sessions that used the old password end immediately, including those of running applications.')}</p>
+      <p className="second">
+        {t(
+          'Otherwise all sessions that used the old password end immediately, including those of running applications.',
+        )}
+      </p>
     </>
   );
 }
 
 /** Builds the request parameters for a password change. */
 export function passwordFrom(user: string, form: FormData) {
-  return { username: user, newPassword: newPasswordOf(form), keepTokens: form.has('keep'), oldPassword: form.get('current') as string | null };
+  return {
+    username: user,
+    newPassword: newPasswordOf(form),
+    keepTokens: form.has('keep'),
+    oldPassword: form.get('current') as string | null,
+  };
 }

@@ -7,5 +7,10 @@ import { useSession } from '../../session';
 export function useLossText(): (text: string) => string {
   const { t } = useTranslation();
   const { loginsRequired } = useSession();
-  return text => (loginsRequired ? text : t('This applies to the console and the admin API immediately. Applications are not affected until client authentication is enabled.'));
+  return text =>
+    loginsRequired
+      ? text
+      : t(
+          'This applies to the console and the admin API immediately. Applications are not affected until client authentication is enabled.',
+        );
 }

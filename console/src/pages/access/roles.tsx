@@ -34,12 +34,21 @@ interface Role {
   permissions: Grant[];
 }
 
-type Asked = { what: 'assign' | 'add'; role?: string } | { what: 'dismiss'; role: string; username: string } | { what: 'revoke'; grant: Grant };
+type Asked =
+  | { what: 'assign' | 'add'; role?: string }
+  | { what: 'dismiss'; role: string; username: string }
+  | { what: 'revoke'; grant: Grant };
 
 async function allOf<Row>(path: string, part: string): Promise<{ rows: Row[]; isWhole: boolean }> {
   const rows: Row[] = [];
   for (let pageNo = 1; pageNo <= PAGES_MAX; pageNo += 1) {
-    const page = await get<Page<Row>>(path, { search: 'blur', ignoreCase: true, role: part && `*${part}*`, pageNo, pageSize: ASKED });
+    const page = await get<Page<Row>>(path, {
+      search: 'blur',
+      ignoreCase: true,
+      role: part && `*${part}*`,
+      pageNo,
+      pageSize: ASKED,
+    });
     rows.push(...page.pageItems);
     if (pageNo >= page.pagesAvailable) return { rows, isWhole: true };
   }
@@ -48,12 +57,19 @@ async function allOf<Row>(path: string, part: string): Promise<{ rows: Row[]; is
 
 /** The server has one list of who has which role, and one of permissions. */
 async function rolesNamed(part: string): Promise<{ roles: Role[]; isWhole: boolean }> {
-  const [given, granted] = await Promise.all([allOf<{ role: string; username: string }>('v3/auth/role/list', part), allOf<Grant>('v3/auth/permission/list', part)]);
+  const [given, granted] = await Promise.all([
+    allOf<{ role: string; username: string }>('v3/auth/role/list', part),
+    allOf<Grant>('v3/auth/permission/list', part),
+  ]);
   const roles = new Map<string, Role>();
-  const named = (name: string): Role => roles.get(name) ?? roles.set(name, { name, users: [], permissions: [] }).get(name)!;
+  const named = (name: string): Role =>
+    roles.get(name) ?? roles.set(name, { name, users: [], permissions: [] }).get(name)!;
   for (const { role, username } of given.rows) named(role).users.push(username);
   for (const { role, resource, action } of granted.rows) named(role).permissions.push({ role, resource, action });
-  return { roles: [...roles.values()].sort((one, other) => one.name.localeCompare(other.name)), isWhole: given.isWhole && granted.isWhole };
+  return {
+    roles: [...roles.values()].sort((one, other) => one.name.localeCompare(other.name)),
+    isWhole: given.isWhole && granted.isWhole,
+  };
 }
 
 export function Roles() {
@@ -62,7 +78,11 @@ export function Roles() {
   const [filter] = useFilters();
   const [asked, setAsked] = useState<Asked | null>(null);
   const part = filter('role');
-  const query = useQuery({ queryKey: ['roles', part], queryFn: () => rolesNamed(part), placeholderData: keepPreviousData });
+  const query = useQuery({
+    queryKey: ['roles', part],
+    queryFn: () => rolesNamed(part),
+    placeholderData: keepPreviousData,
+  });
   const close = (): void => setAsked(null);
   const pageOf = (roles: Role[]): Role[] => {
     const page = Math.min(Math.max(1, Number(filter('page')) || 1), Math.ceil(roles.length / SIZE));
@@ -131,7 +151,11 @@ function RoleRow({ role: { name: role, users, permissions }, onAsk }: { role: Ro
             <li key={username}>
               <Link to={`/access/effective?user=${encodeURIComponent(username)}`}>{username}</Link>
               {/* Administrators who give up their own role could not undo that. */}
-              {isAdministrators ? asking(t('Revoke…'), { what: 'dismiss', role, username }) : <RevokeAtOnce role={role} username={username} />}
+              {isAdministrators ? (
+                asking(t('Revoke…'), { what: 'dismiss', role, username })
+              ) : (
+                <RevokeAtOnce role={role} username={username} />
+              )}
             </li>
           ))}
         />
@@ -182,7 +206,10 @@ function RevokeAtOnce({ role, username }: { role: string; username: string }) {
   const notify = useNotify();
   const revoke = async (): Promise<void> => {
     await remove('v3/auth/role', { role, username });
-    notify({ text: t('Revoked role {{role}} from {{user}}.', { role, user: username }), undo: () => post('v3/auth/role', { role, username }) });
+    notify({
+      text: t('Revoked role {{role}} from {{user}}.', { role, user: username }),
+      undo: () => post('v3/auth/role', { role, username }),
+    });
     await refresh();
   };
   // The second half of a double click may hit the row that has moved up.
@@ -222,11 +249,23 @@ function RevokePermission({ grant, onClose }: { grant: Grant; onClose: () => voi
   const loss = useLossText();
   const allowed = useAllowed();
   return (
-    <FormDialog title={t('Remove this permission?')} action={t('Remove')} danger onClose={onClose} onDo={() => remove('v3/auth/permission', grant).then(refresh)}>
+    <FormDialog
+      title={t('Remove this permission?')}
+      action={t('Remove')}
+      danger
+      onClose={onClose}
+      onDo={() => remove('v3/auth/permission', grant).then(refresh)}
+    >
       <p>
-        <strong>{grant.role}</strong>{punct(': ')}{allowed[grant.action] ?? grant.action}{punct(', ')}<code>{grant.resource}</code>
+        <strong>{grant.role}</strong>
+        {punct(': ')}
+        {allowed[grant.action] ?? grant.action}
+        {punct(', ')}
+        <code>{grant.resource}</code>
       </p>
-      <p className="second">{loss(t('All users with this role lose it immediately, including running applications.'))}</p>
+      <p className="second">
+        {loss(t('All users with this role lose it immediately, including running applications.'))}
+      </p>
     </FormDialog>
   );
 }

@@ -41,7 +41,9 @@ export function Tokens() {
       <Loaded query={query} empty={found => found.length === 0 && <Empty title={t('No tokens yet')} />}>
         {found => (
           <table>
-            <Columns names={[t('Name'), t('Role'), [t('Created by'), 'no-phone'], t('Expires'), [t('Action'), 'hidden']]} />
+            <Columns
+              names={[t('Name'), t('Role'), [t('Created by'), 'no-phone'], t('Expires'), [t('Action'), 'hidden']]}
+            />
             <tbody>
               {found.map(token => (
                 <tr key={token.name}>
@@ -49,7 +51,10 @@ export function Tokens() {
                   <td>{token.role}</td>
                   <td className="no-phone second">{token.creator}</td>
                   <td className={token.isExpired ? 'warn' : ''}>
-                    {token.isExpired ? t('expired') : new Date(token.expiresMs).toISOString().slice(0, 10)} <span className="hidden"><Time ms={token.expiresMs} /></span>
+                    {token.isExpired ? t('expired') : new Date(token.expiresMs).toISOString().slice(0, 10)}{' '}
+                    <span className="hidden">
+                      <Time ms={token.expiresMs} />
+                    </span>
                   </td>
                   <td className="n">
                     <button type="button" className="button" onClick={() => setEnding(token)}>
@@ -80,7 +85,10 @@ export function Tokens() {
           <Field name={t('Name')} help={t('Identifies the token in the audit log.')}>
             <input name="name" required autoFocus />
           </Field>
-          <AccessFields scopes={user === null ? ['role'] : ['namespace', 'role']} roleHelp={t('The token has the permissions of this role.')} />
+          <AccessFields
+            scopes={user === null ? ['role'] : ['namespace', 'role']}
+            roleHelp={t('The token has the permissions of this role.')}
+          />
           <Field name={t('Valid for (days)')}>
             <input name="days" type="number" min={1} max={3650} defaultValue={90} required />
           </Field>

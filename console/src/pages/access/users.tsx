@@ -35,10 +35,21 @@ export function Users() {
   const [filter] = useFilters();
   const [asked, setAsked] = useState<{ what: Question; user: string } | null>(null);
   const part = filter('username');
-  const params = { search: 'blur', ignoreCase: true, username: part && `*${part}*`, pageNo: filter('page') || 1, pageSize: SIZE };
-  const query = useQuery({ queryKey: [PATH, params], queryFn: () => get<Page<Person>>(PATH, params), placeholderData: keepPreviousData });
+  const params = {
+    search: 'blur',
+    ignoreCase: true,
+    username: part && `*${part}*`,
+    pageNo: filter('page') || 1,
+    pageSize: SIZE,
+  };
+  const query = useQuery({
+    queryKey: [PATH, params],
+    queryFn: () => get<Page<Person>>(PATH, params),
+    placeholderData: keepPreviousData,
+  });
   const close = (): void => setAsked(null);
-  const isExternal = (user: string): boolean => query.data?.pageItems.some(one => one.username === user && one.source) ?? false;
+  const isExternal = (user: string): boolean =>
+    query.data?.pageItems.some(one => one.username === user && one.source) ?? false;
   const grant = async (user: string, form: FormData): Promise<void> => {
     await grantAccess(user, form).finally(refresh);
     notify({ text: grantMessage(user, form) });
@@ -63,7 +74,11 @@ export function Users() {
               <Columns names={[t('User'), t('Roles'), [t('Action'), 'hidden']]} />
               <tbody>
                 {found.pageItems.map(person => (
-                  <UserRow key={person.username} person={person} onAsk={what => setAsked({ what, user: person.username })} />
+                  <UserRow
+                    key={person.username}
+                    person={person}
+                    onAsk={what => setAsked({ what, user: person.username })}
+                  />
                 ))}
               </tbody>
             </table>
@@ -80,12 +95,23 @@ export function Users() {
           onDo={() => remove('v3/auth/user', { username: asked.user }).then(refresh)}
         >
           <p className="second">{loss(t('Applications that log in as this user will be rejected.'))}</p>
-          {isExternal(asked.user) && <p className="bad">{t('If the SSO or LDAP account logs in again, the user is recreated with the roles of its groups. To block the account, lock the user instead.')}</p>}
+          {isExternal(asked.user) && (
+            <p className="bad">
+              {t(
+                'If the SSO or LDAP account logs in again, the user is recreated with the roles of its groups. To block the account, lock the user instead.',
+              )}
+            </p>
+          )}
         </FormDialog>
       )}
       {asked?.what === 'add' && <NewUser onClose={close} />}
       {asked?.what === 'grant' && (
-        <FormDialog title={t('Grant access to {{name}}', { name: asked.user })} action={t('Grant access')} onClose={close} onDo={form => grant(asked.user, form)}>
+        <FormDialog
+          title={t('Grant access to {{name}}', { name: asked.user })}
+          action={t('Grant access')}
+          onClose={close}
+          onDo={form => grant(asked.user, form)}
+        >
           <AccessFields scopes={['namespace', 'role']} />
         </FormDialog>
       )}
@@ -99,7 +125,11 @@ export function Users() {
             await refresh();
           }}
         >
-          {isExternal(asked.user) && <p className="bad">{t('A local password unlinks this SSO or LDAP account, and removes the roles from its groups.')}</p>}
+          {isExternal(asked.user) && (
+            <p className="bad">
+              {t('A local password unlinks this SSO or LDAP account, and removes the roles from its groups.')}
+            </p>
+          )}
           <PasswordFields isOwn={asked.user === session.user} />
         </FormDialog>
       )}
@@ -128,7 +158,12 @@ function NewUser({ onClose }: { onClose: () => void }) {
     notify({ text: grantMessage(username, form) });
   };
   return (
-    <FormDialog title={t('New user')} action={created ? t('Grant access') : t('Create')} onClose={onClose} onDo={create}>
+    <FormDialog
+      title={t('New user')}
+      action={created ? t('Grant access') : t('Create')}
+      onClose={onClose}
+      onDo={create}
+    >
       {created ? (
         <p role="status">{t('User {{name}} was created, but has no access yet.', { name: created })}</p>
       ) : (

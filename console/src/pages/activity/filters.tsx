@@ -26,7 +26,14 @@ export function useChosen(): Chosen {
   return {
     range: RANGES.find(one => one === filter('range')),
     moments: fromMs || toMs ? { fromMs, toMs } : undefined,
-    about: { part: given('part'), user: given('user'), namespaceId: given('namespaceId'), kind, action: given('action'), emergency: filter('emergency') === 'true' || undefined },
+    about: {
+      part: given('part'),
+      user: given('user'),
+      namespaceId: given('namespaceId'),
+      kind,
+      action: given('action'),
+      emergency: filter('emergency') === 'true' || undefined,
+    },
   };
 }
 
@@ -46,7 +53,11 @@ export function Filters({ children }: { children: ReactNode }) {
         </div>
         <KindSelect />
         <label className="pick">
-          <input type="checkbox" checked={about.emergency ?? false} onChange={event => setFilters({ emergency: event.target.checked ? 'true' : '' })} />
+          <input
+            type="checkbox"
+            checked={about.emergency ?? false}
+            onChange={event => setFilters({ emergency: event.target.checked ? 'true' : '' })}
+          />
           {t('Only emergency publishes')}
         </label>
       </div>
@@ -75,7 +86,8 @@ function KindSelect() {
     ['logins', t('Logins'), isAdministrator],
     ['administration', t('Administration'), isAdministrator],
   ];
-  const choose = (value: string): void => setFilters(value in KINDS ? { kind: value, action: '' } : { kind: '', action: value });
+  const choose = (value: string): void =>
+    setFilters(value in KINDS ? { kind: value, action: '' } : { kind: '', action: value });
   return (
     <select aria-label={t('Category')} value={action ?? kind ?? ''} onChange={event => choose(event.target.value)}>
       <option value="">{t('All categories')}</option>
@@ -144,12 +156,18 @@ function Moment({ name, label, autoFocus }: { name: 'from' | 'to'; label: string
   const rest = isEnd ? '23:59' : '00:00';
   const ms = Number(filter(name));
   const { day, time } = partsOf(ms && isEnd ? ms - 1 : ms);
-  const set = (day: string, time: string): void => setFilters({ [name]: day && String(msOf(day, time) + (isEnd ? MINUTE_MS : 0)) });
+  const set = (day: string, time: string): void =>
+    setFilters({ [name]: day && String(msOf(day, time) + (isEnd ? MINUTE_MS : 0)) });
   return (
     <span className="row">
       <label className="pick">
         <span className="second">{label}</span>
-        <input type="date" value={day} autoFocus={autoFocus} onChange={event => set(event.target.value, time || rest)} />
+        <input
+          type="date"
+          value={day}
+          autoFocus={autoFocus}
+          onChange={event => set(event.target.value, time || rest)}
+        />
       </label>
       <input
         key={time}

@@ -13,19 +13,28 @@ export function Activity({ name }: { name: AiName }) {
   const { t } = useTranslation();
   const query = useInfiniteQuery({
     queryKey: ['ai', 'activity', name],
-    queryFn: ({ pageParam }) => get<{ items: AuditRow[]; next: number | null }>(ACTIVITY, { ...name, below: pageParam, pageSize: 100 }),
+    queryFn: ({ pageParam }) =>
+      get<{ items: AuditRow[]; next: number | null }>(ACTIVITY, { ...name, below: pageParam, pageSize: 100 }),
     initialPageParam: null as number | null,
     getNextPageParam: page => page.next,
     select: ({ pages }) => pages.flatMap(page => page.items),
   });
   return (
-    <Loaded query={query} empty={rows => rows.length === 0 && !query.hasNextPage && <Empty title={t('No activity yet')} />}>
+    <Loaded
+      query={query}
+      empty={rows => rows.length === 0 && !query.hasNextPage && <Empty title={t('No activity yet')} />}
+    >
       {rows => (
         <>
           <AuditRows rows={rows} caption={t('Activity')} />
           {query.hasNextPage && (
             <p className="pad">
-              <button type="button" className="button" disabled={query.isFetchingNextPage} onClick={() => void query.fetchNextPage()}>
+              <button
+                type="button"
+                className="button"
+                disabled={query.isFetchingNextPage}
+                onClick={() => void query.fetchNextPage()}
+              >
                 {t('Show earlier changes')}
               </button>
             </p>

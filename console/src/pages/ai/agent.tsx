@@ -62,7 +62,10 @@ export function Agent({ name, card }: { name: AiName; card: Row }) {
 /** The addresses that callers get: those of registered instances take the place of those in the card. */
 function Endpoints({ name, version }: { name: AiName; version: string }) {
   const { t } = useTranslation();
-  const query = useQuery({ queryKey: ['ai', 'served', name.namespaceId, name.name, version], queryFn: () => get<Row>(routeOf('agent'), { ...paramsOf(name), version }) });
+  const query = useQuery({
+    queryKey: ['ai', 'served', name.namespaceId, name.name, version],
+    queryFn: () => get<Row>(routeOf('agent'), { ...paramsOf(name), version }),
+  });
   return (
     <Section title={t('Endpoints')}>
       <Loaded query={query}>

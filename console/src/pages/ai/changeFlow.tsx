@@ -20,7 +20,9 @@ type Props = Omit<ReleaseProps<unknown>, 'send' | 'changes' | 'canWrite'> & {
 
 export function Change({ name, send, ...props }: Props) {
   const canWrite = useRights().ai('w', name.namespaceId, name.name);
-  return <Release {...props} canWrite={canWrite} send={route => send({ ...paramsOf(name), ...route, withRelease: true })} />;
+  return (
+    <Release {...props} canWrite={canWrite} send={route => send({ ...paramsOf(name), ...route, withRelease: true })} />
+  );
 }
 
 /** Parameters that publish a version of a prompt or skill, unless another user has published one since `entry` was read. */
@@ -37,7 +39,11 @@ export const asVersion = (params: Params, entry: Entry | null, targetVersion: st
 export function ReplacesDraft({ entry }: { entry: Entry | null }) {
   const { t } = useTranslation();
   const draft = draftOf(entry);
-  return draft && <p className="warn">{t('This deletes the draft {{version}} on the server.', { version: draft.version })}</p>;
+  return (
+    draft && (
+      <p className="warn">{t('This deletes the draft {{version}} on the server.', { version: draft.version })}</p>
+    )
+  );
 }
 
 /** The name of an entry and of its namespace, for texts. */
@@ -46,7 +52,15 @@ export function useNamed({ namespaceId, name }: AiName): { name: string; place: 
 }
 
 /** Loads an entry when a dialog opens. It is not refetched, so the request matches the preview. */
-export function WithEntry({ name: { kind, namespaceId, name }, onClose, children }: { name: AiName; onClose: () => void; children: (entry: Entry) => ReactNode }) {
+export function WithEntry({
+  name: { kind, namespaceId, name },
+  onClose,
+  children,
+}: {
+  name: AiName;
+  onClose: () => void;
+  children: (entry: Entry) => ReactNode;
+}) {
   const { t } = useTranslation();
   const query = useQuery({
     queryKey: ['ai', 'to change', kind, namespaceId, name],
@@ -59,7 +73,11 @@ export function WithEntry({ name: { kind, namespaceId, name }, onClose, children
   if (query.isPending) return null;
   return (
     <Dialog title={name} open onClose={onClose}>
-      {query.error ? <Failed error={query.error} again={() => void query.refetch()} /> : <p>{t('Nothing is published under this name')}</p>}
+      {query.error ? (
+        <Failed error={query.error} again={() => void query.refetch()} />
+      ) : (
+        <p>{t('Nothing is published under this name')}</p>
+      )}
       <div className="row end">
         <button type="button" className="button" onClick={onClose}>
           {t('Close')}

@@ -42,7 +42,12 @@ function Chosen({ entry, version, onClose }: Props & { entry: Entry }) {
     return Promise.resolve(STAY);
   };
   return (
-    <FormDialog title={t('Version {{version}} has a label', { version })} action={t('Edit version labels…')} onClose={onClose} onDo={goOn}>
+    <FormDialog
+      title={t('Version {{version}} has a label', { version })}
+      action={t('Edit version labels…')}
+      onClose={onClose}
+      onDo={goOn}
+    >
       <p>{t('These labels point to it: {{labels}}', { labels })}</p>
       <p className="second">{t('Move or remove them before you delete the version.')}</p>
     </FormDialog>
@@ -65,43 +70,106 @@ function Asking({ entry, version, onClose }: { entry: Entry; version?: string; o
   const kept = restorable(entry, version);
   const { data: content, isPending } = useContent(entry, kept);
   const isWhole = version === undefined;
-  const restore = content ? (close: () => void) => <Restore entry={entry} version={kept} content={content} isWhole={isWhole} onClose={close} /> : false;
+  const restore = content
+    ? (close: () => void) => (
+        <Restore entry={entry} version={kept} content={content} isWhole={isWhole} onClose={close} />
+      )
+    : false;
   return (
     <Change
       name={entry}
-      title={isWhole ? t('Delete {{name}} in {{place}}?', facts) : t('Delete version {{version}} of {{name}} in {{place}}?', facts)}
+      title={
+        isWhole
+          ? t('Delete {{name}} in {{place}}?', facts)
+          : t('Delete version {{version}} of {{name}} in {{place}}?', facts)
+      }
       action={isWhole ? t('Delete {{name}}', facts) : t('Delete version {{version}}', facts)}
       danger
       done={isWhole ? t('Deleted {{name}}.', facts) : t('Deleted version {{version}}.', facts)}
       isReady={!isPending}
       back={isResource(entry) ? restore : undefined}
-      send={params => remove(routeOf(entry.kind, isResource(entry) && !isWhole ? '/versions' : ''), { ...params, version })}
+      send={params =>
+        remove(routeOf(entry.kind, isResource(entry) && !isWhole ? '/versions' : ''), { ...params, version })
+      }
       onDone={({ isProposed }) => {
         if (isWhole && !isProposed) void go(aiListPath(entry.kind, entry.namespaceId));
       }}
       onClose={onClose}
     >
-      <p className="second">{isWhole ? t('All versions will be deleted. Clients can no longer fetch it.') : t('Clients can no longer fetch this version.')}</p>
+      <p className="second">
+        {isWhole
+          ? t('All versions will be deleted. Clients can no longer fetch it.')
+          : t('Clients can no longer fetch this version.')}
+      </p>
       {isResource(entry) && !isPending && (
-        <p className="warn">{content ? t('The server keeps no copy. Until you leave this page, Undo can republish version {{version}}.', { version: kept }) : t('The server keeps no copy. This cannot be undone.')}</p>
+        <p className="warn">
+          {content
+            ? t('The server keeps no copy. Until you leave this page, Undo can republish version {{version}}.', {
+                version: kept,
+              })
+            : t('The server keeps no copy. This cannot be undone.')}
+        </p>
       )}
       {!isWhole && <DefaultVersionPreview entry={entry} latest={latestWithout(entry, version)} />}
     </Change>
   );
 }
 
-function Restore({ entry, version, content, isWhole, onClose }: { entry: Entry; version: string; content: Content; isWhole: boolean; onClose: () => void }) {
+function Restore({
+  entry,
+  version,
+  content,
+  isWhole,
+  onClose,
+}: {
+  entry: Entry;
+  version: string;
+  content: Content;
+  isWhole: boolean;
+  onClose: () => void;
+}) {
   const { t } = useTranslation();
   const facts = { ...useNamed(entry), version };
   const send = (params: Params): Promise<unknown> => {
-    const ofEntry = isWhole && { description: entry.description, bizTags: JSON.stringify(entry.tags), scope: entry.isPublic ? 'PUBLIC' : 'PRIVATE', latestVersion: '' };
-    const all = { ...params, ...ofEntry, targetVersion: version, commitMsg: entry.versions.find(one => one.version === version)?.message, publish: true };
-    if (content.kind === 'prompt') return post(routeOf('prompt', '/draft'), { ...all, template: content.template, variables: JSON.stringify(content.variables) });
-    return upload(routeOf('skill', '/upload'), { ...all, version }, new File(content.kind === 'skill' ? [content.zip] : [], `${entry.name}.zip`));
+    const ofEntry = isWhole && {
+      description: entry.description,
+      bizTags: JSON.stringify(entry.tags),
+      scope: entry.isPublic ? 'PUBLIC' : 'PRIVATE',
+      latestVersion: '',
+    };
+    const all = {
+      ...params,
+      ...ofEntry,
+      targetVersion: version,
+      commitMsg: entry.versions.find(one => one.version === version)?.message,
+      publish: true,
+    };
+    if (content.kind === 'prompt')
+      return post(routeOf('prompt', '/draft'), {
+        ...all,
+        template: content.template,
+        variables: JSON.stringify(content.variables),
+      });
+    return upload(
+      routeOf('skill', '/upload'),
+      { ...all, version },
+      new File(content.kind === 'skill' ? [content.zip] : [], `${entry.name}.zip`),
+    );
   };
   return (
-    <Change name={entry} title={t('Publish version {{version}} of {{name}} in {{place}}?', facts)} action={t('Publish {{version}}', facts)} done={t('Version {{version}} is online.', facts)} back={false} send={send} onClose={onClose}>
-      <Diffs changes={changesBetween(new Map(), textsOfContent(t, content))} labels={[t('No version'), t('Version {{version}}', facts)]} />
+    <Change
+      name={entry}
+      title={t('Publish version {{version}} of {{name}} in {{place}}?', facts)}
+      action={t('Publish {{version}}', facts)}
+      done={t('Version {{version}} is online.', facts)}
+      back={false}
+      send={send}
+      onClose={onClose}
+    >
+      <Diffs
+        changes={changesBetween(new Map(), textsOfContent(t, content))}
+        labels={[t('No version'), t('Version {{version}}', facts)]}
+      />
     </Change>
   );
 }

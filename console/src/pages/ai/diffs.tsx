@@ -24,7 +24,13 @@ export function Compared({ name, before, after }: { name: AiName; before: string
     <Loaded query={first}>
       {one => (
         <Loaded query={second}>
-          {other => <Diffs key={`${before} ${after}`} changes={changesBetween(textsOfContent(t, one), textsOfContent(t, other))} labels={[label(before), label(after)]} />}
+          {other => (
+            <Diffs
+              key={`${before} ${after}`}
+              changes={changesBetween(textsOfContent(t, one), textsOfContent(t, other))}
+              labels={[label(before), label(after)]}
+            />
+          )}
         </Loaded>
       )}
     </Loaded>
@@ -43,7 +49,15 @@ export function Diffs({ changes, labels }: { changes: Changed[]; labels: [string
   );
 }
 
-function One({ change: { name, before, after }, labels, isFirst }: { change: Changed; labels: [string, string]; isFirst: boolean }) {
+function One({
+  change: { name, before, after },
+  labels,
+  isFirst,
+}: {
+  change: Changed;
+  labels: [string, string];
+  isFirst: boolean;
+}) {
   const { t } = useTranslation();
   const [isOpen, setIsOpen] = useState(isFirst);
   const sizeOf = (one?: Text): string => (one ? formatBytes(one.bytes ?? 0) : '–');
@@ -51,12 +65,25 @@ function One({ change: { name, before, after }, labels, isFirst }: { change: Cha
   return (
     <details open={isFirst} onToggle={event => setIsOpen(event.currentTarget.open)}>
       <summary>
-        <strong>{revealed(name)}</strong> <span className="tag">{!before ? t('added') : !after ? t('removed') : t('changed')}</span>
+        <strong>{revealed(name)}</strong>{' '}
+        <span className="tag">{!before ? t('added') : !after ? t('removed') : t('changed')}</span>
       </summary>
-      {!isText && <p className="entry-part second">{t('This file is binary or too large to display. Size: {{before}} → {{after}}', { before: sizeOf(before), after: sizeOf(after) })}</p>}
+      {!isText && (
+        <p className="entry-part second">
+          {t('This file is binary or too large to display. Size: {{before}} → {{after}}', {
+            before: sizeOf(before),
+            after: sizeOf(after),
+          })}
+        </p>
+      )}
       {isText && isOpen && (
         <Suspense fallback={null}>
-          <Diff before={withReturnsMarked(before?.text ?? '')} after={withReturnsMarked(after?.text ?? '')} type={(after ?? before)!.type} labels={labels} />
+          <Diff
+            before={withReturnsMarked(before?.text ?? '')}
+            after={withReturnsMarked(after?.text ?? '')}
+            type={(after ?? before)!.type}
+            labels={labels}
+          />
         </Suspense>
       )}
     </details>

@@ -41,7 +41,11 @@ export interface Prompt {
 }
 
 /** The content of a version. */
-export type Content = { kind: 'mcpServer'; server: Row } | { kind: 'agent'; card: Row } | ({ kind: 'prompt' } & Prompt) | { kind: 'skill'; files: Files; zip: Blob };
+export type Content =
+  | { kind: 'mcpServer'; server: Row }
+  | { kind: 'agent'; card: Row }
+  | ({ kind: 'prompt' } & Prompt)
+  | { kind: 'skill'; files: Files; zip: Blob };
 
 /** Path of the routes, and the parameter that names an entry. */
 const ROUTES: Record<AiKind, { path: string; by: string }> = {
@@ -76,7 +80,9 @@ async function rowsOf(name: AiName): Promise<[Row, Row[]]> {
   }
   const [listed, versions] = await Promise.all([
     get<Page<Row>>(routeOf(kind, '/list'), { ...params, search: 'accurate' }),
-    kind === 'agent' ? get<Row[]>(routeOf(kind, '/version/list'), params) : allPages(routeOf(kind, '/versions'), params),
+    kind === 'agent'
+      ? get<Row[]>(routeOf(kind, '/version/list'), params)
+      : allPages(routeOf(kind, '/versions'), params),
   ]);
   return [rowOf(listed.pageItems[0]), listOf(versions)];
 }
@@ -100,10 +106,13 @@ export async function entryOf(name: AiName): Promise<Entry | null> {
     return {
       ...name,
       description: textOf(whole.description),
-      latest: textOf(rows.find(row => row.latest === true)?.version) || (name.kind === 'mcpServer' ? '' : (latest ?? '')),
+      latest:
+        textOf(rows.find(row => row.latest === true)?.version) || (name.kind === 'mcpServer' ? '' : (latest ?? '')),
       versions: rows.map(versionOf).sort((one, other) => compare(other.version, one.version)),
       labels,
-      tags: (Array.isArray(whole.bizTags) ? whole.bizTags.map(textOf) : textOf(whole.bizTags).split(',')).filter(Boolean),
+      tags: (Array.isArray(whole.bizTags) ? whole.bizTags.map(textOf) : textOf(whole.bizTags).split(',')).filter(
+        Boolean,
+      ),
       isOff: whole.enabled === false || whole.enable === false,
       isPublic: whole.scope === 'PUBLIC',
     };
@@ -113,7 +122,8 @@ export async function entryOf(name: AiName): Promise<Entry | null> {
   }
 }
 
-export const useEntry = (name: AiName) => useQuery({ queryKey: ['ai', 'entry', name], queryFn: () => entryOf(name), refetchInterval: 10_000 });
+export const useEntry = (name: AiName) =>
+  useQuery({ queryKey: ['ai', 'entry', name], queryFn: () => entryOf(name), refetchInterval: 10_000 });
 
 /** The version that represents an entry: the latest, or else the highest. */
 export const mainVersion = (entry: Entry): string => entry.latest || (entry.versions[0]?.version ?? '');
@@ -122,14 +132,16 @@ export const mainVersion = (entry: Entry): string => entry.latest || (entry.vers
 export const isResource = ({ kind }: AiName): boolean => kind === 'prompt' || kind === 'skill';
 
 /** The highest published version. It may be offline. */
-export const newestOf = (entry: Entry | null): string => entry?.versions.find(one => one.state !== 'draft')?.version ?? '';
+export const newestOf = (entry: Entry | null): string =>
+  entry?.versions.find(one => one.state !== 'draft')?.version ?? '';
 
 export const draftOf = (entry: Entry | null): Version | undefined => entry?.versions.find(one => one.state === 'draft');
 
 export const nextOf = (entry: Entry | null): string => nextAfter(entry?.versions.map(one => one.version) ?? []);
 
 /** A card as it was released, with its own addresses. */
-export const releasedCard = (name: AiName, version: string): Promise<Row> => get(routeOf('agent'), { ...paramsOf(name), version, registrationType: 'URL' });
+export const releasedCard = (name: AiName, version: string): Promise<Row> =>
+  get(routeOf('agent'), { ...paramsOf(name), version, registrationType: 'URL' });
 
 export async function promptOf(name: AiName, version: string): Promise<Prompt> {
   const { template, variables } = await get<Prompt>(routeOf('prompt', '/version'), { ...paramsOf(name), version });

@@ -34,7 +34,8 @@ export function EntryPage({ kind }: { kind: AiKind }) {
       </Link>
     </>
   );
-  if (mayRead) return <Readable key={aiPath(kind, namespaceId, name)} name={{ kind, namespaceId, name }} tab={tab} path={path} />;
+  if (mayRead)
+    return <Readable key={aiPath(kind, namespaceId, name)} name={{ kind, namespaceId, name }} tab={tab} path={path} />;
   return (
     <>
       <PageHeader title={name} path={path} />
@@ -113,7 +114,11 @@ function Unpublished({ entry }: { entry: Entry }) {
   if (!draft && (entry.latest || entry.versions.length === 0)) return null;
   return (
     <div className="note" role="status">
-      <p>{draft ? t('Version {{version}} is a draft on the server and is not served to clients.', { version: draft }) : t('No version is online, so clients cannot fetch this entry.')}</p>
+      <p>
+        {draft
+          ? t('Version {{version}} is a draft on the server and is not served to clients.', { version: draft })
+          : t('No version is online, so clients cannot fetch this entry.')}
+      </p>
       <Link className="button" to={aiVersionsPath(entry.kind, entry.namespaceId, entry.name, draft)}>
         {t('Show versions')}
       </Link>

@@ -33,12 +33,15 @@ export function List({ kind }: { kind: AiKind }) {
   const namespaceId = filter('namespaceId');
   const query = useQuery({
     queryKey: ['ai', 'list', kind, namespaceId, name, pageNo],
-    queryFn: () => findAi({ kind, namespaceId: namespaceId || undefined, name: name || undefined, pageNo, pageSize: SIZE }),
+    queryFn: () =>
+      findAi({ kind, namespaceId: namespaceId || undefined, name: name || undefined, pageNo, pageSize: SIZE }),
     placeholderData: (before, asked) => (asked?.queryKey[2] === kind ? before : undefined),
   });
   const canAdd = rights.any('w', 'ai', namespaceId || undefined);
   const about = {
-    mcpServer: t('Tools for language models. Applications register their MCP servers here, and gateways discover them.'),
+    mcpServer: t(
+      'Tools for language models. Applications register their MCP servers here, and gateways discover them.',
+    ),
     agent: t('A2A agents that other applications can discover and call.'),
     prompt: t('Prompt templates for language models. Applications get new versions without a redeployment.'),
     skill: t('Instructions and scripts for coding agents.'),
@@ -58,7 +61,12 @@ export function List({ kind }: { kind: AiKind }) {
           <SearchField name="name" label={t('Name')} />
         </div>
       </div>
-      <Loaded query={query} empty={found => found.totalCount === 0 && <Nothing kind={kind} name={name} namespaceId={namespaceId} canAdd={canAdd} />}>
+      <Loaded
+        query={query}
+        empty={found =>
+          found.totalCount === 0 && <Nothing kind={kind} name={name} namespaceId={namespaceId} canAdd={canAdd} />
+        }
+      >
         {found => (
           <>
             <table>
@@ -74,7 +82,13 @@ export function List({ kind }: { kind: AiKind }) {
                     <td>
                       <NamespaceName id={one.namespaceId} />
                     </td>
-                    <td>{one.version ? <code>{one.version}</code> : <span className="second">{t('no version online')}</span>}</td>
+                    <td>
+                      {one.version ? (
+                        <code>{one.version}</code>
+                      ) : (
+                        <span className="second">{t('no version online')}</span>
+                      )}
+                    </td>
                   </tr>
                 ))}
               </tbody>
@@ -90,7 +104,17 @@ export function List({ kind }: { kind: AiKind }) {
   );
 }
 
-function Nothing({ kind, name, namespaceId, canAdd }: { kind: AiKind; name: string; namespaceId: string; canAdd: boolean }) {
+function Nothing({
+  kind,
+  name,
+  namespaceId,
+  canAdd,
+}: {
+  kind: AiKind;
+  name: string;
+  namespaceId: string;
+  canAdd: boolean;
+}) {
   const { t } = useTranslation();
   const mayRead = useRights().any('r', 'ai', namespaceId || undefined);
   const searchAll = namespaceId && <SearchAllNamespaces />;
@@ -102,10 +126,14 @@ function Nothing({ kind, name, namespaceId, canAdd }: { kind: AiKind; name: stri
     );
   }
   const about = {
-    mcpServer: t('Applications register their MCP servers, for example with Spring AI. You can also create one here, or with “rnacos mcp put”.'),
+    mcpServer: t(
+      'Applications register their MCP servers, for example with Spring AI. You can also create one here, or with “rnacos mcp put”.',
+    ),
     agent: t('An agent appears when it publishes its Agent Card.'),
     prompt: canAdd ? t('Create one here, or with “rnacos prompt put”.') : undefined,
-    skill: canAdd ? t('Upload a zip file that contains SKILL.md, or push a directory with “rnacos skill push”.') : undefined,
+    skill: canAdd
+      ? t('Upload a zip file that contains SKILL.md, or push a directory with “rnacos skill push”.')
+      : undefined,
   }[kind];
   return (
     <Empty title={name ? t('No matching entries') : t('No entries yet')} about={name ? undefined : about}>
@@ -129,8 +157,10 @@ function NewPrompt({ namespaceId, onClose }: { namespaceId: string; onClose: () 
       onClose={onClose}
       onDo={async form => {
         const [place, name] = [formText(form, 'namespaceId'), formText(form, 'name').trim()];
-        if (name === '' || new TextEncoder().encode(name).length > NAME_BYTES_MAX) throw new Error(t('The name must be 1 to 128 bytes long. A Chinese character is 3 bytes.'));
-        if (!rights.ai('w', place, name)) throw new Error(t('You do not have permission for the name {{name}}.', { name }));
+        if (name === '' || new TextEncoder().encode(name).length > NAME_BYTES_MAX)
+          throw new Error(t('The name must be 1 to 128 bytes long. A Chinese character is 3 bytes.'));
+        if (!rights.ai('w', place, name))
+          throw new Error(t('You do not have permission for the name {{name}}.', { name }));
         await go(`${aiPath('prompt', place, name)}?new=true`, { state: FOUND });
       }}
     >

@@ -18,12 +18,19 @@ export function Server({ server }: { server: Row }) {
   const { t } = useTranslation();
   const resources = rowOf(server.resourceSpec);
   const listed = [...listOf(resources.resources), ...listOf(resources.resourceTemplates)];
-  const packages = listOf(server.packages).map(one => [textOf(one.identifier ?? one.name), textOf(one.version)].filter(Boolean).join(' '));
+  const packages = listOf(server.packages).map(one =>
+    [textOf(one.identifier ?? one.name), textOf(one.version)].filter(Boolean).join(' '),
+  );
   return (
     <>
       <Facts
         facts={[
-          [t('Protocol'), [...new Set([server.frontProtocol, server.protocol].map(textOf).filter(Boolean))].map(protocolName).join(' → ')],
+          [
+            t('Protocol'),
+            [...new Set([server.frontProtocol, server.protocol].map(textOf).filter(Boolean))]
+              .map(protocolName)
+              .join(' → '),
+          ],
           [t('Packages'), joinList(packages)],
           [t('Source code'), masked(textOf(rowOf(server.repository).url))],
           [t('Website'), masked(textOf(server.websiteUrl))],
@@ -50,7 +57,9 @@ export function Server({ server }: { server: Row }) {
           </table>
         </Section>
       )}
-      <Folded title={t('Full specification as JSON')}>{() => <MaskedText text={pretty(without(server, 'allVersions'))} type="json" label={t('Specification')} />}</Folded>
+      <Folded title={t('Full specification as JSON')}>
+        {() => <MaskedText text={pretty(without(server, 'allVersions'))} type="json" label={t('Specification')} />}
+      </Folded>
     </>
   );
 }
@@ -68,19 +77,33 @@ function Endpoints({ server }: { server: Row }) {
       <Section title={t('Endpoints')}>
         <div className="entry-part stack">
           <p className="second">{t('This server has no endpoint. Clients start it locally.')}</p>
-          {server.localServerConfig !== undefined && <MaskedText text={pretty(server.localServerConfig)} type="json" label={t('Launch command')} />}
+          {server.localServerConfig !== undefined && (
+            <MaskedText text={pretty(server.localServerConfig)} type="json" label={t('Launch command')} />
+          )}
         </div>
       </Section>
     );
   }
   const service = rowOf(rowOf(server.remoteServerConfig).serviceRef);
-  const [namespaceId, groupName, name] = [textOf(service.namespaceId), textOf(service.groupName), textOf(service.serviceName)];
+  const [namespaceId, groupName, name] = [
+    textOf(service.namespaceId),
+    textOf(service.groupName),
+    textOf(service.serviceName),
+  ];
   const all = [
     ...listOf(server.frontendEndpoints).map(endpoint => ({ endpoint, side: t('Frontend endpoints') })),
     ...listOf(server.backendEndpoints).map(endpoint => ({ endpoint, side: t('Backend endpoints') })),
   ];
   return (
-    <Section title={t('Endpoints')} beside={name && rights.one('r', 'naming', namespaceId, groupName, name) && <Link to={servicePath(namespaceId, groupName, name)}>{t('Registered as service {{name}}', { name })}</Link>}>
+    <Section
+      title={t('Endpoints')}
+      beside={
+        name &&
+        rights.one('r', 'naming', namespaceId, groupName, name) && (
+          <Link to={servicePath(namespaceId, groupName, name)}>{t('Registered as service {{name}}', { name })}</Link>
+        )
+      }
+    >
       {all.length === 0 ? (
         <p className="entry-part second">{t('No healthy instance visible to you serves this version.')}</p>
       ) : (
@@ -93,7 +116,8 @@ function Endpoints({ server }: { server: Row }) {
                   {listOf(endpoint.headers).map((header, place) => (
                     <span key={place} className="under mono">
                       {/* A header of any name may be a credential. */}
-                      {textOf(header.name)}: <MaskedValue name="password" value={textOf(header.value ?? header.default)} />
+                      {textOf(header.name)}:{' '}
+                      <MaskedValue name="password" value={textOf(header.value ?? header.default)} />
                     </span>
                   ))}
                 </th>
@@ -115,11 +139,25 @@ function Tools({ spec }: { spec: Row }) {
   const [wanted, setWanted] = useState('');
   const [isAll, setIsAll] = useState(false);
   const tools = listOf(spec.tools);
-  const found = tools.filter(tool => `${textOf(tool.name)} ${textOf(tool.description)}`.toLowerCase().includes(wanted.trim().toLowerCase()));
-  const search = tools.length > TOOLS_SHOWN && <input type="search" aria-label={t('Search tools')} placeholder={t('Search tools')} value={wanted} onChange={event => setWanted(event.target.value)} />;
+  const found = tools.filter(tool =>
+    `${textOf(tool.name)} ${textOf(tool.description)}`.toLowerCase().includes(wanted.trim().toLowerCase()),
+  );
+  const search = tools.length > TOOLS_SHOWN && (
+    <input
+      type="search"
+      aria-label={t('Search tools')}
+      placeholder={t('Search tools')}
+      value={wanted}
+      onChange={event => setWanted(event.target.value)}
+    />
+  );
   return (
     <Section title={t('Tools')} beside={search}>
-      {found.length === 0 && <p className="entry-part second">{tools.length === 0 ? t('This version has no tools.') : t('No matching entries')}</p>}
+      {found.length === 0 && (
+        <p className="entry-part second">
+          {tools.length === 0 ? t('This version has no tools.') : t('No matching entries')}
+        </p>
+      )}
       {found.slice(0, isAll ? undefined : TOOLS_SHOWN).map((tool, at) => (
         <Tool key={at} tool={tool} isOff={rowOf(rowOf(spec.toolsMeta)[textOf(tool.name)]).enabled === false} />
       ))}
@@ -154,14 +192,20 @@ function Tool({ tool, isOff }: { tool: Row; isOff: boolean }) {
               <tr key={at}>
                 <th scope="row">
                   <code>{one.name}</code>
-                  <span className="under">{[one.type, one.isRequired && t('required')].filter(Boolean).join(punct(', '))}</span>
+                  <span className="under">
+                    {[one.type, one.isRequired && t('required')].filter(Boolean).join(punct(', '))}
+                  </span>
                 </th>
                 <td className="second">
                   {one.description}
-                  {one.choices.length > 0 && <span className="under">{t('One of: {{values}}', { values: joinList(one.choices) })}</span>}
+                  {one.choices.length > 0 && (
+                    <span className="under">{t('One of: {{values}}', { values: joinList(one.choices) })}</span>
+                  )}
                   {one.defaultValue && (
                     <span className="under">
-                      {t('Default value')}{punct(': ')}<MaskedValue name={one.name} value={one.defaultValue} />
+                      {t('Default value')}
+                      {punct(': ')}
+                      <MaskedValue name={one.name} value={one.defaultValue} />
                     </span>
                   )}
                 </td>

@@ -27,7 +27,10 @@ export function MissingEntry({ name }: { name: AiName }) {
   return (
     <>
       <Missing query={query}>{t('Failed to load')}</Missing>
-      <Empty title={t('Nothing is published under this name')} about={t('If it was deleted, Activity shows when and by whom.')}>
+      <Empty
+        title={t('Nothing is published under this name')}
+        about={t('If it was deleted, Activity shows when and by whom.')}
+      >
         {release && (
           <button type="button" className="button main" onClick={() => setRestores(true)}>
             {t('Restore…')}
@@ -35,7 +38,14 @@ export function MissingEntry({ name }: { name: AiName }) {
         )}
       </Empty>
       {restores && (
-        <Release title={t('Restore {{name}}?', { name: name.name })} action={t('Restore')} canWrite done={t('Restored {{name}}.', { name: name.name })} send={route => undo({ release }, route)} onClose={() => setRestores(false)}>
+        <Release
+          title={t('Restore {{name}}?', { name: name.name })}
+          action={t('Restore')}
+          canWrite
+          done={t('Restored {{name}}.', { name: name.name })}
+          send={route => undo({ release }, route)}
+          onClose={() => setRestores(false)}
+        >
           <p className="second">{t('This restores all versions that existed when it was deleted.')}</p>
         </Release>
       )}

@@ -29,11 +29,17 @@ export function NewServer({ namespaceId, onClose }: { namespaceId: string; onClo
   const [server, setServer] = useState<Server | null>(null);
   if (server) return <Review server={server} onClose={onClose} />;
   const check = async (form: FormData): Promise<string> => {
-    const name: AiName = { kind: 'mcpServer', namespaceId: formText(form, 'namespaceId'), name: formText(form, 'name') };
+    const name: AiName = {
+      kind: 'mcpServer',
+      namespaceId: formText(form, 'namespaceId'),
+      name: formText(form, 'name'),
+    };
     const [url, version] = [new URL(formText(form, 'url')), formText(form, 'version')];
-    if (!/^https?:$/.test(url.protocol) || url.username || url.password) throw new Error(t('Enter an http or https URL without a username or password.'));
+    if (!/^https?:$/.test(url.protocol) || url.username || url.password)
+      throw new Error(t('Enter an http or https URL without a username or password.'));
     if (!isVersion(version)) throw new Error(t('Enter a version such as 1.2.0.'));
-    if (!rights.ai('w', name.namespaceId, name.name)) throw new Error(t('You do not have permission for the name {{name}}.', { name: name.name }));
+    if (!rights.ai('w', name.namespaceId, name.name))
+      throw new Error(t('You do not have permission for the name {{name}}.', { name: name.name }));
     if (await entryOf(name)) throw new Error(t('The MCP server {{name}} already exists.', { name: name.name }));
     setServer({ name, version, url, description: formText(form, 'description'), protocol: formText(form, 'protocol') });
     return STAY;
@@ -72,8 +78,18 @@ function specificationsOf({ name, version, description, protocol, url }: Server)
   const port = Number(url.port) || (transportProtocol === 'https' ? 443 : 80);
   const remoteServerConfig = { exportPath: url.pathname + url.search };
   return {
-    serverSpecification: JSON.stringify({ name: name.name, description, protocol, frontProtocol: protocol, versionDetail: { version, is_latest: true }, remoteServerConfig }),
-    endpointSpecification: JSON.stringify({ type: 'DIRECT', data: { address: url.hostname.replace(/^\[|]$/g, ''), port, transportProtocol } }),
+    serverSpecification: JSON.stringify({
+      name: name.name,
+      description,
+      protocol,
+      frontProtocol: protocol,
+      versionDetail: { version, is_latest: true },
+      remoteServerConfig,
+    }),
+    endpointSpecification: JSON.stringify({
+      type: 'DIRECT',
+      data: { address: url.hostname.replace(/^\[|]$/g, ''), port, transportProtocol },
+    }),
   };
 }
 

@@ -12,7 +12,11 @@ export function OpenProposals({ name: { kind, namespaceId, name } }: { name: AiN
   const { t, i18n } = useTranslation();
   const titleOf = useTitleOf();
   const { data = [] } = useProposals();
-  const open = data.filter(({ phase, configs }) => phase === 'open' && configs.map(entryOf).some(one => one?.kind === kind && one.namespaceId === namespaceId && one.name === name));
+  const open = data.filter(
+    ({ phase, configs }) =>
+      phase === 'open' &&
+      configs.map(entryOf).some(one => one?.kind === kind && one.namespaceId === namespaceId && one.name === name),
+  );
   return open.map(one => (
     <div key={one.id} className="note" role="status">
       <p>
@@ -20,7 +24,11 @@ export function OpenProposals({ name: { kind, namespaceId, name } }: { name: AiN
         <Link to={`/proposals/${one.id}`} className="underline">
           {titleOf(one)}
         </Link>{' '}
-        <ProposalState proposal={one} /> {one.schedule && one.isApproved && !one.isOutdated && t('Scheduled for {{time}}.', { time: formatSchedule(one.schedule.atMs, i18n.language) })}
+        <ProposalState proposal={one} />{' '}
+        {one.schedule &&
+          one.isApproved &&
+          !one.isOutdated &&
+          t('Scheduled for {{time}}.', { time: formatSchedule(one.schedule.atMs, i18n.language) })}
       </p>
     </div>
   ));

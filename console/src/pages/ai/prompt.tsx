@@ -50,7 +50,10 @@ export function PromptPage({ name, entry }: { name: AiName; entry: Entry | null 
   }
   if (wants) return <Writable name={name} />;
   return (
-    <Empty title={t('Nothing is published under this name')} about={t('If it was deleted, Activity shows when and by whom.')}>
+    <Empty
+      title={t('Nothing is published under this name')}
+      about={t('If it was deleted, Activity shows when and by whom.')}
+    >
       {canWrite && (
         <button type="button" className="button main" onClick={write}>
           {t('Create prompt')}
@@ -64,7 +67,12 @@ const keyOf = (name: AiName) => ['ai', 'prompt', name];
 
 function Writable({ name }: { name: AiName }) {
   // The editor shows the newest version of the prompt until the user changes the template.
-  const query = useQuery({ queryKey: keyOf(name), queryFn: () => publishedOf(name), gcTime: 0, refetchInterval: 10_000 });
+  const query = useQuery({
+    queryKey: keyOf(name),
+    queryFn: () => publishedOf(name),
+    gcTime: 0,
+    refetchInterval: 10_000,
+  });
   return <Loaded query={query}>{published => <Writing name={name} published={published} />}</Loaded>;
 }
 
@@ -88,10 +96,21 @@ function Writing({ name, published }: { name: AiName; published: Published }) {
   /** Returns the current version if the draft is based on it. Otherwise merges the two. */
   const current = async (): Promise<Published | null> => {
     const now = await publishedOf(name);
-    if (now.version === writing.base.md5 && now.template === writing.base.text && now.entry?.latest === published.entry?.latest) return now;
+    if (
+      now.version === writing.base.md5 &&
+      now.template === writing.base.text &&
+      now.entry?.latest === published.entry?.latest
+    )
+      return now;
     const user = now.entry?.versions.find(one => one.version === now.version)?.author || t('Another user');
     // The draft of a prompt that was deleted stays as it is.
-    if (now.version) writing.write(merge(writing.now(), writing.original, normalizeLineEndings(now.template), { mine: t('Your draft'), theirs: `${user}, ${now.version}` }).text);
+    if (now.version)
+      writing.write(
+        merge(writing.now(), writing.original, normalizeLineEndings(now.template), {
+          mine: t('Your draft'),
+          theirs: `${user}, ${now.version}`,
+        }).text,
+      );
     writing.rebase(baseOf(now));
     client.setQueryData(keyOf(name), now);
     setTheirs({ user, version: now.version });
@@ -99,7 +118,14 @@ function Writing({ name, published }: { name: AiName; published: Published }) {
     await refresh();
     return null;
   };
-  const reason = writing.text.trim() === '' ? t('A prompt cannot be empty.') : isMarked ? t('Resolve all conflicts first.') : !draft.isChanged ? t('No changes.') : '';
+  const reason =
+    writing.text.trim() === ''
+      ? t('A prompt cannot be empty.')
+      : isMarked
+        ? t('Resolve all conflicts first.')
+        : !draft.isChanged
+          ? t('No changes.')
+          : '';
   const goOn = (): void =>
     void attempt(async () => {
       const before = await current();
@@ -122,12 +148,27 @@ function Writing({ name, published }: { name: AiName; published: Published }) {
       {(theirs !== null || isMarked) && (
         <div className="note warn" role="alert" key={theirs?.version} ref={scrollIntoViewRef}>
           <p>
-            {theirs && <strong>{theirs.version ? t('{{user}} published version {{version}}, which is now the latest.', theirs) : t('The prompt was deleted while you were editing.')}</strong>}{' '}
-            {isMarked ? t('You both changed the same lines. Resolve each conflict.') : theirs?.version ? t('The changes were merged. Review the result before you publish.') : t('Your draft is kept.')}
+            {theirs && (
+              <strong>
+                {theirs.version
+                  ? t('{{user}} published version {{version}}, which is now the latest.', theirs)
+                  : t('The prompt was deleted while you were editing.')}
+              </strong>
+            )}{' '}
+            {isMarked
+              ? t('You both changed the same lines. Resolve each conflict.')
+              : theirs?.version
+                ? t('The changes were merged. Review the result before you publish.')
+                : t('Your draft is kept.')}
           </p>
           {isMarked &&
             (['mine', 'theirs'] as const).map(whose => (
-              <button key={whose} type="button" className="button" onClick={() => writing.write(resolveConflicts(writing.now(), whose))}>
+              <button
+                key={whose}
+                type="button"
+                className="button"
+                onClick={() => writing.write(resolveConflicts(writing.now(), whose))}
+              >
                 {whose === 'mine' ? t('Use my changes') : t('Use their changes')}
               </button>
             ))}
@@ -136,7 +177,8 @@ function Writing({ name, published }: { name: AiName; published: Published }) {
       {draft.isOld && !review && (
         <div className="note warn" role="status">
           <p>
-            <strong>{t('Your draft is based on an outdated version.')}</strong> {t('A newer version was published after you started it.')}
+            <strong>{t('Your draft is based on an outdated version.')}</strong>{' '}
+            {t('A newer version was published after you started it.')}
           </p>
           <button type="button" className="button" onClick={() => void attempt(current)}>
             {t('Merge changes')}
@@ -147,7 +189,11 @@ function Writing({ name, published }: { name: AiName; published: Published }) {
         <div className="fill">
           <div className="bar row between">
             <span className="second">
-              {!writing.base.md5 ? t('New prompt') : draft.isChanged ? t('Your draft, based on version {{version}}', { version: writing.base.md5 }) : t('Version {{version}}', { version: writing.base.md5 })}
+              {!writing.base.md5
+                ? t('New prompt')
+                : draft.isChanged
+                  ? t('Your draft, based on version {{version}}', { version: writing.base.md5 })
+                  : t('Version {{version}}', { version: writing.base.md5 })}
             </span>
             <button
               type="button"
@@ -162,7 +208,15 @@ function Writing({ name, published }: { name: AiName; published: Published }) {
             </button>
           </div>
           <Suspense fallback={<div className="editor" />}>
-            <Editor text={writing.text} edition={writing.edition} round={writing.round} type="text" label={t('Content of {{name}}', { name: name.name })} autoFocus={opened === FOUND} onChange={writing.typed} />
+            <Editor
+              text={writing.text}
+              edition={writing.edition}
+              round={writing.round}
+              type="text"
+              label={t('Content of {{name}}', { name: name.name })}
+              autoFocus={opened === FOUND}
+              onChange={writing.typed}
+            />
           </Suspense>
         </div>
         <Side name={name} draft={draft} reason={reason} onGoOn={goOn} />
@@ -193,7 +247,9 @@ function Writing({ name, published }: { name: AiName; published: Published }) {
 function Side({ name, draft, reason, onGoOn }: { name: AiName; draft: Draft; reason: string; onGoOn: () => void }) {
   const { t } = useTranslation();
   const { rules } = useNamespaceSettings()(name.namespaceId);
-  const isRuled = rules.some(rule => rule.approvals > 0 && rule.groupName === 'prompt' && matches(rule.dataId || '*', name.name));
+  const isRuled = rules.some(
+    rule => rule.approvals > 0 && rule.groupName === 'prompt' && matches(rule.dataId || '*', name.name),
+  );
   const publishes = useRights().ai('w', name.namespaceId, name.name) && !isRuled;
   const { place } = useNamed(name);
   const { fields, setField } = draft.writing;
@@ -208,7 +264,11 @@ function Side({ name, draft, reason, onGoOn }: { name: AiName; draft: Draft; rea
       <section className="stack">
         <h2>{publishes ? t('Publish to {{place}}', { place }) : t('Propose for {{place}}', { place })}</h2>
         <Field name={t('Description')}>
-          <input value={fields.description} maxLength={2048} onChange={event => setField('description', event.target.value)} />
+          <input
+            value={fields.description}
+            maxLength={2048}
+            onChange={event => setField('description', event.target.value)}
+          />
         </Field>
         <Field name={t('Tags')} help={t('Separate with commas.')}>
           <input value={fields.tags} onChange={event => setField('tags', event.target.value)} />
@@ -247,7 +307,11 @@ function Side({ name, draft, reason, onGoOn }: { name: AiName; draft: Draft; rea
             </label>
             <label>
               {t('Description')}
-              <input aria-label={t('Description of {{name}}', { name: variable })} value={description ?? ''} onChange={event => draft.edit(variable, { description: event.target.value || null })} />
+              <input
+                aria-label={t('Description of {{name}}', { name: variable })}
+                value={description ?? ''}
+                onChange={event => draft.edit(variable, { description: event.target.value || null })}
+              />
             </label>
           </fieldset>
         ))}

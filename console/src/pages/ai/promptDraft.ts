@@ -23,7 +23,10 @@ export async function publishedOf(name: AiName): Promise<Published> {
 }
 
 /** Where the draft of a config has the MD5 of the published text, that of a prompt has the version. */
-export const baseOf = ({ template, version }: { template: string; version: string }): Base => ({ text: template, md5: version });
+export const baseOf = ({ template, version }: { template: string; version: string }): Base => ({
+  text: template,
+  md5: version,
+});
 
 export function useDraftName({ namespaceId, name }: AiName): DraftName {
   return { user: useSession().user, namespaceId, groupName: PROMPT_DRAFTS, dataId: name, gray: '' };
@@ -32,11 +35,21 @@ export function useDraftName({ namespaceId, name }: AiName): DraftName {
 export function useDraft(name: AiName, published: Published) {
   const ofTemplate = useDraftName(name);
   const ofVariables = { ...ofTemplate, gray: 'variables' };
-  const writing = useDraftState(ofTemplate, baseOf(published), { type: 'text', why: '', application: '', ...aboutOf(published.entry) });
-  const [edits, showEdits] = useState(() => new Map(JSON.parse(loadDraft(ofVariables)?.text ?? '[]') as [string, Edit][]));
+  const writing = useDraftState(ofTemplate, baseOf(published), {
+    type: 'text',
+    why: '',
+    application: '',
+    ...aboutOf(published.entry),
+  });
+  const [edits, showEdits] = useState(
+    () => new Map(JSON.parse(loadDraft(ofVariables)?.text ?? '[]') as [string, Edit][]),
+  );
   const setEdits = (next: Map<string, Edit>): void => {
     showEdits(next);
-    saveDraft(ofVariables, next.size === 0 ? null : { md5: '', base: '', text: JSON.stringify([...next]), at: Date.now() });
+    saveDraft(
+      ofVariables,
+      next.size === 0 ? null : { md5: '', base: '', text: JSON.stringify([...next]), at: Date.now() },
+    );
   };
   const variables = variablesOf(writing.text, published, edits);
   const hasOtherVariables = JSON.stringify(declared(variables, published)) !== JSON.stringify(published.variables);
@@ -64,7 +77,8 @@ export function useDraft(name: AiName, published: Published) {
     isChanged,
     /** The template was changed here, and began from another version than the published one. */
     isOld: isBehind && writing.text !== writing.original,
-    edit: (variable: string, edit: Edit): void => setEdits(new Map([...edits, [variable, { ...edits.get(variable), ...edit }]])),
+    edit: (variable: string, edit: Edit): void =>
+      setEdits(new Map([...edits, [variable, { ...edits.get(variable), ...edit }]])),
     /** The prompt as it would be published. */
     prompt: (): Prompt => {
       const template = restoreLineEndings(writing.base.text, writing.now());
@@ -73,7 +87,8 @@ export function useDraft(name: AiName, published: Published) {
     /** Description and tags to publish. Unedited fields come from `now`. */
     about: (now: Published): About => {
       const [shown, newest] = [aboutOf(published.entry), aboutOf(now.entry)];
-      const pick = (field: keyof About): string => (writing.fields[field] === shown[field] && now.entry ? newest[field] : writing.fields[field]);
+      const pick = (field: keyof About): string =>
+        writing.fields[field] === shown[field] && now.entry ? newest[field] : writing.fields[field];
       return { description: pick('description'), tags: pick('tags') };
     },
     published: (base: Base): void => {

@@ -26,11 +26,23 @@ interface Props {
   onClose: () => void;
 }
 
-export function Publish({ name, before, after, about: { description, tags }, reason, onConflict, onPublished, onClose }: Props) {
+export function Publish({
+  name,
+  before,
+  after,
+  about: { description, tags },
+  reason,
+  onConflict,
+  onPublished,
+  onClose,
+}: Props) {
   const { t } = useTranslation();
   const { entry } = before;
   const [typed, setTyped] = useState<string | null>(null);
-  const changes = changesBetween(textsOfContent(t, before.version ? { kind: 'prompt', ...before } : null), textsOfContent(t, { kind: 'prompt', ...after }));
+  const changes = changesBetween(
+    textsOfContent(t, before.version ? { kind: 'prompt', ...before } : null),
+    textsOfContent(t, { kind: 'prompt', ...after }),
+  );
   const latest = entry?.latest ?? '';
   /** Description and tags belong to no version. Without a number, the server adds none for a content that it has. */
   const staysVersion = changes.length === 0 && latest !== '' && latest === newestOf(entry);
@@ -44,7 +56,13 @@ export function Publish({ name, before, after, about: { description, tags }, rea
       action={t('Publish to {{place}}', facts)}
       done={staysVersion ? t('Published the description and tags.') : t('Version {{version}} is online.', facts)}
       isReady={staysVersion || isFree(entry, version)}
-      back={close => (latest ? <RollBack name={name} version={latest} about={old} onClose={close} /> : <Delete name={name} version={version} onClose={close} />)}
+      back={close =>
+        latest ? (
+          <RollBack name={name} version={latest} about={old} onClose={close} />
+        ) : (
+          <Delete name={name} version={version} onClose={close} />
+        )
+      }
       send={params =>
         post(routeOf('prompt', '/draft'), {
           ...asVersion(params, entry, staysVersion ? undefined : version),
@@ -63,7 +81,15 @@ export function Publish({ name, before, after, about: { description, tags }, rea
     >
       {!staysVersion && <ReplacesDraft entry={entry} />}
       <AboutChanges before={old} after={{ description, tags }} />
-      {changes.length > 0 && <Diffs changes={changes} labels={[before.version ? t('Version {{version}}', { version: before.version }) : t('No version'), t('Your draft')]} />}
+      {changes.length > 0 && (
+        <Diffs
+          changes={changes}
+          labels={[
+            before.version ? t('Version {{version}}', { version: before.version }) : t('No version'),
+            t('Your draft'),
+          ]}
+        />
+      )}
       {!staysVersion && <NumberField entry={entry} value={version} onChange={setTyped} />}
     </Change>
   );

@@ -18,7 +18,10 @@ export interface About {
   tags: string;
 }
 
-export const aboutOf = (entry: Entry | null): About => ({ description: entry?.description ?? '', tags: entry?.tags.join(', ') ?? '' });
+export const aboutOf = (entry: Entry | null): About => ({
+  description: entry?.description ?? '',
+  tags: entry?.tags.join(', ') ?? '',
+});
 
 interface Props {
   name: AiName;
@@ -43,23 +46,49 @@ function Asking({ entry, version, about, onClose }: Props & { entry: Entry }) {
   const next = isResource(entry) && (version !== latest || version !== newestOf(entry)) ? nextOf(entry) : undefined;
   const send = async (params: Params): Promise<unknown> => {
     if (kind === 'mcpServer') return post(routeOf(kind, '/online'), { ...params, version, latest: true });
-    if (kind !== 'agent') return post(routeOf(kind, '/draft'), { ...asVersion(params, entry, next), basedOnVersion: version, description: about?.description, bizTags: about?.tags });
+    if (kind !== 'agent')
+      return post(routeOf(kind, '/draft'), {
+        ...asVersion(params, entry, next),
+        basedOnVersion: version,
+        description: about?.description,
+        bizTags: about?.tags,
+      });
     const card = await releasedCard(entry, version);
-    return put(routeOf(kind), { ...params, agentCard: JSON.stringify(without(card, 'latestVersion')), registrationType: textOf(card.registrationType), setAsLatest: true });
+    return put(routeOf(kind), {
+      ...params,
+      agentCard: JSON.stringify(without(card, 'latestVersion')),
+      registrationType: textOf(card.registrationType),
+      setAsLatest: true,
+    });
   };
   return (
     <Change
       name={entry}
-      title={isEarlier ? t('Roll back {{name}} in {{place}} to version {{version}}?', facts) : t('Set version {{version}} of {{name}} in {{place}} as the latest?', facts)}
+      title={
+        isEarlier
+          ? t('Roll back {{name}} in {{place}} to version {{version}}?', facts)
+          : t('Set version {{version}} of {{name}} in {{place}} as the latest?', facts)
+      }
       action={isEarlier ? t('Roll back to version {{version}}', facts) : t('Set {{version}} as latest', facts)}
       reason={isEarlier ? t('Roll back to version {{version}}', facts) : undefined}
-      done={next ? t('Published the content of {{version}} as version {{next}}.', { version, next }) : t('Version {{version}} is the latest.', facts)}
-      back={latest !== '' && (close => <RollBack name={entry} version={latest} about={about && aboutOf(entry)} onClose={close} />)}
+      done={
+        next
+          ? t('Published the content of {{version}} as version {{next}}.', { version, next })
+          : t('Version {{version}} is the latest.', facts)
+      }
+      back={
+        latest !== '' &&
+        (close => <RollBack name={entry} version={latest} about={about && aboutOf(entry)} onClose={close} />)
+      }
       asked={latest}
       send={send}
       onClose={onClose}
     >
-      <p className="second">{next ? t('Its content will be published as version {{next}}, which becomes the default version.', { next }) : t('{{version}} becomes the default version.', facts)}</p>
+      <p className="second">
+        {next
+          ? t('Its content will be published as version {{next}}, which becomes the default version.', { next })
+          : t('{{version}} becomes the default version.', facts)}
+      </p>
       {isResource(entry) && <ReplacesDraft entry={entry} />}
       {about && <AboutChanges before={aboutOf(entry)} after={about} />}
       <Compared name={entry} before={latest} after={version} />

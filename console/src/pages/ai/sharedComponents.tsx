@@ -59,7 +59,8 @@ export function Marks({ entry, version: { version, state } }: { entry: Entry; ve
   );
 }
 
-export const labelsOf = (entry: Entry, version: string): string[] => Object.keys(entry.labels).filter(label => entry.labels[label] === version);
+export const labelsOf = (entry: Entry, version: string): string[] =>
+  Object.keys(entry.labels).filter(label => entry.labels[label] === version);
 
 /** The plural display name of a kind. */
 export function useKindsName(): (kind: AiKind) => string {

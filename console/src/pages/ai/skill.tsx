@@ -19,7 +19,11 @@ export function Skill({ files }: { files: Files }) {
         <ul>
           {[...files].map(([path, file]) => (
             <li key={path}>
-              <button type="button" aria-current={path === open} onClick={() => setFilters({ file: path === MAIN ? '' : path })}>
+              <button
+                type="button"
+                aria-current={path === open}
+                onClick={() => setFilters({ file: path === MAIN ? '' : path })}
+              >
                 <code className="grow">{revealed(path)}</code>
                 <span className="second nowrap">{formatBytes(file.bytes)}</span>
               </button>
@@ -29,7 +33,11 @@ export function Skill({ files }: { files: Files }) {
       </nav>
       <div className="pad stack">
         <h2 className="mono">{revealed(open)}</h2>
-        {text === null ? <p className="second">{t('This is a binary file. Download the skill to open it.')}</p> : <MaskedText key={open} text={text} type={typeOfFile(open)} label={open} />}
+        {text === null ? (
+          <p className="second">{t('This is a binary file. Download the skill to open it.')}</p>
+        ) : (
+          <MaskedText key={open} text={text} type={typeOfFile(open)} label={open} />
+        )}
       </div>
     </div>
   );

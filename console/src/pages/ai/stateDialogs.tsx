@@ -42,26 +42,39 @@ function Turning({ entry, version, isOn, onClose }: Props & { entry: Entry; vers
       danger={!isOn}
       done={isOn ? t('Version {{version}} is online.', facts) : t('Version {{version}} is offline.', facts)}
       // The latest MCP server version need not be the highest, so only reverting the release restores the exact state.
-      back={entry.kind === 'mcpServer' ? undefined : close => <ChangeVersionState name={entry} version={version} isOn={!isOn} onClose={close} />}
-      send={params => post(routeOf(entry.kind, isDraft ? '/submit' : isOn ? '/online' : '/offline'), { ...params, version })}
+      back={
+        entry.kind === 'mcpServer'
+          ? undefined
+          : close => <ChangeVersionState name={entry} version={version} isOn={!isOn} onClose={close} />
+      }
+      send={params =>
+        post(routeOf(entry.kind, isDraft ? '/submit' : isOn ? '/online' : '/offline'), { ...params, version })
+      }
       onClose={onClose}
     >
       {!isOn && <p className="second">{t('Clients can no longer fetch this version. It is not deleted.')}</p>}
       {!isOn && labels && <p className="warn">{t('These labels point to it: {{labels}}', { labels })}</p>}
-      <DefaultVersionPreview entry={entry} latest={isOn ? (compare(version, entry.latest) > 0 ? version : entry.latest) : latestWithout(entry, version)} />
+      <DefaultVersionPreview
+        entry={entry}
+        latest={isOn ? (compare(version, entry.latest) > 0 ? version : entry.latest) : latestWithout(entry, version)}
+      />
     </Change>
   );
 }
 
 /** The latest version once this one is gone or offline. */
 export const latestWithout = (entry: Entry, version: string): string =>
-  entry.latest === version ? (entry.versions.find(one => one.state === 'online' && one.version !== version)?.version ?? '') : entry.latest;
+  entry.latest === version
+    ? (entry.versions.find(one => one.state === 'online' && one.version !== version)?.version ?? '')
+    : entry.latest;
 
 /** Shows the version that clients get after a change, and its diff from the current one. */
 export function DefaultVersionPreview({ entry, latest }: { entry: Entry; latest: string }) {
   const { t } = useTranslation();
-  if (latest === '') return <p className="warn">{t('No version will be online, so clients cannot fetch this entry.')}</p>;
-  if (latest === entry.latest) return <p className="second">{t('{{version}} remains the default version.', { version: latest })}</p>;
+  if (latest === '')
+    return <p className="warn">{t('No version will be online, so clients cannot fetch this entry.')}</p>;
+  if (latest === entry.latest)
+    return <p className="second">{t('{{version}} remains the default version.', { version: latest })}</p>;
   return (
     <>
       <p className="second">{t('{{version}} becomes the default version.', { version: latest })}</p>
@@ -77,7 +90,9 @@ export function Switch({ name, isOn, onClose }: Props) {
   const effectOfDisabling =
     name.kind === 'skill'
       ? t('Clients stop using it, even if a new version is published. Its versions are kept.')
-      : t('MCP Registry clients no longer find it. Nacos SDKs still get its addresses, with enabled=false. To hide it from them, take its versions offline.');
+      : t(
+          'MCP Registry clients no longer find it. Nacos SDKs still get its addresses, with enabled=false. To hide it from them, take its versions offline.',
+        );
   return (
     <Change
       name={name}
@@ -86,7 +101,11 @@ export function Switch({ name, isOn, onClose }: Props) {
       danger={!isOn}
       done={isOn ? t('Enabled {{name}}.', facts) : t('Disabled {{name}}.', facts)}
       back={close => <Switch name={name} isOn={!isOn} onClose={close} />}
-      send={params => (name.kind === 'skill' ? post(routeOf('skill', isOn ? '/online' : '/offline'), { ...params, scope: 'skill' }) : put(routeOf('mcpServer', '/status'), { ...params, enabled: isOn }))}
+      send={params =>
+        name.kind === 'skill'
+          ? post(routeOf('skill', isOn ? '/online' : '/offline'), { ...params, scope: 'skill' })
+          : put(routeOf('mcpServer', '/status'), { ...params, enabled: isOn })
+      }
       onClose={onClose}
     >
       <p className="second">{isOn ? t('Clients can use it again.') : effectOfDisabling}</p>

@@ -22,16 +22,23 @@ const PARAMETERS_MAX = 200;
 function resolved(schema: Row, root: Row): Row {
   const path = textOf(schema.$ref);
   if (!path.startsWith('#')) return schema;
-  const target = path.split('/').slice(1).reduce((row, name) => rowOf(row[name]), root);
+  const target = path
+    .split('/')
+    .slice(1)
+    .reduce((row, name) => rowOf(row[name]), root);
   return { ...target, ...schema };
 }
 
-const grayVersionsOf = (schema: Row, root: Row): Row[] => [schema, ...listOf(schema.anyOf ?? schema.oneOf ?? schema.allOf).map(one => resolved(one, root))];
+const grayVersionsOf = (schema: Row, root: Row): Row[] => [
+  schema,
+  ...listOf(schema.anyOf ?? schema.oneOf ?? schema.allOf).map(one => resolved(one, root)),
+];
 
 function typeOf(schema: Row, root: Row, depth = 0): string {
   const types = grayVersionsOf(schema, root).flatMap(one =>
     textsOf(one.type).map(type => {
-      const ofItems = type === 'array' && depth < DEPTH_MAX && typeOf(resolved(rowOf(one.items), root), root, depth + 1);
+      const ofItems =
+        type === 'array' && depth < DEPTH_MAX && typeOf(resolved(rowOf(one.items), root), root, depth + 1);
       return ofItems ? `${ofItems.includes('|') ? `(${ofItems})` : ofItems}[]` : type;
     }),
   );
@@ -50,7 +57,9 @@ export function parametersOf(root: Row): Parameter[] {
         type: typeOf(schema, root),
         isRequired: textsOf(object.required).includes(name),
         description: textOf(schema.description),
-        choices: grayVersions.flatMap(one => (Array.isArray(one.enum) ? one.enum.map(choice => JSON.stringify(choice)) : [])),
+        choices: grayVersions.flatMap(one =>
+          Array.isArray(one.enum) ? one.enum.map(choice => JSON.stringify(choice)) : [],
+        ),
         defaultValue: schema.default === undefined ? '' : JSON.stringify(schema.default),
       });
       for (const one of depth < DEPTH_MAX ? grayVersions : []) {

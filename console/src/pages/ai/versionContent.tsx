@@ -11,7 +11,16 @@ import { Loaded } from '../../ui/queryStates';
 import { Time } from '../../ui/timestamp';
 import { useFilters } from '../../ui/urlFilters';
 import { Agent } from './agent';
-import { type Content, type Entry, type Prompt, isResource, mainVersion, paramsOf, routeOf, useContent } from './entryLoading';
+import {
+  type Content,
+  type Entry,
+  type Prompt,
+  isResource,
+  mainVersion,
+  paramsOf,
+  routeOf,
+  useContent,
+} from './entryLoading';
 import { Marks, Section } from './sharedComponents';
 import { Server } from './mcpServer';
 import { Skill } from './skill';
@@ -23,10 +32,17 @@ export function VersionContent({ entry, children }: { entry: Entry; children?: R
   const [filter, setFilters] = useFilters();
   const attempt = useBackgroundAction();
   const wanted = filter('version') || mainVersion(entry);
-  const shown = entry.versions.find(one => one.version === wanted) ?? entry.versions.find(one => one.version === mainVersion(entry))!;
+  const shown =
+    entry.versions.find(one => one.version === wanted) ??
+    entry.versions.find(one => one.version === mainVersion(entry))!;
   const { version } = shown;
   const query = useContent(entry, version);
-  const save = () => download(routeOf(entry.kind, '/version/download'), { ...paramsOf(entry), version }, `${entry.name}-${version}.${entry.kind === 'skill' ? 'zip' : 'md'}`);
+  const save = () =>
+    download(
+      routeOf(entry.kind, '/version/download'),
+      { ...paramsOf(entry), version },
+      `${entry.name}-${version}.${entry.kind === 'skill' ? 'zip' : 'md'}`,
+    );
   return (
     <>
       {version !== wanted && (
@@ -36,7 +52,11 @@ export function VersionContent({ entry, children }: { entry: Entry; children?: R
       )}
       <div className="bar row between">
         <span className="row">
-          <select aria-label={t('Version')} value={version} onChange={event => setFilters({ version: event.target.value })}>
+          <select
+            aria-label={t('Version')}
+            value={version}
+            onChange={event => setFilters({ version: event.target.value })}
+          >
             {entry.versions.map(one => (
               <option key={one.version}>{one.version}</option>
             ))}
@@ -50,7 +70,9 @@ export function VersionContent({ entry, children }: { entry: Entry; children?: R
         </span>
         <span className="row">
           {entry.isPublic && <span className="tag">{t('scope: public')}</span>}
-          {entry.tags.length > 0 && <span className="second">{`${t('Tags')}${punct(': ')}${joinList(entry.tags)}`}</span>}
+          {entry.tags.length > 0 && (
+            <span className="second">{`${t('Tags')}${punct(': ')}${joinList(entry.tags)}`}</span>
+          )}
           {isResource(entry) && (
             <button type="button" className="button" onClick={() => void attempt(save)}>
               {t('Download')}

@@ -34,7 +34,8 @@ function byPreRelease(one: string, other: string): number {
     const their = theirs[at];
     if (their === undefined) return 1;
     const [isNumber, isTheirs] = [/^\d+$/.test(part), /^\d+$/.test(their)];
-    const order = isNumber && isTheirs ? Number(part) - Number(their) : Number(isTheirs) - Number(isNumber) || byText(part, their);
+    const order =
+      isNumber && isTheirs ? Number(part) - Number(their) : Number(isTheirs) - Number(isNumber) || byText(part, their);
     if (order !== 0) return order;
   }
   return mine.length - theirs.length;

@@ -34,11 +34,14 @@ export function Versions({ entry }: { entry: Entry }) {
   const chosen = find(filter('to')) ?? find(mainVersion(entry))!;
   const others = versions.filter(one => one !== chosen);
   /** Defaults to the previous version, so that the diff shows the selected version's changes. */
-  const other = others.find(one => one.version === filter('from')) ?? versions[versions.indexOf(chosen) + 1] ?? others.at(-1);
-  const [older, newer] = other && versions.indexOf(other) < versions.indexOf(chosen) ? [chosen, other] : [other, chosen];
+  const other =
+    others.find(one => one.version === filter('from')) ?? versions[versions.indexOf(chosen) + 1] ?? others.at(-1);
+  const [older, newer] =
+    other && versions.indexOf(other) < versions.indexOf(chosen) ? [chosen, other] : [other, chosen];
   const first = (Math.max(1, Number(filter('page')) || 1) - 1) * SIZE;
   const choose = (changes: Record<string, string>): void => setFilters({ page: filter('page'), ...changes });
-  const pick = ({ version }: Version): void => choose({ to: version, from: version === entry.latest ? '' : entry.latest });
+  const pick = ({ version }: Version): void =>
+    choose({ to: version, from: version === entry.latest ? '' : entry.latest });
   const close = (): void => setAsked(null);
   return (
     <div className="split list">
@@ -47,12 +50,25 @@ export function Versions({ entry }: { entry: Entry }) {
           <caption className="hidden">{t('Versions, newest first')}</caption>
           <tbody>
             {versions.slice(first, first + SIZE).map(one => (
-              <tr key={one.version} className={!older ? undefined : one === older ? 'older' : one === newer ? 'newer' : undefined} onClick={() => pick(one)}>
+              <tr
+                key={one.version}
+                className={!older ? undefined : one === older ? 'older' : one === newer ? 'newer' : undefined}
+                onClick={() => pick(one)}
+              >
                 <td style={{ width: 1 }}>
-                  <input type="radio" name="version" checked={one === chosen} onChange={() => pick(one)} aria-label={t('Version {{version}}', { version: one.version })} />
+                  <input
+                    type="radio"
+                    name="version"
+                    checked={one === chosen}
+                    onChange={() => pick(one)}
+                    aria-label={t('Version {{version}}', { version: one.version })}
+                  />
                 </td>
                 <th scope="row">
-                  <Link to={`${aiPath(entry.kind, entry.namespaceId, entry.name)}?${new URLSearchParams({ version: one.version })}`} onClick={event => event.stopPropagation()}>
+                  <Link
+                    to={`${aiPath(entry.kind, entry.namespaceId, entry.name)}?${new URLSearchParams({ version: one.version })}`}
+                    onClick={event => event.stopPropagation()}
+                  >
                     {one.version}
                   </Link>
                   <Marks entry={entry} version={one} />
@@ -77,7 +93,10 @@ export function Versions({ entry }: { entry: Entry }) {
           {other ? (
             <label className="row">
               {t('Compare {{version}} with', { version: chosen.version })}
-              <select value={other.version} onChange={event => choose({ to: chosen.version, from: event.target.value })}>
+              <select
+                value={other.version}
+                onChange={event => choose({ to: chosen.version, from: event.target.value })}
+              >
                 {others.map(one => (
                   <option key={one.version}>{one.version}</option>
                 ))}
@@ -91,18 +110,36 @@ export function Versions({ entry }: { entry: Entry }) {
         <Compared name={entry} before={older?.version ?? ''} after={newer.version} />
       </div>
       {asked?.what === 'back' && <RollBack name={entry} version={asked.version} onClose={close} />}
-      {(asked?.what === 'online' || asked?.what === 'offline') && <ChangeVersionState name={entry} version={asked.version} isOn={asked.what === 'online'} onClose={close} />}
+      {(asked?.what === 'online' || asked?.what === 'offline') && (
+        <ChangeVersionState name={entry} version={asked.version} isOn={asked.what === 'online'} onClose={close} />
+      )}
       {asked?.what === 'delete' && <Delete name={entry} version={asked.version} onClose={close} />}
     </div>
   );
 }
 
-function Actions({ entry, chosen, other, onAsk }: { entry: Entry; chosen: Version; other?: Version; onAsk: (asked: Asked) => void }) {
+function Actions({
+  entry,
+  chosen,
+  other,
+  onAsk,
+}: {
+  entry: Entry;
+  chosen: Version;
+  other?: Version;
+  onAsk: (asked: Asked) => void;
+}) {
   const { t } = useTranslation();
   const { version, state } = chosen;
   const isEarlier = (one: Version): boolean => compare(one.version, entry.latest) < 0;
   // A greater version of a prompt or skill is offline, and becomes the latest when it is put online.
-  const targets = [chosen, other].filter((one): one is Version => one !== undefined && one.state !== 'draft' && one.version !== entry.latest && (isEarlier(one) || !isResource(entry)));
+  const targets = [chosen, other].filter(
+    (one): one is Version =>
+      one !== undefined &&
+      one.state !== 'draft' &&
+      one.version !== entry.latest &&
+      (isEarlier(one) || !isResource(entry)),
+  );
   const button = (asked: Asked, text: string, className = 'button') => (
     <button key={`${asked.what} ${asked.version}`} type="button" className={className} onClick={() => onAsk(asked)}>
       {text}
@@ -113,13 +150,17 @@ function Actions({ entry, chosen, other, onAsk }: { entry: Entry; chosen: Versio
       {targets.map((one, at) =>
         button(
           { what: 'back', version: one.version },
-          isEarlier(one) ? t('Roll back to version {{version}}…', { version: one.version }) : t('Set {{version}} as latest…', { version: one.version }),
+          isEarlier(one)
+            ? t('Roll back to version {{version}}…', { version: one.version })
+            : t('Set {{version}} as latest…', { version: one.version }),
           at === 0 && state === 'online' ? 'button main' : 'button',
         ),
       )}
       {state === 'draft' && button({ what: 'online', version }, t('Publish {{version}}…', { version }), 'button main')}
       {state === 'offline' && button({ what: 'online', version }, t('Bring {{version}} online…', { version }))}
-      {state === 'online' && entry.kind !== 'agent' && button({ what: 'offline', version }, t('Take {{version}} offline…', { version }))}
+      {state === 'online' &&
+        entry.kind !== 'agent' &&
+        button({ what: 'offline', version }, t('Take {{version}} offline…', { version }))}
       {button({ what: 'delete', version }, t('Delete version {{version}}…', { version }), 'button danger')}
     </span>
   );

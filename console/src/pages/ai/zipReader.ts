@@ -30,10 +30,12 @@ const DEFLATED = 8;
 /** A size that is in the extra field of Zip64. */
 const IN_ZIP64 = 0xffffffff;
 
-const tooLarge = (): Error => new Error(i18next.t('A skill is limited to 500 files, 10 MiB compressed and 50 MiB uncompressed.'));
+const tooLarge = (): Error =>
+  new Error(i18next.t('A skill is limited to 500 files, 10 MiB compressed and 50 MiB uncompressed.'));
 const unreadable = (): Error => new Error(i18next.t('This file is not a valid zip file.'));
 
-const isOfMacos = (path: string): boolean => path.split('/').some(part => part === '__MACOSX' || part === '.DS_Store' || part.startsWith('._'));
+const isOfMacos = (path: string): boolean =>
+  path.split('/').some(part => part === '__MACOSX' || part === '.DS_Store' || part.startsWith('._'));
 
 /** A path as the server reads it. Windows writes Chinese names in GBK, and some of its tools separate folders by `\`. */
 function pathOf(raw: Uint8Array): string {
@@ -60,11 +62,13 @@ function directory(view: DataView): Packed[] {
     for (let at = long(end + 16); long(at) === ENTRY; at += 46 + short(at + 28) + short(at + 30) + short(at + 32)) {
       const path = pathOf(new Uint8Array(view.buffer, at + 46, short(at + 28)));
       let extra = at + 46 + short(at + 28);
-      const [, size = 0, header = 0] = [24, 20, 42].map(field => long(at + field)).map((value, place, values) => {
-        if (value !== IN_ZIP64) return value;
-        while (short(extra) !== 1) extra += 4 + short(extra + 2);
-        return long(extra + 4 + 8 * values.slice(0, place).filter(one => one === IN_ZIP64).length);
-      });
+      const [, size = 0, header = 0] = [24, 20, 42]
+        .map(field => long(at + field))
+        .map((value, place, values) => {
+          if (value !== IN_ZIP64) return value;
+          while (short(extra) !== 1) extra += 4 + short(extra + 2);
+          return long(extra + 4 + 8 * values.slice(0, place).filter(one => one === IN_ZIP64).length);
+        });
       const from = header + 30 + short(header + 26) + short(header + 28);
       all.push({ path, method: short(at + 10), crc: long(at + 16), from, to: from + size });
     }
@@ -106,12 +110,16 @@ function textIn(content: ArrayBuffer): string | null {
 /** For each path, a function that unpacks this file alone. */
 export async function readersIn(zip: Blob): Promise<Map<string, () => Promise<ArrayBuffer>>> {
   const entries = directory(new DataView(await zip.arrayBuffer())).filter(({ path }) => !isOfMacos(path));
-  return new Map(entries.map(({ path, method, from, to }) => [path, () => unpack(zip.slice(from, to), method, UNPACKED_MAX)]));
+  return new Map(
+    entries.map(({ path, method, from, to }) => [path, () => unpack(zip.slice(from, to), method, UNPACKED_MAX)]),
+  );
 }
 
 export async function unzip(zip: Blob): Promise<Files> {
   if (zip.size > PACKED_MAX) throw tooLarge();
-  const entries = directory(new DataView(await zip.arrayBuffer())).filter(({ path }) => !path.endsWith('/') && !isOfMacos(path));
+  const entries = directory(new DataView(await zip.arrayBuffer())).filter(
+    ({ path }) => !path.endsWith('/') && !isOfMacos(path),
+  );
   if (entries.length > FILES_MAX) throw tooLarge();
   const files: Files = new Map();
   let room = UNPACKED_MAX;
@@ -126,7 +134,9 @@ export async function unzip(zip: Blob): Promise<Files> {
 /** The files in the topmost folder that has a `SKILL.md`. That file comes first. */
 export function skillIn(files: Files): Files {
   const paths = [...files.keys()].sort();
-  const [main] = paths.filter(path => path === MAIN || path.endsWith(`/${MAIN}`)).sort((one, other) => one.split('/').length - other.split('/').length);
+  const [main] = paths
+    .filter(path => path === MAIN || path.endsWith(`/${MAIN}`))
+    .sort((one, other) => one.split('/').length - other.split('/').length);
   if (main === undefined) throw new Error(i18next.t('This file does not contain SKILL.md.'));
   const folder = main.slice(0, -MAIN.length);
   const inside = [main, ...paths.filter(path => path !== main && path.startsWith(folder))];

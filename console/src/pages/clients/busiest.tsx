@@ -9,7 +9,17 @@ import { UnreachableNodes } from './unreachableNodes';
 
 interface Busy {
   silent: number[];
-  clients: { address: string; client: string; application: string; requests: number; perSecond: number; mostly: string; costPerSecond: number; delayed: number; delayedBy: string }[];
+  clients: {
+    address: string;
+    client: string;
+    application: string;
+    requests: number;
+    perSecond: number;
+    mostly: string;
+    costPerSecond: number;
+    delayed: number;
+    delayedBy: string;
+  }[];
 }
 
 /** Java sends `unknown` if the application has no name. */
@@ -18,22 +28,42 @@ const isNamed = ({ application }: Busy['clients'][number]): boolean => applicati
 /** Which clients caused the most work during the last minutes, over HTTP and gRPC, on all nodes. */
 export function Busiest() {
   const { t, i18n } = useTranslation();
-  const query = useQuery({ queryKey: ['busiest'], queryFn: () => get<Busy>('v3/console/rnacos/clients/busiest'), refetchInterval: 10_000 });
-  const number = (value: number): string => value.toLocaleString(i18n.language, { maximumFractionDigits: value < 10 ? 1 : 0 });
+  const query = useQuery({
+    queryKey: ['busiest'],
+    queryFn: () => get<Busy>('v3/console/rnacos/clients/busiest'),
+    refetchInterval: 10_000,
+  });
+  const number = (value: number): string =>
+    value.toLocaleString(i18n.language, { maximumFractionDigits: value < 10 ? 1 : 0 });
   const [limiting, setLimiting] = useState('');
   const why = ({ delayed, delayedBy }: Busy['clients'][number]): string => {
     const values = { delayed: number(delayed), number: /\d+/.exec(delayedBy)?.[0] };
     if (delayedBy === 'pressure') return t('{{delayed}} delayed: the node is overloaded', values);
-    return delayedBy.endsWith('(observed)') ? t('{{delayed}} over limit {{number}}', values) : t('{{delayed}} delayed by limit {{number}}', values);
+    return delayedBy.endsWith('(observed)')
+      ? t('{{delayed}} over limit {{number}}', values)
+      : t('{{delayed}} delayed by limit {{number}}', values);
   };
   return (
-    <Loaded query={query} empty={found => found.clients.length === 0 && found.silent.length === 0 && <Empty title={t('No recent requests')} />}>
+    <Loaded
+      query={query}
+      empty={found =>
+        found.clients.length === 0 && found.silent.length === 0 && <Empty title={t('No recent requests')} />
+      }
+    >
       {found => (
         <>
           <UnreachableNodes ids={found.silent} />
           <table>
             <Columns
-              names={[t('Address'), t('Application'), [t('Top request'), 'no-phone'], [t('Requests'), 'n no-phone'], [t('Per second'), 'n'], [t('Cost per second'), 'n no-phone'], [t('Action'), 'hidden']]}
+              names={[
+                t('Address'),
+                t('Application'),
+                [t('Top request'), 'no-phone'],
+                [t('Requests'), 'n no-phone'],
+                [t('Per second'), 'n'],
+                [t('Cost per second'), 'n no-phone'],
+                [t('Action'), 'hidden'],
+              ]}
             />
             <tbody>
               {found.clients.map(row => (
@@ -59,7 +89,10 @@ export function Busiest() {
               ))}
             </tbody>
           </table>
-          <div className="foot">{t('HTTP and gRPC requests in the last five minutes.')} {t('A read costs 1 and a write costs 5. Large responses and searches cost more.')}</div>
+          <div className="foot">
+            {t('HTTP and gRPC requests in the last five minutes.')}{' '}
+            {t('A read costs 1 and a write costs 5. Large responses and searches cost more.')}
+          </div>
           {limiting && <LimitDialog address={limiting} onClose={() => setLimiting('')} />}
         </>
       )}

@@ -48,7 +48,15 @@ export function Connected() {
       </div>
       <Loaded
         query={query}
-        empty={found => found.totalCount === 0 && found.silent.length === 0 && <Empty title={t('No connected clients')} about={t('Nacos SDKs 2.0 and later connect over gRPC. Older SDKs are listed under “Top clients”.')} />}
+        empty={found =>
+          found.totalCount === 0 &&
+          found.silent.length === 0 && (
+            <Empty
+              title={t('No connected clients')}
+              about={t('Nacos SDKs 2.0 and later connect over gRPC. Older SDKs are listed under “Top clients”.')}
+            />
+          )
+        }
       >
         {found => (
           <>
@@ -68,20 +76,39 @@ function Processes({ shown, total }: { shown: Process[]; total: number }) {
     <>
       <table>
         <caption className="hidden">{t('Connected applications')}</caption>
-        <Columns names={[t('Application'), t('Address'), ['SDK', 'no-phone'], [t('Labels'), 'no-phone wide-only'], [t('Namespace'), 'no-phone wide-only'], [t('Connected since'), 'n']]} />
+        <Columns
+          names={[
+            t('Application'),
+            t('Address'),
+            ['SDK', 'no-phone'],
+            [t('Labels'), 'no-phone wide-only'],
+            [t('Namespace'), 'no-phone wide-only'],
+            [t('Connected since'), 'n'],
+          ]}
+        />
         <tbody>
           {shown.map((one, at) => {
-            const namespaces = [...new Set([...(registered[at] ?? []).map(found => found.namespaceId), ...one.connections.map(({ client }) => client.namespace).filter(Boolean)])];
-            const places = registered[at]?.flatMap(found => (found.publisherInfo ? [withPort(found.publisherInfo)] : [])) ?? [];
+            const namespaces = [
+              ...new Set([
+                ...(registered[at] ?? []).map(found => found.namespaceId),
+                ...one.connections.map(({ client }) => client.namespace).filter(Boolean),
+              ]),
+            ];
+            const places =
+              registered[at]?.flatMap(found => (found.publisherInfo ? [withPort(found.publisherInfo)] : [])) ?? [];
             return (
               <tr key={idOf(one)}>
                 <th scope="row">
-                  <Link to={`/client/${encodeURIComponent(idOf(one))}`}>{titleOf(one, registered[at]) || t('Unnamed')}</Link>
+                  <Link to={`/client/${encodeURIComponent(idOf(one))}`}>
+                    {titleOf(one, registered[at]) || t('Unnamed')}
+                  </Link>
                   {one.count > 1 && <span className="under">{t('{{count}} processes', { count: one.count })}</span>}
                 </th>
                 <td className="mono">
                   {[...new Set(places)].slice(0, 3).join(' ') || one.ip}
-                  {places.length > 0 && !places.some(place => place.startsWith(`${one.ip}:`)) && <span className="under mono">{one.ip}</span>}
+                  {places.length > 0 && !places.some(place => place.startsWith(`${one.ip}:`)) && (
+                    <span className="under mono">{one.ip}</span>
+                  )}
                 </td>
                 <td className="no-phone second">{one.sdk}</td>
                 <td className="no-phone wide-only second">{labelsOf(one).join(' ')}</td>
@@ -101,7 +128,15 @@ function Processes({ shown, total }: { shown: Process[]; total: number }) {
           })}
         </tbody>
       </table>
-      <Pager total={total} size={SIZE} what={total > SIZE ? t('{{count}} entries', { count: total }) : t('{{count}} processes', { count: shown.reduce((sum, one) => sum + one.count, 0) })} />
+      <Pager
+        total={total}
+        size={SIZE}
+        what={
+          total > SIZE
+            ? t('{{count}} entries', { count: total })
+            : t('{{count}} processes', { count: shown.reduce((sum, one) => sum + one.count, 0) })
+        }
+      />
     </>
   );
 }

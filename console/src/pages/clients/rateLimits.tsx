@@ -49,7 +49,9 @@ export function Limits() {
       <Loaded query={query} empty={found => found.length === 0 && <Empty title={t('No limits')} />}>
         {found => (
           <table>
-            <Columns names={[t('Limit'), t('Clients'), t('Maximum'), [t('Until'), 'no-phone'], [t('Action'), 'hidden']]} />
+            <Columns
+              names={[t('Limit'), t('Clients'), t('Maximum'), [t('Until'), 'no-phone'], [t('Action'), 'hidden']]}
+            />
             <tbody>
               {found.map(limit => (
                 <tr key={limit.number}>
@@ -60,7 +62,12 @@ export function Limits() {
                   <td>
                     <span className="mono">{limit.address}</span> {limit.user}
                   </td>
-                  <td>{allowed(limit).map(([name, figure]) => figure !== null && <div key={name}>{t('{{name}}: {{figure}}', { name, figure })}</div>)}</td>
+                  <td>
+                    {allowed(limit).map(
+                      ([name, figure]) =>
+                        figure !== null && <div key={name}>{t('{{name}}: {{figure}}', { name, figure })}</div>,
+                    )}
+                  </td>
                   <td className="no-phone second">{limit.untilMs ? <Time ms={limit.untilMs} isExact /> : '–'}</td>
                   <td className="n nowrap">
                     <button type="button" className="button" onClick={() => setEnding(limit)}>

@@ -7,7 +7,12 @@ export function UnreachableNodes({ ids }: { ids: number[] }) {
   if (ids.length === 0) return null;
   return (
     <div className="note warn" role="status">
-      <p>{t('Clients of nodes {{nodes}} are not listed because the nodes did not respond.', { count: ids.length, nodes: joinList(ids) })}</p>
+      <p>
+        {t('Clients of nodes {{nodes}} are not listed because the nodes did not respond.', {
+          count: ids.length,
+          nodes: joinList(ids),
+        })}
+      </p>
     </div>
   );
 }

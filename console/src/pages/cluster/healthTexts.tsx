@@ -12,7 +12,9 @@ export function useTolerance(members: Member[]): string {
   const count = toleratedFailures(voters);
   if (count < 0) return t('The cluster has no quorum: writes are rejected.');
   if (voters.length === 1) return t('A single node tolerates no failure.');
-  return count === 0 ? t('One more node failure stops all writes.') : t('The cluster tolerates {{count}} more node failures.', { count });
+  return count === 0
+    ? t('One more node failure stops all writes.')
+    : t('The cluster tolerates {{count}} more node failures.', { count });
 }
 
 /** Empty if the node has current data. */
@@ -33,6 +35,8 @@ export function useUnreachableSince(): (member: Member) => string {
     const silence = member.silences?.find(one => one.toMs === null);
     if (!silence) return '';
     const time = formatTime(silence.fromMs, i18n.language);
-    return silence.mayBeOlder ? t('unreachable since {{time}} or earlier', { time }) : t('unreachable since {{time}}', { time });
+    return silence.mayBeOlder
+      ? t('unreachable since {{time}} or earlier', { time })
+      : t('unreachable since {{time}}', { time });
   };
 }

@@ -4,7 +4,12 @@ import { get } from '../../api/requests';
 import { localizeMessage } from '../../i18n/serverMessages';
 
 export const useMembers = (enabled = true) =>
-  useQuery({ queryKey: ['members'], enabled, queryFn: () => get<Member[]>('v3/console/rnacos/members'), refetchInterval: 5_000 });
+  useQuery({
+    queryKey: ['members'],
+    enabled,
+    queryFn: () => get<Member[]>('v3/console/rnacos/members'),
+    refetchInterval: 5_000,
+  });
 
 /** Notices from the nodes that require operator action by a deadline. */
 export function Notices({ members }: { members: Member[] }) {

@@ -13,7 +13,9 @@ import { EnvironmentKeyToggle } from './keyToggle';
 /** Maximum number of keys that are listed. */
 const KEYS_MAX = 200;
 
-export const Letter = ({ number }: { number: number }) => <b className={`letter l${number}`}>{'ABCDEFGHIJKL'[number]}</b>;
+export const Letter = ({ number }: { number: number }) => (
+  <b className={`letter l${number}`}>{'ABCDEFGHIJKL'[number]}</b>
+);
 
 /** A key that wraps only after a dot. */
 export const Key = ({ name }: { name: string }) => (
@@ -80,8 +82,16 @@ export function ByKey({ row, stages, keys, differing }: Props) {
                 {values.map((value, at) => (
                   <td key={stages[at]} className={keys[at] ? 'mono' : 'mono no-phone'} data-column={place(stages[at]!)}>
                     {/* Equal masked values get the same letter. */}
-                    {value !== undefined && isCovered && !isShown && <Letter number={[...new Set(values.filter(one => one !== undefined))].indexOf(value)} />}
-                    {value !== undefined ? revealed(isShown ? value : safe[at]!) : keys[at] ? <span className="warn">{t('missing')}</span> : '–'}
+                    {value !== undefined && isCovered && !isShown && (
+                      <Letter number={[...new Set(values.filter(one => one !== undefined))].indexOf(value)} />
+                    )}
+                    {value !== undefined ? (
+                      revealed(isShown ? value : safe[at]!)
+                    ) : keys[at] ? (
+                      <span className="warn">{t('missing')}</span>
+                    ) : (
+                      '–'
+                    )}
                   </td>
                 ))}
               </tr>
@@ -89,8 +99,16 @@ export function ByKey({ row, stages, keys, differing }: Props) {
           </tbody>
         </table>
       </div>
-      {differing.length > KEYS_MAX && <p className="second">{t('Showing the first {{shown}} of {{all}} keys.', { shown: KEYS_MAX, all: differing.length })}</p>}
-      <p className="help">{t('A key that is environment-specific in the source or the target keeps its value during promotion. The setting applies to all configs in the namespace and to all users.')}</p>
+      {differing.length > KEYS_MAX && (
+        <p className="second">
+          {t('Showing the first {{shown}} of {{all}} keys.', { shown: KEYS_MAX, all: differing.length })}
+        </p>
+      )}
+      <p className="help">
+        {t(
+          'A key that is environment-specific in the source or the target keeps its value during promotion. The setting applies to all configs in the namespace and to all users.',
+        )}
+      </p>
     </div>
   );
 }

@@ -36,7 +36,13 @@ export function ExpandedRow({ row, stages, from, to, keys, differing, onPromote 
   const rights = useRights();
   const isChosenWay = canPromote(row, stages, from, to, rights);
   // Configs are promoted to the next environment, unless the page selects another target.
-  const next = stages.slice(1).flatMap((id, at) => (canPromote(row, stages, stages[at]!, id, rights) && !(stages[at] === from && id === to) ? [{ from: stages[at]!, to: id }] : []));
+  const next = stages
+    .slice(1)
+    .flatMap((id, at) =>
+      canPromote(row, stages, stages[at]!, id, rights) && !(stages[at] === from && id === to)
+        ? [{ from: stages[at]!, to: id }]
+        : [],
+    );
   const ways = isChosenWay ? [{ from, to }, ...next] : next;
   const only = stages[row.cells.findIndex(Boolean)]!;
   return (
@@ -46,7 +52,12 @@ export function ExpandedRow({ row, stages, from, to, keys, differing, onPromote 
         {ways.length > 0 && (
           <div className="row">
             {ways.map(way => (
-              <button key={`${way.from} ${way.to}`} type="button" className="button" onClick={() => onPromote(way.from, way.to)}>
+              <button
+                key={`${way.from} ${way.to}`}
+                type="button"
+                className="button"
+                onClick={() => onPromote(way.from, way.to)}
+              >
                 {t('Promote {{from}} to {{to}}…', { from: place(way.from), to: place(way.to) })}
               </button>
             ))}
@@ -65,9 +76,15 @@ function Texts({ row, from, to }: { row: Row; from: string; to: string }) {
   const settings = useNamespaceSettings();
   const [ofSource, ofTarget] = [settings(from).mayDiffer, settings(to).mayDiffer];
   const { groupName, dataId, cells } = row;
-  const query = useQuery({ queryKey: ['texts', groupName, dataId, from, to, cells.map(one => one?.md5)], queryFn: () => bothOf({ namespaceId: from, groupName, dataId }, to) });
+  const query = useQuery({
+    queryKey: ['texts', groupName, dataId, from, to, cells.map(one => one?.md5)],
+    queryFn: () => bothOf({ namespaceId: from, groupName, dataId }, to),
+  });
   const { source, target } = query.data ?? {};
-  const after = useMemo(() => source && (promotedContent(source, target ?? null, [...ofSource, ...ofTarget]).text ?? source.content), [source, target, ofSource, ofTarget]);
+  const after = useMemo(
+    () => source && (promotedContent(source, target ?? null, [...ofSource, ...ofTarget]).text ?? source.content),
+    [source, target, ofSource, ofTarget],
+  );
   const type = formatOf(source?.type ?? null, dataId);
   const facts = { place: place(to), from: place(from) };
   return (
@@ -76,11 +93,23 @@ function Texts({ row, from, to }: { row: Row; from: string; to: string }) {
         <Suspense fallback={<div className="editor" />}>
           <InView>
             {from === to ? (
-              <Editor key={source?.md5} text={after ?? ''} type={type} label={t('Content of {{name}}', { name: dataId })} />
+              <Editor
+                key={source?.md5}
+                text={after ?? ''}
+                type={type}
+                label={t('Content of {{name}}', { name: dataId })}
+              />
             ) : after === target?.content ? (
-              <p className="bar second">{t('{{place}} matches {{from}}, except for environment-specific keys.', facts)}</p>
+              <p className="bar second">
+                {t('{{place}} matches {{from}}, except for environment-specific keys.', facts)}
+              </p>
             ) : (
-              <Diff before={withReturnsMarked(target?.content ?? '')} after={withReturnsMarked(after ?? '')} type={type} labels={[t('{{place}} now', facts), t('{{place}} after promotion from {{from}}', facts)]} />
+              <Diff
+                before={withReturnsMarked(target?.content ?? '')}
+                after={withReturnsMarked(after ?? '')}
+                type={type}
+                labels={[t('{{place}} now', facts), t('{{place}} after promotion from {{from}}', facts)]}
+              />
             )}
           </InView>
         </Suspense>

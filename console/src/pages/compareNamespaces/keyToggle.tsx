@@ -46,11 +46,20 @@ export function EnvironmentKeyToggle({ name, stages }: { name: string; stages: s
   return (
     <>
       {writable.length > 0 ? (
-        <input type="checkbox" checked={wanted ?? isKept} onChange={event => change(event.target.checked)} aria-label={t('{{key}} is environment-specific', { key: name })} />
+        <input
+          type="checkbox"
+          checked={wanted ?? isKept}
+          onChange={event => change(event.target.checked)}
+          aria-label={t('{{key}} is environment-specific', { key: name })}
+        />
       ) : (
-        (keeping.length === 0 || keeping.length === stages.length) && <span className="second">{isKept ? t('yes') : t('no')}</span>
+        (keeping.length === 0 || keeping.length === stages.length) && (
+          <span className="second">{isKept ? t('yes') : t('no')}</span>
+        )
       )}
-      {keeping.length > 0 && keeping.length < stages.length && wanted === null && <span className="under">{t('only for {{names}}', { names: joinList(keeping.map(place)) })}</span>}
+      {keeping.length > 0 && keeping.length < stages.length && wanted === null && (
+        <span className="under">{t('only for {{names}}', { names: joinList(keeping.map(place)) })}</span>
+      )}
     </>
   );
 }
@@ -71,8 +80,15 @@ export function KeysOfBrowser({ stages }: { stages: string[] }) {
   return (
     <div className="note warn" role="status">
       <p>
-        {t('These environment-specific keys are stored only in this browser. They have no effect until they are saved on the server:')} <code>{keys.join(', ')}</code>
-        {writable.length === 0 && <span className="under">{t('A user with write access to all configs of a namespace can save them on the namespace page.')}</span>}
+        {t(
+          'These environment-specific keys are stored only in this browser. They have no effect until they are saved on the server:',
+        )}{' '}
+        <code>{keys.join(', ')}</code>
+        {writable.length === 0 && (
+          <span className="under">
+            {t('A user with write access to all configs of a namespace can save them on the namespace page.')}
+          </span>
+        )}
       </p>
       {writable.length > 0 && (
         <button type="button" className="button wraps" onClick={() => void attempt(() => set(keys, true).then(forget))}>

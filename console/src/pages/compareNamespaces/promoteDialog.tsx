@@ -23,13 +23,22 @@ import { Release } from '../../ui/release';
 const MAPPING_LENGTH_MAX = 8_000;
 
 /** A config in its own namespace and in another; `null` where it does not exist. */
-export async function bothOf({ namespaceId, groupName, dataId }: ConfigName, to: string): Promise<{ source: Config | null; target: Config | null }> {
+export async function bothOf(
+  { namespaceId, groupName, dataId }: ConfigName,
+  to: string,
+): Promise<{ source: Config | null; target: Config | null }> {
   const read = (id: string) => get<Config | null>('v3/console/cs/config', { namespaceId: id, groupName, dataId });
   const [source, target] = await Promise.all([read(namespaceId), read(to)]);
-  if (!source || !target || groupName !== 'mapping' || source.content.length > MAPPING_LENGTH_MAX) return { source, target };
+  if (!source || !target || groupName !== 'mapping' || source.content.length > MAPPING_LENGTH_MAX)
+    return { source, target };
 
   // A Dubbo mapping keeps the applications of the target.
-  const merged = await get<string | null>('v3/console/rnacos/configs/mapping', { namespaceId: to, groupName, dataId, content: source.content });
+  const merged = await get<string | null>('v3/console/rnacos/configs/mapping', {
+    namespaceId: to,
+    groupName,
+    dataId,
+    content: source.content,
+  });
   return { source: { ...source, content: merged ?? source.content }, target };
 }
 
@@ -44,7 +53,12 @@ interface Plan extends Promoted {
 const AT_ONCE = 10;
 
 /** Configs that were deleted meanwhile are left out. */
-async function plan(names: readonly ConfigName[], to: string, signal: AbortSignal, onRead: (count: number) => void): Promise<Plan[]> {
+async function plan(
+  names: readonly ConfigName[],
+  to: string,
+  signal: AbortSignal,
+  onRead: (count: number) => void,
+): Promise<Plan[]> {
   // Bypass the cache: another user may have just added a key.
   const settings = await readSettings();
   const plans: Plan[] = [];
@@ -55,7 +69,12 @@ async function plan(names: readonly ConfigName[], to: string, signal: AbortSigna
       if (!source) continue;
       const marks = [source.namespaceId, to].flatMap(id => settingsIn(settings, id).mayDiffer);
       const present = [source, target].flatMap(one => (one ? marksIn(one, marks) : []));
-      plans.push({ source, target, absent: marks.filter(mark => !present.includes(mark)), ...promotedContent(source, target, marks) });
+      plans.push({
+        source,
+        target,
+        absent: marks.filter(mark => !present.includes(mark)),
+        ...promotedContent(source, target, marks),
+      });
     }
   }
   return plans;
@@ -63,11 +82,15 @@ async function plan(names: readonly ConfigName[], to: string, signal: AbortSigna
 
 /** The type, the encrypted data key and the secrets go with the content. Other attributes of an existing config are copied only on request. */
 function changeFor({ source, target, text }: Plan, to: string, withAttributes: boolean): Change {
-  const attributes = target && !withAttributes ? { type: source.type, encryptedDataKey: source.encryptedDataKey, secretVersions: source.secretVersions } : attributesOf(source);
+  const attributes =
+    target && !withAttributes
+      ? { type: source.type, encryptedDataKey: source.encryptedDataKey, secretVersions: source.secretVersions }
+      : attributesOf(source);
   return changeOf({ ...source, namespaceId: to }, target, text ?? source.content, attributes);
 }
 
-const changesSomething = (change: Change): boolean => change.before?.content !== change.after?.content || changedAttributes(change).length > 0;
+const changesSomething = (change: Change): boolean =>
+  change.before?.content !== change.after?.content || changedAttributes(change).length > 0;
 
 interface Props {
   names: readonly ConfigName[];
@@ -86,17 +109,36 @@ export function Promote({ names, to, onlyNew = false, onDone, onClose }: Props) 
   const [withAttributes, setWithAttributes] = useState(false);
   const [isForced, setIsForced] = useState(false);
   // The published content must match the preview, so refetch only after a conflict.
-  const query = useQuery({ queryKey: ['bring', id], queryFn: ({ signal }) => plan(names, to, signal, setRead), staleTime: 'static', gcTime: 0 });
-  const plans = useMemo(() => query.data?.filter(one => !storesAiEntry(one.source) && (!onlyNew || !one.target)), [query.data, onlyNew]);
+  const query = useQuery({
+    queryKey: ['bring', id],
+    queryFn: ({ signal }) => plan(names, to, signal, setRead),
+    staleTime: 'static',
+    gcTime: 0,
+  });
+  const plans = useMemo(
+    () => query.data?.filter(one => !storesAiEntry(one.source) && (!onlyNew || !one.target)),
+    [query.data, onlyNew],
+  );
   const aiEntries = query.data?.map(one => one.source).filter(storesAiEntry) ?? [];
   const [changes, hasOtherAttributes] = useMemo(() => {
     const taken = (plans ?? []).filter(one => one.text !== null || isForced);
-    const differ = taken.some(one => changedAttributes(changeFor(one, to, true)).length > changedAttributes(changeFor(one, to, false)).length);
+    const differ = taken.some(
+      one => changedAttributes(changeFor(one, to, true)).length > changedAttributes(changeFor(one, to, false)).length,
+    );
     return [taken.map(one => changeFor(one, to, withAttributes)).filter(changesSomething), differ];
   }, [plans, to, withAttributes, isForced]);
   const from = joinList([...new Set(names.map(one => place(one.namespaceId)))]);
-  const facts = { from, to: place(to), place: place(to), name: (changes[0] ?? names[0])?.dataId, count: changes.length || names.length };
-  const title = facts.count === 1 ? t('Promote {{name}} from {{from}} to {{to}}?', facts) : t('Promote {{count}} configs from {{from}} to {{to}}?', facts);
+  const facts = {
+    from,
+    to: place(to),
+    place: place(to),
+    name: (changes[0] ?? names[0])?.dataId,
+    count: changes.length || names.length,
+  };
+  const title =
+    facts.count === 1
+      ? t('Promote {{name}} from {{from}} to {{to}}?', facts)
+      : t('Promote {{count}} configs from {{from}} to {{to}}?', facts);
   const stuck = plans?.filter(one => one.text === null) ?? [];
   const same = (plans?.length ?? 0) - changes.length - (isForced ? 0 : stuck.length);
   const overwrites = changes.some(one => one.before && one.before.content !== one.after?.content);
@@ -111,37 +153,87 @@ export function Promote({ names, to, onlyNew = false, onDone, onClose }: Props) 
     <>
       {aiEntries.length > 0 && (
         <>
-          <Keys about={t('MCP servers and agents are skipped, because a copy would replace their settings in {{to}}:', facts)} keys={aiEntries.map(one => one.appName || nameOf(one))} isWarning />
+          <Keys
+            about={t(
+              'MCP servers and agents are skipped, because a copy would replace their settings in {{to}}:',
+              facts,
+            )}
+            keys={aiEntries.map(one => one.appName || nameOf(one))}
+            isWarning
+          />
           <p className="second">
-            {t('Promote them with this command:')} <code>{`rnacos config promote ${aiEntries[0]!.namespaceId || 'public'} ${to} NAME`}</code>
+            {t('Promote them with this command:')}{' '}
+            <code>{`rnacos config promote ${aiEntries[0]!.namespaceId || 'public'} ${to} NAME`}</code>
           </p>
         </>
       )}
       {overwritesAll && (
         <p className="second">
-          {t('All values in {{to}} are overwritten. To keep a value such as a database address, mark its key as environment-specific.', facts)}{' '}
+          {t(
+            'All values in {{to}} are overwritten. To keep a value such as a database address, mark its key as environment-specific.',
+            facts,
+          )}{' '}
           <Link className="in-text" to={namespacePath(to)}>
             {t('Environment-specific keys')}
           </Link>
         </p>
       )}
-      <Keys about={t('These environment-specific keys keep their values:')} keys={byConfig(one => (one.text === null ? [] : one.kept))} />
-      <Keys about={t('{{to}} has no value for these environment-specific keys, so they are left out. Add them there:', facts)} keys={byConfig(one => one.missing ?? [])} isWarning />
-      {overwrites && !overwritesAll && <p className="second">{t('All other values in {{to}} are overwritten.', facts)}</p>}
-      {overwrites && <Keys about={t('These environment-specific keys match nothing here:')} keys={plans[0]!.absent.filter(mark => plans.every(one => one.absent.includes(mark)))} />}
-      <Keys about={t('These keys are environment-specific, but new configs and list items get the values from {{from}}:', facts)} keys={byConfig(one => one.copied)} isWarning />
+      <Keys
+        about={t('These environment-specific keys keep their values:')}
+        keys={byConfig(one => (one.text === null ? [] : one.kept))}
+      />
+      <Keys
+        about={t(
+          '{{to}} has no value for these environment-specific keys, so they are left out. Add them there:',
+          facts,
+        )}
+        keys={byConfig(one => one.missing ?? [])}
+        isWarning
+      />
+      {overwrites && !overwritesAll && (
+        <p className="second">{t('All other values in {{to}} are overwritten.', facts)}</p>
+      )}
+      {overwrites && (
+        <Keys
+          about={t('These environment-specific keys match nothing here:')}
+          keys={plans[0]!.absent.filter(mark => plans.every(one => one.absent.includes(mark)))}
+        />
+      )}
+      <Keys
+        about={t(
+          'These keys are environment-specific, but new configs and list items get the values from {{from}}:',
+          facts,
+        )}
+        keys={byConfig(one => one.copied)}
+        isWarning
+      />
       {stuck.length > 0 && (
         <>
-          <Keys about={t('These configs are skipped because their environment-specific keys cannot be preserved:')} keys={stuck.map(one => `${nameOf(one.source)} (${joinList(one.kept)})`)} isWarning />
-          {stuck.some(one => one.kept.some(key => key.includes('['))) && <p className="second">{t('List items are matched by their id or name. Mark a key for all items, as in routes[*].uri.')}</p>}
+          <Keys
+            about={t('These configs are skipped because their environment-specific keys cannot be preserved:')}
+            keys={stuck.map(one => `${nameOf(one.source)} (${joinList(one.kept)})`)}
+            isWarning
+          />
+          {stuck.some(one => one.kept.some(key => key.includes('['))) && (
+            <p className="second">
+              {t('List items are matched by their id or name. Mark a key for all items, as in routes[*].uri.')}
+            </p>
+          )}
           <label className="pick">
             <input type="checkbox" checked={isForced} onChange={event => setIsForced(event.target.checked)} />
             {t('Publish anyway, with the values from {{from}}', facts)}
           </label>
         </>
       )}
-      {onlyNew && <Keys about={t('Skipped') + punct(': ')} keys={query.data!.filter(one => one.target).map(one => nameOf(one.source))} />}
-      {same > 0 && <p className="second">{t('{{count}} configs are unchanged and will be skipped.', { count: same })}</p>}
+      {onlyNew && (
+        <Keys
+          about={t('Skipped') + punct(': ')}
+          keys={query.data!.filter(one => one.target).map(one => nameOf(one.source))}
+        />
+      )}
+      {same > 0 && (
+        <p className="second">{t('{{count}} configs are unchanged and will be skipped.', { count: same })}</p>
+      )}
       {hasOtherAttributes && (
         <label className="pick">
           <input type="checkbox" checked={withAttributes} onChange={event => setWithAttributes(event.target.checked)} />
@@ -153,7 +245,9 @@ export function Promote({ names, to, onlyNew = false, onDone, onClose }: Props) 
   if (changes.length === 0) {
     return (
       <Dialog title={title} open onClose={onClose} wide>
-        {!plans && names.length > AT_ONCE && !query.error && <p role="status">{t('Reading {{read}} of {{all}} configs…', { read, all: names.length })}</p>}
+        {!plans && names.length > AT_ONCE && !query.error && (
+          <p role="status">{t('Reading {{read}} of {{all}} configs…', { read, all: names.length })}</p>
+        )}
         <Loaded query={query}>
           {() => (
             <div className="stack">
@@ -177,7 +271,11 @@ export function Promote({ names, to, onlyNew = false, onDone, onClose }: Props) 
       changes={changes}
       asked={withAttributes}
       reason={t('Promoted from {{from}}', facts)}
-      done={changes.length === 1 ? t('Promoted {{name}} to {{to}}.', facts) : t('Promoted {{count}} configs to {{place}}.', facts)}
+      done={
+        changes.length === 1
+          ? t('Promoted {{name}} to {{to}}.', facts)
+          : t('Promoted {{count}} configs to {{place}}.', facts)
+      }
       onDone={onDone}
       onConflict={() => query.refetch()}
       onClose={onClose}
@@ -196,7 +294,8 @@ function Keys({ about, keys, isWarning }: { about: string; keys: string[]; isWar
   if (all.length === 0) return null;
   return (
     <p className={isWarning ? 'warn' : 'second'}>
-      {about} <code>{all.slice(0, NAMED).join(', ')}</code> {all.length > NAMED && t('and {{count}} more', { count: all.length - NAMED })}
+      {about} <code>{all.slice(0, NAMED).join(', ')}</code>{' '}
+      {all.length > NAMED && t('and {{count}} more', { count: all.length - NAMED })}
     </p>
   );
 }

@@ -39,7 +39,14 @@ export function Table(props: Props) {
         <thead>
           <tr>
             <td style={{ width: 1 }}>
-              {promotable.length > 0 && <input type="checkbox" checked={promotable.every(row => chosen.has(nameOf(row)))} onChange={event => onChooseAll(event.target.checked)} aria-label={t('Select all')} />}
+              {promotable.length > 0 && (
+                <input
+                  type="checkbox"
+                  checked={promotable.every(row => chosen.has(nameOf(row)))}
+                  onChange={event => onChooseAll(event.target.checked)}
+                  aria-label={t('Select all')}
+                />
+              )}
             </td>
             <th scope="col">{t('Data ID')}</th>
             {stages.map(id => (
@@ -65,7 +72,16 @@ export function Table(props: Props) {
 /** Maximum number of keys that are named in a row. */
 const NAMED = 3;
 
-function OneConfig({ row, isPromotable, stages, from, to, chosen, onChoose, onPromote }: Props & { row: Row; isPromotable: boolean }) {
+function OneConfig({
+  row,
+  isPromotable,
+  stages,
+  from,
+  to,
+  chosen,
+  onChoose,
+  onPromote,
+}: Props & { row: Row; isPromotable: boolean }) {
   const { t } = useTranslation();
   const [filter, setFilters] = useFilters();
   const settings = useNamespaceSettings();
@@ -77,20 +93,40 @@ function OneConfig({ row, isPromotable, stages, from, to, chosen, onChoose, onPr
   /** `null`: the contents are compared as a whole. */
   const keys = useMemo(() => {
     if (!differs) return null;
-    const all = row.cells.map(cell => (typeof cell?.content === 'string' ? keysOf(formatOf(cell.type, row.dataId), cell.content) : null));
+    const all = row.cells.map(cell =>
+      typeof cell?.content === 'string' ? keysOf(formatOf(cell.type, row.dataId), cell.content) : null,
+    );
     return row.cells.every((cell, at) => cell === null || all[at]) ? all : null;
   }, [row, differs]);
   const differing = keys ? differingKeys(keys) : [];
   // A key differs as expected if the namespaces in which it may not differ agree.
-  const open = differing.filter(key => new Set(keys!.flatMap((one, at) => (one && !isEnvironmentKey(settings(stages[at]!).mayDiffer, key) ? [one.get(key)] : []))).size > 1);
+  const open = differing.filter(
+    key =>
+      new Set(
+        keys!.flatMap((one, at) =>
+          one && !isEnvironmentKey(settings(stages[at]!).mayDiffer, key) ? [one.get(key)] : [],
+        ),
+      ).size > 1,
+  );
   return (
     <>
       <tr>
         <td style={{ width: 1 }}>
-          {isPromotable && <input type="checkbox" checked={chosen.has(name)} onChange={event => onChoose([row], event.target.checked)} aria-label={t('Select {{name}}', { name })} />}
+          {isPromotable && (
+            <input
+              type="checkbox"
+              checked={chosen.has(name)}
+              onChange={event => onChoose([row], event.target.checked)}
+              aria-label={t('Select {{name}}', { name })}
+            />
+          )}
         </td>
         <th scope="row">
-          <button type="button" aria-expanded={isShown} onClick={() => setFilters({ show: isShown ? '' : name, page: filter('page') })}>
+          <button
+            type="button"
+            aria-expanded={isShown}
+            onClick={() => setFilters({ show: isShown ? '' : name, page: filter('page') })}
+          >
             {row.dataId}
           </button>
           <span className="under">{row.groupName}</span>
@@ -100,7 +136,15 @@ function OneConfig({ row, isPromotable, stages, from, to, chosen, onChoose, onPr
           return (
             <td key={stages[at]} className="nowrap">
               {cell ? (
-                <Link to={configPath({ ...row, namespaceId: stages[at]! })} className="stage" title={others > 0 ? t('Identical in {{count}} other namespaces', { count: others }) : t('Differs from all other namespaces')}>
+                <Link
+                  to={configPath({ ...row, namespaceId: stages[at]! })}
+                  className="stage"
+                  title={
+                    others > 0
+                      ? t('Identical in {{count}} other namespaces', { count: others })
+                      : t('Differs from all other namespaces')
+                  }
+                >
                   {differs && <Letter number={texts.indexOf(cell.md5)} />} <Time ms={cell.modifiedMs} />
                 </Link>
               ) : rights.one('r', 'config', stages[at]!, row.groupName, row.dataId) ? (
@@ -119,14 +163,26 @@ function OneConfig({ row, isPromotable, stages, from, to, chosen, onChoose, onPr
             </span>
           ))}{' '}
           {open.length > NAMED && t('and {{count}} more', { count: open.length - NAMED })}
-          {differing.length > open.length && <span className="under">{t('{{count}} expected differences', { count: differing.length - open.length })}</span>}
+          {differing.length > open.length && (
+            <span className="under">
+              {t('{{count}} expected differences', { count: differing.length - open.length })}
+            </span>
+          )}
           {differs && differing.length === 0 && (keys ? t('only comments or formatting') : t('compared as plain text'))}
         </td>
       </tr>
       {isShown && (
         <tr className="inside">
           <td colSpan={stages.length + 3}>
-            <ExpandedRow row={row} stages={stages} from={from} to={to} keys={keys} differing={differing} onPromote={(from, to) => onPromote(row, from, to)} />
+            <ExpandedRow
+              row={row}
+              stages={stages}
+              from={from}
+              to={to}
+              keys={keys}
+              differing={differing}
+              onPromote={(from, to) => onPromote(row, from, to)}
+            />
           </td>
         </tr>
       )}

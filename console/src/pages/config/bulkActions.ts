@@ -27,7 +27,11 @@ export async function exportConfigs(namespaceId: string, only?: ConfigHit[]): Pr
   const zip = await download('v3/console/cs/config/export2', params, '', only ? 'POST' : 'GET');
   const paths = [...(await readersIn(zip)).keys()];
   const groups = paths.filter(path => path.includes('/')).map(path => path.split('/')[0]!);
-  return { count: groups.length, aiCount: groups.filter(group => AI_GROUPS[group]).length, hasSkipped: paths.includes('not-exported.txt') };
+  return {
+    count: groups.length,
+    aiCount: groups.filter(group => AI_GROUPS[group]).length,
+    hasSkipped: paths.includes('not-exported.txt'),
+  };
 }
 
 /** Maximum number of concurrent requests for gray versions. */
@@ -42,7 +46,9 @@ export async function deleteConfigs(all: ConfigHit[], route: ReleaseOptions): Pr
   for (let at = 0; at < all.length; at += AT_ONCE) {
     const some = all.slice(at, at + AT_ONCE).map(nameOf);
     const found = await Promise.all(some.map(name => (route.dryRun ? Promise.resolve([]) : grayVersionsOf(name))));
-    steps.push(...some.flatMap((name, place) => [{ ...name }, ...found[place]!.map(({ grayName }) => ({ ...name, grayName }))]));
+    steps.push(
+      ...some.flatMap((name, place) => [{ ...name }, ...found[place]!.map(({ grayName }) => ({ ...name, grayName }))]),
+    );
   }
   return sendSteps(steps, route);
 }

@@ -49,8 +49,11 @@ export function Content({ name, published }: { name: ConfigName; published: Publ
   const [isNew, setIsNew] = useState(() => params.has('type') || loadDraft({ ...name, user, gray: STABLE }) !== null);
   const { config, grayVersions, canWrite } = published;
   const shown = grayVersions.find(one => one.grayName === gray);
-  if (!config && grayVersions.length === 0 && !(isNew && canWrite)) return <MissingConfig name={name} canWrite={canWrite} onWrite={() => setIsNew(true)} />;
-  const choice = grayVersions.length > 0 && <VersionChoice name={name} grayVersions={grayVersions} chosen={shown?.grayName ?? STABLE} onChoose={setGray} />;
+  if (!config && grayVersions.length === 0 && !(isNew && canWrite))
+    return <MissingConfig name={name} canWrite={canWrite} onWrite={() => setIsNew(true)} />;
+  const choice = grayVersions.length > 0 && (
+    <VersionChoice name={name} grayVersions={grayVersions} chosen={shown?.grayName ?? STABLE} onChoose={setGray} />
+  );
   const addGrayRelease = (): void => {
     // The dialog offers the draft, which must include the last keystrokes.
     dispatchEvent(new Event(FLUSH_DRAFTS));
@@ -70,21 +73,49 @@ export function Content({ name, published }: { name: ConfigName; published: Publ
         </div>
       )}
       {canWrite || proposes ? (
-        <Draft key={shown?.grayName ?? STABLE} name={name} published={published} gray={shown} addition={!choice && addition} />
+        <Draft
+          key={shown?.grayName ?? STABLE}
+          name={name}
+          published={published}
+          gray={shown}
+          addition={!choice && addition}
+        />
       ) : (
         <ReadOnly name={name} version={shown ?? config} onPropose={() => setProposes(true)} />
       )}
-      {adding && <NewGrayRelease name={name} published={published} onClose={() => setAdding(false)} onDone={setGray} onDraftUsed={() => discardDraftContent({ ...name, user, gray: STABLE })} />}
+      {adding && (
+        <NewGrayRelease
+          name={name}
+          published={published}
+          onClose={() => setAdding(false)}
+          onDone={setGray}
+          onDraftUsed={() => discardDraftContent({ ...name, user, gray: STABLE })}
+        />
+      )}
     </>
   );
 }
 
 /** The stable version and the gray versions, each with its number of clients. */
-function VersionChoice({ name, grayVersions, chosen, onChoose }: { name: ConfigName; grayVersions: GrayVersion[]; chosen: string; onChoose: (grayName: string) => void }) {
+function VersionChoice({
+  name,
+  grayVersions,
+  chosen,
+  onChoose,
+}: {
+  name: ConfigName;
+  grayVersions: GrayVersion[];
+  chosen: string;
+  onChoose: (grayName: string) => void;
+}) {
   const { t } = useTranslation();
   const who = useGrayScope();
   const clients = useClientCount();
-  const { data: found } = useQuery({ queryKey: ['readers', name], queryFn: () => listenersOf(name), refetchInterval: 10_000 });
+  const { data: found } = useQuery({
+    queryKey: ['readers', name],
+    queryFn: () => listenersOf(name),
+    refetchInterval: 10_000,
+  });
   return (
     <span className="row">
       <fieldset className="segments gray-choice">
@@ -107,7 +138,15 @@ function VersionChoice({ name, grayVersions, chosen, onChoose }: { name: ConfigN
   );
 }
 
-function ReadOnly({ name, version, onPropose }: { name: ConfigName; version: Published['config'] | GrayVersion; onPropose: () => void }) {
+function ReadOnly({
+  name,
+  version,
+  onPropose,
+}: {
+  name: ConfigName;
+  version: Published['config'] | GrayVersion;
+  onPropose: () => void;
+}) {
   const { t } = useTranslation();
   return (
     <>
@@ -118,7 +157,12 @@ function ReadOnly({ name, version, onPropose }: { name: ConfigName; version: Pub
         </button>
       </div>
       <Suspense fallback={<div className="editor" />}>
-        <Editor key={version?.md5} text={normalizeLineEndings(version?.content ?? '')} type={version?.type ?? 'text'} label={t('Content of {{name}}', { name: name.dataId })} />
+        <Editor
+          key={version?.md5}
+          text={normalizeLineEndings(version?.content ?? '')}
+          type={version?.type ?? 'text'}
+          label={t('Content of {{name}}', { name: name.dataId })}
+        />
       </Suspense>
     </>
   );
@@ -142,7 +186,13 @@ function Draft({ name, published, gray, addition }: DraftProps) {
   const writing = useDraftState(
     draftName,
     { text: source?.content ?? '', md5: source?.md5 ?? '' },
-    { type: source?.type ?? params.get('type') ?? 'text', why: '', description: config?.desc ?? '', tags: config?.configTags ?? '', application: config?.appName ?? '' },
+    {
+      type: source?.type ?? params.get('type') ?? 'text',
+      why: '',
+      description: config?.desc ?? '',
+      tags: config?.configTags ?? '',
+      application: config?.appName ?? '',
+    },
   );
   const { text, original, fields, edition } = writing;
   const [review, setReview] = useState(false);
@@ -158,7 +208,11 @@ function Draft({ name, published, gray, addition }: DraftProps) {
   const [taken, setTaken] = useState<'mine' | 'theirs' | null>(null);
   /** The line of the cursor while the dialog "Convert to secret" is open. */
   const [convertedLine, setConvertedLine] = useState<number | null>(null);
-  const canUseSecrets = useRights().any('w', 'secret', name.namespaceId) && !AI_GROUPS[name.groupName] && !source?.encryptedDataKey && !name.dataId.startsWith('cipher-');
+  const canUseSecrets =
+    useRights().any('w', 'secret', name.namespaceId) &&
+    !AI_GROUPS[name.groupName] &&
+    !source?.encryptedDataKey &&
+    !name.dataId.startsWith('cipher-');
   const convert = (line: number): void => {
     writing.now();
     setConvertedLine(line);
@@ -178,7 +232,8 @@ function Draft({ name, published, gray, addition }: DraftProps) {
     if (!shows) return;
     scrollIntoViewRef(tools.current);
     // The diff replaces the editor, which may have had the focus.
-    if (document.activeElement?.matches('body, .cm-content')) tools.current?.querySelector<HTMLElement>('[name=view]:checked')?.focus({ preventScroll: true });
+    if (document.activeElement?.matches('body, .cm-content'))
+      tools.current?.querySelector<HTMLElement>('[name=view]:checked')?.focus({ preventScroll: true });
   }, [shows]);
 
   useEffect(() => {
@@ -200,7 +255,9 @@ function Draft({ name, published, gray, addition }: DraftProps) {
             {isMarked
               ? t('You both changed the same lines. Resolve each conflict.')
               : taken === 'mine'
-                ? t('Conflicts were resolved with your changes, which overwrite theirs. Review the diff before you publish.')
+                ? t(
+                    'Conflicts were resolved with your changes, which overwrite theirs. Review the diff before you publish.',
+                  )
                 : taken === 'theirs'
                   ? t('Conflicts were resolved with their changes. Review the diff before you publish.')
                   : t('The changes were merged. Review the result before you publish.')}
@@ -216,7 +273,11 @@ function Draft({ name, published, gray, addition }: DraftProps) {
                   setTaken(whose);
                 }}
               >
-                {whose === 'mine' ? t('Use my changes') : theirs.user === user ? t('Use published changes') : t('Use changes by {{user}}', { user: theirs.user })}
+                {whose === 'mine'
+                  ? t('Use my changes')
+                  : theirs.user === user
+                    ? t('Use published changes')
+                    : t('Use changes by {{user}}', { user: theirs.user })}
               </button>
             ))}
         </div>
@@ -224,7 +285,8 @@ function Draft({ name, published, gray, addition }: DraftProps) {
       {newer && (
         <div className="note warn" role="status">
           <p>
-            <strong>{t('Your draft is based on an outdated version.')}</strong> {t('A newer version was published after you started it.')}
+            <strong>{t('Your draft is based on an outdated version.')}</strong>{' '}
+            {t('A newer version was published after you started it.')}
           </p>
           <button type="button" className="button" onClick={() => void attempt(publishing.isCurrent)}>
             {t('Merge changes')}
@@ -238,7 +300,9 @@ function Draft({ name, published, gray, addition }: DraftProps) {
         </div>
       )}
       {canUseSecrets && source && <LiteralReferences name={name} source={source} />}
-      {publishing.sent && <PublishedNotice sent={publishing.sent} hasDraft={writing.isChanged} onUndone={publishing.onUndone} />}
+      {publishing.sent && (
+        <PublishedNotice sent={publishing.sent} hasDraft={writing.isChanged} onUndone={publishing.onUndone} />
+      )}
       {publishing.isUndone && (
         <div className="note good" role="status" ref={scrollIntoViewRef}>
           <p>{t('Reverted to the previous version. Your changes are kept as a draft.')}</p>
@@ -248,13 +312,22 @@ function Draft({ name, published, gray, addition }: DraftProps) {
         <div className="fill">
           <div className="bar row between" ref={tools}>
             <span className="row">
-              <select aria-label={t('Type')} value={fields.type} onChange={event => writing.setField('type', event.target.value)}>
+              <select
+                aria-label={t('Type')}
+                value={fields.type}
+                onChange={event => writing.setField('type', event.target.value)}
+              >
                 {TYPES.map(one => (
                   <option key={one}>{one}</option>
                 ))}
               </select>
               {canFormat(publishing.syntax) && (
-                <button type="button" className="button" disabled={text.trim() === '' || checked.issue !== null || formatting.isDone} onClick={() => void attempt(formatting.run)}>
+                <button
+                  type="button"
+                  className="button"
+                  disabled={text.trim() === '' || checked.issue !== null || formatting.isDone}
+                  onClick={() => void attempt(formatting.run)}
+                >
                   {t('Format')}
                 </button>
               )}
@@ -297,7 +370,9 @@ function Draft({ name, published, gray, addition }: DraftProps) {
           <Suspense fallback={<div className="editor" />}>
             {shows ? (
               <Diff
-                before={theirs ? normalizeLineEndings(theirs.text) : newer ? normalizeLineEndings(newer.content) : original}
+                before={
+                  theirs ? normalizeLineEndings(theirs.text) : newer ? normalizeLineEndings(newer.content) : original
+                }
                 after={text}
                 edition={edition}
                 type={fields.type}
@@ -305,7 +380,17 @@ function Draft({ name, published, gray, addition }: DraftProps) {
                 onChange={writing.typed}
               />
             ) : (
-              <Editor text={text} edition={edition} round={writing.round} type={fields.type} label={t('Content of {{name}}', { name: name.dataId })} issue={checked.issue} autoFocus={opened === FOUND || !source} onChange={writing.typed} onConvert={canUseSecrets ? convert : undefined} />
+              <Editor
+                text={text}
+                edition={edition}
+                round={writing.round}
+                type={fields.type}
+                label={t('Content of {{name}}', { name: name.dataId })}
+                issue={checked.issue}
+                autoFocus={opened === FOUND || !source}
+                onChange={writing.typed}
+                onConvert={canUseSecrets ? convert : undefined}
+              />
             )}
           </Suspense>
         </div>
@@ -322,8 +407,21 @@ function Draft({ name, published, gray, addition }: DraftProps) {
           onGoOn={goOn}
         />
       </div>
-      {convertedLine !== null && <ConvertToSecret name={name} writing={writing} line={convertedLine} onClose={() => setConvertedLine(null)} />}
-      {dialog && <Release {...dialog} title={needsOthers && dialog.begin?.choice !== 'emergency' ? t('Propose a change to {{name}} in {{place}}', { name: name.dataId, place }) : t('Publish {{name}} in {{place}}', { name: name.dataId, place })} action={t('Publish to {{place}}', { place })} allowed={published.rights} />}
+      {convertedLine !== null && (
+        <ConvertToSecret name={name} writing={writing} line={convertedLine} onClose={() => setConvertedLine(null)} />
+      )}
+      {dialog && (
+        <Release
+          {...dialog}
+          title={
+            needsOthers && dialog.begin?.choice !== 'emergency'
+              ? t('Propose a change to {{name}} in {{place}}', { name: name.dataId, place })
+              : t('Publish {{name}} in {{place}}', { name: name.dataId, place })
+          }
+          action={t('Publish to {{place}}', { place })}
+          allowed={published.rights}
+        />
+      )}
     </>
   );
 }
@@ -338,7 +436,8 @@ function useFormat(type: string, writing: DraftState) {
     setIsBusy(true);
     try {
       const formatted = await format(type, before);
-      if (formatted === null) throw new Error(t('This content cannot be formatted safely, for example because it is JSON with comments.'));
+      if (formatted === null)
+        throw new Error(t('This content cannot be formatted safely, for example because it is JSON with comments.'));
       // Preserve input typed in the meantime.
       if (writing.now() !== before) return;
       setLast(formatted);
@@ -368,7 +467,18 @@ interface SideProps {
 }
 
 /** The panel beside the editor: change description, syntax check and actions. */
-function Side({ name, published, gray, writing, publishing, checked, isFormatting, isReviewed, needsOthers, onGoOn }: SideProps) {
+function Side({
+  name,
+  published,
+  gray,
+  writing,
+  publishing,
+  checked,
+  isFormatting,
+  isReviewed,
+  needsOthers,
+  onGoOn,
+}: SideProps) {
   const { t } = useTranslation();
   const place = useNamespaceName()(name.namespaceId);
   const who = useGrayScope();
@@ -397,24 +507,50 @@ function Side({ name, published, gray, writing, publishing, checked, isFormattin
       }}
     >
       <section className="stack">
-        <h2 className={colour && `coloured ${colour}`}>{needsOthers ? t('Propose for {{place}}', { place }) : t('Publish to {{place}}', { place })}</h2>
-        {published.rights.approvals > 0 && <p className="second">{t('Needs {{count}} approvals', { count: published.rights.approvals })}</p>}
+        <h2 className={colour && `coloured ${colour}`}>
+          {needsOthers ? t('Propose for {{place}}', { place }) : t('Publish to {{place}}', { place })}
+        </h2>
+        {published.rights.approvals > 0 && (
+          <p className="second">{t('Needs {{count}} approvals', { count: published.rights.approvals })}</p>
+        )}
         {gray && <p className="second">{t('Gray version for {{who}}', { who: who(gray) })}</p>}
-        {!gray && published.grayVersions.length > 0 && <p className="warn">{t('These clients stay on their gray version: {{who}}', { who: published.grayVersions.map(who).join(punct('; ')) })}</p>}
+        {!gray && published.grayVersions.length > 0 && (
+          <p className="warn">
+            {t('These clients stay on their gray version: {{who}}', {
+              who: published.grayVersions.map(who).join(punct('; ')),
+            })}
+          </p>
+        )}
         <Field name={t('Reason for change')} help={t('Shown in the history.')}>
-          <textarea rows={2} maxLength={512} value={fields.why} onChange={event => setField('why', event.target.value)} />
+          <textarea
+            rows={2}
+            maxLength={512}
+            value={fields.why}
+            onChange={event => setField('why', event.target.value)}
+          />
         </Field>
         {!gray && (
           <>
             <Field name={t('Config description')}>
-              <input value={fields.description} maxLength={256} onChange={event => setField('description', event.target.value)} />
+              <input
+                value={fields.description}
+                maxLength={256}
+                onChange={event => setField('description', event.target.value)}
+              />
             </Field>
             <div className="two-fields">
               <Field name={t('Tags')} help={t('Up to five, separated by commas.')}>
-                <input value={fields.tags} onChange={event => setField('tags', event.target.value.replaceAll('，', ','))} />
+                <input
+                  value={fields.tags}
+                  onChange={event => setField('tags', event.target.value.replaceAll('，', ','))}
+                />
               </Field>
               <Field name={t('Application')}>
-                <input value={fields.application} maxLength={128} onChange={event => setField('application', event.target.value)} />
+                <input
+                  value={fields.application}
+                  maxLength={128}
+                  onChange={event => setField('application', event.target.value)}
+                />
               </Field>
             </div>
           </>
@@ -434,19 +570,46 @@ function Side({ name, published, gray, writing, publishing, checked, isFormattin
         </section>
       )}
       <section className="stack">
-        <button type="submit" className={`button wide wraps ${isRisky ? 'final' : 'main'}`} aria-keyshortcuts="Control+Enter" disabled={isBarred}>
-          {needsOthers ? (isReviewed ? t('Propose…') : t('Review and propose…')) : !isReviewed ? t('Review and publish…') : isRisky ? t('Publish anyway…') : gray ? t('Publish gray version') : t('Publish to {{place}}', { place })}
-          <kbd className="no-phone" aria-hidden="true">Ctrl+Enter</kbd>
+        <button
+          type="submit"
+          className={`button wide wraps ${isRisky ? 'final' : 'main'}`}
+          aria-keyshortcuts="Control+Enter"
+          disabled={isBarred}
+        >
+          {needsOthers
+            ? isReviewed
+              ? t('Propose…')
+              : t('Review and propose…')
+            : !isReviewed
+              ? t('Review and publish…')
+              : isRisky
+                ? t('Publish anyway…')
+                : gray
+                  ? t('Publish gray version')
+                  : t('Publish to {{place}}', { place })}
+          <kbd className="no-phone" aria-hidden="true">
+            Ctrl+Enter
+          </kbd>
         </button>
         {/* The line stays when it is empty, so that the buttons below do not move. */}
         <p className="help reserved">{reason}</p>
         {!needsOthers && (
-          <button type="button" className="button wide" disabled={isBarred} onClick={() => void publishing.ask({ choice: 'propose' })}>
+          <button
+            type="button"
+            className="button wide"
+            disabled={isBarred}
+            onClick={() => void publishing.ask({ choice: 'propose' })}
+          >
             {t('Propose or schedule…')}
           </button>
         )}
         {published.canWrite && needsOthers && published.rights.emergency && (
-          <button type="button" className="button wide danger" disabled={isBarred} onClick={() => void publishing.ask({ choice: 'emergency' })}>
+          <button
+            type="button"
+            className="button wide danger"
+            disabled={isBarred}
+            onClick={() => void publishing.ask({ choice: 'emergency' })}
+          >
             {t('Emergency publish…')}
           </button>
         )}
@@ -456,9 +619,15 @@ function Side({ name, published, gray, writing, publishing, checked, isFormattin
           </p>
         )}
         {!gray && published.config && published.grayVersions.length === 0 && writing.isChanged && (
-          <StartGrayRelease name={name} isDisabled={isBarred || text === writing.original} onBegin={() => void publishing.ask({ startsGray: true })} />
+          <StartGrayRelease
+            name={name}
+            isDisabled={isBarred || text === writing.original}
+            onBegin={() => void publishing.ask({ startsGray: true })}
+          />
         )}
-        {gray && published.canWrite && <GrayActions name={name} published={published} gray={gray} isChanged={writing.isChanged} />}
+        {gray && published.canWrite && (
+          <GrayActions name={name} published={published} gray={gray} isChanged={writing.isChanged} />
+        )}
         <p className="help no-phone">
           <kbd>Esc</kbd> <kbd>Tab</kbd> {t('leaves the editor')}
         </p>
@@ -468,11 +637,20 @@ function Side({ name, published, gray, writing, publishing, checked, isFormattin
 }
 
 /** Begins a gray release with the draft: a share of the clients gets it first. */
-function StartGrayRelease({ name, isDisabled, onBegin }: { name: ConfigName; isDisabled: boolean; onBegin: () => void }) {
+function StartGrayRelease({
+  name,
+  isDisabled,
+  onBegin,
+}: {
+  name: ConfigName;
+  isDisabled: boolean;
+  onBegin: () => void;
+}) {
   const { t } = useTranslation();
   const step = useFirstStep(name);
   if (!step) return null;
-  if (step.listening < 2) return <p className="help">{t('A gray release by percent is not possible: all clients have the same address.')}</p>;
+  if (step.listening < 2)
+    return <p className="help">{t('A gray release by percent is not possible: all clients have the same address.')}</p>;
   return (
     <button type="button" className="button wide" disabled={isDisabled} onClick={onBegin}>
       {t('Start gray release ({{percent}}%)…', { percent: FIRST_PERCENT })}

@@ -14,16 +14,33 @@ export interface Sent extends Released {
 }
 
 /** `hasDraft`: the user has edited the config again. */
-export function PublishedNotice({ sent: { change, release, warnings = [] }, hasDraft, onUndone }: { sent: Sent; hasDraft: boolean; onUndone: () => unknown }) {
+export function PublishedNotice({
+  sent: { change, release, warnings = [] },
+  hasDraft,
+  onUndone,
+}: {
+  sent: Sent;
+  hasDraft: boolean;
+  onUndone: () => unknown;
+}) {
   const { t } = useTranslation();
   const who = useGrayScope();
   const place = useNamespaceName()(change.namespaceId);
   const gray = grayKeyOf(change);
   return (
-    <div className={`note ${warnings.length > 0 ? 'warn' : hasDraft ? '' : 'good'}`} role="status" ref={scrollIntoViewRef}>
+    <div
+      className={`note ${warnings.length > 0 ? 'warn' : hasDraft ? '' : 'good'}`}
+      role="status"
+      ref={scrollIntoViewRef}
+    >
       <p>
-        <strong>{gray ? t('Published to {{place}} as a gray version for {{who}}.', { place, who: who(gray) }) : t('Published to {{place}}.', { place })}</strong> <DeliveryProgress targets={[change]} />{' '}
-        {warnings.map(one => sentence(localizeMessage(one))).join(' ')} {hasDraft && <strong>{t('Your later changes are not published yet.')}</strong>}
+        <strong>
+          {gray
+            ? t('Published to {{place}} as a gray version for {{who}}.', { place, who: who(gray) })
+            : t('Published to {{place}}.', { place })}
+        </strong>{' '}
+        <DeliveryProgress targets={[change]} /> {warnings.map(one => sentence(localizeMessage(one))).join(' ')}{' '}
+        {hasDraft && <strong>{t('Your later changes are not published yet.')}</strong>}
       </p>
       {change.before && <UndoButton made={{ release, changes: [change] }} onUndone={onUndone} />}
     </div>

@@ -1,7 +1,15 @@
 // The state of the editor and the fields beside it. All of it is kept as a draft.
 
 import { useEffect, useEffectEvent, useMemo, useRef, useState } from 'react';
-import { type Draft, type DraftName, type Fields, FLUSH_DRAFTS, discardEventOf, saveDraft, loadDraft } from '../../lib/configs/drafts';
+import {
+  type Draft,
+  type DraftName,
+  type Fields,
+  FLUSH_DRAFTS,
+  discardEventOf,
+  saveDraft,
+  loadDraft,
+} from '../../lib/configs/drafts';
 import { normalizeLineEndings } from '../../lib/text/lineEndings';
 import type { Read } from '../../ui/editor';
 
@@ -56,7 +64,10 @@ export interface DraftState {
 }
 
 /** A reason alone changes nothing. */
-const differ = (given: Partial<Fields>, published: Fields): boolean => (Object.keys(published) as (keyof Fields)[]).some(one => one !== 'why' && (given[one] ?? published[one]) !== published[one]);
+const differ = (given: Partial<Fields>, published: Fields): boolean =>
+  (Object.keys(published) as (keyof Fields)[]).some(
+    one => one !== 'why' && (given[one] ?? published[one]) !== published[one],
+  );
 
 /** `published`: fields of the published version, or of a new config. */
 export function useDraftState(name: DraftName, source: Base, published: Fields): DraftState {
@@ -76,7 +87,9 @@ export function useDraftState(name: DraftName, source: Base, published: Fields):
   };
   const [given, setGiven] = useState<Partial<Fields>>(() => {
     const { type, why, description, tags, application } = begun ?? {};
-    return Object.fromEntries(Object.entries({ type, why, description, tags, application }).filter(([, value]) => value !== undefined));
+    return Object.fromEntries(
+      Object.entries({ type, why, description, tags, application }).filter(([, value]) => value !== undefined),
+    );
   });
   const [edition, setEdition] = useState(0);
   const [round, setRound] = useState(0);
@@ -118,7 +131,10 @@ export function useDraftState(name: DraftName, source: Base, published: Fields):
     isKept.current = isChanged;
     // Only a change makes a draft the newest one, not a reload of its tab.
     const before = saved.current;
-    const isSame = before?.text === text && before.md5 === base.md5 && (Object.keys(given) as (keyof Fields)[]).every(one => given[one] === before[one]);
+    const isSame =
+      before?.text === text &&
+      before.md5 === base.md5 &&
+      (Object.keys(given) as (keyof Fields)[]).every(one => given[one] === before[one]);
     const draft: Draft = { ...given, md5: base.md5, base: base.text, text, at: isSame ? before.at : Date.now() };
     saved.current = draft;
     saveDraft(name, isChanged ? draft : null);

@@ -23,7 +23,12 @@ interface Props {
 export function ReleaseToAll({ name, published: { rights }, gray: shown, onClose }: Props) {
   const { t } = useTranslation();
   const who = useGrayScope()(shown);
-  const query = useQuery({ queryKey: ['story', name, shown.grayName], queryFn: () => Promise.all([grayStateOf(name, shown.grayName), grayReasonOf(name, shown)]), gcTime: 0, retry: false });
+  const query = useQuery({
+    queryKey: ['story', name, shown.grayName],
+    queryFn: () => Promise.all([grayStateOf(name, shown.grayName), grayReasonOf(name, shown)]),
+    gcTime: 0,
+    retry: false,
+  });
   const listeners = useQuery({ queryKey: ['readers', name], queryFn: () => listenersOf(name) }).data;
   const affected = listeners ? audienceOf(listeners, '', 1).count : 0;
   const title = t('Release the gray version for {{who}} to all clients?', { who });
@@ -44,13 +49,19 @@ export function ReleaseToAll({ name, published: { rights }, gray: shown, onClose
     <Release
       title={title}
       action={t('Release to all clients')}
-      changes={[changeOf(name, config, gray.content, { ...(type && { type }), encryptedDataKey, secretVersions }), { ...changeOf(name, gray, null), step: { action: 'promote', grayName: gray.grayName, md5: gray.md5 } }]}
+      changes={[
+        changeOf(name, config, gray.content, { ...(type && { type }), encryptedDataKey, secretVersions }),
+        { ...changeOf(name, gray, null), step: { action: 'promote', grayName: gray.grayName, md5: gray.md5 } },
+      ]}
       allowed={rights}
       reason={joined([reason, t('Gray release on {{who}}', { who })])}
       done={t('Released the gray version for {{who}} to all clients.', { who })}
       onClose={onClose}
     >
-      <p className="second">{t('The gray version for {{who}} becomes the stable version, and the gray release ends.', { who })} {affected > 0 && t('{{count}} more clients will get it.', { count: affected })}</p>
+      <p className="second">
+        {t('The gray version for {{who}} becomes the stable version, and the gray release ends.', { who })}{' '}
+        {affected > 0 && t('{{count}} more clients will get it.', { count: affected })}
+      </p>
     </Release>
   );
 }
@@ -68,7 +79,11 @@ export function StopGrayRelease({ name, published: { config, rights }, gray, onC
       done={t('Stopped the gray release for {{who}}.', { who })}
       onClose={onClose}
     >
-      <p className="second">{config ? t('Its clients return to the stable version.') : t('There is no stable version, so its clients can no longer fetch this config.')}</p>
+      <p className="second">
+        {config
+          ? t('Its clients return to the stable version.')
+          : t('There is no stable version, so its clients can no longer fetch this config.')}
+      </p>
     </Release>
   );
 }

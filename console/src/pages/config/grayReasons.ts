@@ -19,12 +19,19 @@ export const joined = (reasons: string[]): string =>
 
 /** The change descriptions since the gray release began, oldest first. The release to all clients includes them. */
 export async function grayReasonOf(name: ConfigName, gray: GrayVersion): Promise<string> {
-  const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: ROWS_MAX, withMd5: true });
+  const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', {
+    ...name,
+    pageNo: 1,
+    pageSize: ROWS_MAX,
+    withMd5: true,
+  });
   const isOwn = (row: HistoryRow): boolean => row.grayName === gray.grayName;
   const told = (row: HistoryRow) => partsOfReason(row.changeMessage ?? '');
   // A gray version that an undo has restored keeps its earlier descriptions.
   const start = pageItems.findIndex(row => isOwn(row) && row.opType.trim() === 'I' && !told(row).undoes);
   const since = start < 0 ? pageItems : pageItems.slice(0, start + 1);
-  const reasons = since.filter(row => isOwn(row) && row.opType.trim() !== 'D' && !told(row).undoes).map(row => told(row).words);
+  const reasons = since
+    .filter(row => isOwn(row) && row.opType.trim() !== 'D' && !told(row).undoes)
+    .map(row => told(row).words);
   return joined(reasons.reverse());
 }

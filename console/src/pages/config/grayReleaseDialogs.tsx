@@ -8,7 +8,14 @@ import { isAddress, partsOf } from '../../lib/common/ipAddresses';
 import { loadDraft } from '../../lib/configs/drafts';
 import { normalizeLineEndings, restoreLineEndings } from '../../lib/text/lineEndings';
 import { hasConflictMarkers, merge } from '../../lib/text/threeWayMerge';
-import { addressesOf, listenersOf, fetchNewestVersion, fetchGrayReach, ruleOf, grayKeyFor } from '../../lib/configs/publishedVersions';
+import {
+  addressesOf,
+  listenersOf,
+  fetchNewestVersion,
+  fetchGrayReach,
+  ruleOf,
+  grayKeyFor,
+} from '../../lib/configs/publishedVersions';
 import { joinList } from '../../lib/common/punctuation';
 import { type Change, asGray, changeOf } from '../../lib/configs/releases';
 import { useRefresh, useSession } from '../../session';
@@ -22,7 +29,13 @@ import { Expand, canExpand, usePercentField } from './expandGrayRelease';
 
 /** The same gray version for other addresses. */
 const withAddresses = (name: ConfigName, gray: GrayVersion, addresses: string[]): Change =>
-  changeOf(name, gray, gray.content, {}, { grayName: gray.grayName, grayRule: JSON.stringify({ ...ruleOf(gray), expr: [...new Set(addresses)].join(',') }) });
+  changeOf(
+    name,
+    gray,
+    gray.content,
+    {},
+    { grayName: gray.grayName, grayRule: JSON.stringify({ ...ruleOf(gray), expr: [...new Set(addresses)].join(',') }) },
+  );
 
 /** Validates a gray rule, for the error beside its field. */
 function useRuleCheck(name: ConfigName, kind: string, expression: string) {
@@ -39,7 +52,9 @@ function useRuleCheck(name: ConfigName, kind: string, expression: string) {
     const names = parts.filter(part => !isAddress(part));
     const known = names.length > 0 ? (await fetchGrayReach(name, kind, names.join(','))).addresses : [];
     const wrong = parts.length === 0 ? expression : names.find(part => !known.includes(part));
-    return wrong ? t('“{{text}}” is not an IP address. Enter addresses such as 10.0.0.7, separated by commas.', { text: wrong }) : '';
+    return wrong
+      ? t('“{{text}}” is not an IP address. Enter addresses such as 10.0.0.7, separated by commas.', { text: wrong })
+      : '';
   };
   return {
     /** The error disappears when the user edits the rule. */
@@ -68,7 +83,8 @@ function Reach({ name, kind, expression }: { name: ConfigName; kind: string; exp
   return (
     <>
       <p role="status" className={reached === 0 ? 'warn' : 'second'}>
-        {t('Matches {{reached}} of {{listening}} current listeners.', { reached, listening })} {joinList(addresses.slice(0, 5))}
+        {t('Matches {{reached}} of {{listening}} current listeners.', { reached, listening })}{' '}
+        {joinList(addresses.slice(0, 5))}
         {reached > 5 && ' …'}
       </p>
       <UnreachableNodes ids={silent} />
@@ -95,9 +111,20 @@ export function NewGrayRelease({ name, published, onClose, onDone, onDraftUsed }
   const [usesDraft, setUsesDraft] = useState(true);
   const refresh = useRefresh();
   // As for any publish, the draft takes in what was published after it began.
-  const merged = useMemo(() => draft && config && merge(draft.text, normalizeLineEndings(draft.base), normalizeLineEndings(config.content), { mine: '', theirs: '' }), [draft, config]);
+  const merged = useMemo(
+    () =>
+      draft &&
+      config &&
+      merge(draft.text, normalizeLineEndings(draft.base), normalizeLineEndings(config.content), {
+        mine: '',
+        theirs: '',
+      }),
+    [draft, config],
+  );
   const content = merged && usesDraft && config ? restoreLineEndings(config.content, merged.text) : undefined;
-  const hasConflicts = content !== undefined && (merged!.conflicts > 0 || (hasConflictMarkers(content) && !hasConflictMarkers(draft!.base)));
+  const hasConflicts =
+    content !== undefined &&
+    (merged!.conflicts > 0 || (hasConflictMarkers(content) && !hasConflictMarkers(draft!.base)));
   const [wasOutdated, setWasOutdated] = useState(false);
   const isCurrent = async (): Promise<boolean> => {
     if ((await fetchNewestVersion(name))?.md5 === config?.md5) return true;
@@ -117,7 +144,9 @@ export function NewGrayRelease({ name, published, onClose, onDone, onDraftUsed }
   const known = grayVersions.find(one => one.grayName === wanted.grayName);
   const ofAddresses = kind === 'beta' ? known : undefined;
   const isTaken = known !== undefined && !ofAddresses;
-  const change = ofAddresses ? withAddresses(name, ofAddresses, [...addressesOf(ofAddresses), ...partsOf(given)]) : config && asGray(changeOf(name, config, content ?? config.content), wanted, share.allowSharedAddresses);
+  const change = ofAddresses
+    ? withAddresses(name, ofAddresses, [...addressesOf(ofAddresses), ...partsOf(given)])
+    : config && asGray(changeOf(name, config, content ?? config.content), wanted, share.allowSharedAddresses);
   const changes = change && given !== '' && !isTaken && (ofAddresses || !hasConflicts) ? [change] : [];
   const error = isTaken ? t('A gray release for these clients already exists.') : rule.error;
   return (
@@ -138,7 +167,9 @@ export function NewGrayRelease({ name, published, onClose, onDone, onDraftUsed }
       <Field name={t('Select clients by')}>
         <select value={kind} onChange={event => setKind(event.target.value)}>
           <option value="beta">{t('Client IP addresses')}</option>
-          {!grayVersions.some(one => ruleOf(one).type === 'percent') && <option value="percent">{t('Percentage')}</option>}
+          {!grayVersions.some(one => ruleOf(one).type === 'percent') && (
+            <option value="percent">{t('Percentage')}</option>
+          )}
           <option value="tag">{t('Client tag')}</option>
           <option value="label">{t('Client labels')}</option>
         </select>
@@ -148,12 +179,26 @@ export function NewGrayRelease({ name, published, onClose, onDone, onDraftUsed }
       ) : (
         <>
           <Field name={t('Gray rule')} help={help[kind]} error={error}>
-            <input name="expression" className="mono" required autoFocus aria-invalid={error !== ''} value={expression} onChange={event => setExpression(event.target.value)} />
+            <input
+              name="expression"
+              className="mono"
+              required
+              autoFocus
+              aria-invalid={error !== ''}
+              value={expression}
+              onChange={event => setExpression(event.target.value)}
+            />
           </Field>
           <Reach name={name} kind={kind} expression={expression.trim()} />
         </>
       )}
-      {ofAddresses && <p className="second">{t('A gray release is already running on {{addresses}}. The new addresses are added to it.', { addresses: joinList(addressesOf(ofAddresses)) })}</p>}
+      {ofAddresses && (
+        <p className="second">
+          {t('A gray release is already running on {{addresses}}. The new addresses are added to it.', {
+            addresses: joinList(addressesOf(ofAddresses)),
+          })}
+        </p>
+      )}
       {!ofAddresses && draft && (
         <label className="pick">
           <input type="checkbox" checked={usesDraft} onChange={event => setUsesDraft(event.target.checked)} />
@@ -162,10 +207,15 @@ export function NewGrayRelease({ name, published, onClose, onDone, onDraftUsed }
       )}
       {!ofAddresses && (hasConflicts || wasOutdated || (content !== undefined && draft?.md5 !== config?.md5)) && (
         <p className="warn" role="alert">
-          {t('Your draft is based on an outdated version.')} {hasConflicts ? t('Resolve all conflicts first.') : t('The changes were merged. Review the result before you publish.')}
+          {t('Your draft is based on an outdated version.')}{' '}
+          {hasConflicts
+            ? t('Resolve all conflicts first.')
+            : t('The changes were merged. Review the result before you publish.')}
         </p>
       )}
-      {!ofAddresses && content === undefined && <p className="second">{t('The gray version starts as a copy of the stable version.')}</p>}
+      {!ofAddresses && content === undefined && (
+        <p className="second">{t('The gray version starts as a copy of the stable version.')}</p>
+      )}
     </Release>
   );
 }
@@ -199,14 +249,20 @@ export function GrayActions({ name, published, gray, isChanged }: ActionsProps) 
       <button type="button" className="button danger wide" onClick={() => setAsked('end')}>
         {t('Stop gray release…')}
       </button>
-      {asked === 'who' && (isOfAddresses ? <ChangeAddresses {...shared} /> : <Expand {...shared} rights={published.rights} />)}
+      {asked === 'who' &&
+        (isOfAddresses ? <ChangeAddresses {...shared} /> : <Expand {...shared} rights={published.rights} />)}
       {asked === 'all' && <ReleaseToAll {...shared} />}
       {asked === 'end' && <StopGrayRelease {...shared} />}
     </>
   );
 }
 
-function ChangeAddresses({ name, published, gray, onClose }: Omit<ActionsProps, 'isChanged'> & { onClose: () => void }) {
+function ChangeAddresses({
+  name,
+  published,
+  gray,
+  onClose,
+}: Omit<ActionsProps, 'isChanged'> & { onClose: () => void }) {
   const { t } = useTranslation();
   const [expression, setExpression] = useState(addressesOf(gray).join(', '));
   const rule = useRuleCheck(name, 'beta', expression);
@@ -222,7 +278,15 @@ function ChangeAddresses({ name, published, gray, onClose }: Omit<ActionsProps, 
       onClose={onClose}
     >
       <Field name={t('Addresses')} help={t('Client IP addresses, separated by commas.')} error={rule.error}>
-        <textarea rows={3} className="mono" required autoFocus aria-invalid={rule.error !== ''} value={expression} onChange={event => setExpression(event.target.value)} />
+        <textarea
+          rows={3}
+          className="mono"
+          required
+          autoFocus
+          aria-invalid={rule.error !== ''}
+          value={expression}
+          onChange={event => setExpression(event.target.value)}
+        />
       </Field>
       <Reach name={name} kind="beta" expression={expression.trim()} />
     </Release>

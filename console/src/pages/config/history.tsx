@@ -44,14 +44,27 @@ export function History({ name, published }: { name: ConfigName; published: Publ
   const query = useQuery({
     queryKey: ['history', name, pageNo],
     queryFn: async () => {
-      const [found, plan] = await Promise.all([get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo, pageSize: PAGE_SIZE, withMd5: true }), fetchRollbackPlan(name)]);
+      const [found, plan] = await Promise.all([
+        get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo, pageSize: PAGE_SIZE, withMd5: true }),
+        fetchRollbackPlan(name),
+      ]);
       // The newest row represents the published content, so that content must not be older than the rows.
       await client.refetchQueries({ queryKey: ['config', name] }, { cancelRefetch: false });
       return { ...found, plan };
     },
   });
   return (
-    <Loaded query={query} empty={found => found.totalCount === 0 && <Empty title={t('No history')} about={t('The history starts with the first change after the config was created.')} />}>
+    <Loaded
+      query={query}
+      empty={found =>
+        found.totalCount === 0 && (
+          <Empty
+            title={t('No history')}
+            about={t('The history starts with the first change after the config was created.')}
+          />
+        )
+      }
+    >
       {found => {
         const rows = found.pageItems;
         const formal = rows.filter(one => one.publishType !== 'gray');
@@ -65,7 +78,8 @@ export function History({ name, published }: { name: ConfigName; published: Publ
         const chosen = one ?? (published.config ? planned?.version : planned?.historyId) ?? previous?.id ?? '';
         const storedIn = (id: string): string | undefined => {
           if (id === initial?.id) return initial.storedIn;
-          const isOnOtherPage = id === plan.previous?.version && plan.previous.atMs === null && id !== plan.previous.historyId;
+          const isOnOtherPage =
+            id === plan.previous?.version && plan.previous.atMs === null && id !== plan.previous.historyId;
           return isOnOtherPage ? plan.previous?.historyId : undefined;
         };
         const compared = other ?? now?.id ?? NOW;
@@ -79,7 +93,18 @@ export function History({ name, published }: { name: ConfigName; published: Publ
         const [older, newer] = order(chosen) > order(compared) ? [compared, chosen] : [chosen, compared];
         return (
           <div className="split list">
-            <Versions found={found} initial={initial} published={published} now={now} same={same} pair={[chosen, compared]} older={older} newer={newer} onChoose={choose} onCompare={setOther} />
+            <Versions
+              found={found}
+              initial={initial}
+              published={published}
+              now={now}
+              same={same}
+              pair={[chosen, compared]}
+              older={older}
+              newer={newer}
+              onChoose={choose}
+              onCompare={setOther}
+            />
             {chosen && (
               <div className="fill">
                 <Compared
@@ -118,7 +143,8 @@ export function History({ name, published }: { name: ConfigName; published: Publ
 }
 
 /** The gray key of a history row, if it has one. */
-const grayKeyOf = ({ grayName, grayRule }: HistoryRow): GrayKey | undefined => (grayName && grayRule ? { grayName, grayRule } : undefined);
+const grayKeyOf = ({ grayName, grayRule }: HistoryRow): GrayKey | undefined =>
+  grayName && grayRule ? { grayName, grayRule } : undefined;
 
 const useVersion = (name: ConfigName, id: string, storedIn: string | undefined) =>
   useQuery({
@@ -156,7 +182,19 @@ interface ComparedProps {
   onBack: (row: HistoryRow) => void;
 }
 
-function Compared({ name, published, older, newer, isAlone, isOnly, plan, storedIn, isOfMistake, isOneChange, onBack }: ComparedProps) {
+function Compared({
+  name,
+  published,
+  older,
+  newer,
+  isAlone,
+  isOnly,
+  plan,
+  storedIn,
+  isOfMistake,
+  isOneChange,
+  onBack,
+}: ComparedProps) {
   const { t } = useTranslation();
   const timeOf = useVersionTime();
   const who = useGrayScope();
@@ -175,47 +213,91 @@ function Compared({ name, published, older, newer, isAlone, isOnly, plan, stored
   };
   const typeOf = (row: HistoryRow): string => String(row.attributes?.['type'] ?? published.config?.type ?? 'text');
   const isEqual = before.data !== undefined && before.data.content === second;
-  const pins = before.data && second !== undefined ? changedPins(before.data.attributes, newer === NOW ? attributesOf(published.config) : after.data?.attributes) : [];
+  const pins =
+    before.data && second !== undefined
+      ? changedPins(before.data.attributes, newer === NOW ? attributesOf(published.config) : after.data?.attributes)
+      : [];
   // Each version that is not the published one can be published again.
-  const versions = isEqual && newer === NOW ? [] : [before.data, newer === NOW ? undefined : after.data].filter(one => one !== undefined);
+  const versions =
+    isEqual && newer === NOW
+      ? []
+      : [before.data, newer === NOW ? undefined : after.data].filter(one => one !== undefined);
   const isAfterGray = plan.outcome === 'gray' && !before.data?.grayName;
-  const isProposed = (row: HistoryRow): boolean => (isOneChange ? row === before.data : versions.length === 1 && !isOfMistake && !isAfterGray);
+  const isProposed = (row: HistoryRow): boolean =>
+    isOneChange ? row === before.data : versions.length === 1 && !isOfMistake && !isAfterGray;
   const actionOf = (row: HistoryRow): string => {
     const time = `#${row.id} (${timeOf(row)})`;
     if (!published.config) return t('Restore version from {{time}}…', { time });
     if (!isOneChange || row !== before.data) return t('Roll back to {{time}}…', { time });
-    return newer === NOW ? t('Revert this change: roll back to {{time}}…', { time }) : t('Revert this and all later changes: roll back to {{time}}…', { time });
+    return newer === NOW
+      ? t('Revert this change: roll back to {{time}}…', { time })
+      : t('Revert this and all later changes: roll back to {{time}}…', { time });
   };
   return (
     <>
       <div className="bar row between">
         <span className="second">
-          {isAlone ? isOnly && t('This is the only version.') : isEqual && (pins.length > 0 ? t('The content is unchanged.') : t('The versions are identical.'))}{' '}
+          {isAlone
+            ? isOnly && t('This is the only version.')
+            : isEqual && (pins.length > 0 ? t('The content is unchanged.') : t('The versions are identical.'))}{' '}
           {isOfMistake && t('The older version was rolled back.')}{' '}
-          {isAfterGray && versions.length > 0 && t('The newest change belongs to a gray release. A rollback reverts an older change of the stable version.')}
-          {plan.outcome === 'restore' && plan.rotation !== null && older === plan.previous?.version && t('A secret was rotated after that change. The rollback keeps its new value.')}
+          {isAfterGray &&
+            versions.length > 0 &&
+            t('The newest change belongs to a gray release. A rollback reverts an older change of the stable version.')}
+          {plan.outcome === 'restore' &&
+            plan.rotation !== null &&
+            older === plan.previous?.version &&
+            t('A secret was rotated after that change. The rollback keeps its new value.')}
         </span>
         {published.canWrite && (
           <span className="row">
             {versions.map(row => (
-              <button key={row.id} type="button" className={isProposed(row) ? 'button main' : 'button'} onClick={() => onBack(row)}>
+              <button
+                key={row.id}
+                type="button"
+                className={isProposed(row) ? 'button main' : 'button'}
+                onClick={() => onBack(row)}
+              >
                 {/* The diff sign distinguishes two versions from the same second. */}
-                {versions.length > 1 && (row === before.data ? <i className="gone" aria-hidden="true">−</i> : <i className="came" aria-hidden="true">+</i>)}
+                {versions.length > 1 &&
+                  (row === before.data ? (
+                    <i className="gone" aria-hidden="true">
+                      −
+                    </i>
+                  ) : (
+                    <i className="came" aria-hidden="true">
+                      +
+                    </i>
+                  ))}
                 {actionOf(row)}
               </button>
             ))}
           </span>
         )}
       </div>
-      {pins.length > 0 && <div className="bar"><Attributes changed={pins} /></div>}
+      {pins.length > 0 && (
+        <div className="bar">
+          <Attributes changed={pins} />
+        </div>
+      )}
       <Loaded query={before}>
         {row =>
           second !== undefined && (
             <Suspense fallback={null}>
               {isAlone && isOnly ? (
-                <Editor key={row.id} text={normalizeLineEndings(row.content ?? '')} type={typeOf(row)} label={t('Current version')} />
+                <Editor
+                  key={row.id}
+                  text={normalizeLineEndings(row.content ?? '')}
+                  type={typeOf(row)}
+                  label={t('Current version')}
+                />
               ) : (
-                <Diff before={row.content ?? ''} after={second} type={typeOf(row)} labels={[label(row, true), ofNewer(row)]} />
+                <Diff
+                  before={row.content ?? ''}
+                  after={second}
+                  type={typeOf(row)}
+                  labels={[label(row, true), ofNewer(row)]}
+                />
               )}
             </Suspense>
           )
@@ -244,16 +326,40 @@ function RollBack({ name, published, row, onClose, onDone }: RollBackProps) {
   const facts = { name: name.dataId, place, time: `#${row.id} (${timeOf(row)})` };
   return (
     <Release
-      title={current ? t('Roll back {{name}} in {{place}} to {{time}}?', facts) : gray ? t('Restart the gray release for {{who}}?', { who: who(gray) }) : t('Restore {{name}}?', facts)}
+      title={
+        current
+          ? t('Roll back {{name}} in {{place}} to {{time}}?', facts)
+          : gray
+            ? t('Restart the gray release for {{who}}?', { who: who(gray) })
+            : t('Restore {{name}}?', facts)
+      }
       action={current ? t('Roll back to {{time}}', facts) : t('Restore')}
-      changes={[{ ...changeOf(name, current, row.content ?? '', historicalAttributes(row, current), gray), step: gray && { action: 'restore', grayName: gray.grayName, historyId: Number(row.id), md5: current?.md5 } }]}
+      changes={[
+        {
+          ...changeOf(name, current, row.content ?? '', historicalAttributes(row, current), gray),
+          step: gray && { action: 'restore', grayName: gray.grayName, historyId: Number(row.id), md5: current?.md5 },
+        },
+      ]}
       allowed={published.rights}
       reason={t('Roll back {{name}} to version {{version}}', { name: name.dataId, version: row.id })}
-      done={gray ? t('Published to {{place}} as a gray version for {{who}}.', { place, who: who(gray) }) : t('Published to {{place}}.', { place })}
+      done={
+        gray
+          ? t('Published to {{place}} as a gray version for {{who}}.', { place, who: who(gray) })
+          : t('Published to {{place}}.', { place })
+      }
       onDone={onDone}
       onClose={onClose}
     >
-      <p>{row.storedIn ? t('Restores the oldest version in the history') : [row.opType.trim() === 'D' ? t('Deleted by {{user}}', { user }) : t('Version by {{user}}', { user }), reasonInWords(row.changeMessage)].filter(Boolean).join(': ')}</p>
+      <p>
+        {row.storedIn
+          ? t('Restores the oldest version in the history')
+          : [
+              row.opType.trim() === 'D' ? t('Deleted by {{user}}', { user }) : t('Version by {{user}}', { user }),
+              reasonInWords(row.changeMessage),
+            ]
+              .filter(Boolean)
+              .join(': ')}
+      </p>
     </Release>
   );
 }

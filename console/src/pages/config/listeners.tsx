@@ -35,7 +35,8 @@ export function Listeners({ name, published }: { name: ConfigName; published: Pu
   const query = useQuery({
     queryKey: ['readers', name],
     queryFn: () => listenersOf(name),
-    refetchInterval: ({ state }) => (state.data && state.data.current < state.data.listening && state.data.listening <= MANY ? 1_000 : 3_000),
+    refetchInterval: ({ state }) =>
+      state.data && state.data.current < state.data.listening && state.data.listening <= MANY ? 1_000 : 3_000,
   });
   return (
     <Loaded
@@ -43,7 +44,12 @@ export function Listeners({ name, published }: { name: ConfigName; published: Pu
       empty={found =>
         found.listening === 0 &&
         found.silent.length === 0 &&
-        published.grayVersions.length === 0 && <Empty title={t('No listeners')} about={t('Clients that fetch the config without listening are not listed.')} />
+        published.grayVersions.length === 0 && (
+          <Empty
+            title={t('No listeners')}
+            about={t('Clients that fetch the config without listening are not listed.')}
+          />
+        )
       }
     >
       {found => <All name={name} published={published} found={found} atMs={query.dataUpdatedAt} />}
@@ -55,12 +61,25 @@ export function Listeners({ name, published }: { name: ConfigName; published: Pu
 function All({ name, published, found, atMs }: { name: ConfigName; published: Published; found: Found; atMs: number }) {
   const { t } = useTranslation();
   const { listening, current, clients, silent } = found;
-  const counted = listening === 0 ? t('No listeners') : t('{{current}} of {{all}} listeners are up to date', { current, all: listening });
+  const counted =
+    listening === 0
+      ? t('No listeners')
+      : t('{{current}} of {{all}} listeners are up to date', { current, all: listening });
   const isGray = published.grayVersions.length > 0;
   const [filter] = useFilters();
   const choices = [
-    { status: 'outdated', name: t('Not up to date'), count: listening - current, matches: (one: Listener) => !one.isCurrent },
-    { status: 'gray', name: t('In a gray release'), count: found.onVariant ?? 0, matches: (one: Listener) => Boolean(one.variant) },
+    {
+      status: 'outdated',
+      name: t('Not up to date'),
+      count: listening - current,
+      matches: (one: Listener) => !one.isCurrent,
+    },
+    {
+      status: 'gray',
+      name: t('In a gray release'),
+      count: found.onVariant ?? 0,
+      matches: (one: Listener) => Boolean(one.variant),
+    },
     { status: 'current', name: t('Up to date'), count: current, matches: (one: Listener) => one.isCurrent },
   ];
   const chosen = choices.find(({ status }) => status === filter('status'));
@@ -88,7 +107,9 @@ function All({ name, published, found, atMs }: { name: ConfigName; published: Pu
         </div>
       )}
       {chosen && shown.length === 0 && <Empty title={t('No matching listeners')} />}
-      {late.length > 0 && <Late name={name} published={published} late={late} count={listening - current} atMs={atMs} />}
+      {late.length > 0 && (
+        <Late name={name} published={published} late={late} count={listening - current} atMs={atMs} />
+      )}
       {(late.length > 0 || isGray) && upToDate.length > 0 && (
         <div className="section">
           <h2>{late.length > 0 ? t('Up-to-date listeners') : t('Listeners')}</h2>
@@ -110,7 +131,9 @@ function All({ name, published, found, atMs }: { name: ConfigName; published: Pu
         </table>
       )}
       {clients.length < listening && (
-        <p className="pad second">{t('Showing {{shown}} of {{all}} listeners, outdated ones first.', { shown: clients.length, all: listening })}</p>
+        <p className="pad second">
+          {t('Showing {{shown}} of {{all}} listeners, outdated ones first.', { shown: clients.length, all: listening })}
+        </p>
       )}
     </>
   );
@@ -154,12 +177,28 @@ function Has({ one, published }: { one: Listener; published: Published }) {
   const { t } = useTranslation();
   const who = useGrayScope();
   const gray = published.grayVersions.find(each => each.grayName === one.variant);
-  const newest = gray ? t('Gray version for {{who}}', { who: who(gray) }) : published.grayVersions.length > 0 ? t('Stable version') : t('Latest');
+  const newest = gray
+    ? t('Gray version for {{who}}', { who: who(gray) })
+    : published.grayVersions.length > 0
+      ? t('Stable version')
+      : t('Latest');
   if (one.isSuspended) return <td className="bad">{t('Suspended: no permission')}</td>;
   return <td className={one.isCurrent ? 'second' : 'warn'}>{one.isCurrent ? newest : t('Outdated version')}</td>;
 }
 
-function Late({ name, published, late, count, atMs }: { name: ConfigName; published: Published; late: Listener[]; count: number; atMs: number }) {
+function Late({
+  name,
+  published,
+  late,
+  count,
+  atMs,
+}: {
+  name: ConfigName;
+  published: Published;
+  late: Listener[];
+  count: number;
+  atMs: number;
+}) {
   const { t } = useTranslation();
   const attempt = useBackgroundAction();
   const refresh = useRefresh();

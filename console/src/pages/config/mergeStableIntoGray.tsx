@@ -25,14 +25,20 @@ export interface GrayState {
 /** Reads both versions again, because another user may have published since the page was loaded. */
 export async function grayStateOf(name: ConfigName, grayName: string): Promise<GrayState> {
   const config = (await fetchNewestVersion(name)) as Config | null;
-  const { base, ...gray } = await get<GrayVersion & Pick<GrayState, 'base'>>('v3/console/cs/config/gray', { ...name, grayName, withBase: true });
+  const { base, ...gray } = await get<GrayVersion & Pick<GrayState, 'base'>>('v3/console/cs/config/gray', {
+    ...name,
+    grayName,
+    withBase: true,
+  });
   return { config, gray, base };
 }
 
 export function MissingChangeText({ state: { config, base } }: { state: GrayState }) {
   const { t } = useTranslation();
   if (base.md5 === null) return t('It is unknown which stable version this gray version is based on.');
-  return t('After this gray release started, {{user}} published a new stable version.', { user: config?.createUser ?? t('another user') });
+  return t('After this gray release started, {{user}} published a new stable version.', {
+    user: config?.createUser ?? t('another user'),
+  });
 }
 
 interface Props {
@@ -56,11 +62,18 @@ export function MissingChange(props: Props) {
       <div className="stack">
         <p className="warn">
           <MissingChangeText state={state} />{' '}
-          {canMerge ? t('Merge both versions first, so that no client loses a change.') : t('Stop the gray release, and start it again from the current version.')}
+          {canMerge
+            ? t('Merge both versions first, so that no client loses a change.')
+            : t('Stop the gray release, and start it again from the current version.')}
         </p>
         <div className="inline-difference">
           <Suspense fallback={<div className="editor" />}>
-            <Diff before={base.content ?? gray.content} after={config?.content ?? ''} type={gray.type ?? 'text'} labels={[base.content === null ? t('Gray version') : t('Earlier stable version'), t('Stable version')]} />
+            <Diff
+              before={base.content ?? gray.content}
+              after={config?.content ?? ''}
+              type={gray.type ?? 'text'}
+              labels={[base.content === null ? t('Gray version') : t('Earlier stable version'), t('Stable version')]}
+            />
           </Suspense>
         </div>
         <div className="row end">
@@ -81,7 +94,14 @@ export function MissingChange(props: Props) {
 function Merge({ name, state: { gray, base }, stable, rights, onClose }: Props & { stable: Config }) {
   const { t } = useTranslation();
   // Without the base, every difference is a conflict.
-  const [merged] = useState(() => merge(normalizeLineEndings(gray.content), normalizeLineEndings(base.content ?? ''), normalizeLineEndings(stable.content), { mine: t('Gray version'), theirs: t('Stable version') }));
+  const [merged] = useState(() =>
+    merge(
+      normalizeLineEndings(gray.content),
+      normalizeLineEndings(base.content ?? ''),
+      normalizeLineEndings(stable.content),
+      { mine: t('Gray version'), theirs: t('Stable version') },
+    ),
+  );
   const [text, setText] = useState(merged.text);
   const hasConflicts = merged.conflicts > 0 && hasConflictMarkers(text);
   const content = restoreLineEndings(gray.content, text);
@@ -100,10 +120,19 @@ function Merge({ name, state: { gray, base }, stable, rights, onClose }: Props &
     >
       <div className="inline-difference">
         <Suspense fallback={<div className="editor" />}>
-          <Editor text={merged.text} type={gray.type ?? 'text'} label={t('Content of {{name}}', { name: name.dataId })} onChange={read => setText(read())} />
+          <Editor
+            text={merged.text}
+            type={gray.type ?? 'text'}
+            label={t('Content of {{name}}', { name: name.dataId })}
+            onChange={read => setText(read())}
+          />
         </Suspense>
       </div>
-      {hasConflicts && <p className="warn" role="alert">{t('Resolve all conflicts first.')}</p>}
+      {hasConflicts && (
+        <p className="warn" role="alert">
+          {t('Resolve all conflicts first.')}
+        </p>
+      )}
     </Release>
   );
 }

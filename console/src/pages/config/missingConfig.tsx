@@ -9,7 +9,15 @@ import { formatTime } from '../../lib/common/numberAndTimeFormat';
 import { Empty, Loaded } from '../../ui/queryStates';
 import { configPath } from '../../lib/navigation/paths';
 
-export function MissingConfig({ name, canWrite, onWrite }: { name: ConfigName; canWrite: boolean; onWrite: () => void }) {
+export function MissingConfig({
+  name,
+  canWrite,
+  onWrite,
+}: {
+  name: ConfigName;
+  canWrite: boolean;
+  onWrite: () => void;
+}) {
   const { t, i18n } = useTranslation();
   const query = useQuery({
     queryKey: ['history', name, 'last'],
@@ -18,11 +26,18 @@ export function MissingConfig({ name, canWrite, onWrite }: { name: ConfigName; c
   return (
     <Loaded query={query}>
       {({ pageItems: [last] }) => {
-        const deleted = last && { user: last.srcUser ?? last.srcIp ?? t('another user'), time: formatTime(last.modifyTime, i18n.language) };
+        const deleted = last && {
+          user: last.srcUser ?? last.srcIp ?? t('another user'),
+          time: formatTime(last.modifyTime, i18n.language),
+        };
         return (
           <Empty
             title={deleted ? t('This config was deleted') : t('Config not found')}
-            about={deleted ? t('Deleted by {{user}}, {{time}}. You can restore it from its history.', deleted) : t('Check the Data ID, group and namespace in the URL.')}
+            about={
+              deleted
+                ? t('Deleted by {{user}}, {{time}}. You can restore it from its history.', deleted)
+                : t('Check the Data ID, group and namespace in the URL.')
+            }
           >
             {deleted && (
               <Link to={`${configPath(name)}/history`} className="button main">

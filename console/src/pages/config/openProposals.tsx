@@ -16,12 +16,23 @@ export function OpenProposals({ name: { namespaceId, groupName, dataId } }: { na
   const { t, i18n } = useTranslation();
   const titleOf = useTitleOf();
   const { data = [] } = useProposals();
-  const open = data.filter(({ phase, configs }) => phase === 'open' && configs.some(one => one.resourceRevision === undefined && one.namespaceId === namespaceId && one.groupName === groupName && one.dataId === dataId));
+  const open = data.filter(
+    ({ phase, configs }) =>
+      phase === 'open' &&
+      configs.some(
+        one =>
+          one.resourceRevision === undefined &&
+          one.namespaceId === namespaceId &&
+          one.groupName === groupName &&
+          one.dataId === dataId,
+      ),
+  );
   const client = useQueryClient();
   const wereOpen = useRef<number[]>([]);
   // When a proposal is published its notice disappears, so the new version must be loaded.
   useEffect(() => {
-    if (data.some(({ id, phase }) => phase === 'published' && wereOpen.current.includes(id))) void client.invalidateQueries({ queryKey: ['config', { namespaceId, groupName, dataId }] });
+    if (data.some(({ id, phase }) => phase === 'published' && wereOpen.current.includes(id)))
+      void client.invalidateQueries({ queryKey: ['config', { namespaceId, groupName, dataId }] });
     wereOpen.current = open.map(one => one.id);
   });
   if (open.length === 0) return null;
@@ -34,10 +45,16 @@ export function OpenProposals({ name: { namespaceId, groupName, dataId } }: { na
             <Link to={`/proposals/${one.id}`} className="underline">
               {titleOf(one)}
             </Link>{' '}
-            <ProposalState proposal={one} /> {one.schedule && one.isApproved && !one.isOutdated && t('Scheduled for {{time}}.', { time: formatSchedule(one.schedule.atMs, i18n.language) })}
+            <ProposalState proposal={one} />{' '}
+            {one.schedule &&
+              one.isApproved &&
+              !one.isOutdated &&
+              t('Scheduled for {{time}}.', { time: formatSchedule(one.schedule.atMs, i18n.language) })}
           </p>
         ))}
-        {open.length > NAMED_MAX && <Link to="/proposals?show=open">{t('and {{count}} more', { count: open.length - NAMED_MAX })}</Link>}
+        {open.length > NAMED_MAX && (
+          <Link to="/proposals?show=open">{t('and {{count}} more', { count: open.length - NAMED_MAX })}</Link>
+        )}
       </div>
     </div>
   );

@@ -10,7 +10,11 @@ export const usePublished = (name: ConfigName, refetchInterval: number | false =
   useQuery({
     queryKey: ['config', name],
     queryFn: async (): Promise<Published> => {
-      const [config, grayVersions, rights] = await Promise.all([get<Config | null>('v3/console/cs/config', { ...name }), grayVersionsOf(name), fetchConfigRights(name)]);
+      const [config, grayVersions, rights] = await Promise.all([
+        get<Config | null>('v3/console/cs/config', { ...name }),
+        grayVersionsOf(name),
+        fetchConfigRights(name),
+      ]);
       return { config, grayVersions, canWrite: rights.write, rights };
     },
     refetchInterval,
@@ -25,10 +29,15 @@ export function useFollowsChanges(name: ConfigName): void {
   useQuery({
     queryKey,
     queryFn: async (): Promise<string> => {
-      const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: 1 });
+      const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', {
+        ...name,
+        pageNo: 1,
+        pageSize: 1,
+      });
       const [before, now] = [client.getQueryData<string>(queryKey), pageItems[0]?.id ?? ''];
       if (before !== undefined && before !== now) {
-        for (const part of ['config', 'history']) void client.invalidateQueries({ queryKey: [part, name] }, { cancelRefetch: false });
+        for (const part of ['config', 'history'])
+          void client.invalidateQueries({ queryKey: [part, name] }, { cancelRefetch: false });
       }
       return now;
     },

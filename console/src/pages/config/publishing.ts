@@ -9,7 +9,15 @@ import { normalizeLineEndings, restoreLineEndings } from '../../lib/text/lineEnd
 import { messageOf } from '../../lib/common/numberAndTimeFormat';
 import { hasConflictMarkers, merge } from '../../lib/text/threeWayMerge';
 import { fetchNewestVersion } from '../../lib/configs/publishedVersions';
-import { type Change, type Released, changeOf, deniesListeners, isConflict, needsApproval, sendChanges } from '../../lib/configs/releases';
+import {
+  type Change,
+  type Released,
+  changeOf,
+  deniesListeners,
+  isConflict,
+  needsApproval,
+  sendChanges,
+} from '../../lib/configs/releases';
 import { useRefresh } from '../../session';
 import { useNotify } from '../../ui/actionNotice';
 import type { Outcome, ReleaseProps, Typed } from '../../ui/release';
@@ -79,7 +87,11 @@ export function usePublishing({ name, source, gray, writing, isReviewing, onRevi
   }, [newer, isUntouched]);
 
   // The result of the last publish or merge is shown only until another version replaces it.
-  const isReplaced = source !== null && source.md5 !== base.md5 && !state.busy && (state.sent !== null || (theirs !== null && !hasConflictMarkers(writing.text)));
+  const isReplaced =
+    source !== null &&
+    source.md5 !== base.md5 &&
+    !state.busy &&
+    (state.sent !== null || (theirs !== null && !hasConflictMarkers(writing.text)));
   useEffect(() => {
     if (!isReplaced) return;
     const later = setTimeout(() => {
@@ -97,7 +109,11 @@ export function usePublishing({ name, source, gray, writing, isReviewing, onRevi
   });
   // The diff compares with the draft's base, which may be outdated. If this check fails, publishing still detects the conflict.
   useEffect(() => {
-    if (isReviewing) readPublished().then(now => warnIfOutdated(now), () => {});
+    if (isReviewing)
+      readPublished().then(
+        now => warnIfOutdated(now),
+        () => {},
+      );
   }, [isReviewing]);
 
   /** Merges both changes for review. */
@@ -106,7 +122,12 @@ export function usePublishing({ name, source, gray, writing, isReviewing, onRevi
     const other: Theirs = { text: now?.content ?? '', md5: now?.md5 ?? '', user };
     setTheirs(other);
     writing.rebase({ text: other.text, md5: other.md5 });
-    writing.write(merge(text, normalizeLineEndings(base.text), normalizeLineEndings(other.text), { mine: t('your draft'), theirs: user }).text);
+    writing.write(
+      merge(text, normalizeLineEndings(base.text), normalizeLineEndings(other.text), {
+        mine: t('your draft'),
+        theirs: user,
+      }).text,
+    );
     onReview(true);
     setState(IDLE);
     // Tags and description that only the others have changed are theirs from now on.
@@ -122,7 +143,9 @@ export function usePublishing({ name, source, gray, writing, isReviewing, onRevi
   };
 
   const drafted = (): Change => {
-    const own = gray ? {} : { appName: fields.application, configTags: fields.tags, desc: fields.description || undefined };
+    const own = gray
+      ? {}
+      : { appName: fields.application, configTags: fields.tags, desc: fields.description || undefined };
     const change = changeOf(name, source, restoreLineEndings(base.text, writing.now()), { ...own, type: fields.type });
     return { ...change, md5: base.md5, before: change.before && { ...change.before, content: base.text } };
   };
@@ -171,7 +194,14 @@ export function usePublishing({ name, source, gray, writing, isReviewing, onRevi
   const withDraft = async (work: (text: string) => Promise<void>): Promise<void> => {
     const text = writing.now();
     const isNew = writing.base.md5 === '';
-    if (state.busy || asked || text.trim() === '' || (theirs && hasConflictMarkers(text)) || !(writing.isChanged || text !== original || isNew)) return;
+    if (
+      state.busy ||
+      asked ||
+      text.trim() === '' ||
+      (theirs && hasConflictMarkers(text)) ||
+      !(writing.isChanged || text !== original || isNew)
+    )
+      return;
     setState({ ...IDLE, busy: true });
     try {
       await work(text);
@@ -187,8 +217,10 @@ export function usePublishing({ name, source, gray, writing, isReviewing, onRevi
     writing.discard();
     // These fields belong to the config, not to a gray release, so they remain in the draft.
     const before = changes[0]!.before?.attributes;
-    if (startsGray && fields.description !== (before?.['desc'] ?? '')) writing.setField('description', fields.description);
-    if (startsGray && fields.application !== (before?.['appName'] ?? '')) writing.setField('application', fields.application);
+    if (startsGray && fields.description !== (before?.['desc'] ?? ''))
+      writing.setField('description', fields.description);
+    if (startsGray && fields.application !== (before?.['appName'] ?? ''))
+      writing.setField('application', fields.application);
     if (startsGray && fields.tags !== (before?.['configTags'] ?? '')) writing.setField('tags', fields.tags);
   };
 
@@ -217,7 +249,14 @@ export function usePublishing({ name, source, gray, writing, isReviewing, onRevi
     /** Publishes now. A syntax error leads to the dialog. */
     publish: () => withDraft(async text => ((await check(syntax, text)) ? ask() : send())),
     ask: (begin?: Begin) => withDraft(() => ask(begin)),
-    dialog: asked && { changes: [asked.change], begin: asked.begin, reason: fields.why, onDone, onConflict, onClose: () => setAsked(null) },
+    dialog: asked && {
+      changes: [asked.change],
+      begin: asked.begin,
+      reason: fields.why,
+      onDone,
+      onConflict,
+      onClose: () => setAsked(null),
+    },
     onUndone,
     forget: () => setTheirs(null),
   };

@@ -21,17 +21,35 @@ const WATCH_MS = 5_000;
 
 type Asked = { what: 'stop' | 'all' | 'next' | 'merge' } | null;
 
-export function Rollout({ name, published, gray, found }: { name: ConfigName; published: Published; gray: GrayVersion; found: Listeners }) {
+export function Rollout({
+  name,
+  published,
+  gray,
+  found,
+}: {
+  name: ConfigName;
+  published: Published;
+  gray: GrayVersion;
+  found: Listeners;
+}) {
   const { t } = useTranslation();
   const who = useGrayScope()(gray);
   const [asked, setAsked] = useState<Asked>(null);
   // Keep the data stable while a dialog is open.
   usePublished(name, asked === null && WATCH_MS);
   const { config, grayVersions, canWrite, rights } = published;
-  const state = useQuery({ queryKey: ['gray base', name, gray.grayName, gray.modifyTime, config?.md5], queryFn: () => grayStateOf(name, gray.grayName), retry: false, placeholderData: keepPreviousData }).data;
+  const state = useQuery({
+    queryKey: ['gray base', name, gray.grayName, gray.modifyTime, config?.md5],
+    queryFn: () => grayStateOf(name, gray.grayName),
+    retry: false,
+    placeholderData: keepPreviousData,
+  }).data;
   const shared = { name, published, gray, onClose: () => setAsked(null) };
   return (
-    <section className="release" aria-label={grayVersions.length > 1 ? t('Gray version for {{who}}', { who }) : t('Gray release')}>
+    <section
+      className="release"
+      aria-label={grayVersions.length > 1 ? t('Gray version for {{who}}', { who }) : t('Gray release')}
+    >
       <div className="section">
         <h2>{t('Gray release running on {{who}}', { who })}</h2>
         {canWrite && (
@@ -52,7 +70,9 @@ export function Rollout({ name, published, gray, found }: { name: ConfigName; pu
       </div>
       {state && !state.base.isCurrent && (
         <div className="note warn" role="status">
-          <p><MissingChangeText state={state} /></p>
+          <p>
+            <MissingChangeText state={state} />
+          </p>
           {canWrite && (
             <button type="button" className="button" onClick={() => setAsked(asked ?? { what: 'merge' })}>
               {t('Review the change…')}
@@ -60,17 +80,35 @@ export function Rollout({ name, published, gray, found }: { name: ConfigName; pu
           )}
         </div>
       )}
-      {asked?.what === 'merge' && state && <MissingChange name={name} state={state} rights={rights} onClose={shared.onClose} />}
+      {asked?.what === 'merge' && state && (
+        <MissingChange name={name} state={state} rights={rights} onClose={shared.onClose} />
+      )}
       {asked?.what === 'stop' && <StopGrayRelease {...shared} />}
       {asked?.what === 'all' && <ReleaseToAll {...shared} />}
       {asked?.what === 'next' && <Expand {...shared} rights={rights} />}
       <div className="gray-sides">
-        <Side title={t('Stable version')} scope={t('All other clients')} publishedMs={config?.modifyTime} audience={audienceOf(found, '', grayVersions.length)} />
-        <Side title={t('Gray version')} scope={who} publishedMs={gray.modifyTime} audience={audienceOf(found, gray.grayName, grayVersions.length)} isGray />
+        <Side
+          title={t('Stable version')}
+          scope={t('All other clients')}
+          publishedMs={config?.modifyTime}
+          audience={audienceOf(found, '', grayVersions.length)}
+        />
+        <Side
+          title={t('Gray version')}
+          scope={who}
+          publishedMs={gray.modifyTime}
+          audience={audienceOf(found, gray.grayName, grayVersions.length)}
+          isGray
+        />
       </div>
       <div className="inline-difference">
         <Suspense fallback={<div className="editor" />}>
-          <Diff before={config?.content ?? ''} after={gray.content} type={gray.type ?? 'text'} labels={[t('Stable version'), t('Gray version')]} />
+          <Diff
+            before={config?.content ?? ''}
+            after={gray.content}
+            type={gray.type ?? 'text'}
+            labels={[t('Stable version'), t('Gray version')]}
+          />
         </Suspense>
       </div>
     </section>
@@ -79,18 +117,34 @@ export function Rollout({ name, published, gray, found }: { name: ConfigName; pu
 
 export function useClientCount(): (audience: Audience) => string {
   const { t } = useTranslation();
-  return ({ count, isExact }) => (isExact ? t('{{count}} clients', { count }) : t('at least {{count}} clients', { count }));
+  return ({ count, isExact }) =>
+    isExact ? t('{{count}} clients', { count }) : t('at least {{count}} clients', { count });
 }
 
 /** `publishedMs` is missing if there is no such version. */
-function Side({ title, scope, publishedMs, audience, isGray = false }: { title: string; scope: string; publishedMs?: number; audience: Audience; isGray?: boolean }) {
+function Side({
+  title,
+  scope,
+  publishedMs,
+  audience,
+  isGray = false,
+}: {
+  title: string;
+  scope: string;
+  publishedMs?: number;
+  audience: Audience;
+  isGray?: boolean;
+}) {
   const { t } = useTranslation();
   const clients = useClientCount()(audience);
   return (
     <div role="group" aria-label={title} className={isGray ? 'is-gray' : undefined}>
       <h3>{title}</h3>
       <p>
-        <strong className="count">{clients}</strong> {audience.outdated > 0 && <span className="warn">{t('{{count}} not updated yet', { count: audience.outdated })}</span>}
+        <strong className="count">{clients}</strong>{' '}
+        {audience.outdated > 0 && (
+          <span className="warn">{t('{{count}} not updated yet', { count: audience.outdated })}</span>
+        )}
       </p>
       <p className="second">{scope}</p>
       <p className="help">

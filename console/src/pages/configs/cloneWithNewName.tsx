@@ -29,7 +29,13 @@ async function plan(all: Renaming[]): Promise<{ changes: Change[]; skipped: stri
 export function RenamedClone({ all, onBack, onClose }: { all: Renaming[]; onBack: () => void; onClose: () => void }) {
   const { t } = useTranslation();
   const place = useNamespaceName()(all[0]!.to.namespaceId);
-  const query = useQuery({ queryKey: ['renamed clone', all], queryFn: () => plan(all), staleTime: 'static', gcTime: 0, retry: false });
+  const query = useQuery({
+    queryKey: ['renamed clone', all],
+    queryFn: () => plan(all),
+    staleTime: 'static',
+    gcTime: 0,
+    retry: false,
+  });
   const { changes = [], skipped = [] } = query.data ?? {};
   return (
     <Release
@@ -42,7 +48,11 @@ export function RenamedClone({ all, onBack, onClose }: { all: Renaming[]; onBack
       onClose={onClose}
     >
       {query.error && <Failed error={query.error} again={() => void query.refetch()} />}
-      {skipped.length > 0 && <p className="warn">{t('Skipped, because the name is taken or the source was deleted: {{names}}', { names: joinList(skipped) })}</p>}
+      {skipped.length > 0 && (
+        <p className="warn">
+          {t('Skipped, because the name is taken or the source was deleted: {{names}}', { names: joinList(skipped) })}
+        </p>
+      )}
       {(query.error || skipped.length > 0) && (
         <p>
           <button type="button" className="button" onClick={onBack}>

@@ -28,7 +28,10 @@ export function useExport(): Exporting {
     const { count, aiCount, hasSkipped } = await exportConfigs(namespaceId, only);
     const sentences = [t('Exported {{count}} configs from {{place}}.', { count, place: place(namespaceId) })];
     if (aiCount > 0) sentences.push(t('{{number}} of them store MCP servers and agents.', { number: aiCount }));
-    const skipped = [t('Configs that use secrets were not exported.'), t('The zip file lists them in not-exported.txt, with the command that exports them.')];
+    const skipped = [
+      t('Configs that use secrets were not exported.'),
+      t('The zip file lists them in not-exported.txt, with the command that exports them.'),
+    ];
     notify({ text: sentences.join(' '), warnings: hasSkipped ? skipped : undefined });
   };
   const exportHits = async (hits: ConfigHit[]): Promise<void> => {
@@ -37,7 +40,9 @@ export function useExport(): Exporting {
     if (byNamespace.size > 1) setOffered(byNamespace);
     else if (hits[0]) await save(hits[0].namespaceId, hits);
   };
-  const dialog = offered && <ChooseNamespace offered={offered} onExport={id => save(id, offered.get(id))} onClose={() => setOffered(null)} />;
+  const dialog = offered && (
+    <ChooseNamespace offered={offered} onExport={id => save(id, offered.get(id))} onClose={() => setOffered(null)} />
+  );
   return { exportNamespace: save, exportHits, dialog };
 }
 
@@ -51,10 +56,19 @@ function ChooseNamespace({ offered, onExport, onClose }: ChoiceProps) {
   const { t } = useTranslation();
   const place = useNamespaceName();
   const { isAdministrator } = useSession();
-  const ids = [...offered.keys()].sort((one, other) => place(one).localeCompare(place(other), undefined, { numeric: true }));
+  const ids = [...offered.keys()].sort((one, other) =>
+    place(one).localeCompare(place(other), undefined, { numeric: true }),
+  );
   return (
-    <FormDialog title={t('Export configs')} action={t('Export')} onClose={onClose} onDo={form => onExport(formText(form, 'namespaceId'))}>
-      <p>{t('These configs are in {{number}} namespaces. A zip file contains one namespace.', { number: offered.size })}</p>
+    <FormDialog
+      title={t('Export configs')}
+      action={t('Export')}
+      onClose={onClose}
+      onDo={form => onExport(formText(form, 'namespaceId'))}
+    >
+      <p>
+        {t('These configs are in {{number}} namespaces. A zip file contains one namespace.', { number: offered.size })}
+      </p>
       <Field name={t('Namespace')}>
         <select name="namespaceId">
           {ids.map(id => (

@@ -11,7 +11,11 @@ export function AiFilter() {
   const [filter, setFilters] = useFilters();
   return (
     <label className="pick second">
-      <input type="checkbox" checked={filter('ai') !== ''} onChange={event => setFilters({ ai: event.target.checked ? '1' : '' })} />
+      <input
+        type="checkbox"
+        checked={filter('ai') !== ''}
+        onChange={event => setFilters({ ai: event.target.checked ? '1' : '' })}
+      />
       {t('Show AI registry configs')}
     </label>
   );
@@ -44,7 +48,11 @@ export function ConfigFilters() {
           <div className="search narrow">
             <SearchField name="tag" label={t('Exact tag')} />
           </div>
-          <select aria-label={t('Type')} value={filter('type')} onChange={event => setFilters({ type: event.target.value })}>
+          <select
+            aria-label={t('Type')}
+            value={filter('type')}
+            onChange={event => setFilters({ type: event.target.value })}
+          >
             <option value="">{t('All types')}</option>
             {TYPES.map(type => (
               <option key={type}>{type}</option>

@@ -14,7 +14,13 @@ import { useNamespaceSettings } from '../../lib/namespaces/settings';
 import { lazyComponent } from '../../lib/browser/lazyImport';
 import { nameOf, fetchNewestVersion } from '../../lib/configs/publishedVersions';
 import { joinList, punct } from '../../lib/common/punctuation';
-import { type Released, type Version, changeOf, isApprovalText, isDeniedListenersText } from '../../lib/configs/releases';
+import {
+  type Released,
+  type Version,
+  changeOf,
+  isApprovalText,
+  isDeniedListenersText,
+} from '../../lib/configs/releases';
 import { inNamespace } from '../../lib/navigation/paths';
 import { useNamespaces, useRights, useSession } from '../../session';
 import { Loaded } from '../../ui/queryStates';
@@ -34,7 +40,9 @@ function useWritable(whole = false) {
   const { data = [] } = useNamespaces();
   const rights = useRights();
   const [filter] = useFilters();
-  const own = data.filter(one => (whole ? rights.all('w', 'config', one.namespace) : rights.any('w', 'config', one.namespace)));
+  const own = data.filter(one =>
+    whole ? rights.all('w', 'config', one.namespace) : rights.any('w', 'config', one.namespace),
+  );
   return { own, first: (own.find(one => one.namespace === (filter('namespaceId') || 'public')) ?? own[0])?.namespace };
 }
 
@@ -78,18 +86,40 @@ interface Goal {
 }
 
 /** `canStop`: "stop at the first one" is a choice. */
-function GoalFields({ label, among, goal, canStop = true, onlyNew = false, onChange }: { label: string; among: Namespace[]; goal: Goal; canStop?: boolean; onlyNew?: boolean; onChange: (goal: Goal) => void }) {
+function GoalFields({
+  label,
+  among,
+  goal,
+  canStop = true,
+  onlyNew = false,
+  onChange,
+}: {
+  label: string;
+  among: Namespace[];
+  goal: Goal;
+  canStop?: boolean;
+  onlyNew?: boolean;
+  onChange: (goal: Goal) => void;
+}) {
   const { t } = useTranslation();
   return (
     <>
       <Field name={label}>
-        <select required value={goal.namespaceId} onChange={event => onChange({ ...goal, namespaceId: event.target.value })}>
+        <select
+          required
+          value={goal.namespaceId}
+          onChange={event => onChange({ ...goal, namespaceId: event.target.value })}
+        >
           {goal.namespaceId === '' && <option value="" />}
           <NamespaceOptions of={among} />
         </select>
       </Field>
       <Field name={t('If a config exists')}>
-        <select disabled={onlyNew} value={onlyNew ? 'SKIP' : goal.policy} onChange={event => onChange({ ...goal, policy: event.target.value })}>
+        <select
+          disabled={onlyNew}
+          value={onlyNew ? 'SKIP' : goal.policy}
+          onChange={event => onChange({ ...goal, policy: event.target.value })}
+        >
           <option value="SKIP">{t('Skip')}</option>
           <option value="OVERWRITE">{t('Overwrite')}</option>
           {canStop && <option value="ABORT">{t('Abort')}</option>}
@@ -118,7 +148,14 @@ function Overwritten({ item, incoming: { namespaceId, read } }: { item: Item; in
     const [now, { content, attributes }] = await Promise.all([fetchNewestVersion(name), read(item)]);
     return [changeOf(name, now, content, attributes)];
   };
-  const query = useQuery({ queryKey: ['overwritten', id, name], queryFn, enabled: shows, staleTime: 'static', gcTime: 0, retry: false });
+  const query = useQuery({
+    queryKey: ['overwritten', id, name],
+    queryFn,
+    enabled: shows,
+    staleTime: 'static',
+    gcTime: 0,
+    retry: false,
+  });
   return (
     <>
       {' '}
@@ -133,13 +170,22 @@ function Overwritten({ item, incoming: { namespaceId, read } }: { item: Item; in
 function Outcome({ done, planned, incoming }: { done: Transferred; planned: boolean; incoming?: Incoming }) {
   const { t } = useTranslation();
   const [most, setMost] = useState(LISTED_MAX);
-  const actions: Partial<Record<string, string>> = { 'create': t('new'), 'overwrite': t('Overwrite'), 'same content': t('unchanged') };
+  const actions: Partial<Record<string, string>> = {
+    create: t('new'),
+    overwrite: t('Overwrite'),
+    'same content': t('unchanged'),
+  };
   const named = (all: Item[] = [], more: (message: string) => string | undefined = localizeMessage): string[] =>
-    all.map(({ group, dataId, message }) => [`${group} / ${dataId}`, message && more(message)].filter(Boolean).join(punct(': ')));
+    all.map(({ group, dataId, message }) =>
+      [`${group} / ${dataId}`, message && more(message)].filter(Boolean).join(punct(': ')),
+    );
   const diffAt = (at: number): ReactNode => {
     const item = done.plannedData![at]!;
     // The dry run of a proposal does not say which configs exist.
-    return incoming && (item.message === 'overwrite' || item.message === 'propose') && <Overwritten item={item} incoming={incoming} />;
+    return (
+      incoming &&
+      (item.message === 'overwrite' || item.message === 'propose') && <Overwritten item={item} incoming={incoming} />
+    );
   };
   const lists = [
     { title: t('With syntax errors'), items: named(done.warnData) },
@@ -156,7 +202,9 @@ function Outcome({ done, planned, incoming }: { done: Transferred; planned: bool
         .map(list => (
           <details key={list.title} open={list.items.length <= 10}>
             <summary>
-              {list.title}{punct(': ')}{list.items.length}
+              {list.title}
+              {punct(': ')}
+              {list.items.length}
             </summary>
             <ul>
               {list.items.slice(0, most).map((item, at) => (
@@ -197,7 +245,13 @@ function Transfer({ send, incoming, nextPath, onClose, ...rest }: TransferProps)
   };
   if (left) {
     return (
-      <FormDialog title={rest.title} action={t('Close')} isDone onClose={() => void goOn().then(onClose)} onDo={() => Promise.resolve()}>
+      <FormDialog
+        title={rest.title}
+        action={t('Close')}
+        isDone
+        onClose={() => void goOn().then(onClose)}
+        onDo={() => Promise.resolve()}
+      >
         <Outcome done={left} planned={false} />
       </FormDialog>
     );
@@ -222,9 +276,22 @@ function Transfer({ send, incoming, nextPath, onClose, ...rest }: TransferProps)
 function MissingDataKeys({ zip }: { zip: File }) {
   const { t } = useTranslation();
   const id = useId();
-  const { data: names = [] } = useQuery({ queryKey: ['without data keys', id], queryFn: () => encryptedConfigsWithoutKey(zip), staleTime: 'static', gcTime: 0, retry: false });
+  const { data: names = [] } = useQuery({
+    queryKey: ['without data keys', id],
+    queryFn: () => encryptedConfigsWithoutKey(zip),
+    staleTime: 'static',
+    gcTime: 0,
+    retry: false,
+  });
   if (names.length === 0) return null;
-  return <p className="warn">{t('These configs look encrypted, but the file has no data key for them, so clients may be unable to decrypt them: {{names}}', { names: joinList(names) })}</p>;
+  return (
+    <p className="warn">
+      {t(
+        'These configs look encrypted, but the file has no data key for them, so clients may be unable to decrypt them: {{names}}',
+        { names: joinList(names) },
+      )}
+    </p>
+  );
 }
 
 /** Imports a zip file. Without `zip`, the dialog asks for one. */
@@ -243,29 +310,55 @@ export function Import({ zip, preset, onClose }: { zip?: File; preset?: Goal; on
   const goal = chosen ?? { namespaceId: presetNamespace ?? (unknownId ? '' : first), policy: preset?.policy ?? 'SKIP' };
   const place = useNamespaceName();
   const { mayDiffer } = useNamespaceSettings()(goal.namespaceId);
-  if (creates) return <NewNamespace suggestedId={unknownId} onCreated={namespaceId => setGoal({ ...goal, namespaceId })} onClose={() => setCreates(false)} />;
+  if (creates)
+    return (
+      <NewNamespace
+        suggestedId={unknownId}
+        onCreated={namespaceId => setGoal({ ...goal, namespaceId })}
+        onClose={() => setCreates(false)}
+      />
+    );
   return (
     <Transfer
       title={t('Import configs')}
       action={t('Import')}
-      send={route => upload<Transferred>('v3/console/cs/config/import', { ...goal, ...route, withRelease: true }, file!)}
+      send={route =>
+        upload<Transferred>('v3/console/cs/config/import', { ...goal, ...route, withRelease: true }, file!)
+      }
       namespaces={[goal.namespaceId]}
       asked={[turn, goal]}
-      incoming={goal.policy === 'OVERWRITE' ? { namespaceId: goal.namespaceId, read: ({ group, dataId }) => configIn(file!, group, dataId) } : undefined}
+      incoming={
+        goal.policy === 'OVERWRITE'
+          ? { namespaceId: goal.namespaceId, read: ({ group, dataId }) => configIn(file!, group, dataId) }
+          : undefined
+      }
       nextPath={inNamespace('/configs', goal.namespaceId)}
       isReady={file !== undefined && !isDump && goal.namespaceId !== ''}
-      done={({ succCount: count }) => t('Imported {{count}} configs into {{place}}.', { count, place: place(goal.namespaceId) })}
+      done={({ succCount: count }) =>
+        t('Imported {{count}} configs into {{place}}.', { count, place: place(goal.namespaceId) })
+      }
       onClose={onClose}
     >
       {zip ? (
         <p className="mono">{zip.name}</p>
       ) : (
-        <Field name={t('Zip file')} help={t('An export from Nacos, r-nacos or rnacos.')} error={isDump ? t('Only an administrator can import an SQL dump.') : undefined}>
-          <input type="file" accept=".zip" required onChange={event => setFile({ file: event.target.files?.[0], turn: turn + 1 })} />
+        <Field
+          name={t('Zip file')}
+          help={t('An export from Nacos, r-nacos or rnacos.')}
+          error={isDump ? t('Only an administrator can import an SQL dump.') : undefined}
+        >
+          <input
+            type="file"
+            accept=".zip"
+            required
+            onChange={event => setFile({ file: event.target.files?.[0], turn: turn + 1 })}
+          />
         </Field>
       )}
       <GoalFields label={t('Target namespace')} among={own} goal={goal} onChange={setGoal} />
-      {unknownId && goal.namespaceId === '' && <p className="warn">{t('No namespace has the ID “{{id}}”.', { id: unknownId })}</p>}
+      {unknownId && goal.namespaceId === '' && (
+        <p className="warn">{t('No namespace has the ID “{{id}}”.', { id: unknownId })}</p>
+      )}
       {isAdministrator && zip && (
         <p>
           <button type="button" className="button" onClick={() => setCreates(true)}>
@@ -274,7 +367,11 @@ export function Import({ zip, preset, onClose }: { zip?: File; preset?: Goal; on
         </p>
       )}
       {file && !isDump && <MissingDataKeys key={turn} zip={file} />}
-      {goal.policy === 'OVERWRITE' && mayDiffer.length > 0 && <p className="warn">{t('An import also overwrites environment-specific keys: {{keys}}', { keys: joinList(mayDiffer) })}</p>}
+      {goal.policy === 'OVERWRITE' && mayDiffer.length > 0 && (
+        <p className="warn">
+          {t('An import also overwrites environment-specific keys: {{keys}}', { keys: joinList(mayDiffer) })}
+        </p>
+      )}
     </Transfer>
   );
 }
@@ -292,12 +389,29 @@ export function Copy({ chosen, onClose }: { chosen: ConfigHit[]; onClose: () => 
   const isRenamed = typed.dataId !== '' || typed.groupName !== '';
   // A renamed clone stays in its namespace unless the user selects another.
   const [source = '', ...others] = new Set(chosen.map(one => one.namespaceId));
-  const wanted = selected.namespaceId === '' && isRenamed && others.length === 0 ? { ...selected, namespaceId: source } : selected;
-  const renamings = chosen.map(from => ({ from, to: { namespaceId: wanted.namespaceId, groupName: typed.groupName || from.groupName, dataId: typed.dataId || from.dataId } }));
-  const twice = renamings.map(({ to }) => `${to.groupName} / ${to.dataId}`).sort().find((name, at, names) => name === names[at + 1]);
+  const wanted =
+    selected.namespaceId === '' && isRenamed && others.length === 0 ? { ...selected, namespaceId: source } : selected;
+  const renamings = chosen.map(from => ({
+    from,
+    to: {
+      namespaceId: wanted.namespaceId,
+      groupName: typed.groupName || from.groupName,
+      dataId: typed.dataId || from.dataId,
+    },
+  }));
+  const twice = renamings
+    .map(({ to }) => `${to.groupName} / ${to.dataId}`)
+    .sort()
+    .find((name, at, names) => name === names[at + 1]);
   const rename = (field: keyof typeof typed, label: string) => (
     <Field name={label}>
-      <input value={typed[field]} placeholder={t('Same as the source')} pattern="[\w.:\-]+" title={t('Letters, digits and . : _ - without spaces')} onChange={event => setTyped({ ...typed, [field]: event.target.value })} />
+      <input
+        value={typed[field]}
+        placeholder={t('Same as the source')}
+        pattern="[\w.:\-]+"
+        title={t('Letters, digits and . : _ - without spaces')}
+        onChange={event => setTyped({ ...typed, [field]: event.target.value })}
+      />
     </Field>
   );
   const ids = chosen.map(({ id }) => ({ configId: id }));
@@ -307,11 +421,17 @@ export function Copy({ chosen, onClose }: { chosen: ConfigHit[]; onClose: () => 
   const isOwn = wanted.namespaceId === '' || rights.all('w', 'config', wanted.namespaceId);
   const goal = !isOwn && wanted.policy === 'ABORT' ? { ...wanted, policy: 'SKIP' } : wanted;
   const sources = [source, ...others].filter(id => id !== goal.namespaceId);
-  const marks = goal.namespaceId !== '' && sources.length > 0 ? [...new Set([...sources, goal.namespaceId].flatMap(id => settingsOf(id).mayDiffer))] : [];
+  const marks =
+    goal.namespaceId !== '' && sources.length > 0
+      ? [...new Set([...sources, goal.namespaceId].flatMap(id => settingsOf(id).mayDiffer))]
+      : [];
   // The next step shows the diffs, keeps the environment-specific keys, and proposes what the user may not write.
-  const goesOn = !hasAi && (isRenamed || goal.policy === 'OVERWRITE' || !isOwn || (goal.policy === 'SKIP' && marks.length > 0));
+  const goesOn =
+    !hasAi && (isRenamed || goal.policy === 'OVERWRITE' || !isOwn || (goal.policy === 'SKIP' && marks.length > 0));
   const read = async ({ group, dataId }: Item): Promise<Version> => {
-    const source = await fetchNewestVersion(nameOf(chosen.findLast(one => one.groupName === group && one.dataId === dataId)!));
+    const source = await fetchNewestVersion(
+      nameOf(chosen.findLast(one => one.groupName === group && one.dataId === dataId)!),
+    );
     return { content: source?.content ?? '', attributes: attributesOf(source) };
   };
   if (brings && isRenamed) return <RenamedClone all={renamings} onBack={() => setBrings(false)} onClose={onClose} />;
@@ -327,19 +447,44 @@ export function Copy({ chosen, onClose }: { chosen: ConfigHit[]; onClose: () => 
       title={t('Clone {{count}} configs', { count: chosen.length })}
       action={goesOn ? t('Continue') : t('Clone')}
       onNext={goesOn ? () => setBrings(true) : undefined}
-      send={route => postJson<Transferred>('v3/console/cs/config/clone', { targetNamespaceId: goal.namespaceId, policy: goal.policy, ...route, withRelease: true }, ids)}
+      send={route =>
+        postJson<Transferred>(
+          'v3/console/cs/config/clone',
+          { targetNamespaceId: goal.namespaceId, policy: goal.policy, ...route, withRelease: true },
+          ids,
+        )
+      }
       namespaces={[goal.namespaceId]}
       asked={goal}
       incoming={goal.policy === 'OVERWRITE' ? { namespaceId: goal.namespaceId, read } : undefined}
       isReady={goal.namespaceId !== '' && !twice}
-      done={({ succCount: count }) => t('Cloned {{count}} configs to {{place}}.', { count, place: place(goal.namespaceId) })}
+      done={({ succCount: count }) =>
+        t('Cloned {{count}} configs to {{place}}.', { count, place: place(goal.namespaceId) })
+      }
       onClose={onClose}
     >
-      <GoalFields label={t('Target namespace')} among={among} canStop={isOwn} onlyNew={isRenamed} goal={goal} onChange={setGoal} />
+      <GoalFields
+        label={t('Target namespace')}
+        among={among}
+        canStop={isOwn}
+        onlyNew={isRenamed}
+        goal={goal}
+        onChange={setGoal}
+      />
       {!hasAi && chosen.length === 1 && rename('dataId', t('New Data ID'))}
       {!hasAi && rename('groupName', t('New group'))}
-      {marks.length > 0 && (isRenamed || !goesOn) && <p className="warn">{t('The clones get the values of the source for these environment-specific keys: {{keys}}', { keys: joinList(marks) })}</p>}
-      {twice && <p className="bad" role="alert">{t('Several selected configs would become {{name}}. Select only one of them.', { name: twice })}</p>}
+      {marks.length > 0 && (isRenamed || !goesOn) && (
+        <p className="warn">
+          {t('The clones get the values of the source for these environment-specific keys: {{keys}}', {
+            keys: joinList(marks),
+          })}
+        </p>
+      )}
+      {twice && (
+        <p className="bad" role="alert">
+          {t('Several selected configs would become {{name}}. Select only one of them.', { name: twice })}
+        </p>
+      )}
     </Transfer>
   );
 }

@@ -6,5 +6,8 @@ import { type ErrorField, errorFieldOf, rootCauseOf } from '../../lib/migration/
 export function toFieldError(said: string): { about: ErrorField | ''; words: string } {
   if (!said) return { about: '', words: '' };
   const [about, why] = [errorFieldOf(said), localizeMessage(rootCauseOf(said))];
-  return { about, words: about === 'login' ? i18next.t('The remote registry rejected the login: {{why}}', { why }) : why };
+  return {
+    about,
+    words: about === 'login' ? i18next.t('The remote registry rejected the login: {{why}}', { why }) : why,
+  };
 }

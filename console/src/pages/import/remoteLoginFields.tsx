@@ -15,11 +15,29 @@ export function Login({ user, password, choose, error, isAgain = false }: Typed)
   const { t } = useTranslation();
   return (
     <>
-      <Field name={t('Source username')} help={t('An administrator account. Leave empty if no login is required.')} error={error}>
-        <input autoComplete="off" value={user} aria-invalid={error !== ''} onChange={event => choose({ user: event.target.value })} />
+      <Field
+        name={t('Source username')}
+        help={t('An administrator account. Leave empty if no login is required.')}
+        error={error}
+      >
+        <input
+          autoComplete="off"
+          value={user}
+          aria-invalid={error !== ''}
+          onChange={event => choose({ user: event.target.value })}
+        />
       </Field>
-      <Field name={t('Source password')} help={isAgain ? t('Enter it again. The stored password is never shown.') : undefined}>
-        <input type="password" autoComplete="new-password" required={isAgain} value={password} onChange={event => choose({ password: event.target.value })} />
+      <Field
+        name={t('Source password')}
+        help={isAgain ? t('Enter it again. The stored password is never shown.') : undefined}
+      >
+        <input
+          type="password"
+          autoComplete="new-password"
+          required={isAgain}
+          value={password}
+          onChange={event => choose({ password: event.target.value })}
+        />
       </Field>
     </>
   );

@@ -4,7 +4,15 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { remove } from '../../api/requests';
 import { localizeMessage } from '../../i18n/serverMessages';
-import { type ItemKind, type Job, type Outcome, type Row, byKind, pathOfItem, percentOf } from '../../lib/migration/importJobs';
+import {
+  type ItemKind,
+  type Job,
+  type Outcome,
+  type Row,
+  byKind,
+  pathOfItem,
+  percentOf,
+} from '../../lib/migration/importJobs';
 import { joinList, punct } from '../../lib/common/punctuation';
 import { isApprovalText } from '../../lib/configs/releases';
 import { useRefresh } from '../../session';
@@ -26,12 +34,18 @@ export function Progress({ job }: { job: Job }) {
   const percent = percentOf(job);
   return (
     <section className="stack" aria-label={t('Progress')}>
-      <h2>{job.report.dryRun ? t('Reading {{source}}', { source: job.source }) : t('Importing from {{source}}', { source: job.source })}</h2>
+      <h2>
+        {job.report.dryRun
+          ? t('Reading {{source}}', { source: job.source })
+          : t('Importing from {{source}}', { source: job.source })}
+      </h2>
       <div className="progress" role="progressbar" aria-label={t('Progress')} aria-valuenow={percent ?? undefined}>
         <i style={{ width: `${percent ?? 0}%` }} />
       </div>
       <p className="second">
-        {percent === null ? t('{{count}} items', { count: job.taken }) : t('{{done}} of {{all}} configs', { done: job.configs, all: job.configsExpected })}
+        {percent === null
+          ? t('{{count}} items', { count: job.taken })
+          : t('{{done}} of {{all}} configs', { done: job.configs, all: job.configsExpected })}
       </p>
       <div className="row">
         <button type="button" className="button" onClick={() => void attempt(() => remove(JOB).then(refresh))}>
@@ -45,8 +59,18 @@ export function Progress({ job }: { job: Job }) {
 export function Report({ job }: { job: Job }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
-  const { dryRun, counts, items = [], leftOut = [], onlyInTarget = [], notices = [], brokenOff, differing } = job.report;
-  const rows = (outcome: Outcome): Row[] => items.filter(one => one.outcome === outcome).map(one => ({ what: one.item, why: one.why }));
+  const {
+    dryRun,
+    counts,
+    items = [],
+    leftOut = [],
+    onlyInTarget = [],
+    notices = [],
+    brokenOff,
+    differing,
+  } = job.report;
+  const rows = (outcome: Outcome): Row[] =>
+    items.filter(one => one.outcome === outcome).map(one => ({ what: one.item, why: one.why }));
   const done = [
     { title: dryRun ? t('To be created') : t('Created'), count: counts.created, rows: rows('created') },
     { title: t('Unchanged'), count: counts.equal, rows: rows('equal') },
@@ -64,7 +88,11 @@ export function Report({ job }: { job: Job }) {
   const isEmpty = done.length + complaints.length === 0;
   return (
     <section className="stack" aria-label={t('Report')}>
-      <h2>{dryRun ? t('Preview of {{source}}', { source: job.source }) : t('Import from {{source}}', { source: job.source })}</h2>
+      <h2>
+        {dryRun
+          ? t('Preview of {{source}}', { source: job.source })
+          : t('Import from {{source}}', { source: job.source })}
+      </h2>
       <p className="second">
         <Time ms={job.endedMs} />
         {dryRun && <> · {t('Nothing was written.')}</>}
@@ -78,17 +106,33 @@ export function Report({ job }: { job: Job }) {
           </p>
         </div>
       )}
-      {job.state === 'cancelled' && <Warning text={t('The import was canceled. Imported items are kept, and a new import continues from there.')} />}
-      {brokenOff && <Warning text={`${t('The import was interrupted. A new import continues from there.')} ${localizeMessage(brokenOff)}`} />}
-      {refusedConfigs.some(row => isApprovalText(row.why)) && <Warning text={t('An approval rule applies, and only a zip file can be proposed. Import a zip file, or relax the rule during the import.')} />}
+      {job.state === 'cancelled' && (
+        <Warning text={t('The import was canceled. Imported items are kept, and a new import continues from there.')} />
+      )}
+      {brokenOff && (
+        <Warning
+          text={`${t('The import was interrupted. A new import continues from there.')} ${localizeMessage(brokenOff)}`}
+        />
+      )}
+      {refusedConfigs.some(row => isApprovalText(row.why)) && (
+        <Warning
+          text={t(
+            'An approval rule applies, and only a zip file can be proposed. Import a zip file, or relax the rule during the import.',
+          )}
+        />
+      )}
       {isEmpty && !brokenOff && <p>{t('The source contains no data.')}</p>}
       {otherNotices.length > 0 && <Notices notices={otherNotices} />}
       {complaints.map(list => (
         <List key={list.title} {...list} isOpen />
       ))}
-      {[...items.filter(one => one.outcome === 'refused').map(one => one.item), ...leftOut.map(one => one.what)].some(isOfUser) && (
+      {[...items.filter(one => one.outcome === 'refused').map(one => one.item), ...leftOut.map(one => one.what)].some(
+        isOfUser,
+      ) && (
         <div className="note" role="status">
-          <p>{t('Create the users that were not imported, with new passwords. Then import again to assign their roles.')}</p>
+          <p>
+            {t('Create the users that were not imported, with new passwords. Then import again to assign their roles.')}
+          </p>
           <Link className="button" to="/access">
             {t('Open users')}
           </Link>
@@ -158,19 +202,25 @@ function List({ title, count, rows, isOpen = false }: { title: string; count: nu
   if (rows.length === 0) {
     return (
       <p>
-        {title}{punct(': ')}{count}
+        {title}
+        {punct(': ')}
+        {count}
       </p>
     );
   }
   return (
     <details className="outcome" open={isOpen}>
       <summary>
-        {title}{punct(': ')}{count}
+        {title}
+        {punct(': ')}
+        {count}
       </summary>
       {byKind(rows).map(({ kind, count: many, reasons }) => (
         <details key={kind} open={many <= OPEN_MAX}>
           <summary>
-            {names[kind]}{punct(': ')}{many}
+            {names[kind]}
+            {punct(': ')}
+            {many}
           </summary>
           {reasons.map(([why, items]) => (
             <div key={why}>
@@ -206,5 +256,12 @@ function Comparison({ job, differing }: { job: Job; differing: string[] }) {
       </div>
     );
   }
-  return <List title={t('Configs that differ from the source')} isOpen count={job.differing} rows={differing.map(name => ({ what: `config ${name}`, why: '' }))} />;
+  return (
+    <List
+      title={t('Configs that differ from the source')}
+      isOpen
+      count={job.differing}
+      rows={differing.map(name => ({ what: `config ${name}`, why: '' }))}
+    />
+  );
 }

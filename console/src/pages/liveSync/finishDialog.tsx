@@ -26,7 +26,9 @@ export function Finish({ onClose }: { onClose: () => void }) {
       wide={remaining.length > 0}
       onClose={onClose}
       onDo={async () => {
-        const told = await remove<{ done: boolean; remaining: User[]; warnings?: string[] }>(FOLLOW, { force: force || remaining.length > 0 });
+        const told = await remove<{ done: boolean; remaining: User[]; warnings?: string[] }>(FOLLOW, {
+          force: force || remaining.length > 0,
+        });
         setRemaining(told.remaining);
         if (told.done && told.warnings?.length) notify({ text: t('The sync is finishing.'), warnings: told.warnings });
         await refresh();
@@ -35,9 +37,17 @@ export function Finish({ onClose }: { onClose: () => void }) {
     >
       {remaining.length > 0 ? (
         <>
-          {users.length > 0 && <p role="alert">{t('These applications still use the remote registry. If you finish now, they and the applications in this cluster can no longer discover each other.')}</p>}
+          {users.length > 0 && (
+            <p role="alert">
+              {t(
+                'These applications still use the remote registry. If you finish now, they and the applications in this cluster can no longer discover each other.',
+              )}
+            </p>
+          )}
           {users.length > 0 && <Users users={users} />}
-          {differences.length > 0 && <p role="alert">{t('The registries are out of sync. If you finish now, the differences remain.')}</p>}
+          {differences.length > 0 && (
+            <p role="alert">{t('The registries are out of sync. If you finish now, the differences remain.')}</p>
+          )}
           {differences.length > 0 && <Reasons lines={differences} />}
         </>
       ) : (

@@ -11,13 +11,23 @@ export function PlannedWrites({ plan }: { plan: Plan }) {
   const { t } = useTranslation();
   return (
     <>
-      {!plan.hasBase && <p className="warn">{t('No import has recorded a sync base with this registry. Items that exist on only one side are treated as new, even if they were deleted on the other side.')}</p>}
+      {!plan.hasBase && (
+        <p className="warn">
+          {t(
+            'No import has recorded a sync base with this registry. Items that exist on only one side are treated as new, even if they were deleted on the other side.',
+          )}
+        </p>
+      )}
       {plan.warnings.map(warning => (
         <p className="warn" key={warning}>
           {localizeMessage(warning)}
         </p>
       ))}
-      <Writes title={t('Writes to the remote registry: {{number}}', { number: plan.there.length })} writes={plan.there} open />
+      <Writes
+        title={t('Writes to the remote registry: {{number}}', { number: plan.there.length })}
+        writes={plan.there}
+        open
+      />
       <Writes title={t('Writes to this cluster: {{number}}', { number: plan.here.length })} writes={plan.here} />
     </>
   );

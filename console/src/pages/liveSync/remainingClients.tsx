@@ -20,14 +20,32 @@ export function Remaining({ status }: { status: Status }) {
   const { t } = useTranslation();
   const moved = movedOf(status);
   const isKnown = status.lagMs !== null;
-  const query = useQuery({ queryKey: ['follow', 'remaining'], enabled: isKnown, queryFn: () => get<User[]>(`${FOLLOW}/remaining`), refetchInterval: AGAIN_MS, retry: false });
+  const query = useQuery({
+    queryKey: ['follow', 'remaining'],
+    enabled: isKnown,
+    queryFn: () => get<User[]>(`${FOLLOW}/remaining`),
+    refetchInterval: AGAIN_MS,
+    retry: false,
+  });
   return (
     <>
       <div className="section">
         <h2>{moved ? t('{{moved}} of {{all}} instances migrated', moved) : t('Applications')}</h2>
       </div>
       {isKnown ? (
-        <Loaded query={query} empty={users => users.length === 0 && <Empty title={t('No application uses the remote registry')} about={t('Applications that only read configs from it cannot be detected. Check for those before you finish.')} />}>
+        <Loaded
+          query={query}
+          empty={users =>
+            users.length === 0 && (
+              <Empty
+                title={t('No application uses the remote registry')}
+                about={t(
+                  'Applications that only read configs from it cannot be detected. Check for those before you finish.',
+                )}
+              />
+            )
+          }
+        >
           {users => <Users users={users} />}
         </Loaded>
       ) : (
@@ -46,7 +64,9 @@ function ServiceName({ text }: { text: string }) {
       <span className="under">
         {text ? (
           <>
-            <NamespaceName id={namespaceId || 'public'} />{punct(', ')}{groupName}
+            <NamespaceName id={namespaceId || 'public'} />
+            {punct(', ')}
+            {groupName}
           </>
         ) : (
           t('Connected only, for example to read configs')
@@ -70,10 +90,15 @@ export function Users({ users }: { users: User[] }) {
             <td>
               {users.slice(0, NAMES_MAX).map(({ kind, who }) => (
                 <div key={kind + who}>
-                  <span className="mono">{who}</span> <span className="second">{kind === 'instance' ? t('registered') : kind === 'connection' ? t('connected') : t('subscribed')}</span>
+                  <span className="mono">{who}</span>{' '}
+                  <span className="second">
+                    {kind === 'instance' ? t('registered') : kind === 'connection' ? t('connected') : t('subscribed')}
+                  </span>
                 </div>
               ))}
-              {users.length > NAMES_MAX && <div className="second">{t('{{count}} more', { count: users.length - NAMES_MAX })}</div>}
+              {users.length > NAMES_MAX && (
+                <div className="second">{t('{{count}} more', { count: users.length - NAMES_MAX })}</div>
+              )}
             </td>
           </tr>
         ))}

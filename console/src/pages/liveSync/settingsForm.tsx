@@ -21,7 +21,15 @@ const TAKEN = /is already syncing with that registry/;
 export function SyncForm({ now, takeOver = false, onDone }: { now?: Status; takeOver?: boolean; onDone?: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
-  const [typed, setTyped] = useState({ url: now?.url ?? '', user: now?.user ?? '', password: '', configs: now?.decides ?? 'theirs', namespaces: now?.namespaces.join(', ') ?? '', takeOver, decrypt: now?.decrypts ?? false });
+  const [typed, setTyped] = useState({
+    url: now?.url ?? '',
+    user: now?.user ?? '',
+    password: '',
+    configs: now?.decides ?? 'theirs',
+    namespaces: now?.namespaces.join(', ') ?? '',
+    takeOver,
+    decrypt: now?.decrypts ?? false,
+  });
   const [busy, setBusy] = useState(false);
   const [said, setSaid] = useState('');
   const [plan, setPlan] = useState<Plan | null>(null);
@@ -44,7 +52,16 @@ export function SyncForm({ now, takeOver = false, onDone }: { now?: Status; take
     setBusy(true);
     setSaid('');
     const { url, user, password, configs, namespaces, takeOver, decrypt } = typed;
-    return post<T>(path, { url: url.trim(), remoteUser: user.trim(), remotePassword: password, decrypt, configs, namespaces: idsOf(namespaces), takeOver, readOnly: now?.isReadOnly ?? false })
+    return post<T>(path, {
+      url: url.trim(),
+      remoteUser: user.trim(),
+      remotePassword: password,
+      decrypt,
+      configs,
+      namespaces: idsOf(namespaces),
+      takeOver,
+      readOnly: now?.isReadOnly ?? false,
+    })
       .then(then)
       .catch((error: unknown) => setSaid(error instanceof ApiError ? error.said : String(error)))
       .finally(() => setBusy(false));
@@ -52,24 +69,53 @@ export function SyncForm({ now, takeOver = false, onDone }: { now?: Status; take
   const begin = (): Promise<unknown> => send(FOLLOW, () => refresh().then(onDone));
   return (
     <form className="stack" ref={form} onSubmit={submit} aria-label={t('Sync with another registry')}>
-      <Field name={t('Address')} help={t('For example, http://10.0.0.1:8848. Separate multiple nodes with commas. They must be reachable from this cluster.')} error={about === 'address' ? words : ''}>
-        <input className="mono" required inputMode="url" value={typed.url} aria-invalid={about === 'address'} onChange={event => change({ url: event.target.value })} />
+      <Field
+        name={t('Address')}
+        help={t(
+          'For example, http://10.0.0.1:8848. Separate multiple nodes with commas. They must be reachable from this cluster.',
+        )}
+        error={about === 'address' ? words : ''}
+      >
+        <input
+          className="mono"
+          required
+          inputMode="url"
+          value={typed.url}
+          aria-invalid={about === 'address'}
+          onChange={event => change({ url: event.target.value })}
+        />
       </Field>
-      <Login {...typed} isAgain={!!now?.user && typed.user !== ''} choose={change} error={about === 'login' ? words : ''} />
+      <Login
+        {...typed}
+        isAgain={!!now?.user && typed.user !== ''}
+        choose={change}
+        error={about === 'login' ? words : ''}
+      />
       {!now?.isReadOnly && (
         <Field name={t('Conflict resolution')}>
-          <select value={typed.configs} onChange={event => change({ configs: event.target.value as Status['decides'] })}>
+          <select
+            value={typed.configs}
+            onChange={event => change({ configs: event.target.value as Status['decides'] })}
+          >
             <option value="theirs">{t('the remote registry wins')}</option>
             <option value="ours">{t('this cluster wins')}</option>
           </select>
         </Field>
       )}
       <Field name={t('Only these namespaces')} help={t('IDs, separated by commas. Leave empty for all.')}>
-        <input className="mono" value={typed.namespaces} onChange={event => change({ namespaces: event.target.value })} />
+        <input
+          className="mono"
+          value={typed.namespaces}
+          onChange={event => change({ namespaces: event.target.value })}
+        />
       </Field>
       {!now?.isReadOnly && (
         <label className="pick">
-          <input type="checkbox" checked={typed.decrypt} onChange={event => change({ decrypt: event.target.checked })} />
+          <input
+            type="checkbox"
+            checked={typed.decrypt}
+            onChange={event => change({ decrypt: event.target.checked })}
+          />
           {t('Store encrypted configs in plain text')}
         </label>
       )}
@@ -77,7 +123,11 @@ export function SyncForm({ now, takeOver = false, onDone }: { now?: Status; take
         <div className="stack" role="alert">
           <p>{t('Another rnacos cluster already syncs with that registry. Only one cluster can do so at a time.')}</p>
           <label className="pick">
-            <input type="checkbox" checked={typed.takeOver} onChange={event => change({ takeOver: event.target.checked })} />
+            <input
+              type="checkbox"
+              checked={typed.takeOver}
+              onChange={event => change({ takeOver: event.target.checked })}
+            />
             {t('Sync from this cluster instead, and pause the other one')}
           </label>
         </div>
@@ -98,11 +148,16 @@ export function SyncForm({ now, takeOver = false, onDone }: { now?: Status; take
         )}
       </div>
       {plan && (
-        <FormDialog title={t('Sync with {{url}}?', { url: typed.url.trim() })} action={t('Start sync')} onClose={() => setPlan(null)} onDo={begin}>
+        <FormDialog
+          title={t('Sync with {{url}}?', { url: typed.url.trim() })}
+          action={t('Start sync')}
+          onClose={() => setPlan(null)}
+          onDo={begin}
+        >
           <PlannedWrites plan={plan} />
           <p>
-            {t('On conflict:')} {typed.configs === 'ours' ? t('this cluster wins') : t('the remote registry wins')}{punct('.')}{' '}
-            <span className="second">{t('The overwritten version is in the history of the config.')}</span>
+            {t('On conflict:')} {typed.configs === 'ours' ? t('this cluster wins') : t('the remote registry wins')}
+            {punct('.')} <span className="second">{t('The overwritten version is in the history of the config.')}</span>
           </p>
         </FormDialog>
       )}

@@ -4,4 +4,5 @@ import type { Status } from '../../lib/migration/liveSync';
 
 export const FOLLOW = 'v3/console/rnacos/follow';
 
-export const useFollow = () => useQuery({ queryKey: ['follow'], queryFn: () => get<Status | null>(FOLLOW), refetchInterval: 3_000 });
+export const useFollow = () =>
+  useQuery({ queryKey: ['follow'], queryFn: () => get<Status | null>(FOLLOW), refetchInterval: 3_000 });

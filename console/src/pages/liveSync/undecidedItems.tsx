@@ -25,8 +25,18 @@ export function Undecided({ registry, items }: { registry: string; items: string
   const { t } = useTranslation();
   const refresh = useRefresh();
   const [choice, setChoice] = useState<{ item: string; keep: (typeof SIDES)[number] } | null>(null);
-  const { data } = useQuery({ queryKey: ['undecided', registry, items], queryFn: () => get<Details[]>(`${FOLLOW}/undecided`, { registry }), enabled: items.length > 0 });
-  const describe = (one?: Details) => one && (!one.ours ? t('missing locally') : !one.theirs ? t('missing remotely') : t('differs in: {{fields}}', { fields: joinList(one.differences) }));
+  const { data } = useQuery({
+    queryKey: ['undecided', registry, items],
+    queryFn: () => get<Details[]>(`${FOLLOW}/undecided`, { registry }),
+    enabled: items.length > 0,
+  });
+  const describe = (one?: Details) =>
+    one &&
+    (!one.ours
+      ? t('missing locally')
+      : !one.theirs
+        ? t('missing remotely')
+        : t('differs in: {{fields}}', { fields: joinList(one.differences) }));
   if (items.length === 0) return null;
   const labels = { ours: t('Keep the local version'), theirs: t('Keep the remote version') };
   const resolve = async () => {
@@ -59,8 +69,16 @@ export function Undecided({ registry, items }: { registry: string; items: string
         ))}
       </ul>
       {choice && (
-        <FormDialog title={choice.item} action={labels[choice.keep]} danger onClose={() => setChoice(null)} onDo={resolve}>
-          <p className="second">{t('The other version is overwritten or deleted. The content of a config remains in its history.')}</p>
+        <FormDialog
+          title={choice.item}
+          action={labels[choice.keep]}
+          danger
+          onClose={() => setChoice(null)}
+          onDo={resolve}
+        >
+          <p className="second">
+            {t('The other version is overwritten or deleted. The content of a config remains in its history.')}
+          </p>
           <Versions item={choice.item} />
         </FormDialog>
       )}
@@ -71,7 +89,11 @@ export function Undecided({ registry, items }: { registry: string; items: string
 /** Shows nothing to a user who may not read the versions. */
 function Versions({ item }: { item: string }) {
   const { t } = useTranslation();
-  const { data } = useQuery({ queryKey: ['undecided-versions', item], queryFn: () => get<Record<'ours' | 'theirs', string | null>>(`${FOLLOW}/versions`, { item }), retry: false });
+  const { data } = useQuery({
+    queryKey: ['undecided-versions', item],
+    queryFn: () => get<Record<'ours' | 'theirs', string | null>>(`${FOLLOW}/versions`, { item }),
+    retry: false,
+  });
   if (!data) return null;
   return SIDES.map(side => (
     <details key={side}>

@@ -8,7 +8,10 @@ import { Loaded } from '../../ui/queryStates';
 import { NamespaceName } from '../../ui/namespaceLabels';
 
 async function listenedBy(ip: string) {
-  const { listenersStatus } = await get<{ listenersStatus: Record<string, string> }>('v3/console/cs/config/listener/ip', { ip, all: true });
+  const { listenersStatus } = await get<{ listenersStatus: Record<string, string> }>(
+    'v3/console/cs/config/listener/ip',
+    { ip, all: true },
+  );
   return Object.entries(listenersStatus).map(([key, md5]) => {
     const [dataId = '', groupName = '', namespace] = key.split('+').map(decodeURIComponent);
     return { key, md5, dataId, groupName, namespaceId: namespace || 'public' };
@@ -18,14 +21,23 @@ async function listenedBy(ip: string) {
 /** The configs that the clients at an address listen to. */
 export function ListenedConfigs({ address }: { address: string }) {
   const { t } = useTranslation();
-  const query = useQuery({ queryKey: ['listened', address], queryFn: () => listenedBy(address), refetchInterval: 10_000 });
+  const query = useQuery({
+    queryKey: ['listened', address],
+    queryFn: () => listenedBy(address),
+    refetchInterval: 10_000,
+  });
   const title = t('Configs that this address listens to');
   return (
     <>
       <div className="section">
         <h2>{title}</h2>
       </div>
-      <Loaded query={query} empty={found => found.length === 0 && <p className="bar second">{t('None. The address must match exactly.')}</p>}>
+      <Loaded
+        query={query}
+        empty={found =>
+          found.length === 0 && <p className="bar second">{t('None. The address must match exactly.')}</p>
+        }
+      >
         {found => (
           <table aria-label={title}>
             <Columns names={[t('Data ID'), t('Group'), t('Namespace'), ['MD5', 'no-phone']]} />

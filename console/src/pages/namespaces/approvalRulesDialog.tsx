@@ -8,13 +8,29 @@ import type { Namespace } from '../../api/configTypes';
 import { ApiError, get, postJson, put } from '../../api/requests';
 import { PROPOSALS, type Rule } from '../../lib/proposals/proposalStatus';
 import type { Released, ReleaseOptions } from '../../lib/configs/releases';
-import { APPROVALS, type Line, type RulesPreview, linesOf, relaxesRules, rulesOf, strictest } from '../../lib/namespaces/approvalRules';
+import {
+  APPROVALS,
+  type Line,
+  type RulesPreview,
+  linesOf,
+  relaxesRules,
+  rulesOf,
+  strictest,
+} from '../../lib/namespaces/approvalRules';
 import { useRefresh, useSession } from '../../session';
 import { Loaded, Missing } from '../../ui/queryStates';
 import { Dialog, FormDialog, STAY } from '../../ui/dialogs';
 import { Field } from '../../ui/formField';
 import { Release } from '../../ui/release';
-import { Approvers, Consequences, RuleList, canSkipApprovalIn, truncatedList, useCovered, useRulesPreview } from './approvalRulesSummary';
+import {
+  Approvers,
+  Consequences,
+  RuleList,
+  canSkipApprovalIn,
+  truncatedList,
+  useCovered,
+  useRulesPreview,
+} from './approvalRulesSummary';
 
 interface Props {
   namespace: Namespace;
@@ -23,19 +39,30 @@ interface Props {
 }
 
 const presentOf = async (namespaceId: string) => {
-  const [outlook, canSkipApproval] = await Promise.all([get<RulesPreview>(APPROVALS, { namespaceId }), canSkipApprovalIn(namespaceId)]);
+  const [outlook, canSkipApproval] = await Promise.all([
+    get<RulesPreview>(APPROVALS, { namespaceId }),
+    canSkipApprovalIn(namespaceId),
+  ]);
   return { ...outlook, canSkipApproval };
 };
 
 type Present = Awaited<ReturnType<typeof presentOf>>;
 
-const withAi = (lines: Line[]): Line[] => [...lines, { groupName: '', dataId: '', approvals: Math.max(1, strictest(lines)), isAi: true }];
+const withAi = (lines: Line[]): Line[] => [
+  ...lines,
+  { groupName: '', dataId: '', approvals: Math.max(1, strictest(lines)), isAi: true },
+];
 
 export function ApprovalsDialog({ namespace, begin, onClose }: Props) {
   const { t } = useTranslation();
   const namespaceId = namespace.namespace;
   const title = t('Approval rules for {{name}}', { name: namespace.namespaceShowName });
-  const query = useQuery({ queryKey: ['present rules', namespaceId], queryFn: () => presentOf(namespaceId), staleTime: 'static', gcTime: 0 });
+  const query = useQuery({
+    queryKey: ['present rules', namespaceId],
+    queryFn: () => presentOf(namespaceId),
+    staleTime: 'static',
+    gcTime: 0,
+  });
   const [lowered, setLowered] = useState<{ present: Present; wanted: Rule[] } | null>(null);
   if (!query.data) {
     return (
@@ -47,8 +74,18 @@ export function ApprovalsDialog({ namespace, begin, onClose }: Props) {
   const asked = lowered ?? (begin === 'no rules' ? { present: query.data, wanted: [] } : null);
   if (asked) return <Lower namespace={namespace} {...asked} onClose={onClose} />;
   const lines = linesOf(query.data.rules);
-  const first = begin === 'with AI' ? withAi(lines) : lines.length > 0 ? lines : [{ groupName: '', dataId: '', approvals: 1 }];
-  return <Rules namespaceId={namespaceId} title={title} present={query.data.rules} first={first} onLower={setLowered} onClose={onClose} />;
+  const first =
+    begin === 'with AI' ? withAi(lines) : lines.length > 0 ? lines : [{ groupName: '', dataId: '', approvals: 1 }];
+  return (
+    <Rules
+      namespaceId={namespaceId}
+      title={title}
+      present={query.data.rules}
+      first={first}
+      onLower={setLowered}
+      onClose={onClose}
+    />
+  );
 }
 
 interface RulesProps {
@@ -88,7 +125,12 @@ function Rules({ namespaceId, title, present, first, onLower, onClose }: RulesPr
         return refresh();
       }}
     >
-      <p className="second">{t('The rule applies to everyone, including administrators and API clients. Relaxing it later requires approval from other administrators.')} {t('In an emergency, users with ROLE_EMERGENCY can publish without approval.')}</p>
+      <p className="second">
+        {t(
+          'The rule applies to everyone, including administrators and API clients. Relaxing it later requires approval from other administrators.',
+        )}{' '}
+        {t('In an emergency, users with ROLE_EMERGENCY can publish without approval.')}
+      </p>
       {lines.length === 0 && <RuleList rules={[]} />}
       {lines.map((line, at) => (
         <fieldset key={at} className="rule">
@@ -105,10 +147,20 @@ function Rules({ namespaceId, title, present, first, onLower, onClose }: RulesPr
           ) : (
             <>
               <Field name={t('Group')}>
-                <input className="mono" placeholder={t('all groups')} value={line.groupName} onChange={event => change(at, { groupName: event.target.value })} />
+                <input
+                  className="mono"
+                  placeholder={t('all groups')}
+                  value={line.groupName}
+                  onChange={event => change(at, { groupName: event.target.value })}
+                />
               </Field>
               <Field name={t('Data ID')}>
-                <input className="mono" placeholder={t('all, or *.yaml')} value={line.dataId} onChange={event => change(at, { dataId: event.target.value })} />
+                <input
+                  className="mono"
+                  placeholder={t('all, or *.yaml')}
+                  value={line.dataId}
+                  onChange={event => change(at, { dataId: event.target.value })}
+                />
               </Field>
             </>
           )}
@@ -121,17 +173,37 @@ function Rules({ namespaceId, title, present, first, onLower, onClose }: RulesPr
         </fieldset>
       ))}
       <p>
-        <button type="button" className="button" onClick={() => setLines([...lines, { groupName: '', dataId: '', approvals: 1 }])}>
+        <button
+          type="button"
+          className="button"
+          onClick={() => setLines([...lines, { groupName: '', dataId: '', approvals: 1 }])}
+        >
           {t('Add a rule')}
         </button>
       </p>
       <Missing query={outlook}>{t('Could not determine the eligible approvers.')}</Missing>
-      {outlook.data && <Consequences outlook={outlook.data} saysLocked={!relaxesRules(present, wanted)} onCoverAi={() => !lines.some(one => one.isAi) && setLines(withAi(lines))} />}
+      {outlook.data && (
+        <Consequences
+          outlook={outlook.data}
+          saysLocked={!relaxesRules(present, wanted)}
+          onCoverAi={() => !lines.some(one => one.isAi) && setLines(withAi(lines))}
+        />
+      )}
     </FormDialog>
   );
 }
 
-function Lower({ namespace, present, wanted, onClose }: { namespace: Namespace; present: Present; wanted: Rule[]; onClose: () => void }) {
+function Lower({
+  namespace,
+  present,
+  wanted,
+  onClose,
+}: {
+  namespace: Namespace;
+  present: Present;
+  wanted: Rule[];
+  onClose: () => void;
+}) {
   const { t } = useTranslation();
   const { user } = useSession();
   const [namespaceId, name] = [namespace.namespace, namespace.namespaceShowName];
@@ -140,9 +212,15 @@ function Lower({ namespace, present, wanted, onClose }: { namespace: Namespace; 
   const isStuck = others.length < needed;
   const send = async ({ dryRun, propose, reason, atMs, emergencyReason }: ReleaseOptions): Promise<Released> => {
     // These routes have no dry run. The dialog requests one after a rejection, to determine the allowed modes.
-    if (dryRun && !propose && !(emergencyReason && (await canSkipApprovalIn(namespaceId)))) throw new ApiError(403, 'others must approve this change first');
+    if (dryRun && !propose && !(emergencyReason && (await canSkipApprovalIn(namespaceId))))
+      throw new ApiError(403, 'others must approve this change first');
     if (dryRun) return {};
-    if (propose) return { proposal: (await postJson<{ id: number }>(PROPOSALS, {}, { reason, atMs, rules: { namespaceId, rules: wanted } })).id };
+    if (propose)
+      return {
+        proposal: (
+          await postJson<{ id: number }>(PROPOSALS, {}, { reason, atMs, rules: { namespaceId, rules: wanted } })
+        ).id,
+      };
     await put(APPROVALS, { namespaceId, rules: JSON.stringify(wanted), emergencyReason });
     return {};
   };
@@ -167,7 +245,11 @@ function Lower({ namespace, present, wanted, onClose }: { namespace: Namespace; 
           <RuleList rules={wanted} />
         </div>
       </div>
-      {others.length > 0 && <p className="second">{t('Only administrators can approve this: {{names}}', { names: truncatedList(others) })}</p>}
+      {others.length > 0 && (
+        <p className="second">
+          {t('Only administrators can approve this: {{names}}', { names: truncatedList(others) })}
+        </p>
+      )}
       {isStuck && <TooFewApproversHelp needed={needed} canSkipApproval={present.canSkipApproval} />}
     </Release>
   );
@@ -179,8 +261,12 @@ export function TooFewApproversHelp({ needed, canSkipApproval }: { needed: numbe
   return (
     <div className="note warn" role="status">
       <p>
-        <strong>{t('There are not enough approvers. Other administrators required: {{count}}.', { count: needed })}</strong>{' '}
-        {canSkipApproval ? t('Use an emergency publish, or add an administrator and then propose the change.') : t('Add an administrator and then propose the change, or assign the role ROLE_EMERGENCY to yourself.')}
+        <strong>
+          {t('There are not enough approvers. Other administrators required: {{count}}.', { count: needed })}
+        </strong>{' '}
+        {canSkipApproval
+          ? t('Use an emergency publish, or add an administrator and then propose the change.')
+          : t('Add an administrator and then propose the change, or assign the role ROLE_EMERGENCY to yourself.')}
       </p>
       <Link to="/access" className="button">
         {t('Open users and roles')}

@@ -11,15 +11,33 @@ import { revealed } from '../../lib/text/invisibleChars';
 import type { Rule } from '../../lib/proposals/proposalStatus';
 import { fetchConfigRights } from '../../lib/configs/publishedVersions';
 import { joinList, punct } from '../../lib/common/punctuation';
-import { AI_RULE_GROUPS, APPROVALS, type Line, type RulesPreview, approversOf, isForAll, linesOf, strictest } from '../../lib/namespaces/approvalRules';
+import {
+  AI_RULE_GROUPS,
+  APPROVALS,
+  type Line,
+  type RulesPreview,
+  approversOf,
+  isForAll,
+  linesOf,
+  strictest,
+} from '../../lib/namespaces/approvalRules';
 import '../../styles/namespaces.css';
 
 /** Whether the user has the emergency role. The server reports this for any config. */
-export const canSkipApprovalIn = async (namespaceId: string): Promise<boolean> => (await fetchConfigRights({ namespaceId, groupName: 'DEFAULT_GROUP', dataId: 'any' })).emergency;
+export const canSkipApprovalIn = async (namespaceId: string): Promise<boolean> =>
+  (await fetchConfigRights({ namespaceId, groupName: 'DEFAULT_GROUP', dataId: 'any' })).emergency;
 
 /** Previews the rules. The result includes them as `about`, because the previous result is kept while loading. */
 export const useRulesPreview = (namespaceId: string, rules: readonly Rule[], enabled = true) =>
-  useQuery({ queryKey: ['approvals', namespaceId, rules], queryFn: async () => ({ ...(await get<RulesPreview>(APPROVALS, { namespaceId, rules: JSON.stringify(rules) })), about: rules }), placeholderData: keepPreviousData, enabled });
+  useQuery({
+    queryKey: ['approvals', namespaceId, rules],
+    queryFn: async () => ({
+      ...(await get<RulesPreview>(APPROVALS, { namespaceId, rules: JSON.stringify(rules) })),
+      about: rules,
+    }),
+    placeholderData: keepPreviousData,
+    enabled,
+  });
 
 function useApprovals(): (count: number) => string {
   const { t } = useTranslation();
@@ -34,7 +52,9 @@ export function useRulesInShort(): (rules: readonly Rule[]) => string {
     const forAll = strictest(rules.filter(isForAll));
     if (strictest(rules) === 0) return t('No rule');
     if (forAll === 0) return t('{{approvals}} for some configs', { approvals: approvals(strictest(rules)) });
-    return forAll < strictest(rules) ? t('{{approvals}}, more for some configs', { approvals: approvals(forAll) }) : approvals(forAll);
+    return forAll < strictest(rules)
+      ? t('{{approvals}}, more for some configs', { approvals: approvals(forAll) })
+      : approvals(forAll);
   };
 }
 
@@ -45,7 +65,11 @@ export function useCovered(): (line: Line) => string {
     const [group, name] = [revealed(line.groupName), revealed(line.dataId)];
     if (line.isAi) return t('MCP servers, agents, prompts and skills');
     if (isForAll(line)) return t('All configs');
-    return !name ? t('Group {{group}}', { group }) : !group ? t('Data ID {{name}}', { name }) : t('{{name}} in group {{group}}', { name, group });
+    return !name
+      ? t('Group {{group}}', { group })
+      : !group
+        ? t('Data ID {{name}}', { name })
+        : t('{{name}} in group {{group}}', { name, group });
   };
 }
 
@@ -54,12 +78,15 @@ export function RuleList({ rules, below }: { rules: readonly Rule[]; below?: (li
   const { t } = useTranslation();
   const [covered, approvals] = [useCovered(), useApprovals()];
   const lines = linesOf(rules);
-  if (lines.length === 0) return <p className="second">{t('No rule: users with write access can publish immediately.')}</p>;
+  if (lines.length === 0)
+    return <p className="second">{t('No rule: users with write access can publish immediately.')}</p>;
   return (
     <ul className="rules">
       {lines.map((line, at) => (
         <li key={at}>
-          {covered(line)}{punct(': ')}<b>{approvals(line.approvals)}</b>
+          {covered(line)}
+          {punct(': ')}
+          <b>{approvals(line.approvals)}</b>
           {below?.(line)}
         </li>
       ))}
@@ -71,7 +98,8 @@ export function RuleList({ rules, below }: { rules: readonly Rule[]; below?: (li
 const NAMED = 12;
 const LISTED_MAX = 100;
 
-export const truncatedList = (names: readonly string[]): string => joinList(names.length > NAMED ? [...names.slice(0, NAMED), '…'] : names);
+export const truncatedList = (names: readonly string[]): string =>
+  joinList(names.length > NAMED ? [...names.slice(0, NAMED), '…'] : names);
 
 type Known = RulesPreview & { about: readonly Rule[] };
 
@@ -81,16 +109,33 @@ export function Approvers({ line, outlook }: { line: Line; outlook: Known }) {
   const names = approversOf(line, outlook.about, outlook);
   return (
     <>
-      <span className="under">{t('Eligible approvers ({{number}}): {{names}}', { number: names.length < LISTED_MAX ? names.length : `${LISTED_MAX}+`, names: truncatedList(names) })}</span>
+      <span className="under">
+        {t('Eligible approvers ({{number}}): {{names}}', {
+          number: names.length < LISTED_MAX ? names.length : `${LISTED_MAX}+`,
+          names: truncatedList(names),
+        })}
+      </span>
       {names.length <= line.approvals && (
-        <span className="under warn">{t('Not enough approvers: this rule requires {{needed}} users with write access, including the author.', { needed: line.approvals + 1 })}</span>
+        <span className="under warn">
+          {t('Not enough approvers: this rule requires {{needed}} users with write access, including the author.', {
+            needed: line.approvals + 1,
+          })}
+        </span>
       )}
     </>
   );
 }
 
 /** Warns of uncovered groups and of locking out users or API clients. If `saysLocked` is false, the caller shows the lockout warning. */
-export function Consequences({ outlook, saysLocked = true, onCoverAi }: { outlook: Known; saysLocked?: boolean; onCoverAi: () => void }) {
+export function Consequences({
+  outlook,
+  saysLocked = true,
+  onCoverAi,
+}: {
+  outlook: Known;
+  saysLocked?: boolean;
+  onCoverAi: () => void;
+}) {
   const { t } = useTranslation();
   const { about: rules, administrators, leftOpen, warnings, programs } = outlook;
   const needed = strictest(rules);
@@ -102,7 +147,10 @@ export function Consequences({ outlook, saysLocked = true, onCoverAi }: { outloo
     <>
       {isLocked && (
         <p className="warn">
-          {t('Relaxing this rule later requires {{needed}} administrators. Current administrators: {{names}}. To add one, assign the role ROLE_ADMIN to a user.', { needed: needed + 1, names: truncatedList(administrators) })}
+          {t(
+            'Relaxing this rule later requires {{needed}} administrators. Current administrators: {{names}}. To add one, assign the role ROLE_ADMIN to a user.',
+            { needed: needed + 1, names: truncatedList(administrators) },
+          )}
         </p>
       )}
       {saysLocked && (isLocked || isShort) && (
@@ -113,14 +161,17 @@ export function Consequences({ outlook, saysLocked = true, onCoverAi }: { outloo
         </div>
       )}
       {/* The other server warnings are shown above, next to their rules. */}
-      {warnings.filter(one => one.includes('feature level')).map(one => (
-        <p key={one} className="warn">
-          {sentence(localizeMessage(one))}
-        </p>
-      ))}
+      {warnings
+        .filter(one => one.includes('feature level'))
+        .map(one => (
+          <p key={one} className="warn">
+            {sentence(localizeMessage(one))}
+          </p>
+        ))}
       {Object.keys(programs).length > 0 && (
         <p className="warn">
-          {t('These API clients published in the last 30 days and would be rejected:')} {truncatedList(Object.keys(programs))}
+          {t('These API clients published in the last 30 days and would be rejected:')}{' '}
+          {truncatedList(Object.keys(programs))}
         </p>
       )}
       {(leftOpen.length > 0 || !rules.some(isForAll)) && (
@@ -130,7 +181,9 @@ export function Consequences({ outlook, saysLocked = true, onCoverAi }: { outloo
             {!rules.some(isForAll) && <li>{t('Configs that match no rule')}</li>}
             {openOfAi.length > 0 && (
               <li>
-                {openOfAi.length === AI_RULE_GROUPS.length ? t('MCP servers, agents, prompts and skills') : t('AI entries in groups {{groups}}', { groups: joinList(openOfAi) })}{' '}
+                {openOfAi.length === AI_RULE_GROUPS.length
+                  ? t('MCP servers, agents, prompts and skills')
+                  : t('AI entries in groups {{groups}}', { groups: joinList(openOfAi) })}{' '}
                 <button type="button" className="button" onClick={onCoverAi}>
                   {t('Require approval for these too')}
                 </button>

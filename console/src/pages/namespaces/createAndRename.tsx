@@ -55,7 +55,15 @@ export function EditNames({ namespace, onClose }: { namespace: Namespace; onClos
   );
 }
 
-export function NewNamespace({ suggestedId, onCreated, onClose }: { suggestedId?: string; onCreated?: (id: string) => void; onClose: () => void }) {
+export function NewNamespace({
+  suggestedId,
+  onCreated,
+  onClose,
+}: {
+  suggestedId?: string;
+  onCreated?: (id: string) => void;
+  onClose: () => void;
+}) {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const namespaces = useReadable('config');
@@ -66,7 +74,10 @@ export function NewNamespace({ suggestedId, onCreated, onClose }: { suggestedId?
     const known = new Set(id ? [] : (await listed()).map(one => one.namespace));
     await post(PATH, { customNamespaceId: id, namespaceName, namespaceDesc: formText(form, 'about') });
     // The response does not include the generated ID.
-    return id || (await listed()).find(one => !known.has(one.namespace) && one.namespaceShowName === namespaceName)!.namespace;
+    return (
+      id ||
+      (await listed()).find(one => !known.has(one.namespace) && one.namespaceShowName === namespaceName)!.namespace
+    );
   };
   return (
     <FormDialog
@@ -90,8 +101,20 @@ export function NewNamespace({ suggestedId, onCreated, onClose }: { suggestedId?
         <p>{t('The namespace was created, but some configs were not cloned.')}</p>
       ) : (
         <>
-          <Field name="ID" help={t('The ID that applications use, such as prod. Letters, digits, _ and -. Leave empty to generate one.')}>
-            <input name="id" className="mono" defaultValue={suggestedId} autoFocus pattern="[\w\-]*" title={t('Letters, digits, _ and -')} />
+          <Field
+            name="ID"
+            help={t(
+              'The ID that applications use, such as prod. Letters, digits, _ and -. Leave empty to generate one.',
+            )}
+          >
+            <input
+              name="id"
+              className="mono"
+              defaultValue={suggestedId}
+              autoFocus
+              pattern="[\w\-]*"
+              title={t('Letters, digits, _ and -')}
+            />
           </Field>
           <Names />
         </>
@@ -110,13 +133,27 @@ export function NewNamespace({ suggestedId, onCreated, onClose }: { suggestedId?
 const AT_ONCE = 1_000;
 
 async function copy(from: string, to: string): Promise<void> {
-  const find = (pageSize: number) => get<Page<ConfigHit>>('v3/console/rnacos/configs', { namespaceId: from, pageNo: 1, pageSize });
+  const find = (pageSize: number) =>
+    get<Page<ConfigHit>>('v3/console/rnacos/configs', { namespaceId: from, pageNo: 1, pageSize });
   const first = await find(AT_ONCE);
-  const ids = (first.totalCount > AT_ONCE ? await find(first.totalCount) : first).pageItems.map(one => ({ configId: one.id }));
+  const ids = (first.totalCount > AT_ONCE ? await find(first.totalCount) : first).pageItems.map(one => ({
+    configId: one.id,
+  }));
   const failed: { dataId: string; message?: string }[] = [];
   for (let at = 0; at < ids.length; at += AT_ONCE) {
-    const { failData } = await postJson<{ failData?: typeof failed }>('v3/console/cs/config/clone', { targetNamespaceId: to, policy: 'SKIP' }, ids.slice(at, at + AT_ONCE));
+    const { failData } = await postJson<{ failData?: typeof failed }>(
+      'v3/console/cs/config/clone',
+      { targetNamespaceId: to, policy: 'SKIP' },
+      ids.slice(at, at + AT_ONCE),
+    );
     failed.push(...(failData ?? []));
   }
-  if (failed[0]) throw new Error(i18next.t('Not cloned: {{count}}. {{name}}: {{reason}}', { count: failed.length, name: failed[0].dataId, reason: localizeMessage(failed[0].message ?? '') }));
+  if (failed[0])
+    throw new Error(
+      i18next.t('Not cloned: {{count}}. {{name}}: {{reason}}', {
+        count: failed.length,
+        name: failed[0].dataId,
+        reason: localizeMessage(failed[0].message ?? ''),
+      }),
+    );
 }

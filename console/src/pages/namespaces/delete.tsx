@@ -21,7 +21,15 @@ import { canSkipApprovalIn } from './approvalRulesSummary';
 /** Maximum number of names of each kind that are shown. */
 const NAMED = 8;
 
-export function Delete({ namespace, onRemoveRules, onClose }: { namespace: Namespace; onRemoveRules: () => void; onClose: () => void }) {
+export function Delete({
+  namespace,
+  onRemoveRules,
+  onClose,
+}: {
+  namespace: Namespace;
+  onRemoveRules: () => void;
+  onClose: () => void;
+}) {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const notify = useNotify();
@@ -33,13 +41,25 @@ export function Delete({ namespace, onRemoveRules, onClose }: { namespace: Names
     gcTime: 0,
     queryFn: async () => {
       const [services, configs, held, { rules }, canSkipApproval] = await Promise.all([
-        get<Page<ServiceHit> & { instances: number }>('v3/console/rnacos/services', { namespaceId, withInstances: true, pageNo: 1, pageSize: NAMED }),
+        get<Page<ServiceHit> & { instances: number }>('v3/console/rnacos/services', {
+          namespaceId,
+          withInstances: true,
+          pageNo: 1,
+          pageSize: NAMED,
+        }),
         get<Page<ConfigHit>>('v3/console/rnacos/configs', { namespaceId, withoutAi: true, pageNo: 1, pageSize: NAMED }),
         resourceCountsOf(namespaceId),
         get<RulesPreview>(APPROVALS, { namespaceId }),
         canSkipApprovalIn(namespaceId),
       ]);
-      return { services, configs, secrets: held.secret, entries: AI_KINDS.reduce((sum, kind) => sum + held[kind], 0), isGuarded: strictest(rules) > 0, canSkipApproval };
+      return {
+        services,
+        configs,
+        secrets: held.secret,
+        entries: AI_KINDS.reduce((sum, kind) => sum + held[kind], 0),
+        isGuarded: strictest(rules) > 0,
+        canSkipApproval,
+      };
     },
   });
   const title = t('Delete {{name}}?', { name });
@@ -71,7 +91,10 @@ export function Delete({ namespace, onRemoveRules, onClose }: { namespace: Names
       onClose={onClose}
       onDo={async form => {
         if (!query.data) return STAY;
-        await remove('v3/console/core/namespace', { namespaceId, emergencyReason: formText(form, 'emergency') || undefined }).catch(async (error: unknown) => {
+        await remove('v3/console/core/namespace', {
+          namespaceId,
+          emergencyReason: formText(form, 'emergency') || undefined,
+        }).catch(async (error: unknown) => {
           // An approval rule may have been added in the meantime.
           await query.refetch();
           throw error;
@@ -81,7 +104,14 @@ export function Delete({ namespace, onRemoveRules, onClose }: { namespace: Names
         return notify({ text: t('Deleted {{name}}.', { name }) });
       }}
     >
-      <Loaded query={query} empty={({ services, configs, secrets, entries }) => services.totalCount + configs.totalCount + secrets + entries === 0 && <p className="second">{t('The namespace is empty.')}</p>}>
+      <Loaded
+        query={query}
+        empty={({ services, configs, secrets, entries }) =>
+          services.totalCount + configs.totalCount + secrets + entries === 0 && (
+            <p className="second">{t('The namespace is empty.')}</p>
+          )
+        }
+      >
         {({ services, configs, secrets, entries }) => (
           <>
             {services.totalCount > 0 && (
@@ -92,14 +122,31 @@ export function Delete({ namespace, onRemoveRules, onClose }: { namespace: Names
                     instances: t('{{count}} instances', { count: services.instances }),
                   })}
                 </p>
-                <Names total={services.totalCount} names={services.pageItems.map(one => `${one.groupName} / ${one.name}`)} />
-                <p className="second">{t('Applications can still use them, but they are not listed until a namespace with the ID {{id}} exists again.', { id: namespaceId })}</p>
+                <Names
+                  total={services.totalCount}
+                  names={services.pageItems.map(one => `${one.groupName} / ${one.name}`)}
+                />
+                <p className="second">
+                  {t(
+                    'Applications can still use them, but they are not listed until a namespace with the ID {{id}} exists again.',
+                    { id: namespaceId },
+                  )}
+                </p>
               </div>
             )}
             {configs.totalCount + secrets + entries > 0 && (
               <div>
-                {configs.totalCount > 0 && <p>{t('The namespace contains {{configs}}:', { configs: t('{{count}} configs', { count: configs.totalCount }) })}</p>}
-                <Names total={configs.totalCount} names={configs.pageItems.map(one => `${one.groupName} / ${one.dataId}`)} />
+                {configs.totalCount > 0 && (
+                  <p>
+                    {t('The namespace contains {{configs}}:', {
+                      configs: t('{{count}} configs', { count: configs.totalCount }),
+                    })}
+                  </p>
+                )}
+                <Names
+                  total={configs.totalCount}
+                  names={configs.pageItems.map(one => `${one.groupName} / ${one.dataId}`)}
+                />
                 {secrets > 0 && <p>{t('Secrets: {{count}}', { count: secrets })}</p>}
                 {entries > 0 && <p>{t('MCP servers, agents, prompts and skills: {{count}}', { count: entries })}</p>}
                 <p className="second">{t('They are kept, and reappear if you create a namespace with the same ID.')}</p>

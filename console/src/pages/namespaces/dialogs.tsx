@@ -9,7 +9,15 @@ import { SyntaxDialog } from './syntax';
 /** `no rules`: the dialog of the rules, with all of them removed. `with AI`: with one for the AI registry added. */
 export type Asked = 'names' | 'approvals' | 'no rules' | 'with AI' | 'syntax' | 'delete';
 
-export function Dialogs({ namespace, what, onAsk }: { namespace: Namespace; what: Asked; onAsk: (what: Asked | null) => void }) {
+export function Dialogs({
+  namespace,
+  what,
+  onAsk,
+}: {
+  namespace: Namespace;
+  what: Asked;
+  onAsk: (what: Asked | null) => void;
+}) {
   const props = { namespace, onClose: () => onAsk(null) };
   if (what === 'names') return <EditNames {...props} />;
   if (what === 'syntax') return <SyntaxDialog {...props} />;

@@ -28,14 +28,21 @@ export function List() {
   const [isNew, setIsNew] = useState(false);
   const [asked, ask] = useState<{ namespace: Namespace; what: Asked } | null>(null);
   const [typed, setTyped] = useState('');
-  const found = readable.filter(one => `${one.namespace} ${one.namespaceShowName}`.toLowerCase().includes(typed.trim().toLowerCase()));
+  const found = readable.filter(one =>
+    `${one.namespace} ${one.namespaceShowName}`.toLowerCase().includes(typed.trim().toLowerCase()),
+  );
   const row = (namespace: Namespace): ReactNode => {
     const { namespace: id, namespaceShowName: name } = namespace;
     const { rules, syntax } = settingsIn(settings.data, id);
     const [ruled, checked] = settings.data ? [rulesInShort(rules), syntaxInShort(syntax)] : ['', ''];
     const setting = (what: Asked, text: string, label: string) =>
       isAdministrator && text ? (
-        <button type="button" className="edit" aria-label={`${label}${punct(': ')}${text}`} onClick={() => ask({ namespace, what })}>
+        <button
+          type="button"
+          className="edit"
+          aria-label={`${label}${punct(': ')}${text}`}
+          onClick={() => ask({ namespace, what })}
+        >
           {text}
         </button>
       ) : (
@@ -50,16 +57,25 @@ export function List() {
           <span className="under mono">{id}</span>
           {syntax.mode !== 'off' && (
             <span className="under only-phone">
-              {t('Syntax check')}{punct(': ')}{checked}
+              {t('Syntax check')}
+              {punct(': ')}
+              {checked}
             </span>
           )}
         </th>
         <td className="wide-only second clip">{namespace.namespaceDesc}</td>
-        <td className={rules.length > 0 ? undefined : 'quiet'}>{setting('approvals', ruled, t('Approval rules for {{name}}', { name }))}</td>
-        <td className={syntax.mode === 'off' ? 'no-phone quiet' : 'no-phone'}>{setting('syntax', checked, t('Syntax check for {{name}}', { name }))}</td>
+        <td className={rules.length > 0 ? undefined : 'quiet'}>
+          {setting('approvals', ruled, t('Approval rules for {{name}}', { name }))}
+        </td>
+        <td className={syntax.mode === 'off' ? 'no-phone quiet' : 'no-phone'}>
+          {setting('syntax', checked, t('Syntax check for {{name}}', { name }))}
+        </td>
         <td className="n">
           {rights.any('r', 'config', id) && (
-            <Link to={inNamespace('/configs', id)} aria-label={t('{{count}} configs', { count: namespace.configCount })}>
+            <Link
+              to={inNamespace('/configs', id)}
+              aria-label={t('{{count}} configs', { count: namespace.configCount })}
+            >
               {namespace.configCount}
             </Link>
           )}
@@ -95,14 +111,29 @@ export function List() {
       </PageHeader>
       <div className="bar row" role="search">
         <div className="search">
-          <input type="search" value={typed} aria-label={t('Filter namespaces')} placeholder={t('Name or ID')} onChange={event => setTyped(event.target.value)} />
+          <input
+            type="search"
+            value={typed}
+            aria-label={t('Filter namespaces')}
+            placeholder={t('Name or ID')}
+            onChange={event => setTyped(event.target.value)}
+          />
         </div>
       </div>
       {!query.error && <Missing query={settings}>{t('Could not load the approval rules and syntax checks.')}</Missing>}
       <Loaded query={query} empty={() => found.length === 0 && <Empty title={t('Namespace not found')} />}>
         {() => (
           <table>
-            <Columns names={[t('Name'), [t('Description'), 'wide-only'], t('Approval rule'), [t('Syntax check'), 'no-phone'], [t('Configs'), 'n'], [isAdministrator ? t('Action') : '', 'n no-phone']]} />
+            <Columns
+              names={[
+                t('Name'),
+                [t('Description'), 'wide-only'],
+                t('Approval rule'),
+                [t('Syntax check'), 'no-phone'],
+                [t('Configs'), 'n'],
+                [isAdministrator ? t('Action') : '', 'n no-phone'],
+              ]}
+            />
             <tbody>{found.map(row)}</tbody>
           </table>
         )}

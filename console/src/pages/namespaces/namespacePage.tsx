@@ -8,7 +8,15 @@ import type { Namespace } from '../../api/configTypes';
 import { put } from '../../api/requests';
 import { localizeMessage } from '../../i18n/serverMessages';
 import { sentence } from '../../lib/common/numberAndTimeFormat';
-import { COLOURS, type Colour, type NamespaceSettings, SETTINGS, setEnvironmentKeys, settingsIn, useSettingsQuery } from '../../lib/namespaces/settings';
+import {
+  COLOURS,
+  type Colour,
+  type NamespaceSettings,
+  SETTINGS,
+  setEnvironmentKeys,
+  settingsIn,
+  useSettingsQuery,
+} from '../../lib/namespaces/settings';
 import { punct } from '../../lib/common/punctuation';
 import { strictest } from '../../lib/namespaces/approvalRules';
 import { useProposals } from '../../lib/proposals/pendingProposals';
@@ -62,7 +70,11 @@ function One({ namespace }: { namespace: Namespace }) {
     );
   return (
     <>
-      <PageHeader title={namespace.namespaceShowName} path={<Link to="/namespaces">{t('Namespaces')}</Link>} about={namespace.namespaceDesc}>
+      <PageHeader
+        title={namespace.namespaceShowName}
+        path={<Link to="/namespaces">{t('Namespaces')}</Link>}
+        about={namespace.namespaceDesc}
+      >
         <Link to={`/activity?${new URLSearchParams({ namespaceId: id })}`} className="button">
           {t('Activity')}
         </Link>
@@ -83,25 +95,38 @@ function One({ namespace }: { namespace: Namespace }) {
       <Loaded query={query}>
         {() => (
           <>
-            <Part title={t('Approval rule')} action={button('approvals', strictest(settings.rules) > 0 ? t('Edit rule…') : t('Add rule…'))}>
+            <Part
+              title={t('Approval rule')}
+              action={button('approvals', strictest(settings.rules) > 0 ? t('Edit rule…') : t('Add rule…'))}
+            >
               <Approvals settings={settings} onAsk={ask} />
             </Part>
             <Part title={t('Syntax check')} action={button('syntax', t('Edit syntax check…'))}>
               <ul className="rules">
                 {settings.syntax.patterns.map(({ dataId, mode }, at) => (
                   <li key={at}>
-                    <code>{dataId}</code>{punct(': ')}<b>{modes[mode]}</b>
+                    <code>{dataId}</code>
+                    {punct(': ')}
+                    <b>{modes[mode]}</b>
                   </li>
                 ))}
                 <li>
-                  {settings.syntax.patterns.length > 0 ? t('Other configs with syntax errors') : t('Configs with syntax errors')}{punct(': ')}<b>{modes[settings.syntax.mode]}</b>
+                  {settings.syntax.patterns.length > 0
+                    ? t('Other configs with syntax errors')
+                    : t('Configs with syntax errors')}
+                  {punct(': ')}
+                  <b>{modes[settings.syntax.mode]}</b>
                 </li>
               </ul>
             </Part>
             <Part title={t('Environment-specific keys')}>
               <Keys settings={settings} />
             </Part>
-            {(isAdministrator || settings.colour) && <Part title={t('Color')}>{isAdministrator ? <Colours settings={settings} /> : <NamespaceName id={id} />}</Part>}
+            {(isAdministrator || settings.colour) && (
+              <Part title={t('Color')}>
+                {isAdministrator ? <Colours settings={settings} /> : <NamespaceName id={id} />}
+              </Part>
+            )}
           </>
         )}
       </Loaded>
@@ -122,15 +147,28 @@ function Part({ title, action, children }: { title: string; action?: ReactNode; 
   );
 }
 
-function Approvals({ settings: { namespaceId, rules }, onAsk }: { settings: NamespaceSettings; onAsk: (what: Asked) => void }) {
+function Approvals({
+  settings: { namespaceId, rules },
+  onAsk,
+}: {
+  settings: NamespaceSettings;
+  onAsk: (what: Asked) => void;
+}) {
   const { t } = useTranslation();
   const { isAdministrator } = useSession();
   const titleOf = useTitleOf();
   const query = useRulesPreview(namespaceId, rules, isAdministrator);
   const outlook = query.isPlaceholderData ? undefined : query.data;
-  const proposed = useProposals().data?.filter(one => one.phase === 'open' && one.rules?.namespaceId === namespaceId) ?? [];
+  const proposed =
+    useProposals().data?.filter(one => one.phase === 'open' && one.rules?.namespaceId === namespaceId) ?? [];
   const isStuck = proposed.length > 0 && !!outlook && outlook.administrators.length <= strictest(rules);
-  const canSkipApproval = useQuery({ queryKey: ['may hurry', namespaceId], queryFn: () => canSkipApprovalIn(namespaceId), enabled: isStuck, staleTime: 0 }).data ?? false;
+  const canSkipApproval =
+    useQuery({
+      queryKey: ['may hurry', namespaceId],
+      queryFn: () => canSkipApprovalIn(namespaceId),
+      enabled: isStuck,
+      staleTime: 0,
+    }).data ?? false;
   return (
     <>
       <RuleList rules={rules} below={line => outlook && <Approvers line={line} outlook={outlook} />} />
@@ -171,7 +209,11 @@ function Keys({ settings: { namespaceId, mayDiffer } }: { settings: NamespaceSet
             <li key={key}>
               <code>{key}</code>
               {canWrite && (
-                <button type="button" aria-label={t('Remove key {{key}}', { key })} onClick={() => void attempt(() => setEnvironmentKeys(namespaceId, [key], false).then(refresh))}>
+                <button
+                  type="button"
+                  aria-label={t('Remove key {{key}}', { key })}
+                  onClick={() => void attempt(() => setEnvironmentKeys(namespaceId, [key], false).then(refresh))}
+                >
                   ×
                 </button>
               )}
@@ -181,7 +223,16 @@ function Keys({ settings: { namespaceId, mayDiffer } }: { settings: NamespaceSet
       )}
       {canWrite && (
         <form className="row" onSubmit={add}>
-          <input className="mono" size={24} required pattern=".*\S.*" aria-label={t('Key')} placeholder="spring.datasource.url" value={typed} onChange={event => setTyped(event.target.value)} />
+          <input
+            className="mono"
+            size={24}
+            required
+            pattern=".*\S.*"
+            aria-label={t('Key')}
+            placeholder="spring.datasource.url"
+            value={typed}
+            onChange={event => setTyped(event.target.value)}
+          />
           <button type="submit" className="button">
             {t('Add key')}
           </button>
@@ -197,9 +248,18 @@ function Colours({ settings: { namespaceId, colour } }: { settings: NamespaceSet
   const refresh = useRefresh();
   /** The optimistic value. Arrow keys change it in quick succession, so requests are serialized. */
   const [pending, setPending] = useState<{ colour: Colour | ''; saved: Promise<void> } | null>(null);
-  const names = { '': t('No color'), red: t('Red'), orange: t('Orange'), green: t('Green'), blue: t('Blue'), purple: t('Purple') };
+  const names = {
+    '': t('No color'),
+    red: t('Red'),
+    orange: t('Orange'),
+    green: t('Green'),
+    blue: t('Blue'),
+    purple: t('Purple'),
+  };
   const choose = (wanted: Colour | ''): void => {
-    const saved = Promise.resolve(pending?.saved).then(() => attempt(() => put(SETTINGS, { namespaceId, colour: wanted }).then(refresh)));
+    const saved = Promise.resolve(pending?.saved).then(() =>
+      attempt(() => put(SETTINGS, { namespaceId, colour: wanted }).then(refresh)),
+    );
     setPending({ colour: wanted, saved });
     void saved.then(() => setPending(now => (now?.saved === saved ? null : now)));
   };
@@ -210,7 +270,12 @@ function Colours({ settings: { namespaceId, colour } }: { settings: NamespaceSet
         <legend className="hidden">{t('Color')}</legend>
         {(['', ...COLOURS] as const).map(one => (
           <label key={one} className="pick">
-            <input type="radio" name="colour" checked={(pending?.colour ?? colour ?? '') === one} onChange={() => choose(one)} />
+            <input
+              type="radio"
+              name="colour"
+              checked={(pending?.colour ?? colour ?? '') === one}
+              onChange={() => choose(one)}
+            />
             <span className={one ? `coloured ${one}` : undefined}>{names[one]}</span>
           </label>
         ))}

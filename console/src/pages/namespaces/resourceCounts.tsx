@@ -10,17 +10,27 @@ import { secretsPath } from '../../lib/navigation/paths';
 import { useRights } from '../../session';
 import { Loaded } from '../../ui/queryStates';
 
-export const resourceCountsOf = (namespaceId: string): Promise<Record<AiKind | 'config' | 'variant' | 'secret' | 'proposal', number>> => get('v3/console/rnacos/namespaces/holdings', { namespaceId });
+export const resourceCountsOf = (
+  namespaceId: string,
+): Promise<Record<AiKind | 'config' | 'variant' | 'secret' | 'proposal', number>> =>
+  get('v3/console/rnacos/namespaces/holdings', { namespaceId });
 
 export function ResourceCounts({ namespaceId }: { namespaceId: string }) {
   const { t } = useTranslation();
   const rights = useRights();
-  const [seesConfigs, seesServices, seesAi] = (['config', 'naming', 'ai'] as const).map(kind => rights.any('r', kind, namespaceId));
+  const [seesConfigs, seesServices, seesAi] = (['config', 'naming', 'ai'] as const).map(kind =>
+    rights.any('r', kind, namespaceId),
+  );
   const query = useQuery({
     queryKey: ['holdings', namespaceId, seesServices],
     queryFn: async () => {
       // The holdings have only the services that are stored, not those that exist while an instance is registered.
-      const [held, services] = await Promise.all([resourceCountsOf(namespaceId), seesServices ? get<Page<ServiceHit>>('v3/console/rnacos/services', { namespaceId, pageNo: 1, pageSize: 1 }) : null]);
+      const [held, services] = await Promise.all([
+        resourceCountsOf(namespaceId),
+        seesServices
+          ? get<Page<ServiceHit>>('v3/console/rnacos/services', { namespaceId, pageNo: 1, pageSize: 1 })
+          : null,
+      ]);
       return { ...held, service: services?.totalCount ?? 0 };
     },
   });
@@ -32,11 +42,31 @@ export function ResourceCounts({ namespaceId }: { namespaceId: string }) {
         <ul className="holdings">
           {[
             { isShown: seesConfigs, count: held.config, name: t('Configs'), to: `/configs?${search}` },
-            { isShown: seesConfigs && held.variant > 0, count: held.variant, name: t('Gray versions'), to: `/configs?${search}` },
-            { isShown: rights.listsSecrets(namespaceId) && held.secret > 0, count: held.secret, name: t('Secrets'), to: secretsPath(namespaceId) },
+            {
+              isShown: seesConfigs && held.variant > 0,
+              count: held.variant,
+              name: t('Gray versions'),
+              to: `/configs?${search}`,
+            },
+            {
+              isShown: rights.listsSecrets(namespaceId) && held.secret > 0,
+              count: held.secret,
+              name: t('Secrets'),
+              to: secretsPath(namespaceId),
+            },
             { isShown: seesServices, count: held.service, name: t('Services'), to: `/services?${search}` },
-            ...AI_KINDS.map(kind => ({ isShown: seesAi && held[kind] > 0, count: held[kind], name: names[kind], to: aiListPath(kind, namespaceId) })),
-            { isShown: (seesConfigs || seesAi) && held.proposal > 0, count: held.proposal, name: t('Open proposals'), to: '/proposals' },
+            ...AI_KINDS.map(kind => ({
+              isShown: seesAi && held[kind] > 0,
+              count: held[kind],
+              name: names[kind],
+              to: aiListPath(kind, namespaceId),
+            })),
+            {
+              isShown: (seesConfigs || seesAi) && held.proposal > 0,
+              count: held.proposal,
+              name: t('Open proposals'),
+              to: '/proposals',
+            },
           ].map(
             ({ isShown, count, name, to }) =>
               isShown && (

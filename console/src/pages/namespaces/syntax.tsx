@@ -16,7 +16,8 @@ type Rules = NamespaceSettings['syntax'];
 const PATH = 'v3/console/rnacos/syntax';
 
 /** `*.xml=off` on each line, as the command line has it. */
-const written = (patterns: Rules['patterns']): string => patterns.map(({ dataId, mode }) => `${dataId}=${mode}`).join('\n');
+const written = (patterns: Rules['patterns']): string =>
+  patterns.map(({ dataId, mode }) => `${dataId}=${mode}`).join('\n');
 
 const read = (lines: string): Rules['patterns'] =>
   lines
@@ -47,7 +48,11 @@ export function SyntaxDialog({ namespace, onClose }: { namespace: Namespace; onC
   const { t } = useTranslation();
   const refresh = useRefresh();
   const namespaceId = namespace.namespace;
-  const query = useQuery({ queryKey: ['syntax', namespaceId], queryFn: () => get<Rules>(PATH, { namespaceId }), gcTime: 0 });
+  const query = useQuery({
+    queryKey: ['syntax', namespaceId],
+    queryFn: () => get<Rules>(PATH, { namespaceId }),
+    gcTime: 0,
+  });
   const modes = Object.entries(useModes());
   return (
     <FormDialog
@@ -56,7 +61,11 @@ export function SyntaxDialog({ namespace, onClose }: { namespace: Namespace; onC
       onClose={onClose}
       onDo={async form => {
         if (!query.data) return STAY;
-        await put(PATH, { namespaceId, mode: formText(form, 'mode'), patterns: JSON.stringify(read(formText(form, 'patterns'))) });
+        await put(PATH, {
+          namespaceId,
+          mode: formText(form, 'mode'),
+          patterns: JSON.stringify(read(formText(form, 'patterns'))),
+        });
         return refresh();
       }}
     >
@@ -72,7 +81,10 @@ export function SyntaxDialog({ namespace, onClose }: { namespace: Namespace; onC
                 ))}
               </select>
             </Field>
-            <Field name={t('Exceptions')} help={t('One Data ID per line, with off, warn or refuse. Example: *.xml=off')}>
+            <Field
+              name={t('Exceptions')}
+              help={t('One Data ID per line, with off, warn or refuse. Example: *.xml=off')}
+            >
               <textarea name="patterns" className="mono" rows={4} defaultValue={written(rules.patterns)} />
             </Field>
           </>

@@ -14,8 +14,17 @@ import { FromNacos } from '../import/importLink';
 const LISTENED_MAX = 3;
 
 async function hasClients(newest: ConfigName[], isAdministrator: boolean): Promise<boolean> {
-  const listeners = newest.map(async name => (await get<{ listening: number }>('v3/console/rnacos/configs/listeners', { ...name, first: 0 })).listening);
-  const connected = isAdministrator ? [get<{ totalCount: number }>('v3/console/rnacos/clients/processes', { pageNo: 1, pageSize: 1 }).then(found => found.totalCount)] : [];
+  const listeners = newest.map(
+    async name =>
+      (await get<{ listening: number }>('v3/console/rnacos/configs/listeners', { ...name, first: 0 })).listening,
+  );
+  const connected = isAdministrator
+    ? [
+        get<{ totalCount: number }>('v3/console/rnacos/clients/processes', { pageNo: 1, pageSize: 1 }).then(
+          found => found.totalCount,
+        ),
+      ]
+    : [];
   return (await Promise.all([...listeners, ...connected])).some(count => count > 0);
 }
 
@@ -28,7 +37,9 @@ export function useIsUnused(services: number | undefined, configs: ConfigName[] 
   const canWrite = useRights().any('w', 'config');
   const key = `connected:${cluster}`;
   const [isHidden, setIsHidden] = useState(() => localStorage.getItem(key) !== null);
-  const newest = configs?.slice(0, LISTENED_MAX).map(({ namespaceId, groupName, dataId }) => ({ namespaceId, groupName, dataId }));
+  const newest = configs
+    ?.slice(0, LISTENED_MAX)
+    .map(({ namespaceId, groupName, dataId }) => ({ namespaceId, groupName, dataId }));
   const isOpen = !isHidden && canWrite && services === 0 && newest !== undefined;
   const { data: isConnected } = useQuery({
     queryKey: ['has clients', newest],
@@ -49,7 +60,15 @@ export function useIsUnused(services: number | undefined, configs: ConfigName[] 
 }
 
 /** `config`: an existing config for the examples. `isEmpty`: the server has neither configs nor services. */
-export function FirstConnection({ config, isEmpty, onHide }: { config?: ConfigName; isEmpty: boolean; onHide: () => void }) {
+export function FirstConnection({
+  config,
+  isEmpty,
+  onHide,
+}: {
+  config?: ConfigName;
+  isEmpty: boolean;
+  onHide: () => void;
+}) {
   const { t } = useTranslation();
   const session = useSession();
   const namespaceId = useReadable('config')[0]?.namespace ?? FIRST_CONFIG.namespaceId;
@@ -61,7 +80,11 @@ export function FirstConnection({ config, isEmpty, onHide }: { config?: ConfigNa
             <h2>{t('Start with your data')}</h2>
           </div>
           <div className="bar row further">
-            <p className="second">{session.isAdministrator ? t('Import an SQL dump, a zip file or a running server. You see a preview first.') : t('Create a config, or import a zip file.')}</p>
+            <p className="second">
+              {session.isAdministrator
+                ? t('Import an SQL dump, a zip file or a running server. You see a preview first.')
+                : t('Create a config, or import a zip file.')}
+            </p>
             <span className="grow" />
             <Link className="button" to="/configs">
               {t('Open configs')}
@@ -79,7 +102,9 @@ export function FirstConnection({ config, isEmpty, onHide }: { config?: ConfigNa
           </button>
         </div>
       </div>
-      <ConnectionExamples example={{ ...(config ?? { ...FIRST_CONFIG, namespaceId }), exists: config !== undefined, registers: true }} />
+      <ConnectionExamples
+        example={{ ...(config ?? { ...FIRST_CONFIG, namespaceId }), exists: config !== undefined, registers: true }}
+      />
     </>
   );
 }

@@ -11,7 +11,11 @@ export function LastHourChart() {
   if (!data) return null;
   const span = reportedSpan(data.span, data.nodes ?? []);
   const events = data.happened.all.filter(event => event.atMs >= span.fromMs);
-  const happened = { ...data.happened, all: events, hasMore: data.happened.hasMore && events.length === data.happened.all.length };
+  const happened = {
+    ...data.happened,
+    all: events,
+    hasMore: data.happened.hasMore && events.length === data.happened.all.length,
+  };
   return (
     <>
       <div className="section">
@@ -22,7 +26,12 @@ export function LastHourChart() {
         </div>
       </div>
       <div className="panel">
-        <Load span={span} nodes={data.nodes} happened={happened} to={({ fromMs, toMs }) => `/activity?range=hour&from=${fromMs}&to=${toMs}`} />
+        <Load
+          span={span}
+          nodes={data.nodes}
+          happened={happened}
+          to={({ fromMs, toMs }) => `/activity?range=hour&from=${fromMs}&to=${toMs}`}
+        />
       </div>
     </>
   );

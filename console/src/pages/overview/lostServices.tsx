@@ -41,15 +41,23 @@ export function EmptiedFacts({ one }: { one: Emptied }) {
   const { t } = useTranslation();
   return (
     <>
-      <Time ms={one.atMs} isExact />{punct(', ')}<NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}{punct('. ')}
+      <Time ms={one.atMs} isExact />
+      {punct(', ')}
+      <NamespaceName id={one.namespaceId} />
+      {punct(', ')}
+      {one.groupName}
+      {punct('. ')}
       {one.isDeregistered
         ? t('The last instance, {{address}}, was deregistered.', { address: one.lastAddress })
-        : t('The last instance, {{address}}, disappeared without deregistering. It may still reconnect.', { address: one.lastAddress })}
+        : t('The last instance, {{address}}, disappeared without deregistering. It may still reconnect.', {
+            address: one.lastAddress,
+          })}
     </>
   );
 }
 
-export const idOf = ({ namespaceId, groupName, name }: Lost | ServiceHit): string => `${namespaceId}/${groupName}/${name}`;
+export const idOf = ({ namespaceId, groupName, name }: Lost | ServiceHit): string =>
+  `${namespaceId}/${groupName}/${name}`;
 
 export const dismiss = ({ namespaceId, groupName, name }: Lost): Promise<unknown> =>
   remove('v3/console/rnacos/services/lost', { namespaceId, groupName, serviceName: name });
@@ -57,7 +65,12 @@ export const dismiss = ({ namespaceId, groupName, name }: Lost): Promise<unknown
 /** The server lists them in batches. */
 export async function dismissAll(): Promise<void> {
   for (;;) {
-    const { lost = [] } = await get<Found>('v3/console/rnacos/services', { withInstances: true, uncreated: true, pageNo: 1, pageSize: 1 });
+    const { lost = [] } = await get<Found>('v3/console/rnacos/services', {
+      withInstances: true,
+      uncreated: true,
+      pageNo: 1,
+      pageSize: 1,
+    });
     if (lost.length === 0) return;
     await Promise.all(lost.map(dismiss));
   }
@@ -75,13 +88,21 @@ export function LostLine({ one }: { one: Lost }) {
   );
 }
 
-const Service = ({ one }: { one: Lost }) => <Link to={servicePath(one.namespaceId, one.groupName, one.name)}>{one.name}</Link>;
+const Service = ({ one }: { one: Lost }) => (
+  <Link to={servicePath(one.namespaceId, one.groupName, one.name)}>{one.name}</Link>
+);
 
 export function LostFacts({ one }: { one: Lost }) {
   const { t } = useTranslation();
   return (
     <>
-      <Time ms={one.atMs} isExact />{punct(', ')}<NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}{punct('. ')}{one.subscribers > 0 && t('It had {{count}} subscribers at the time.', { count: one.subscribers })}{' '}
+      <Time ms={one.atMs} isExact />
+      {punct(', ')}
+      <NamespaceName id={one.namespaceId} />
+      {punct(', ')}
+      {one.groupName}
+      {punct('. ')}
+      {one.subscribers > 0 && t('It had {{count}} subscribers at the time.', { count: one.subscribers })}{' '}
       <LastInstance of={one} />
     </>
   );
@@ -103,7 +124,8 @@ export function LastInstance({ of: { lastAddress, configs = [] } }: { of: Lost }
       {lastAddress && t('Its last instance was {{address}}.', { address: lastAddress })}{' '}
       {links.length > 0 && (
         <>
-          {t('Configs it used:')} <Listed parts={links} /> {configs.length > READ_MAX && t('and {{count}} more', { count: configs.length - READ_MAX })}
+          {t('Configs it used:')} <Listed parts={links} />{' '}
+          {configs.length > READ_MAX && t('and {{count}} more', { count: configs.length - READ_MAX })}
         </>
       )}
     </>

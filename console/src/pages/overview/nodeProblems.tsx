@@ -17,15 +17,26 @@ export function NodeProblems({ members }: { members: Member[] }) {
   const titleOf = (member: Member): string => {
     const { id } = member;
     if (!member.isReachable) return t('Node {{id}} is not responding', { id });
-    if (isStale(member)) return member.replicaState === 'isolated' ? t('Node {{id}} is isolated', { id }) : t('Node {{id}} is lagging', { id });
-    return member.space === 'critical' ? t('The disk of node {{id}} is full', { id }) : t('The disk of node {{id}} is almost full', { id });
+    if (isStale(member))
+      return member.replicaState === 'isolated'
+        ? t('Node {{id}} is isolated', { id })
+        : t('Node {{id}} is lagging', { id });
+    return member.space === 'critical'
+      ? t('The disk of node {{id}} is full', { id })
+      : t('The disk of node {{id}} is almost full', { id });
   };
   return members.filter(hasProblem).map(one => (
     <Problem
       key={one.id}
       title={titleOf(one)}
       isWarning={!isFailed(one) && one.space !== 'critical'}
-      facts={[one.httpAddress || `${one.address} (gRPC)`, !one.isReachable && sinceOf(one), isLowOnDisk(one) && `${t('Free disk')}${punct(': ')}${formatBytes(one.freeBytes)}`].filter(Boolean).join(punct(', '))}
+      facts={[
+        one.httpAddress || `${one.address} (gRPC)`,
+        !one.isReachable && sinceOf(one),
+        isLowOnDisk(one) && `${t('Free disk')}${punct(': ')}${formatBytes(one.freeBytes)}`,
+      ]
+        .filter(Boolean)
+        .join(punct(', '))}
       actions={
         <Link className="button" to="/cluster">
           {t('Open cluster')}

@@ -33,7 +33,15 @@ export function WaitingProposals() {
             <Link className="in-text" to={`/proposals/${one.id}`}>
               {titleOf(one)}
             </Link>{' '}
-            <span className="second">{[...namesOf(one).slice(0, NAMED_MAX).filter(name => !titleOf(one).includes(name)), one.author].join(punct(', '))}</span> <ProposalState proposal={one} />
+            <span className="second">
+              {[
+                ...namesOf(one)
+                  .slice(0, NAMED_MAX)
+                  .filter(name => !titleOf(one).includes(name)),
+                one.author,
+              ].join(punct(', '))}
+            </span>{' '}
+            <ProposalState proposal={one} />
           </p>
         ))}
       </div>
@@ -49,24 +57,26 @@ export function WaitingProposals() {
 export function FailingWebhooks({ query }: { query: UseQueryResult<Hook[]> }) {
   const { t } = useTranslation();
   if (query.error) return <Missing query={query}>{t('Webhook status is unavailable.')}</Missing>;
-  return query.data
-    ?.filter(isFailing)
-    .map(hook => (
-      <div key={hook.number} className="note warn" role="status">
-        <p>
-          <strong>{hook.isStopped ? t('Webhook {{name}} has stopped.', { name: hook.name || hook.host }) : t('Webhook {{name}} is failing.', { name: hook.name || hook.host })}</strong>{' '}
-          {localizeMessage(hook.error ?? '')}
-          {!!hook.failingSinceMs && (
-            <span className="under">
-              {t('Unhealthy since')} <Time ms={hook.failingSinceMs} />
-            </span>
-          )}
-        </p>
-        <Link className="button" to="/webhooks">
-          {t('Open webhooks')}
-        </Link>
-      </div>
-    ));
+  return query.data?.filter(isFailing).map(hook => (
+    <div key={hook.number} className="note warn" role="status">
+      <p>
+        <strong>
+          {hook.isStopped
+            ? t('Webhook {{name}} has stopped.', { name: hook.name || hook.host })
+            : t('Webhook {{name}} is failing.', { name: hook.name || hook.host })}
+        </strong>{' '}
+        {localizeMessage(hook.error ?? '')}
+        {!!hook.failingSinceMs && (
+          <span className="under">
+            {t('Unhealthy since')} <Time ms={hook.failingSinceMs} />
+          </span>
+        )}
+      </p>
+      <Link className="button" to="/webhooks">
+        {t('Open webhooks')}
+      </Link>
+    </div>
+  ));
 }
 
 export function FailedBackup({ reason }: { reason: string }) {
@@ -99,7 +109,11 @@ export function RunningGrayReleases() {
             <Link className="in-text" to={`${configPath(one)}/readers`}>
               {one.dataId}
             </Link>{' '}
-            <NamespaceName id={one.namespaceId} />{punct(', ')}{one.grayName}{punct(', ')}<Time ms={one.startedMs} />
+            <NamespaceName id={one.namespaceId} />
+            {punct(', ')}
+            {one.grayName}
+            {punct(', ')}
+            <Time ms={one.startedMs} />
           </p>
         ))}
       </details>

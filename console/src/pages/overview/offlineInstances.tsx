@@ -26,7 +26,9 @@ export function OfflineInstances({ count }: { count: number }) {
     retry: false,
   });
   const address = all[0]?.ip;
-  const canBringOnline = all.every(one => one.ip === address && rights.one('w', 'naming', one.namespaceId, one.groupName, one.serviceName));
+  const canBringOnline = all.every(
+    one => one.ip === address && rights.one('w', 'naming', one.namespaceId, one.groupName, one.serviceName),
+  );
   return (
     <div className="note">
       <p>{t('{{count}} instances are offline.', { count })}</p>

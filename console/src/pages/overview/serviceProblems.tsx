@@ -35,7 +35,12 @@ function Dismiss({ service }: { service: Lost }) {
   const attempt = useBackgroundAction();
   if (!useRights().one('w', 'naming', service.namespaceId, service.groupName, service.name)) return null;
   return (
-    <button type="button" className="button" aria-label={t('Dismiss {{name}}', { name: service.name })} onClick={() => void attempt(() => dismiss(service).then(refresh))}>
+    <button
+      type="button"
+      className="button"
+      aria-label={t('Dismiss {{name}}', { name: service.name })}
+      onClick={() => void attempt(() => dismiss(service).then(refresh))}
+    >
       {t('Dismiss')}
     </button>
   );
@@ -71,8 +76,11 @@ export function LostServices({ lost, count }: { lost: Lost[]; count: number }) {
       {count > 1 && (
         <p className="row">
           <span className="second">
-            {t('{{count}} services lost all instances.', { count })} {t('The applications crashed or cannot reach the cluster.')}{' '}
-            {shown.length === lost.length && lost.length < count && t('Showing the latest {{shown}} of {{all}}.', { shown: lost.length, all: count })}
+            {t('{{count}} services lost all instances.', { count })}{' '}
+            {t('The applications crashed or cannot reach the cluster.')}{' '}
+            {shown.length === lost.length &&
+              lost.length < count &&
+              t('Showing the latest {{shown}} of {{all}}.', { shown: lost.length, all: count })}
           </span>
           {shown.length < lost.length && (
             <button type="button" className="button plain" onClick={() => setShowsAll(true)}>
@@ -125,14 +133,26 @@ export function UnhealthyServices({ services, count }: { services: ServiceHit[];
         return (
           <Problem
             key={idOf(one)}
-            title={isOffline ? t('All instances of {{name}} are offline', { name }) : isDown(one) ? t('{{name}} has no healthy instances', { name }) : t('{{name}} has unhealthy instances', { name })}
+            title={
+              isOffline
+                ? t('All instances of {{name}} are offline', { name })
+                : isDown(one)
+                  ? t('{{name}} has no healthy instances', { name })
+                  : t('{{name}} has unhealthy instances', { name })
+            }
             isWarning={!isDown(one)}
             facts={
               <>
-                <NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}{punct('. ')}{t('{{healthy}} of {{all}} instances available', { healthy: one.healthy, all: one.instances })}{punct('. ')}
+                <NamespaceName id={one.namespaceId} />
+                {punct(', ')}
+                {one.groupName}
+                {punct('. ')}
+                {t('{{healthy}} of {{all}} instances available', { healthy: one.healthy, all: one.instances })}
+                {punct('. ')}
                 {!!sinceMs && (
                   <>
-                    {t('Unhealthy since')} <Time ms={sinceMs} />{punct('.')}
+                    {t('Unhealthy since')} <Time ms={sinceMs} />
+                    {punct('.')}
                   </>
                 )}
               </>

@@ -51,7 +51,15 @@ export function NodesTile({ members }: { members: Member[] | undefined }) {
     if (troubled > 0) return { level: 'warn', text: t('{{number}} with problems', { number: troubled }) };
     return { level: 'good', text: t('All healthy') };
   };
-  return <Tile name={t('Nodes')} icon="machines" to="/cluster" count={members?.length} status={members && statusOf(members)} />;
+  return (
+    <Tile
+      name={t('Nodes')}
+      icon="machines"
+      to="/cluster"
+      count={members?.length}
+      status={members && statusOf(members)}
+    />
+  );
 }
 
 export function ServicesTile({ found }: { found: Found | undefined }) {
@@ -60,12 +68,23 @@ export function ServicesTile({ found }: { found: Found | undefined }) {
   const troubled = lost + (found?.troubled ?? 0);
   const statusOf = (known: Found): Status => {
     const hasOutage = lost > 0 || known.pageItems.some(isDown);
-    if (troubled > 0) return { level: hasOutage ? 'bad' : 'warn', text: t('{{number}} with problems', { number: troubled }) };
+    if (troubled > 0)
+      return { level: hasOutage ? 'bad' : 'warn', text: t('{{number}} with problems', { number: troubled }) };
     const emptied = emptiedOf(known).length;
     if (emptied > 0) return { level: 'warn', text: t('{{number}} without instances', { number: emptied }) };
-    return known.totalCount > 0 ? { level: 'good', text: t('No failures reported') } : { level: 'none', text: t('None yet') };
+    return known.totalCount > 0
+      ? { level: 'good', text: t('No failures reported') }
+      : { level: 'none', text: t('None yet') };
   };
-  return <Tile name={t('Services')} icon="services" to={troubled > 0 ? '/services?state=troubled' : '/services'} count={found && found.totalCount + lost} status={found && statusOf(found)} />;
+  return (
+    <Tile
+      name={t('Services')}
+      icon="services"
+      to={troubled > 0 ? '/services?state=troubled' : '/services'}
+      count={found && found.totalCount + lost}
+      status={found && statusOf(found)}
+    />
+  );
 }
 
 export function InstancesTile({ found }: { found: Found | undefined }) {
@@ -74,21 +93,34 @@ export function InstancesTile({ found }: { found: Found | undefined }) {
   const statusOf = ({ troubled, pageItems, out, instances }: Found): Status => {
     const level = pageItems.some(isDown) ? 'bad' : 'warn';
     // Only the first services with problems are loaded.
-    if (unhealthy > 0 && troubled > pageItems.length) return { level, text: t('At least {{number}} unhealthy', { number: unhealthy }) };
+    if (unhealthy > 0 && troubled > pageItems.length)
+      return { level, text: t('At least {{number}} unhealthy', { number: unhealthy }) };
     if (unhealthy > 0) return { level, text: t('{{count}} unhealthy', { count: unhealthy }) };
     if (out > 0) return { level: 'warn', text: t('{{count}} offline', { count: out }) };
     return instances > 0 ? { level: 'good', text: t('No failures reported') } : { level: 'none', text: t('None yet') };
   };
   const status = found && statusOf(found);
   const otherPath = found?.out ? '/machines?state=out' : '/services';
-  return <Tile name={t('Instances')} icon="namespaces" to={unhealthy > 0 ? '/services?state=troubled' : otherPath} count={found?.instances} status={status} />;
+  return (
+    <Tile
+      name={t('Instances')}
+      icon="namespaces"
+      to={unhealthy > 0 ? '/services?state=troubled' : otherPath}
+      count={found?.instances}
+      status={status}
+    />
+  );
 }
 
 export function ConfigsTile({ found, lacksLeader }: { found: Page<ConfigHit> | undefined; lacksLeader: boolean }) {
   const { t, i18n } = useTranslation();
   const statusOf = ({ pageItems: [newest] }: Page<ConfigHit>): Status =>
-    newest ? { level: 'good', text: t('Last change {{time}}', { time: formatTime(newest.modifiedMs, i18n.language) }) } : { level: 'none', text: t('None yet') };
-  const status: Status | undefined = lacksLeader ? { level: 'bad', text: t('Cannot be changed') } : found && statusOf(found);
+    newest
+      ? { level: 'good', text: t('Last change {{time}}', { time: formatTime(newest.modifiedMs, i18n.language) }) }
+      : { level: 'none', text: t('None yet') };
+  const status: Status | undefined = lacksLeader
+    ? { level: 'bad', text: t('Cannot be changed') }
+    : found && statusOf(found);
   return <Tile name={t('Configs')} icon="configs" to="/configs" count={found?.totalCount} status={status} />;
 }
 
@@ -97,7 +129,9 @@ export function ClientsTile({ members }: { members: Member[] | undefined }) {
   const count = members?.reduce((sum, member) => sum + member.clients, 0);
   const statusOf = (all: Member[]): Status => {
     if (all.some(member => !member.isReachable)) return { level: 'warn', text: t('On reachable nodes') };
-    return count ? { level: 'good', text: t('Connected over gRPC') } : { level: 'none', text: t('No gRPC connections') };
+    return count
+      ? { level: 'good', text: t('Connected over gRPC') }
+      : { level: 'none', text: t('No gRPC connections') };
   };
   return <Tile name={t('Clients')} icon="clients" to="/clients" count={count} status={members && statusOf(members)} />;
 }

@@ -9,7 +9,10 @@ function factsOf(t: TFunction, resource: Resource | undefined): Map<string, stri
   const { description = '', tags = [], owner = '', isDisabled, isPublic, labels = {}, versions = [] } = resource ?? {};
   const states = { draft: t('draft'), online: t('online'), offline: t('offline') };
   return new Map([
-    ...Object.entries(labels).map(([label, version]): [string, string] => [label === 'latest' ? t('Latest version') : t('Label “{{label}}”', { label }), version]),
+    ...Object.entries(labels).map(([label, version]): [string, string] => [
+      label === 'latest' ? t('Latest version') : t('Label “{{label}}”', { label }),
+      version,
+    ]),
     ...versions.map(({ version, state }): [string, string] => [t('Version {{version}}', { version }), states[state]]),
     [t('Description'), description],
     [t('Tags'), tags.map(tag => (tag.includes(',') ? JSON.stringify(tag) : tag)).join(', ')],
@@ -19,9 +22,17 @@ function factsOf(t: TFunction, resource: Resource | undefined): Map<string, stri
   ]);
 }
 
-export function changedFacts(t: TFunction, before: Resource | undefined, after: Resource | undefined): AttributeChange[] {
+export function changedFacts(
+  t: TFunction,
+  before: Resource | undefined,
+  after: Resource | undefined,
+): AttributeChange[] {
   const [live, proposed] = [factsOf(t, before), factsOf(t, after)];
-  const all = [...new Set([...proposed.keys(), ...live.keys()])].map(name => ({ name, live: live.get(name) ?? '', proposed: proposed.get(name) ?? '' }));
+  const all = [...new Set([...proposed.keys(), ...live.keys()])].map(name => ({
+    name,
+    live: live.get(name) ?? '',
+    proposed: proposed.get(name) ?? '',
+  }));
   return all.filter(one => one.live !== one.proposed);
 }
 
@@ -32,7 +43,9 @@ export function changedFacts(t: TFunction, before: Resource | undefined, after: 
 export function comparedVersions(before: Resource | undefined, after: Resource | undefined): [string, string][] {
   const [old, now] = [new Map(Object.entries(before?.labels ?? {})), new Map(Object.entries(after?.labels ?? {}))];
   const latest = old.get('latest') ?? '';
-  const moved = [...new Set(['latest', ...now.keys()])].map((label): [string, string] => [old.get(label) ?? latest, now.get(label) ?? '']).filter(([from, to]) => from !== to);
+  const moved = [...new Set(['latest', ...now.keys()])]
+    .map((label): [string, string] => [old.get(label) ?? latest, now.get(label) ?? ''])
+    .filter(([from, to]) => from !== to);
   const changed = (after?.versions ?? []).flatMap(({ version, state, md5 }): [string, string][] => {
     const stored = before?.versions.find(one => one.version === version);
     if (stored && stored.md5 !== md5) return [[version, version]];

@@ -20,13 +20,23 @@ export function ProposalApprovers({ proposal }: { proposal: Proposal }) {
   const namespaces = namespacesOf(proposal);
   // Previewing a rule for a single config lists the users who can write it. A rule cannot select a single AI entry.
   const canList = isAdministrator && namespaces.length === 1 && configs.length <= CONFIGS_MAX && !configs.some(entryOf);
-  const { data } = useRulesPreview(namespaces[0] ?? '', rulesOf(configs.map(one => ({ ...one, approvals: 1 }))), canList);
+  const { data } = useRulesPreview(
+    namespaces[0] ?? '',
+    rulesOf(configs.map(one => ({ ...one, approvals: 1 }))),
+    canList,
+  );
   const lists = !canList || !data ? [] : rules ? [data.administrators] : data.approvers;
-  const names = (lists[0] ?? []).filter(name => lists.every(list => list.includes(name)) && !editors.includes(name) && !approvals.includes(name));
+  const names = (lists[0] ?? []).filter(
+    name => lists.every(list => list.includes(name)) && !editors.includes(name) && !approvals.includes(name),
+  );
   return (
     <>
       <p className="help">
-        {rules ? t('Approvers must be administrators.') : t('Approvers need write access to everything that this proposal changes in {{place}}.', { place: joinList(namespaces.map(id => namespaceName(id))) })}{' '}
+        {rules
+          ? t('Approvers must be administrators.')
+          : t('Approvers need write access to everything that this proposal changes in {{place}}.', {
+              place: joinList(namespaces.map(id => namespaceName(id))),
+            })}{' '}
         {t('A user cannot approve it if their account or password is newer than the proposal.')}{' '}
         {!rules && !isAdministrator && t('An administrator can tell you who has it.')}
       </p>

@@ -5,7 +5,13 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { get, put } from '../../api/requests';
 import { normalizeLineEndings } from '../../lib/text/lineEndings';
-import { EMERGENCY, EMERGENCY_RULES, PROPOSALS, type Proposal, type ProposedText } from '../../lib/proposals/proposalStatus';
+import {
+  EMERGENCY,
+  EMERGENCY_RULES,
+  PROPOSALS,
+  type Proposal,
+  type ProposedText,
+} from '../../lib/proposals/proposalStatus';
 import { nameOf, fetchConfigRights } from '../../lib/configs/publishedVersions';
 import { type Change, revise, sendChanges } from '../../lib/configs/releases';
 import { changesOf } from '../../lib/proposals/rebaseProposal';
@@ -29,7 +35,11 @@ function close(id: number, isOwn: boolean, text: string): Promise<unknown> {
   return put(PROPOSALS, { id, action: 'comment', text }).finally(() => put(PROPOSALS, { id, action: 'withdraw' }));
 }
 
-export function EmergencyPublish({ proposal: { id, revision, configs, author, reason, needed }, texts, onReadAgain }: Props) {
+export function EmergencyPublish({
+  proposal: { id, revision, configs, author, reason, needed },
+  texts,
+  onReadAgain,
+}: Props) {
   const { t } = useTranslation();
   const { user } = useSession();
   const [changes, setChanges] = useState<Change[] | null>(null);
@@ -38,7 +48,19 @@ export function EmergencyPublish({ proposal: { id, revision, configs, author, re
   if (!rights?.emergency) return null;
   return (
     <>
-      <button type="button" className="button danger" onClick={() => setChanges(changesOf(configs, texts, texts.map(one => normalizeLineEndings(one.content ?? ''))))}>
+      <button
+        type="button"
+        className="button danger"
+        onClick={() =>
+          setChanges(
+            changesOf(
+              configs,
+              texts,
+              texts.map(one => normalizeLineEndings(one.content ?? '')),
+            ),
+          )
+        }
+      >
         {t('Emergency publish…')}
       </button>
       {changes && (
@@ -69,7 +91,10 @@ export function EmergencyRules({ proposal, onReadAgain }: Omit<Props, 'texts'>) 
   const [why, setWhy] = useState('');
   const { id, revision, author } = proposal;
   const { namespaceId, rules } = proposal.rules!;
-  const { data: canSkipApproval } = useQuery({ queryKey: ['may hurry', namespaceId], queryFn: () => canSkipApprovalIn(namespaceId) });
+  const { data: canSkipApproval } = useQuery({
+    queryKey: ['may hurry', namespaceId],
+    queryFn: () => canSkipApprovalIn(namespaceId),
+  });
   const lower = async (): Promise<void> => {
     const now = (await get<Proposal[]>(PROPOSALS, { id })).find(one => one.id === id);
     // Do not overwrite rules that were changed concurrently. The page reports the conflict.
@@ -86,11 +111,28 @@ export function EmergencyRules({ proposal, onReadAgain }: Omit<Props, 'texts'>) 
         {t('Emergency publish…')}
       </button>
       {isAsked && (
-        <FormDialog title={t('Publish without approval?')} action={t('Publish now')} danger wide onDo={lower} onClose={() => setIsAsked(false)}>
+        <FormDialog
+          title={t('Publish without approval?')}
+          action={t('Publish now')}
+          danger
+          wide
+          onDo={lower}
+          onClose={() => setIsAsked(false)}
+        >
           <Rules proposal={proposal} />
           <p className="second">{t('The proposal will be closed.')}</p>
-          <Field name={t('Reason for skipping approval')} help={t('Shown in the history and the audit log, and sent to webhooks.')}>
-            <input maxLength={300} required pattern=".*\S.*" autoFocus value={why} onChange={event => setWhy(event.target.value)} />
+          <Field
+            name={t('Reason for skipping approval')}
+            help={t('Shown in the history and the audit log, and sent to webhooks.')}
+          >
+            <input
+              maxLength={300}
+              required
+              pattern=".*\S.*"
+              autoFocus
+              value={why}
+              onChange={event => setWhy(event.target.value)}
+            />
           </Field>
         </FormDialog>
       )}

@@ -10,7 +10,12 @@ import { aiVersionsPath } from '../../lib/ai/entries';
 import { formatSchedule, formatTime, sentence } from '../../lib/common/numberAndTimeFormat';
 import { namespacePath, readSettings, settingsIn } from '../../lib/namespaces/settings';
 import { configPath } from '../../lib/navigation/paths';
-import { type Proposal, type ProposedText, isEmergencyPublished, closingComment } from '../../lib/proposals/proposalStatus';
+import {
+  type Proposal,
+  type ProposedText,
+  isEmergencyPublished,
+  closingComment,
+} from '../../lib/proposals/proposalStatus';
 import { nameOf } from '../../lib/configs/publishedVersions';
 import { relaxesRules } from '../../lib/namespaces/approvalRules';
 import { useRights } from '../../session';
@@ -36,17 +41,22 @@ export function Notes({ proposal, texts }: { proposal: Proposal; texts: Proposed
   if (phase === 'rejected') {
     return (
       <Note tone="bad">
-        <strong>{t('Rejected by {{user}}:', { user: endedBy || t('another user') })}</strong> {closingComment(proposal)?.text}
+        <strong>{t('Rejected by {{user}}:', { user: endedBy || t('another user') })}</strong>{' '}
+        {closingComment(proposal)?.text}
       </Note>
     );
   }
-  const when = schedule && { time: formatSchedule(schedule.atMs, i18n.language), user: schedule.user || t('another user') };
+  const when = schedule && {
+    time: formatSchedule(schedule.atMs, i18n.language),
+    user: schedule.user || t('another user'),
+  };
   return (
     <>
       {isOutdated && proposal.rules && <OtherRules id={proposal.id} {...proposal.rules} />}
       {isOutdated && !proposal.rules && (
         <Note tone="warn">
-          {t('A newer version was published in the meantime. Propose the change again based on that version.')} {when && t('It will not be published on schedule unless this is fixed.')}
+          {t('A newer version was published in the meantime. Propose the change again based on that version.')}{' '}
+          {when && t('It will not be published on schedule unless this is fixed.')}
         </Note>
       )}
       {why && (
@@ -56,7 +66,10 @@ export function Notes({ proposal, texts }: { proposal: Proposal; texts: Proposed
       )}
       {when && !isOutdated && (
         <Note>
-          <strong>{isApproved ? t('Scheduled for {{time}}.', when) : t('Scheduled for {{time}}, if approved by then.', when)}</strong> {t('Scheduled by {{user}}.', when)}
+          <strong>
+            {isApproved ? t('Scheduled for {{time}}.', when) : t('Scheduled for {{time}}, if approved by then.', when)}
+          </strong>{' '}
+          {t('Scheduled by {{user}}.', when)}
         </Note>
       )}
       {warnings
@@ -77,7 +90,8 @@ function OtherRules({ id, namespaceId, rules }: { id: number } & NonNullable<Pro
   const { data, isPending } = useQuery({ queryKey: ['rules since', id], queryFn: readSettings, gcTime: 0 });
   if (isPending) return null;
   const present = settingsIn(data, namespaceId).rules;
-  if (data && !relaxesRules(present, rules) && !relaxesRules(rules, present)) return <Note>{t('The rules already match this proposal. You can close it.')}</Note>;
+  if (data && !relaxesRules(present, rules) && !relaxesRules(rules, present))
+    return <Note>{t('The rules already match this proposal. You can close it.')}</Note>;
   return (
     <div className="note warn" role="status">
       <p>{t('The rules changed in the meantime. Propose the change again on the namespace page.')}</p>
@@ -90,7 +104,12 @@ function OtherRules({ id, namespaceId, rules }: { id: number } & NonNullable<Pro
 
 /** The id of the release that a proposal has become, which the history has; `null` below feature level 4. */
 async function releaseOf({ configs: [first], endedMs }: Proposal): Promise<number | null> {
-  const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', { ...nameOf(first!), pageNo: 1, pageSize: ROWS_MAX, withMd5: true });
+  const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', {
+    ...nameOf(first!),
+    pageNo: 1,
+    pageSize: ROWS_MAX,
+    withMd5: true,
+  });
   return pageItems.find(row => row.modifyTime === endedMs)?.release ?? null;
 }
 
@@ -105,21 +124,35 @@ function Published({ proposal, texts }: { proposal: Proposal; texts: ProposedTex
   const isLive = (at: number): boolean => texts?.[at]?.liveMd5 === configs[at]!.newMd5;
   const stands = !entry && configs.some((_, at) => isLive(at));
   const targets = configs.filter((one, at) => isLive(at) && one.newMd5 !== '');
-  const { data } = useQuery({ queryKey: ['release of', id], queryFn: () => releaseOf(proposal), enabled: !rotation && stands && canPublish && !isEmergencyPublished(proposal) });
-  const release = rotation ? rights.one('w', 'secret', rotation.namespaceId, 'DEFAULT_GROUP', rotation.name) && rotation.release : stands && data;
+  const { data } = useQuery({
+    queryKey: ['release of', id],
+    queryFn: () => releaseOf(proposal),
+    enabled: !rotation && stands && canPublish && !isEmergencyPublished(proposal),
+  });
+  const release = rotation
+    ? rights.one('w', 'secret', rotation.namespaceId, 'DEFAULT_GROUP', rotation.name) && rotation.release
+    : stands && data;
   const facts = { user: endedBy || t('another user'), time: formatTime(endedMs, i18n.language) };
-  const ordinary = useWasPublishedOnSchedule(proposal) ? t('Published automatically, {{time}}, as scheduled by {{user}}.', facts) : t('Published by {{user}}, {{time}}.', facts);
+  const ordinary = useWasPublishedOnSchedule(proposal)
+    ? t('Published automatically, {{time}}, as scheduled by {{user}}.', facts)
+    : t('Published by {{user}}, {{time}}.', facts);
   return (
     <div className="note good" role="status">
       <p>
-        <strong>{isEmergencyPublished(proposal) ? t('Published in an emergency by {{user}}, {{time}}.', facts) : ordinary}</strong> {stands && <DeliveryProgress targets={targets} />}
+        <strong>
+          {isEmergencyPublished(proposal) ? t('Published in an emergency by {{user}}, {{time}}.', facts) : ordinary}
+        </strong>{' '}
+        {stands && <DeliveryProgress targets={targets} />}
         {!entry && !rotation && !stands && Boolean(texts?.length) && t('A newer version has replaced it.')}
       </p>
       {release ? (
         <UndoButton made={{ release }} asks />
       ) : (
         first && (
-          <Link className="button" to={entry ? aiVersionsPath(entry.kind, entry.namespaceId, entry.name) : `${configPath(first)}/history`}>
+          <Link
+            className="button"
+            to={entry ? aiVersionsPath(entry.kind, entry.namespaceId, entry.name) : `${configPath(first)}/history`}
+          >
             {entry ? t('Versions') : t('History')}
           </Link>
         )

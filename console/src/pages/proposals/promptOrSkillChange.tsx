@@ -11,7 +11,15 @@ import { type Texts, changesBetween, ofFiles, textsOfContent } from '../ai/compa
 import { versionsAt } from './diffBase';
 import { changedFacts, comparedVersions } from './aiEntryDifferences';
 
-export function ResourceChange({ entry, proposal, text: { liveResource: before, resource: after } }: { entry: AiName; proposal: Proposal; text: ProposedText }) {
+export function ResourceChange({
+  entry,
+  proposal,
+  text: { liveResource: before, resource: after },
+}: {
+  entry: AiName;
+  proposal: Proposal;
+  text: ProposedText;
+}) {
   const { t } = useTranslation();
   if (proposal.phase === 'published') return after && <Afterwards entry={entry} resource={after} proposal={proposal} />;
   const pairs = comparedVersions(before, after);
@@ -21,7 +29,14 @@ export function ResourceChange({ entry, proposal, text: { liveResource: before, 
         <Attributes changed={changedFacts(t, before, after)} />
       </div>
       {pairs.map(([from, to]) => (
-        <Pair key={`${from} ${to}`} name={entry.name} sides={[[before, from], [after, to]]} />
+        <Pair
+          key={`${from} ${to}`}
+          name={entry.name}
+          sides={[
+            [before, from],
+            [after, to],
+          ]}
+        />
       ))}
     </>
   );
@@ -34,10 +49,19 @@ function Pair({ name, sides }: { name: string; sides: [Side, Side] }) {
   const [before, after] = sides.map(([resource, version]) => {
     const { prompt, files: stored } = resource?.contents.find(one => one.version === version) ?? {};
     // A skill is stored in a folder with its name, which other pages do not show.
-    const files = stored?.every(one => one.path.startsWith(`${name}/`)) ? stored.map(one => ({ ...one, path: one.path.slice(name.length + 1) })) : stored;
-    const texts: Texts = files ? ofFiles(files.map(({ path, text, bytes, md5 }) => [path, { text, bytes, crc: md5 }])) : textsOfContent(t, prompt ? { ...prompt, kind: 'prompt' } : null);
+    const files = stored?.every(one => one.path.startsWith(`${name}/`))
+      ? stored.map(one => ({ ...one, path: one.path.slice(name.length + 1) }))
+      : stored;
+    const texts: Texts = files
+      ? ofFiles(files.map(({ path, text, bytes, md5 }) => [path, { text, bytes, crc: md5 }]))
+      : textsOfContent(t, prompt ? { ...prompt, kind: 'prompt' } : null);
     const executable = (files ?? []).flatMap(one => (one.isExecutable ? [one.path] : [])).join(', ');
-    return { texts, executable, isKnown: !version || Boolean(prompt ?? files), label: version ? t('Version {{version}}', { version }) : t('No version') };
+    return {
+      texts,
+      executable,
+      isKnown: !version || Boolean(prompt ?? files),
+      label: version ? t('Version {{version}}', { version }) : t('No version'),
+    };
   });
   if (!before || !after) return null;
   return (
@@ -47,13 +71,17 @@ function Pair({ name, sides }: { name: string; sides: [Side, Side] }) {
       </h3>
       {before.executable !== after.executable && before.isKnown && after.isKnown && (
         <div className="bar">
-          <Attributes changed={[{ name: t('Executable files'), live: before.executable, proposed: after.executable }]} />
+          <Attributes
+            changed={[{ name: t('Executable files'), live: before.executable, proposed: after.executable }]}
+          />
         </div>
       )}
       {before.isKnown && after.isKnown ? (
         <Diffs changes={changesBetween(before.texts, after.texts)} labels={[before.label, after.label]} />
       ) : (
-        <p className="entry-part warn">{t('This diff cannot be shown here. Compare the versions on the page of the entry.')}</p>
+        <p className="entry-part warn">
+          {t('This diff cannot be shown here. Compare the versions on the page of the entry.')}
+        </p>
       )}
     </>
   );
@@ -62,7 +90,10 @@ function Pair({ name, sides }: { name: string; sides: [Side, Side] }) {
 /** The state from before a published proposal is not kept. A new version is compared with the one before it. */
 function Afterwards({ entry, resource, proposal }: { entry: AiName; resource: Resource; proposal: Proposal }) {
   const { t } = useTranslation();
-  const query = useQuery({ queryKey: ['versions of a proposal', entry, proposal.id], queryFn: () => versionsAt(entry, resource, proposal) });
+  const query = useQuery({
+    queryKey: ['versions of a proposal', entry, proposal.id],
+    queryFn: () => versionsAt(entry, resource, proposal),
+  });
   return (
     <Loaded query={query}>
       {versions =>
@@ -70,7 +101,9 @@ function Afterwards({ entry, resource, proposal }: { entry: AiName; resource: Re
           <Compared name={entry} {...versions} />
         ) : (
           <div className="bar stack">
-            <p className="second">{t('This is the state after the proposal. The previous state is no longer stored.')}</p>
+            <p className="second">
+              {t('This is the state after the proposal. The previous state is no longer stored.')}
+            </p>
             <Attributes changed={changedFacts(t, undefined, resource).map(one => ({ ...one, live: one.proposed }))} />
           </div>
         )

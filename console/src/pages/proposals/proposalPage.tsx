@@ -7,7 +7,14 @@ import { Link, useParams } from 'react-router';
 import { get } from '../../api/requests';
 import { aiPath } from '../../lib/ai/entries';
 import { configPath } from '../../lib/navigation/paths';
-import { PROPOSALS, type Proposal, type Proposed, type ProposedText, isEmergencyPublished, successorOf } from '../../lib/proposals/proposalStatus';
+import {
+  PROPOSALS,
+  type Proposal,
+  type Proposed,
+  type ProposedText,
+  isEmergencyPublished,
+  successorOf,
+} from '../../lib/proposals/proposalStatus';
 import { isRevisable } from '../../lib/proposals/rebaseProposal';
 import { markRead, useProposals } from '../../lib/proposals/pendingProposals';
 import { useRefresh, useSession } from '../../session';
@@ -24,7 +31,8 @@ import { Rules } from './approvalRulesChange';
 import { SidePanel } from './sidePanel';
 import { ListLink } from '../../ui/listLink';
 
-const find = async (id: string): Promise<Proposal | null> => (/^\d+$/.test(id) && (await get<Proposal[]>(PROPOSALS, { id })).find(one => String(one.id) === id)) || null;
+const find = async (id: string): Promise<Proposal | null> =>
+  (/^\d+$/.test(id) && (await get<Proposal[]>(PROPOSALS, { id })).find(one => String(one.id) === id)) || null;
 
 export function ProposalPage() {
   const { t } = useTranslation();
@@ -37,8 +45,18 @@ export function ProposalPage() {
   if (query.data) return <One key={`${id}/${readings}`} proposal={query.data} onReadAgain={readAgain} />;
   return (
     <>
-      <PageHeader title={t('Proposal {{number}}', { number: id })} path={<ListLink to="/proposals">{t('Proposals')}</ListLink>} />
-      <Loaded query={query}>{() => <Empty title={t('Proposal not found')} about={t('It was closed long ago, or you do not have access to its configs.')} />}</Loaded>
+      <PageHeader
+        title={t('Proposal {{number}}', { number: id })}
+        path={<ListLink to="/proposals">{t('Proposals')}</ListLink>}
+      />
+      <Loaded query={query}>
+        {() => (
+          <Empty
+            title={t('Proposal not found')}
+            about={t('It was closed long ago, or you do not have access to its configs.')}
+          />
+        )}
+      </Loaded>
     </>
   );
 }
@@ -53,7 +71,10 @@ function useTexts({ id, phase, isOutdated, configs }: Proposal, revision: number
     const texts = await get<ProposedText[]>(`${PROPOSALS}/texts`, { id });
     const now = await find(String(id));
     // The server never marks a closed proposal as outdated, but proposing it again also requires a rebase.
-    if (now?.revision === revision) return phase === 'open' ? texts : texts.map((one, at) => ({ ...one, isOutdated: one.liveMd5 !== configs[at]!.oldMd5 }));
+    if (now?.revision === revision)
+      return phase === 'open'
+        ? texts
+        : texts.map((one, at) => ({ ...one, isOutdated: one.liveMd5 !== configs[at]!.oldMd5 }));
     client.setQueryData(['proposals', String(id)], now);
     return null;
   };
@@ -81,7 +102,8 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
   const all = useProposals();
   const isOfAi = configs.some(entryOf);
   // An open proposal of configs is proposed again under its own number.
-  const successor = !isPublished && (!isOpen || (isOfAi && proposal.isOutdated)) ? successorOf(proposal, all.data ?? []) : undefined;
+  const successor =
+    !isPublished && (!isOpen || (isOfAi && proposal.isOutdated)) ? successorOf(proposal, all.data ?? []) : undefined;
   const namespaceName = useNamespaceName();
   const isReplaceable = !isPublished && !successor && !all.isLoading && !proposal.rotation;
   // An AI entry is changed on its own page.
@@ -93,18 +115,27 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
         path={<ListLink to="/proposals">{t('Proposals')}</ListLink>}
         about={
           <>
-            <ProposalState proposal={proposal} /> {t('Proposal {{number}} by {{user}}', { number: id, user: author || t('another user') })}
+            <ProposalState proposal={proposal} />{' '}
+            {t('Proposal {{number}} by {{user}}', { number: id, user: author || t('another user') })}
           </>
         }
       >
         {rules && lacksApprovals && !isChanged && <EmergencyRules proposal={proposal} onReadAgain={onReadAgain} />}
-        {canRevise && lacksApprovals && <EmergencyPublish proposal={proposal} texts={texts} onReadAgain={onReadAgain} />}
+        {canRevise && lacksApprovals && (
+          <EmergencyPublish proposal={proposal} texts={texts} onReadAgain={onReadAgain} />
+        )}
         {canRevise && (
-          <button type="button" className={isOwnRejection || (isOpen && proposal.isOutdated) ? 'button main' : 'button'} onClick={() => setRevised({ proposal, texts })}>
+          <button
+            type="button"
+            className={isOwnRejection || (isOpen && proposal.isOutdated) ? 'button main' : 'button'}
+            onClick={() => setRevised({ proposal, texts })}
+          >
             {proposal.isOutdated || !isOpen ? t('Propose again…') : t('Edit…')}
           </button>
         )}
-        {(proposal.isOutdated || !isOpen) && isReplaceable && !canRevise && !query.isLoading && configs[0] && <Again name={configs[0]} />}
+        {(proposal.isOutdated || !isOpen) && isReplaceable && !canRevise && !query.isLoading && configs[0] && (
+          <Again name={configs[0]} />
+        )}
         {successor && (
           <Link className="button" to={`/proposals/${successor.id}`}>
             {t('Superseded by proposal {{number}}', { number: successor.id })}
@@ -114,7 +145,10 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
       <Notes proposal={proposal} texts={texts} />
       {proposal.rotation && (
         <p className="pad second">
-          {t('Releases version {{version}} of the secret {{name}} to all configs in {{place}} that use it. Their content does not change.', { ...proposal.rotation, place: namespaceName(proposal.rotation.namespaceId) })}{' '}
+          {t(
+            'Releases version {{version}} of the secret {{name}} to all configs in {{place}} that use it. Their content does not change.',
+            { ...proposal.rotation, place: namespaceName(proposal.rotation.namespaceId) },
+          )}{' '}
           {proposal.isOutdated && t('Withdraw this proposal, and set the secret again if needed.')}
         </p>
       )}
@@ -138,12 +172,28 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
               ))}
             </ul>
           ) : (
-            <Loaded query={query} empty={found => found?.length === 0 && !proposal.rotation && <Forgotten proposal={proposal} />}>
-              {found => found?.slice(0, configs.length).map((one, at) => <Change key={at} proposal={proposal} name={configs[at]!} text={one} isShown={at < SHOWN_MAX} />)}
+            <Loaded
+              query={query}
+              empty={found => found?.length === 0 && !proposal.rotation && <Forgotten proposal={proposal} />}
+            >
+              {found =>
+                found
+                  ?.slice(0, configs.length)
+                  .map((one, at) => (
+                    <Change key={at} proposal={proposal} name={configs[at]!} text={one} isShown={at < SHOWN_MAX} />
+                  ))
+              }
             </Loaded>
           )}
         </div>
-        <SidePanel proposal={proposal} seen={seen} isShown={!isChanged && (rules !== null || texts !== undefined)} buildsOnEarlier={texts?.some(one => one.earlier) ?? false} hasSyntaxError={texts?.some(one => one.syntaxError) ?? false} onReadAgain={onReadAgain} />
+        <SidePanel
+          proposal={proposal}
+          seen={seen}
+          isShown={!isChanged && (rules !== null || texts !== undefined)}
+          buildsOnEarlier={texts?.some(one => one.earlier) ?? false}
+          hasSyntaxError={texts?.some(one => one.syntaxError) ?? false}
+          onReadAgain={onReadAgain}
+        />
       </div>
       {revised && <Revise {...revised} onRevised={onReadAgain} onClose={() => setRevised(null)} />}
     </>

@@ -12,7 +12,12 @@ export function useWasPublishedOnSchedule({ id, phase, endedMs }: Proposal): boo
     queryKey: ['was timed', id],
     enabled: phase === 'published',
     queryFn: async () => {
-      const { items } = await get<{ items: AuditRow[] }>(ACTIVITY, { action: 'proposal.publish', fromMs: endedMs, toMs: endedMs + 1, pageSize: 100 });
+      const { items } = await get<{ items: AuditRow[] }>(ACTIVITY, {
+        action: 'proposal.publish',
+        fromMs: endedMs,
+        toMs: endedMs + 1,
+        pageSize: 100,
+      });
       return items.some(row => isByServer(row) && new RegExp(` proposal ${id}( |$)`).test(row.target));
     },
     retry: false,

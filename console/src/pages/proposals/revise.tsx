@@ -5,7 +5,12 @@ import { useTranslation } from 'react-i18next';
 import { resolveConflicts, hasConflictMarkers } from '../../lib/text/threeWayMerge';
 import { partsOf } from '../../lib/common/dateInput';
 import { lazyComponent } from '../../lib/browser/lazyImport';
-import { type Proposal, type ProposedText, isEmergencyPublished, closingComment } from '../../lib/proposals/proposalStatus';
+import {
+  type Proposal,
+  type ProposedText,
+  isEmergencyPublished,
+  closingComment,
+} from '../../lib/proposals/proposalStatus';
 import { type Change, revise } from '../../lib/configs/releases';
 import { changesOf, rebasedContent } from '../../lib/proposals/rebaseProposal';
 import type { Read } from '../../ui/editor';
@@ -19,24 +24,41 @@ const EDITED_MAX = 20;
 
 /** Whether a change pins another version of a secret. The API for releases cannot select one. */
 const setsSecretValue = ({ changedAttributes = [] }: ProposedText): boolean =>
-  changedAttributes.some(({ name, live, proposed }) => name === 'secretVersions' && proposed.split(',').some(pin => pin.includes('=') && !live.split(',').includes(pin)));
+  changedAttributes.some(
+    ({ name, live, proposed }) =>
+      name === 'secretVersions' && proposed.split(',').some(pin => pin.includes('=') && !live.split(',').includes(pin)),
+  );
 
 /** `onRevised`: called when the page must reload the proposal. */
-export function Revise({ proposal, texts, onRevised, onClose }: { proposal: Proposal; texts: ProposedText[]; onRevised: () => Promise<void>; onClose: () => void }) {
+export function Revise({
+  proposal,
+  texts,
+  onRevised,
+  onClose,
+}: {
+  proposal: Proposal;
+  texts: ProposedText[];
+  onRevised: () => Promise<void>;
+  onClose: () => void;
+}) {
   const { t } = useTranslation();
   const [changes, setChanges] = useState<Change[] | null>(null);
   const { id, revision, schedule } = proposal;
   const isOpen = proposal.phase === 'open';
   const isOutdated = texts.some(one => one.isOutdated);
   const title = isOutdated || !isOpen ? t('Propose again') : t('Edit proposal');
-  const [drafts, setDrafts] = useState(() => texts.map(one => rebasedContent(one, { mine: t('proposed'), theirs: t('published') })));
+  const [drafts, setDrafts] = useState(() =>
+    texts.map(one => rebasedContent(one, { mine: t('proposed'), theirs: t('published') })),
+  );
   const [first] = useState(drafts);
   const [edition, setEdition] = useState(0);
   /** Pending editor input. */
   const [reads] = useState(() => new Map<number, Read>());
   const now = (): string[] => drafts.map((draft, at) => reads.get(at)?.() ?? draft);
   const isMarked = drafts.some(hasConflictMarkers);
-  const shown = drafts.map((_, at) => at).filter(at => texts[at]!.content !== null && (!isOutdated || !isOpen || texts[at]!.isOutdated));
+  const shown = drafts
+    .map((_, at) => at)
+    .filter(at => texts[at]!.content !== null && (!isOutdated || !isOpen || texts[at]!.isOutdated));
   const take = (whose: 'mine' | 'theirs'): void => {
     setDrafts(now().map(one => resolveConflicts(one, whose)));
     reads.clear();
@@ -57,7 +79,11 @@ export function Revise({ proposal, texts, onRevised, onClose }: { proposal: Prop
         onConflict={onRevised}
         onClose={() => setChanges(null)}
       >
-        {texts.some(setsSecretValue) && <p className="warn">{t('The new secret value is not included. To propose it again, set it under Secrets.')}</p>}
+        {texts.some(setsSecretValue) && (
+          <p className="warn">
+            {t('The new secret value is not included. To propose it again, set it under Secrets.')}
+          </p>
+        )}
         {isOpen && proposal.needed > 0 && <p className="second">{t('Existing approvals are reset.')}</p>}
       </Release>
     );
@@ -82,7 +108,8 @@ export function Revise({ proposal, texts, onRevised, onClose }: { proposal: Prop
     >
       {proposal.phase === 'rejected' && !isEmergencyPublished(proposal) && (
         <p>
-          <strong>{t('Rejected by {{user}}:', { user: proposal.endedBy || t('another user') })}</strong> {closingComment(proposal)?.text}
+          <strong>{t('Rejected by {{user}}:', { user: proposal.endedBy || t('another user') })}</strong>{' '}
+          {closingComment(proposal)?.text}
         </p>
       )}
       {isOutdated && <p className="second">{t('Changes published by others were merged into the content.')}</p>}

@@ -6,7 +6,13 @@ import { put } from '../../api/requests';
 import { formText } from '../../lib/common/formValues';
 import { formatSchedule } from '../../lib/common/numberAndTimeFormat';
 import { partsOf } from '../../lib/common/dateInput';
-import { PROPOSALS, type Proposal, canApprove, isEmergencyPublished, closingComment } from '../../lib/proposals/proposalStatus';
+import {
+  PROPOSALS,
+  type Proposal,
+  canApprove,
+  isEmergencyPublished,
+  closingComment,
+} from '../../lib/proposals/proposalStatus';
 import { useRefresh, useSession } from '../../session';
 import { FormDialog } from '../../ui/dialogs';
 import { Field } from '../../ui/formField';
@@ -65,23 +71,46 @@ export function SidePanel({ isShown, ...reading }: Reading & { isShown: boolean 
     <div className="aside">
       {proposal.phase === 'open' && (needed > 0 || actions.length > 0) && (
         <section className="stack">
-          {needed > 0 && <h2>{isApproved ? t('Approved') : t('{{given}} of {{needed}} approvals', { given, needed })}</h2>}
-          {user !== null && proposal.editors.includes(user) && !isApproved && <p className="help">{t('You cannot approve your own changes.')}</p>}
-          {needed > 0 && !isApproved && !proposal.isOutdated && !actions.includes('approve') && <ProposalApprovers proposal={proposal} />}
+          {needed > 0 && (
+            <h2>{isApproved ? t('Approved') : t('{{given}} of {{needed}} approvals', { given, needed })}</h2>
+          )}
+          {user !== null && proposal.editors.includes(user) && !isApproved && (
+            <p className="help">{t('You cannot approve your own changes.')}</p>
+          )}
+          {needed > 0 && !isApproved && !proposal.isOutdated && !actions.includes('approve') && (
+            <ProposalApprovers proposal={proposal} />
+          )}
           {actions.map(action => (
-            <button key={action} type="button" className={`button wide ${isMain(action) ? 'main' : ''}`} disabled={!isShown && action !== 'reject' && action !== 'withdraw'} onClick={() => setAsked(action)}>
+            <button
+              key={action}
+              type="button"
+              className={`button wide ${isMain(action) ? 'main' : ''}`}
+              disabled={!isShown && action !== 'reject' && action !== 'withdraw'}
+              onClick={() => setAsked(action)}
+            >
               {names[action]}
             </button>
           ))}
         </section>
       )}
       <Events proposal={proposal} />
-      {asked && <Ask {...reading} action={asked} title={names[asked].replace('…', '')} onClose={() => setAsked(null)} />}
+      {asked && (
+        <Ask {...reading} action={asked} title={names[asked].replace('…', '')} onClose={() => setAsked(null)} />
+      )}
     </div>
   );
 }
 
-function Ask({ proposal, seen, hasSyntaxError, buildsOnEarlier, onReadAgain, action, title, onClose }: Reading & { action: Action; title: string; onClose: () => void }) {
+function Ask({
+  proposal,
+  seen,
+  hasSyntaxError,
+  buildsOnEarlier,
+  onReadAgain,
+  action,
+  title,
+  onClose,
+}: Reading & { action: Action; title: string; onClose: () => void }) {
   const { t, i18n } = useTranslation();
   const { user } = useSession();
   const refresh = useRefresh();
@@ -92,8 +121,18 @@ function Ask({ proposal, seen, hasSyntaxError, buildsOnEarlier, onReadAgain, act
   const isChanged = proposal.revision !== seen && action !== 'withdraw';
   if (!isBusy && (isChanged || !isPossible(action, proposal, user))) {
     return (
-      <FormDialog key="over" title={title} action={isChanged ? t('Show new revision') : t('Show proposal')} onClose={onClose} onDo={onReadAgain}>
-        <p role="alert">{isChanged ? t('The proposal was updated after you opened it.') : t('The status of the proposal has changed.')}</p>
+      <FormDialog
+        key="over"
+        title={title}
+        action={isChanged ? t('Show new revision') : t('Show proposal')}
+        onClose={onClose}
+        onDo={onReadAgain}
+      >
+        <p role="alert">
+          {isChanged
+            ? t('The proposal was updated after you opened it.')
+            : t('The status of the proposal has changed.')}
+        </p>
       </FormDialog>
     );
   }
@@ -112,9 +151,19 @@ function Ask({ proposal, seen, hasSyntaxError, buildsOnEarlier, onReadAgain, act
   };
   const time = schedule && formatSchedule(schedule.atMs, i18n.language);
   return (
-    <FormDialog title={title} action={publishes ? t('Approve and publish') : title} danger={action === 'reject' || (hasSyntaxError && action !== 'withdraw')} onClose={onClose} onDo={decide}>
+    <FormDialog
+      title={title}
+      action={publishes ? t('Approve and publish') : title}
+      danger={action === 'reject' || (hasSyntaxError && action !== 'withdraw')}
+      onClose={onClose}
+      onDo={decide}
+    >
       {(action === 'publish' || action === 'approve') && <Concerned proposal={proposal} />}
-      {buildsOnEarlier && action === 'publish' && <p className="bad">{t('This also publishes the changes of the earlier scheduled proposal that it builds on.')}</p>}
+      {buildsOnEarlier && action === 'publish' && (
+        <p className="bad">
+          {t('This also publishes the changes of the earlier scheduled proposal that it builds on.')}
+        </p>
+      )}
       {hasSyntaxError && action !== 'reject' && action !== 'withdraw' && (
         <p className="bad">
           {t('The content has a syntax error.')} {t('Applications may fail to parse it.')}
@@ -123,7 +172,8 @@ function Ask({ proposal, seen, hasSyntaxError, buildsOnEarlier, onReadAgain, act
       {action === 'approve' && (
         <>
           <p className="second">
-            {t('Your approval applies to this revision only. Any edit resets it.')} {time && t('Scheduled for {{time}}.', { time })}
+            {t('Your approval applies to this revision only. Any edit resets it.')}{' '}
+            {time && t('Scheduled for {{time}}.', { time })}
           </p>
           {!schedule && given + 1 >= needed && (
             <label className="pick">
@@ -133,9 +183,19 @@ function Ask({ proposal, seen, hasSyntaxError, buildsOnEarlier, onReadAgain, act
           )}
         </>
       )}
-      {action === 'withdraw' && <p className="second">{t('Nothing will be published. The proposal stays in the list.')}</p>}
-      {action === 'publish' && <p className="second">{configs.length > 1 ? t('All {{count}} changes will be published atomically.', { count: configs.length }) : t('The change is published immediately, and its listeners are notified.')}</p>}
-      {action === 'publish' && time && <p className="warn">{t('It will be published now instead of on {{time}}.', { time })}</p>}
+      {action === 'withdraw' && (
+        <p className="second">{t('Nothing will be published. The proposal stays in the list.')}</p>
+      )}
+      {action === 'publish' && (
+        <p className="second">
+          {configs.length > 1
+            ? t('All {{count}} changes will be published atomically.', { count: configs.length })
+            : t('The change is published immediately, and its listeners are notified.')}
+        </p>
+      )}
+      {action === 'publish' && time && (
+        <p className="warn">{t('It will be published now instead of on {{time}}.', { time })}</p>
+      )}
       {action === 'reject' && (
         <Field name={t('Reason')}>
           <textarea name="text" rows={3} maxLength={1_000} required autoFocus />
@@ -144,7 +204,9 @@ function Ask({ proposal, seen, hasSyntaxError, buildsOnEarlier, onReadAgain, act
       {action === 'schedule' && (
         <>
           <TimeField when={when} onChange={setWhen} />
-          {proposal.approvals.length > 0 && <p className="warn">{t('Existing approvals are reset, because the schedule also needs approval.')}</p>}
+          {proposal.approvals.length > 0 && (
+            <p className="warn">{t('Existing approvals are reset, because the schedule also needs approval.')}</p>
+          )}
         </>
       )}
     </FormDialog>
@@ -189,10 +251,18 @@ function Events({ proposal }: { proposal: Proposal }) {
   const by = (user: string) => ({ user: user || t('another user') });
   const hurried = isEmergencyPublished(proposal);
   const reason = phase === 'rejected' || hurried ? closingComment(proposal) : undefined;
-  const published = useWasPublishedOnSchedule(proposal) ? t('Published automatically on schedule') : t('{{user}} published it', by(endedBy));
-  const ends = { published, rejected: t('{{user}} rejected it', by(endedBy)), withdrawn: endedBy ? t('{{user}} withdrew it', by(endedBy)) : t('Closed automatically') };
+  const published = useWasPublishedOnSchedule(proposal)
+    ? t('Published automatically on schedule')
+    : t('{{user}} published it', by(endedBy));
+  const ends = {
+    published,
+    rejected: t('{{user}} rejected it', by(endedBy)),
+    withdrawn: endedBy ? t('{{user}} withdrew it', by(endedBy)) : t('Closed automatically'),
+  };
   const timed = [
-    ...comments.filter(one => one !== reason).map(one => ({ what: t('{{user}} commented', by(one.user)), atMs: one.atMs, words: one.text })),
+    ...comments
+      .filter(one => one !== reason)
+      .map(one => ({ what: t('{{user}} commented', by(one.user)), atMs: one.atMs, words: one.text })),
     ...(revision !== id && revisedMs ? [{ what: t('Content or schedule updated'), atMs: revisedMs }] : []),
   ].sort((one, other) => one.atMs - other.atMs);
   const isAfterEnd = (one: { atMs: number }): boolean => phase !== 'open' && one.atMs > endedMs;
@@ -200,7 +270,13 @@ function Events({ proposal }: { proposal: Proposal }) {
     { what: t('{{user}} proposed it', by(author)), atMs: openedMs },
     ...timed.filter(one => !isAfterEnd(one)),
     ...approvals.map(user => ({ what: t('{{user}} approved it', by(user)) })),
-    ...(phase === 'open' ? [] : [hurried ? { what: t('{{user}} published it in an emergency', by(endedBy)), atMs: endedMs } : { what: ends[phase], atMs: endedMs, words: reason?.text }]),
+    ...(phase === 'open'
+      ? []
+      : [
+          hurried
+            ? { what: t('{{user}} published it in an emergency', by(endedBy)), atMs: endedMs }
+            : { what: ends[phase], atMs: endedMs, words: reason?.text },
+        ]),
     ...timed.filter(isAfterEnd),
   ];
   return (
@@ -218,7 +294,12 @@ function Events({ proposal }: { proposal: Proposal }) {
         {t('Add comment…')}
       </button>
       {asks && (
-        <FormDialog title={t('Comment')} action={t('Send')} onClose={() => setAsks(false)} onDo={form => put(PROPOSALS, { id, action: 'comment', text: formText(form, 'text') }).then(refresh)}>
+        <FormDialog
+          title={t('Comment')}
+          action={t('Send')}
+          onClose={() => setAsks(false)}
+          onDo={form => put(PROPOSALS, { id, action: 'comment', text: formText(form, 'text') }).then(refresh)}
+        >
           <Field name={t('Comment')}>
             <textarea name="text" rows={4} maxLength={1_000} required autoFocus />
           </Field>

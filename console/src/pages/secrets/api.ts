@@ -26,9 +26,11 @@ export interface NewValue {
   convert?: Omit<ConfigName, 'namespaceId'>;
 }
 
-const listSecrets = (namespaceId: string) => get<{ secrets: Secret[]; hasKey: boolean; hasEscapes?: boolean; warnings: string[] }>(SECRETS, { namespaceId });
+const listSecrets = (namespaceId: string) =>
+  get<{ secrets: Secret[]; hasKey: boolean; hasEscapes?: boolean; warnings: string[] }>(SECRETS, { namespaceId });
 
-export const useSecrets = (namespaceId: string, enabled = true) => useQuery({ queryKey: ['secrets', namespaceId], queryFn: () => listSecrets(namespaceId), enabled });
+export const useSecrets = (namespaceId: string, enabled = true) =>
+  useQuery({ queryKey: ['secrets', namespaceId], queryFn: () => listSecrets(namespaceId), enabled });
 
 interface SecretsOfNamespaces {
   rows: { namespaceId: string; secret: Secret }[];
@@ -37,7 +39,9 @@ interface SecretsOfNamespaces {
 }
 
 export async function listSecretsIn(namespaceIds: string[]): Promise<SecretsOfNamespaces> {
-  const lists = await Promise.all(namespaceIds.map(async namespaceId => ({ namespaceId, ...(await listSecrets(namespaceId)) })));
+  const lists = await Promise.all(
+    namespaceIds.map(async namespaceId => ({ namespaceId, ...(await listSecrets(namespaceId)) })),
+  );
   return {
     rows: lists.flatMap(({ namespaceId, secrets }) => secrets.map(secret => ({ namespaceId, secret }))),
     hasKey: lists.every(list => list.hasKey),
@@ -45,15 +49,18 @@ export async function listSecretsIn(namespaceIds: string[]): Promise<SecretsOfNa
   };
 }
 
-export const setSecret = (value: NewValue, options: Partial<ReleaseOptions> = {}): Promise<Released> => postJson(SECRETS, options, value);
+export const setSecret = (value: NewValue, options: Partial<ReleaseOptions> = {}): Promise<Released> =>
+  postJson(SECRETS, options, value);
 
 /** The server would add a version to an existing secret, so the name is checked first. */
 export async function createSecret(value: NewValue, force = false): Promise<Released> {
   const { secrets } = await listSecrets(value.namespaceId);
-  if (secrets.some(one => one.name === value.name)) throw new Error(i18next.t('Secret {{name}} already exists. Choose another name.', { name: value.name }));
+  if (secrets.some(one => one.name === value.name))
+    throw new Error(i18next.t('Secret {{name}} already exists. Choose another name.', { name: value.name }));
   return setSecret(value, { force });
 }
 
-export const deleteSecret = (namespaceId: string, name: string): Promise<unknown> => remove(SECRETS, { namespaceId, name });
+export const deleteSecret = (namespaceId: string, name: string): Promise<unknown> =>
+  remove(SECRETS, { namespaceId, name });
 
 export const isInUse = (secret: Secret): boolean => secret.configs.length + secret.hiddenConfigs > 0;

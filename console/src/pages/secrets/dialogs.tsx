@@ -25,11 +25,23 @@ export function UsedBy({ namespaceId, secret }: Omit<Props, 'onClose'>) {
     <ul>
       {secret.configs.map(({ groupName, dataId, grayName, version }) => (
         <li key={[groupName, dataId, grayName].join('/')}>
-          <Link className="in-text" to={configPath({ namespaceId, groupName, dataId })}><BreakableText text={dataId} dots /></Link>
-          <span className="under">{[groupName, grayName && t('gray version {{name}}', { name: grayName }), version !== secret.version && t('Version {{version}}', { version })].filter(Boolean).join(' · ')}</span>
+          <Link className="in-text" to={configPath({ namespaceId, groupName, dataId })}>
+            <BreakableText text={dataId} dots />
+          </Link>
+          <span className="under">
+            {[
+              groupName,
+              grayName && t('gray version {{name}}', { name: grayName }),
+              version !== secret.version && t('Version {{version}}', { version }),
+            ]
+              .filter(Boolean)
+              .join(' · ')}
+          </span>
         </li>
       ))}
-      {secret.hiddenConfigs > 0 && <li className="second">{t('{{count}} configs that you cannot read', { count: secret.hiddenConfigs })}</li>}
+      {secret.hiddenConfigs > 0 && (
+        <li className="second">{t('{{count}} configs that you cannot read', { count: secret.hiddenConfigs })}</li>
+      )}
     </ul>
   );
 }
@@ -38,13 +50,28 @@ export function NameField({ suggestion }: { suggestion?: string }) {
   const { t } = useTranslation();
   return (
     <Field name={t('Secret name')} help={t('Letters, digits and . _ - without spaces')}>
-      <input key={suggestion} name="name" className="mono" required autoFocus={!suggestion} autoComplete="off" maxLength={128} pattern="[\w.\-]+" defaultValue={suggestion} />
+      <input
+        key={suggestion}
+        name="name"
+        className="mono"
+        required
+        autoFocus={!suggestion}
+        autoComplete="off"
+        maxLength={128}
+        pattern="[\w.\-]+"
+        defaultValue={suggestion}
+      />
     </Field>
   );
 }
 
 /** Without `secret`, creates one. A new value of a secret that configs use is a release. */
-export function SetValue({ namespaceId, secret, children, onClose }: Omit<Props, 'secret'> & { secret?: Secret; children?: ReactNode }) {
+export function SetValue({
+  namespaceId,
+  secret,
+  children,
+  onClose,
+}: Omit<Props, 'secret'> & { secret?: Secret; children?: ReactNode }) {
   const { t } = useTranslation();
   const [refresh, notify] = [useRefresh(), useNotify()];
   const [value, setValue] = useState('');
@@ -53,7 +80,11 @@ export function SetValue({ namespaceId, secret, children, onClose }: Omit<Props,
   const title = secret ? t('Set a new value for {{name}} in {{place}}', facts) : t('New secret in {{place}}', facts);
   const needsRelease = secret !== undefined && isInUse(secret);
   const submit = async (form: FormData): Promise<unknown> => {
-    const entered = { namespaceId, name: secret?.name ?? (form.get('name') as string), value: form.get('value') as string };
+    const entered = {
+      namespaceId,
+      name: secret?.name ?? (form.get('name') as string),
+      value: form.get('value') as string,
+    };
     if (needsRelease) {
       setValue(entered.value);
       return STAY;
@@ -70,7 +101,14 @@ export function SetValue({ namespaceId, secret, children, onClose }: Omit<Props,
   };
   if (secret && value) {
     return (
-      <Release title={title} action={t('Publish to {{place}}', facts)} send={route => setSecret({ namespaceId, name: secret.name, value }, route)} reason={t('Set secret {{name}}', facts)} done={t('Published the new value of {{name}}.', facts)} onClose={onClose}>
+      <Release
+        title={title}
+        action={t('Publish to {{place}}', facts)}
+        send={route => setSecret({ namespaceId, name: secret.name, value }, route)}
+        reason={t('Set secret {{name}}', facts)}
+        done={t('Published the new value of {{name}}.', facts)}
+        onClose={onClose}
+      >
         <p>{t('Applications that read these configs get the new value:')}</p>
         <UsedBy namespaceId={namespaceId} secret={secret} />
       </Release>
@@ -80,8 +118,22 @@ export function SetValue({ namespaceId, secret, children, onClose }: Omit<Props,
     <FormDialog title={title} action={needsRelease ? t('Continue') : t('Save secret')} onClose={onClose} onDo={submit}>
       {children}
       {!secret && <NameField />}
-      <Field name={t('Value')} error={error} help={t('It is never shown again. Enter it without escapes: a reference with |json, |properties or |xml adds them.')}>
-        <input name="value" type="password" required autoFocus={Boolean(secret)} autoComplete="new-password" onPaste={rejectLineBreaks} onInput={() => setError('')} />
+      <Field
+        name={t('Value')}
+        error={error}
+        help={t(
+          'It is never shown again. Enter it without escapes: a reference with |json, |properties or |xml adds them.',
+        )}
+      >
+        <input
+          name="value"
+          type="password"
+          required
+          autoFocus={Boolean(secret)}
+          autoComplete="new-password"
+          onPaste={rejectLineBreaks}
+          onInput={() => setError('')}
+        />
       </Field>
     </FormDialog>
   );
@@ -97,8 +149,19 @@ export function Delete({ namespaceId, secret, onClose }: Props) {
     notify({ text: t('Deleted {{name}} in {{place}}.', facts) });
   };
   return (
-    <FormDialog title={t('Delete {{name}} in {{place}}?', facts)} action={t('Delete {{name}}', facts)} danger isDone={isInUse(secret)} onClose={onClose} onDo={submit}>
-      <p>{isInUse(secret) ? t('A secret that is in use cannot be deleted. Remove the reference from these configs first:') : t('All versions of this secret are deleted. This cannot be undone.')}</p>
+    <FormDialog
+      title={t('Delete {{name}} in {{place}}?', facts)}
+      action={t('Delete {{name}}', facts)}
+      danger
+      isDone={isInUse(secret)}
+      onClose={onClose}
+      onDo={submit}
+    >
+      <p>
+        {isInUse(secret)
+          ? t('A secret that is in use cannot be deleted. Remove the reference from these configs first:')
+          : t('All versions of this secret are deleted. This cannot be undone.')}
+      </p>
       {isInUse(secret) && <UsedBy namespaceId={namespaceId} secret={secret} />}
     </FormDialog>
   );

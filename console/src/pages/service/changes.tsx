@@ -19,9 +19,18 @@ export function Changes({ service }: { service: ServiceName }) {
     queryFn: () => get<{ items: AuditRow[] }>(ACTIVITY, { target, pageSize: SIZE }),
   });
   // The filter also finds services whose names begin so.
-  const own = (all: AuditRow[]): AuditRow[] => all.filter(row => row.target === target || row.target.startsWith(`${target} `));
+  const own = (all: AuditRow[]): AuditRow[] =>
+    all.filter(row => row.target === target || row.target.startsWith(`${target} `));
   return (
-    <Loaded query={query} empty={found => found.items.length < SIZE && own(found.items).length === 0 && <Empty title={t('No changes yet')} about={t('Instance registrations by applications are not listed.')} />}>
+    <Loaded
+      query={query}
+      empty={found =>
+        found.items.length < SIZE &&
+        own(found.items).length === 0 && (
+          <Empty title={t('No changes yet')} about={t('Instance registrations by applications are not listed.')} />
+        )
+      }
+    >
       {found => (
         <>
           <AuditRows rows={own(found.items)} caption={t('Changes')} />

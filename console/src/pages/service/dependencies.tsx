@@ -55,7 +55,8 @@ export function ServiceDependencies({ service, instances }: { service: ServiceNa
 
 function CalledBy({ found }: { found: Dependencies }) {
   const { t } = useTranslation();
-  if (found.callerCount === 0) return <p className="second">{t('No subscribers. Clients that query without subscribing are not listed.')}</p>;
+  if (found.callerCount === 0)
+    return <p className="second">{t('No subscribers. Clients that query without subscribing are not listed.')}</p>;
   const shown = found.callers.reduce((sum, one) => sum + one.count, 0);
   return (
     <ul className="stack">
@@ -64,7 +65,9 @@ function CalledBy({ found }: { found: Dependencies }) {
           <Caller one={one} />
         </li>
       ))}
-      {shown < found.callerCount && <li className="second">{t('Based on {{shown}} of {{all}} clients.', { shown, all: found.callerCount })}</li>}
+      {shown < found.callerCount && (
+        <li className="second">{t('Based on {{shown}} of {{all}} clients.', { shown, all: found.callerCount })}</li>
+      )}
     </ul>
   );
 }
@@ -75,9 +78,15 @@ function Caller({ one }: { one: Callers }) {
   const name = callerName(one);
   return (
     <>
-      {first ? <Link to={`${servicePath(first.namespaceId, first.groupName, first.name)}/callers`}>{name}</Link> : <strong>{name}</strong>}{' '}
+      {first ? (
+        <Link to={`${servicePath(first.namespaceId, first.groupName, first.name)}/callers`}>{name}</Link>
+      ) : (
+        <strong>{name}</strong>
+      )}{' '}
       <span className="quiet">{t('{{count}} clients', { count: one.count })}</span>
-      {one.addresses[0] !== name && <span className="under mono">{joinList(one.addresses) + (one.count > one.addresses.length ? ' …' : '')}</span>}
+      {one.addresses[0] !== name && (
+        <span className="under mono">{joinList(one.addresses) + (one.count > one.addresses.length ? ' …' : '')}</span>
+      )}
       {one.configs.length > 0 && (
         <span className="under">
           {t('reads')}{' '}
@@ -87,7 +96,8 @@ function Caller({ one }: { one: Callers }) {
               <Link to={configPath(config)}>{config.dataId}</Link>
             </span>
           ))}
-          {one.configs.length > CONFIGS_MAX && ` ${t('and {{count}} more', { count: one.configs.length - CONFIGS_MAX })}`}
+          {one.configs.length > CONFIGS_MAX &&
+            ` ${t('and {{count}} more', { count: one.configs.length - CONFIGS_MAX })}`}
         </span>
       )}
     </>
@@ -96,7 +106,11 @@ function Caller({ one }: { one: Callers }) {
 
 function Own({ instances }: { instances: Instance[] }) {
   const { t } = useTranslation();
-  const [fine, bad, out] = [instances.filter(one => one.enabled && one.healthy), instances.filter(one => one.enabled && !one.healthy), instances.filter(one => !one.enabled)];
+  const [fine, bad, out] = [
+    instances.filter(one => one.enabled && one.healthy),
+    instances.filter(one => one.enabled && !one.healthy),
+    instances.filter(one => !one.enabled),
+  ];
   if (instances.length === 0) return <p className="bad">{t('No instances. Callers get an empty list.')}</p>;
   const told = t('{{some}} of {{all}} instances receive traffic.', { some: fine.length, all: instances.length });
   return (
@@ -113,7 +127,9 @@ function Own({ instances }: { instances: Instance[] }) {
             <InstanceStatus one={one} />
           </li>
         ))}
-        {instances.length > INSTANCES_MAX && <li className="second">{t('and {{count}} more', { count: instances.length - INSTANCES_MAX })}</li>}
+        {instances.length > INSTANCES_MAX && (
+          <li className="second">{t('and {{count}} more', { count: instances.length - INSTANCES_MAX })}</li>
+        )}
       </ul>
     </>
   );
@@ -130,7 +146,9 @@ function Configs({ all }: { all: ConfigName[] }) {
           <li key={configPath(one)}>
             <Link to={configPath(one)}>{one.dataId}</Link>{' '}
             <span className="quiet">
-              <NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}
+              <NamespaceName id={one.namespaceId} />
+              {punct(', ')}
+              {one.groupName}
             </span>
           </li>
         ))}
@@ -143,19 +161,31 @@ function Calls({ found }: { found: Dependencies }) {
   const { t } = useTranslation();
   return (
     <>
-      {found.called.length === 0 && <p className="second">{t('No subscriptions found. Instances without their own gRPC connection cannot be traced.')}</p>}
+      {found.called.length === 0 && (
+        <p className="second">
+          {t('No subscriptions found. Instances without their own gRPC connection cannot be traced.')}
+        </p>
+      )}
       <ul className="stack">
         {found.called.map(one => (
           <li key={servicePath(one.namespaceId, one.groupName, one.name)}>
             <Link to={`${servicePath(one.namespaceId, one.groupName, one.name)}/callers`}>{one.name}</Link>{' '}
-            <span className={one.healthy === 0 ? 'bad' : one.healthy < one.instances ? 'warn' : 'quiet'}>{t('{{healthy}} of {{all}} instances available', { healthy: one.healthy, all: one.instances })}</span>
+            <span className={one.healthy === 0 ? 'bad' : one.healthy < one.instances ? 'warn' : 'quiet'}>
+              {t('{{healthy}} of {{all}} instances available', { healthy: one.healthy, all: one.instances })}
+            </span>
             <span className="under">
-              <NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}
+              <NamespaceName id={one.namespaceId} />
+              {punct(', ')}
+              {one.groupName}
             </span>
           </li>
         ))}
       </ul>
-      {!found.isCertain && found.called.length + found.configs.length > 0 && <p className="help">{t('Multiple processes run at these addresses. The services and configs of all of them are listed.')}</p>}
+      {!found.isCertain && found.called.length + found.configs.length > 0 && (
+        <p className="help">
+          {t('Multiple processes run at these addresses. The services and configs of all of them are listed.')}
+        </p>
+      )}
     </>
   );
 }
@@ -166,5 +196,9 @@ export function AffectedCallers({ service, isCutOff }: { service: ServiceName; i
   const { data } = useDependencies(service);
   if (!data || data.callerCount === 0) return null;
   const names = joinList(data.callers.slice(0, CONFIGS_MAX).map(callerName));
-  return <p className={isCutOff ? 'bad' : 'second'}>{t('Called by {{count}} clients: {{names}}', { count: data.callerCount, names })}</p>;
+  return (
+    <p className={isCutOff ? 'bad' : 'second'}>
+      {t('Called by {{count}} clients: {{names}}', { count: data.callerCount, names })}
+    </p>
+  );
 }

@@ -73,19 +73,26 @@ export function DnsName({ service, saysOff }: { service: ServiceName; saysOff: b
       {name && !isHostName(name) && (
         <>
           <br />
-          <span className="warn">{t('This is not a valid host name: Tomcat and Java clients reject it. Use only letters, digits and inner hyphens.')}</span>
+          <span className="warn">
+            {t(
+              'This is not a valid host name: Tomcat and Java clients reject it. Use only letters, digits and inner hyphens.',
+            )}
+          </span>
         </>
       )}
       {name && isShadowed && (
         <>
           <br />
-          <span className="warn">{t('Its short name resolves to another service.')}</span> {shadowedBy && <ServiceLink service={shadowedBy} />}
+          <span className="warn">{t('Its short name resolves to another service.')}</span>{' '}
+          {shadowedBy && <ServiceLink service={shadowedBy} />}
         </>
       )}
       {others.length > 0 && (
         <>
           <br />
-          {name ? t('These services differ only in case, and are not reachable by DNS:') : t('Services with the same DNS name:')}{' '}
+          {name
+            ? t('These services differ only in case, and are not reachable by DNS:')
+            : t('Services with the same DNS name:')}{' '}
         </>
       )}
       {others.map((one, at) => (

@@ -45,12 +45,19 @@ export function FailureCause({ service, sinceMs, read: remembered, linksChanges 
   const changes = useQuery({
     queryKey: ['changes before', sinceMs],
     enabled: seesConfigs,
-    queryFn: () => get<{ items: AuditRow[] }>(ACTIVITY, { kind: 'config', fromMs: sinceMs - BEFORE_MS, toMs: sinceMs + AFTER_MS, pageSize: ASKED }),
+    queryFn: () =>
+      get<{ items: AuditRow[] }>(ACTIVITY, {
+        kind: 'config',
+        fromMs: sinceMs - BEFORE_MS,
+        toMs: sinceMs + AFTER_MS,
+        pageSize: ASKED,
+      }),
     staleTime: 60_000,
     retry: false,
   });
   const listened = remembered ?? neighbours.data?.configs ?? [];
-  const suspect = changes.data && (remembered || !neighbours.isPending) ? findSuspect(changes.data.items, listened) : undefined;
+  const suspect =
+    changes.data && (remembered || !neighbours.isPending) ? findSuspect(changes.data.items, listened) : undefined;
   const { row, config } = suspect ?? {};
   const canRollBack = useCanRollBack(config);
   const way = useQuery({
@@ -60,11 +67,25 @@ export function FailureCause({ service, sinceMs, read: remembered, linksChanges 
     retry: false,
   });
   const { namespaceId } = service;
-  if (linksChanges && suspect === null && changes.data?.items.some(one => targetOf(one).config?.namespaceId === namespaceId)) {
-    const filters = new URLSearchParams({ kind: 'configs', namespaceId, from: String(sinceMs - BEFORE_MS), to: String(sinceMs + AFTER_MS) });
+  if (
+    linksChanges &&
+    suspect === null &&
+    changes.data?.items.some(one => targetOf(one).config?.namespaceId === namespaceId)
+  ) {
+    const filters = new URLSearchParams({
+      kind: 'configs',
+      namespaceId,
+      from: String(sinceMs - BEFORE_MS),
+      to: String(sinceMs + AFTER_MS),
+    });
     return (
       <div className="note">
-        <p>{t('Configs in this namespace were changed in the {{minutes}} minutes before the failure. It is unknown whether {{name}} uses them.', { minutes: BEFORE_MS / MINUTE_MS, name: service.serviceName })}</p>
+        <p>
+          {t(
+            'Configs in this namespace were changed in the {{minutes}} minutes before the failure. It is unknown whether {{name}} uses them.',
+            { minutes: BEFORE_MS / MINUTE_MS, name: service.serviceName },
+          )}
+        </p>
         <Link className="button" to={`/activity?${filters}`}>
           {t('Show config changes')}
         </Link>
@@ -76,15 +97,22 @@ export function FailureCause({ service, sinceMs, read: remembered, linksChanges 
   const user = row.user || row.address;
   const minutes = Math.max(0, Math.round((sinceMs - row.atMs) / MINUTE_MS));
   const why = (): string => {
-    if (remembered) return t('Possible cause: the last instance of {{name}} listened to this config.', { name: service.serviceName });
-    if (neighbours.data?.isCertain) return t('Possible cause: {{name}} listens to this config.', { name: service.serviceName });
-    return t('Possible cause: a process on the same host as {{name}} listens to this config.', { name: service.serviceName });
+    if (remembered)
+      return t('Possible cause: the last instance of {{name}} listened to this config.', { name: service.serviceName });
+    if (neighbours.data?.isCertain)
+      return t('Possible cause: {{name}} listens to this config.', { name: service.serviceName });
+    return t('Possible cause: a process on the same host as {{name}} listens to this config.', {
+      name: service.serviceName,
+    });
   };
   return (
     <div className="note warn" role="status">
       <p>
         <strong>
-          <Link to={configPath(config)}>{config.dataId}</Link> {minutes === 0 ? t('was changed by {{user}} just before the failure.', { user }) : t('was changed by {{user}} {{count}} minutes before the failure.', { count: minutes, user })}
+          <Link to={configPath(config)}>{config.dataId}</Link>{' '}
+          {minutes === 0
+            ? t('was changed by {{user}} just before the failure.', { user })
+            : t('was changed by {{user}} {{count}} minutes before the failure.', { count: minutes, user })}
         </strong>{' '}
         <Time ms={row.atMs} isExact />
         {row.reason && `${punct(': ')}${reasonInWords(row.reason)}`}
@@ -115,7 +143,9 @@ export function FailureCause({ service, sinceMs, read: remembered, linksChanges 
 }
 
 /** When the service became unhealthy, if known. */
-export const failingSince = (instances: { healthy: boolean; enabled: boolean; sinceMs?: number | null }[]): number | undefined => {
+export const failingSince = (
+  instances: { healthy: boolean; enabled: boolean; sinceMs?: number | null }[],
+): number | undefined => {
   const since = instances.flatMap(one => (one.enabled && !one.healthy && one.sinceMs ? [one.sinceMs] : []));
   return since.length > 0 ? Math.min(...since) : undefined;
 };

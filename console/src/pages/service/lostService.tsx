@@ -31,12 +31,24 @@ export function LostList({ lost, unnamed }: { lost: Lost[]; unnamed: number }) {
 /** On the page of a service without instances: when it has lost the last one, and what was changed just before. */
 export function WhenLost({ service }: { service: ServiceName }) {
   const { t } = useTranslation();
-  const query = useQuery({ queryKey: ['losses'], queryFn: () => get<Loss[]>('v3/console/rnacos/services/lost', { fromMs: 0 }), refetchInterval: 10_000, retry: false });
-  const isThis = (one: Lost): boolean => one.namespaceId === service.namespaceId && one.groupName === service.groupName && one.name === service.serviceName;
+  const query = useQuery({
+    queryKey: ['losses'],
+    queryFn: () => get<Loss[]>('v3/console/rnacos/services/lost', { fromMs: 0 }),
+    refetchInterval: 10_000,
+    retry: false,
+  });
+  const isThis = (one: Lost): boolean =>
+    one.namespaceId === service.namespaceId && one.groupName === service.groupName && one.name === service.serviceName;
   const last = query.data?.find(isThis);
   const recent = useQuery({
     queryKey: ['services', 'emptied', service],
-    queryFn: () => get<Found>('v3/console/rnacos/services', { namespaceId: service.namespaceId, name: service.serviceName, pageNo: 1, pageSize: 1 }),
+    queryFn: () =>
+      get<Found>('v3/console/rnacos/services', {
+        namespaceId: service.namespaceId,
+        name: service.serviceName,
+        pageNo: 1,
+        pageSize: 1,
+      }),
     refetchInterval: 10_000,
     retry: false,
   });
@@ -53,15 +65,20 @@ export function WhenLost({ service }: { service: ServiceName }) {
       </>
     );
   }
-  if (!last || last.endMs) return <Missing query={query}>{t('Could not check whether this service lost its instances.')}</Missing>;
+  if (!last || last.endMs)
+    return <Missing query={query}>{t('Could not check whether this service lost its instances.')}</Missing>;
   return (
     <>
       <div className="note bad" role="status">
         <p>
           <strong>
-            {t('Lost all instances')}{punct(', ')}<Time ms={last.atMs} />{punct('.')}
+            {t('Lost all instances')}
+            {punct(', ')}
+            <Time ms={last.atMs} />
+            {punct('.')}
           </strong>{' '}
-          {t('The last instance was not deregistered. The application crashed or cannot reach the cluster.')} <LastInstance of={last} />
+          {t('The last instance was not deregistered. The application crashed or cannot reach the cluster.')}{' '}
+          <LastInstance of={last} />
         </p>
       </div>
       <FailureCause linksChanges service={service} sinceMs={last.atMs} read={last.configs} />

@@ -53,11 +53,20 @@ const fromLines = (typed: string): Record<string, string> =>
  * Applies the edits in `MetadataField` to the latest metadata. The line format is lossy, so the input is compared with a round
  * trip of the original.
  */
-export function metadataOf(form: FormData, shown: Record<string, string>, now: Record<string, string>): Record<string, string> {
+export function metadataOf(
+  form: FormData,
+  shown: Record<string, string>,
+  now: Record<string, string>,
+): Record<string, string> {
   const typed = form.get('metadata') as string;
   const untouched = lines(shown).split(LINE_END);
-  const wrong = typed.split(LINE_END).findIndex(line => line.trim() !== '' && line.trim().indexOf('=') < 1 && !untouched.includes(line));
-  if (wrong >= 0) throw new Error(i18next.t('Line {{number}} of the metadata is not name=value. Nothing was saved.', { number: wrong + 1 }));
+  const wrong = typed
+    .split(LINE_END)
+    .findIndex(line => line.trim() !== '' && line.trim().indexOf('=') < 1 && !untouched.includes(line));
+  if (wrong >= 0)
+    throw new Error(
+      i18next.t('Line {{number}} of the metadata is not name=value. Nothing was saved.', { number: wrong + 1 }),
+    );
   return together.mergeMetadata(fromLines(lines(shown)), fromLines(typed), now);
 }
 
@@ -78,11 +87,21 @@ function useCheckText(): (kind: string, ephemeral: boolean) => string {
     if (ephemeral) return t('No health check: health is based on heartbeats or connections');
     if (kind !== 'TCP' && kind !== 'HTTP') return t('No health check');
     const isOff = healthChecks === 'off' || (kind === 'HTTP' && healthChecks === 'tcp');
-    return isOff ? t('No health check: {{kind}} checks are off on this server (RNACOS_NAMING_HEALTH_CHECKS)', { kind }) : t('Health check: {{kind}}', { kind });
+    return isOff
+      ? t('No health check: {{kind}} checks are off on this server (RNACOS_NAMING_HEALTH_CHECKS)', { kind })
+      : t('Health check: {{kind}}', { kind });
   };
 }
 
-export function ServiceSettings({ service, isEmpty, canWrite }: { service: ServiceName; isEmpty: boolean; canWrite: boolean }) {
+export function ServiceSettings({
+  service,
+  isEmpty,
+  canWrite,
+}: {
+  service: ServiceName;
+  isEmpty: boolean;
+  canWrite: boolean;
+}) {
   const { t } = useTranslation();
   const checkText = useCheckText();
   const refresh = useRefresh();
@@ -90,9 +109,17 @@ export function ServiceSettings({ service, isEmpty, canWrite }: { service: Servi
   const withSelection = useWithSelection();
   const [deleting, setDeleting] = useState(false);
   const [cluster, setCluster] = useState<string | null>(null);
-  const query = useQuery({ queryKey: ['service', service], queryFn: () => get<Described>('v3/console/ns/service', { ...service }) });
+  const query = useQuery({
+    queryKey: ['service', service],
+    queryFn: () => get<Described>('v3/console/ns/service', { ...service }),
+  });
   if (query.error instanceof ApiError && query.error.status === 404) {
-    return <Empty title={t('This service no longer exists')} about={t('A service and its settings are removed one minute after its last instance.')} />;
+    return (
+      <Empty
+        title={t('This service no longer exists')}
+        about={t('A service and its settings are removed one minute after its last instance.')}
+      />
+    );
   }
   return (
     <Loaded query={query}>
@@ -119,13 +146,25 @@ export function ServiceSettings({ service, isEmpty, canWrite }: { service: Servi
           </table>
           {canWrite && (
             <div>
-              <button type="button" className="button danger" aria-disabled={!isEmpty} onClick={() => isEmpty && setDeleting(true)}>
+              <button
+                type="button"
+                className="button danger"
+                aria-disabled={!isEmpty}
+                onClick={() => isEmpty && setDeleting(true)}
+              >
                 {t('Delete service…')}
               </button>
               {!isEmpty && <p className="help">{t('Only a service without instances can be deleted.')}</p>}
             </div>
           )}
-          {cluster !== null && <EditCluster service={service} name={cluster} set={found.clusterMap[cluster]!} onClose={() => setCluster(null)} />}
+          {cluster !== null && (
+            <EditCluster
+              service={service}
+              name={cluster}
+              set={found.clusterMap[cluster]!}
+              onClose={() => setCluster(null)}
+            />
+          )}
           {deleting && (
             <FormDialog
               title={t('Delete {{name}}?', { name: service.serviceName })}
@@ -149,7 +188,17 @@ export function ServiceSettings({ service, isEmpty, canWrite }: { service: Servi
   );
 }
 
-function EditCluster({ service, name, set, onClose }: { service: ServiceName; name: string; set: ClusterSet; onClose: () => void }) {
+function EditCluster({
+  service,
+  name,
+  set,
+  onClose,
+}: {
+  service: ServiceName;
+  name: string;
+  set: ClusterSet;
+  onClose: () => void;
+}) {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const checkText = useCheckText();
@@ -163,8 +212,11 @@ function EditCluster({ service, name, set, onClose }: { service: ServiceName; na
       onDo={async form => {
         // Keep the expected status if the type is unchanged.
         const kept = kind === set.healthChecker.type ? set.healthChecker : { type: kind };
-        const headers = formText(form, 'headers').split(LINE_END).filter(line => line.trim() !== '');
-        const healthChecker = kind === 'HTTP' ? { ...kept, path: formText(form, 'path'), headers: headers.join('|') } : kept;
+        const headers = formText(form, 'headers')
+          .split(LINE_END)
+          .filter(line => line.trim() !== '');
+        const healthChecker =
+          kind === 'HTTP' ? { ...kept, path: formText(form, 'path'), headers: headers.join('|') } : kept;
         await put('v3/console/ns/service/cluster', {
           ...service,
           clusterName: name,
@@ -190,7 +242,12 @@ function EditCluster({ service, name, set, onClose }: { service: ServiceName; na
             <input name="path" className="mono" placeholder="/actuator/health" defaultValue={set.healthChecker.path} />
           </Field>
           <Field name={t('Request headers')} help={t('One name:value per line.')}>
-            <textarea name="headers" className="mono" rows={2} defaultValue={set.healthChecker.headers?.replaceAll('|', '\n')} />
+            <textarea
+              name="headers"
+              className="mono"
+              rows={2}
+              defaultValue={set.healthChecker.headers?.replaceAll('|', '\n')}
+            />
           </Field>
         </>
       )}
@@ -213,10 +270,15 @@ function Values({ service, found, canWrite }: { service: ServiceName; found: Des
   const [told, setTold] = useState('');
   const save = async (form: FormData): Promise<void> => {
     const now = await get<Described>('v3/console/ns/service', { ...service });
-    const protectThreshold = together.mergeField(shown.protectThreshold, Number(form.get('threshold')), now.protectThreshold);
+    const protectThreshold = together.mergeField(
+      shown.protectThreshold,
+      Number(form.get('threshold')),
+      now.protectThreshold,
+    );
     const metadata = metadataOf(form, shown.metadata, now.metadata);
     // The server removes a selector that is not sent. It adds `contextType` by itself.
-    const selector = now.selector?.type === 'label' ? JSON.stringify({ ...now.selector, contextType: undefined }) : undefined;
+    const selector =
+      now.selector?.type === 'label' ? JSON.stringify({ ...now.selector, contextType: undefined }) : undefined;
     await put('v3/console/ns/service', { ...service, protectThreshold, selector, metadata: JSON.stringify(metadata) });
     show({ shown: { ...now, protectThreshold, metadata }, count: count + 1 });
     await refresh();
@@ -231,7 +293,12 @@ function Values({ service, found, canWrite }: { service: ServiceName; found: Des
   return (
     <form key={count} onSubmit={submit}>
       <fieldset className="stack" disabled={!canWrite}>
-        <Field name={t('Protection threshold')} help={t('If the ratio of healthy instances is at or below this value, callers get all instances, including unhealthy ones. 0 disables protection.')}>
+        <Field
+          name={t('Protection threshold')}
+          help={t(
+            'If the ratio of healthy instances is at or below this value, callers get all instances, including unhealthy ones. 0 disables protection.',
+          )}
+        >
           <input name="threshold" type="number" min={0} max={1} step="any" defaultValue={shown.protectThreshold} />
         </Field>
         <MetadataField metadata={shown.metadata} />

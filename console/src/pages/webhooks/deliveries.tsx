@@ -25,9 +25,19 @@ interface Delivery {
 
 export function Deliveries({ hook, onClose }: { hook: Hook; onClose: () => void }) {
   const { t } = useTranslation();
-  const query = useQuery({ queryKey: ['deliveries', hook.number], queryFn: () => get<Delivery[]>(`${HOOKS}/deliveries`, { number: hook.number }), refetchInterval: 5_000, gcTime: 0 });
+  const query = useQuery({
+    queryKey: ['deliveries', hook.number],
+    queryFn: () => get<Delivery[]>(`${HOOKS}/deliveries`, { number: hook.number }),
+    refetchInterval: 5_000,
+    gcTime: 0,
+  });
   const contentOf = ({ changes, troubles }: Delivery): string =>
-    [changes > 0 && t('{{count}} changes', { count: changes }), troubles > 0 && t('{{count}} alarms', { count: troubles })].filter(Boolean).join(punct(', ')) || t('Send test');
+    [
+      changes > 0 && t('{{count}} changes', { count: changes }),
+      troubles > 0 && t('{{count}} alarms', { count: troubles }),
+    ]
+      .filter(Boolean)
+      .join(punct(', ')) || t('Send test');
   return (
     <Dialog title={t('Deliveries of {{name}}', { name: hook.name || hook.host })} open wide onClose={onClose}>
       <p className="second">{t('Recent delivery attempts. A node clears this list when it restarts.')}</p>

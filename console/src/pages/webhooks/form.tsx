@@ -18,12 +18,21 @@ const changed = <Value,>(shown: Value, typed: Value): Value | undefined => (type
 /** The server takes a filter as a whole, so what was left alone gets its newest value. */
 async function filterAfter(shown: Hook, typed: Filter): Promise<Filter> {
   const now = (await get<Hook[]>(HOOKS)).find(one => one.number === shown.number) ?? shown;
-  const of = <Name extends keyof Filter>(name: Name): Filter[Name] => mergeField<Filter[Name]>(shown[name], typed[name], now[name]);
+  const of = <Name extends keyof Filter>(name: Name): Filter[Name] =>
+    mergeField<Filter[Name]>(shown[name], typed[name], now[name]);
   return { kinds: of('kinds'), namespaceId: of('namespaceId'), groupName: of('groupName'), dataId: of('dataId') };
 }
 
 /** `hook`: as it was when the form was opened; `null` for a new one, whose secret `onSecret` gets. */
-export function HookForm({ hook, onSecret, onClose }: { hook: Hook | null; onSecret: (secret: string) => void; onClose: () => void }) {
+export function HookForm({
+  hook,
+  onSecret,
+  onClose,
+}: {
+  hook: Hook | null;
+  onSecret: (secret: string) => void;
+  onClose: () => void;
+}) {
   const { t, i18n } = useTranslation();
   const formNames = useFormNames();
   const refresh = useRefresh();
@@ -34,16 +43,48 @@ export function HookForm({ hook, onSecret, onClose }: { hook: Hook | null; onSec
     if (!kinds) throw new Error(t('Select at least one event type.'));
     const given = (name: string): string | undefined => formText(form, name) || undefined;
     const [name, language, on] = [formText(form, 'name'), given('language'), form.has('on')];
-    const filter = { kinds, namespaceId: formText(form, 'namespace'), groupName: formText(form, 'group'), dataId: formText(form, 'dataId') };
+    const filter = {
+      kinds,
+      namespaceId: formText(form, 'namespace'),
+      groupName: formText(form, 'group'),
+      dataId: formText(form, 'dataId'),
+    };
     const hidden = { url: given('url'), secret: given('secret') };
     if (hook) {
-      const changes = { name: changed(hook.name, name), form: changed(hook.form, format), language: changed(hook.language ?? 'en', language), on: changed(hook.isOn, on) };
-      await put(HOOKS, { number: hook.number, ...hidden, ...changes, filter: JSON.stringify(await filterAfter(hook, filter)) });
-    } else onSecret((await post<{ secret: string }>(HOOKS, { ...hidden, name, form: format, language, on, filter: JSON.stringify(filter) })).secret);
+      const changes = {
+        name: changed(hook.name, name),
+        form: changed(hook.form, format),
+        language: changed(hook.language ?? 'en', language),
+        on: changed(hook.isOn, on),
+      };
+      await put(HOOKS, {
+        number: hook.number,
+        ...hidden,
+        ...changes,
+        filter: JSON.stringify(await filterAfter(hook, filter)),
+      });
+    } else
+      onSecret(
+        (
+          await post<{ secret: string }>(HOOKS, {
+            ...hidden,
+            name,
+            form: format,
+            language,
+            on,
+            filter: JSON.stringify(filter),
+          })
+        ).secret,
+      );
     await refresh();
   };
   return (
-    <FormDialog title={hook ? t('Edit {{name}}', { name: hook.name }) : t('New webhook')} action={hook ? t('Save') : t('Create')} onClose={onClose} onDo={save}>
+    <FormDialog
+      title={hook ? t('Edit {{name}}', { name: hook.name }) : t('New webhook')}
+      action={hook ? t('Save') : t('Create')}
+      onClose={onClose}
+      onDo={save}
+    >
       <Field name={t('Name')}>
         <input name="name" defaultValue={hook?.name} autoFocus />
       </Field>
@@ -68,7 +109,12 @@ export function HookForm({ hook, onSecret, onClose }: { hook: Hook | null; onSec
           </select>
         </Field>
       )}
-      <Field name={t('Secret')} help={hook ? t('Leave empty to keep the current value.') : t('For the JSON format, leave empty to generate one.')}>
+      <Field
+        name={t('Secret')}
+        help={
+          hook ? t('Leave empty to keep the current value.') : t('For the JSON format, leave empty to generate one.')
+        }
+      >
         <input name="secret" className="mono" autoComplete="off" />
       </Field>
       <Kinds chosen={kinds} onChoose={setKinds} />
@@ -113,7 +159,10 @@ function Places({ hook }: { hook: Hook | null }) {
   const isOther = chosen !== '' && !namespaces.some(one => one.namespace === chosen);
   return (
     <>
-      <Field name={t('Namespace filter')} help={t('Cluster-wide events, such as those for nodes and users, are still sent.')}>
+      <Field
+        name={t('Namespace filter')}
+        help={t('Cluster-wide events, such as those for nodes and users, are still sent.')}
+      >
         <select name="namespace" key={namespaces.length} defaultValue={chosen}>
           <option value="">{t('All namespaces')}</option>
           {isOther && <option value={chosen}>{chosen}</option>}

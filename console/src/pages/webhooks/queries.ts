@@ -23,7 +23,8 @@ export interface Hook {
   isStopped: boolean;
 }
 
-export const useHooks = (everyMs: number, enabled = true) => useQuery({ queryKey: ['webhooks'], enabled, queryFn: () => get<Hook[]>(HOOKS), refetchInterval: everyMs });
+export const useHooks = (everyMs: number, enabled = true) =>
+  useQuery({ queryKey: ['webhooks'], enabled, queryFn: () => get<Hook[]>(HOOKS), refetchInterval: everyMs });
 
 export const isFailing = (hook: Hook): boolean => hook.isOn && !!hook.error;
 

@@ -40,7 +40,10 @@ export function diffTexts(before: string, after: string): TextDiff {
     const [removed, added] = [before.slice(whole.fromA, whole.toA), after.slice(whole.fromB, whole.toB)];
     if (room < 0 || removed === '' || added === '') return [whole];
     room -= removed.length + added.length;
-    return diff(removed, added, REFINING).map(part => new Change(whole.fromA + part.fromA, whole.fromA + part.toA, whole.fromB + part.fromB, whole.fromB + part.toB));
+    return diff(removed, added, REFINING).map(
+      part =>
+        new Change(whole.fromA + part.fromA, whole.fromA + part.toA, whole.fromB + part.fromB, whole.fromB + part.toB),
+    );
   });
   latest = { before, after, changes, isApproximate };
   return latest;

@@ -54,14 +54,17 @@ function touching(all: DecorationSet, start: number, end = start): Span[] {
   return found;
 }
 
-const without = (all: DecorationSet, from: number, to = from): DecorationSet => all.update({ filter: () => false, filterFrom: from, filterTo: to });
+const without = (all: DecorationSet, from: number, to = from): DecorationSet =>
+  all.update({ filter: () => false, filterFrom: from, filterTo: to });
 
 /** One mask for a span and all that it touches. */
 function widened(all: DecorationSet, span: Span): DecorationSet {
   const found = touching(all, span.from, span.to);
   if (found.some(one => one.from <= span.from && one.to >= span.to)) return all;
   const spans = [span, ...found];
-  return without(all, span.from, span.to).update({ add: [dots().range(Math.min(...spans.map(one => one.from)), Math.max(...spans.map(one => one.to)))] });
+  return without(all, span.from, span.to).update({
+    add: [dots().range(Math.min(...spans.map(one => one.from)), Math.max(...spans.map(one => one.to)))],
+  });
 }
 
 /** Characters around a keystroke that are searched for passwords. */
@@ -76,7 +79,8 @@ function moved(masks: DecorationSet, change: Transaction, type: string): Decorat
     const [start, end] = [change.newDoc.lineAt(from).from, change.newDoc.lineAt(to).to];
     room -= end - start;
     if (room < 0) return;
-    for (const span of secretsIn(change.newDoc.sliceString(start, end), type)) all = widened(all, { from: start + span.from, to: start + span.to });
+    for (const span of secretsIn(change.newDoc.sliceString(start, end), type))
+      all = widened(all, { from: start + span.from, to: start + span.to });
   });
   return all;
 }
@@ -90,16 +94,31 @@ export const masks: Extension = StateField.define<Masks>({
     const { head } = change.newSelection.main;
     const { type } = given ?? now;
     const all = given?.all ?? (change.docChanged ? moved(now.all, change, type!) : now.all);
-    const stays = (): boolean => touching(all, change.startState.selection.main.head).some(one => one.from <= head && head <= one.to);
-    const isOpen = given ? given.staysOpen && now.isOpen : change.docChanged ? change.annotation(Transaction.userEvent) !== undefined : stays();
+    const stays = (): boolean =>
+      touching(all, change.startState.selection.main.head).some(one => one.from <= head && head <= one.to);
+    const isOpen = given
+      ? given.staysOpen && now.isOpen
+      : change.docChanged
+        ? change.annotation(Transaction.userEvent) !== undefined
+        : stays();
     return { all, type, isOpen, drawn: isOpen ? without(all, head) : all };
   },
-  provide: field => [EditorView.decorations.from(field, one => one.drawn), EditorView.atomicRanges.of(view => view.state.field(field).drawn)],
+  provide: field => [
+    EditorView.decorations.from(field, one => one.drawn),
+    EditorView.atomicRanges.of(view => view.state.field(field).drawn),
+  ],
 });
 
 /** `type`: `null` shows all passwords. `note` labels each changed value, `unpairedNote` each added or removed one. `staysOpen`: the value that is being typed is left out. */
-export function mask(view: EditorView, all: Mask[], type: string | null, { note = '', unpairedNote = '', staysOpen = false } = {}): void {
-  const ranges = all.map(({ from, to, isChanged, isUnpaired }) => dots(isUnpaired ? unpairedNote : isChanged ? note : '').range(from, to));
+export function mask(
+  view: EditorView,
+  all: Mask[],
+  type: string | null,
+  { note = '', unpairedNote = '', staysOpen = false } = {},
+): void {
+  const ranges = all.map(({ from, to, isChanged, isUnpaired }) =>
+    dots(isUnpaired ? unpairedNote : isChanged ? note : '').range(from, to),
+  );
   view.dispatch({ effects: setMasks.of({ all: Decoration.set(ranges), type, staysOpen }) });
 }
 
@@ -122,7 +141,11 @@ function near(spans: Mask[], from: number, to: number): Mask[] {
 const KEY_MAX = 80;
 
 /** The last word before a value. */
-const keyBefore = (doc: Text, from: number): string => doc.sliceString(Math.max(0, from - KEY_MAX), from).match(/[\p{L}\p{N}_.-]+/gu)?.at(-1) ?? '';
+const keyBefore = (doc: Text, from: number): string =>
+  doc
+    .sliceString(Math.max(0, from - KEY_MAX), from)
+    .match(/[\p{L}\p{N}_.-]+/gu)
+    ?.at(-1) ?? '';
 
 /** The masks of both texts of a diff. Whatever differs below a mask marks it as changed. */
 export function masksOf(before: Text, after: Text, type: string): [Mask[], Mask[]] {
@@ -130,8 +153,16 @@ export function masksOf(before: Text, after: Text, type: string): [Mask[], Mask[
   if (a.length + b.length === 0) return [a, b];
   for (const chunk of Chunk.build(before, after, DIFF_CONFIG)) {
     const sides = [
-      { doc: before, spans: near(a, chunk.fromA, chunk.toA), edits: chunk.changes.map(one => ({ from: chunk.fromA + one.fromA, to: chunk.fromA + one.toA })) },
-      { doc: after, spans: near(b, chunk.fromB, chunk.toB), edits: chunk.changes.map(one => ({ from: chunk.fromB + one.fromB, to: chunk.fromB + one.toB })) },
+      {
+        doc: before,
+        spans: near(a, chunk.fromA, chunk.toA),
+        edits: chunk.changes.map(one => ({ from: chunk.fromA + one.fromA, to: chunk.fromA + one.toA })),
+      },
+      {
+        doc: after,
+        spans: near(b, chunk.fromB, chunk.toB),
+        edits: chunk.changes.map(one => ({ from: chunk.fromB + one.fromB, to: chunk.fromB + one.toB })),
+      },
     ];
     const values = sides.map(({ doc, spans }) => spans.map(({ from, to }) => doc.sliceString(from, to)));
     const keys = sides.map(({ doc, spans }) => spans.map(({ from }) => keyBefore(doc, from)));
@@ -141,7 +172,10 @@ export function masksOf(before: Text, after: Text, type: string): [Mask[], Mask[
       const otherKeys = new Set(keys[1 - side]);
       spans.forEach((span, at) => {
         // With as many on both sides, each has its counterpart. Otherwise an equal value may belong to another key.
-        const isSame = own.length === others.length ? own[at] === others[at] : known.has(own[at]!) && !edits.some(edit => edit.from < span.to && edit.to > span.from);
+        const isSame =
+          own.length === others.length
+            ? own[at] === others[at]
+            : known.has(own[at]!) && !edits.some(edit => edit.from < span.to && edit.to > span.from);
         if (isSame) return;
         span.isChanged = true;
         span.isUnpaired = own.length !== others.length && !otherKeys.has(keys[side]![at]!);
@@ -177,7 +211,12 @@ export function marginOf(before: Text, after: Text, all: [Mask[], Mask[]]): numb
     }),
   );
   for (let margin = MARGIN_MIN; margin <= MARGIN_MAX; margin += 1) {
-    if (changes.every(({ side, first, next }) => !within[side]!.has(first - margin - 1) && !within[side]!.has(next + margin - 1))) return margin;
+    if (
+      changes.every(
+        ({ side, first, next }) => !within[side]!.has(first - margin - 1) && !within[side]!.has(next + margin - 1),
+      )
+    )
+      return margin;
   }
   return null;
 }
@@ -196,7 +235,13 @@ export function forOneColumn(before: Text, after: Text, all: Mask[]): Text {
   while (newer.includes(dots)) dots += dots;
   const replaced = new Set<Mask>();
   for (let tries = 0; tries < TRIES; tries += 1) {
-    const doc = docOf(withMasks(text, all.filter(one => replaced.has(one)), dots));
+    const doc = docOf(
+      withMasks(
+        text,
+        all.filter(one => replaced.has(one)),
+        dots,
+      ),
+    );
     const removed = Chunk.build(doc, after, DIFF_CONFIG).filter(chunk => chunk.fromA < chunk.toA);
     const count = replaced.size;
     let [shift, next] = [0, 0];

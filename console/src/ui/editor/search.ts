@@ -11,7 +11,8 @@ const searchFromPage = ViewPlugin.define(view => {
     const dialog = [...document.querySelectorAll('[role=dialog]')].at(-1);
     const isInFront = dialog?.contains(view.dom) ?? true;
     const isOlderSide = view.dom.classList.contains('cm-merge-a');
-    const isRendered = view.visibleRanges.length === 1 && view.viewport.from === 0 && view.viewport.to === view.state.doc.length;
+    const isRendered =
+      view.visibleRanges.length === 1 && view.viewport.from === 0 && view.viewport.to === view.state.doc.length;
     if (!isInFront || isOlderSide || isRendered) return;
     event.preventDefault();
     openSearchPanel(view);

@@ -10,7 +10,13 @@ export interface BufferedKeys {
 export const NO_KEYS: BufferedKeys = { text: '', isEntered: false };
 
 /** A placeholder while the palette loads. */
-export function KeyBuffer({ onKeys, onClose }: { onKeys: (change: (before: BufferedKeys) => BufferedKeys) => void; onClose: () => void }) {
+export function KeyBuffer({
+  onKeys,
+  onClose,
+}: {
+  onKeys: (change: (before: BufferedKeys) => BufferedKeys) => void;
+  onClose: () => void;
+}) {
   useLayoutEffect(() => {
     const onKey = (event: KeyboardEvent): void => {
       const { key } = event;

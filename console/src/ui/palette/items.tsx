@@ -56,12 +56,20 @@ function useActions() {
   const place = useNamespaceName();
   const back = (name: ConfigName): Item[] =>
     rights.one('w', 'config', name.namespaceId, name.groupName, name.dataId)
-      ? [{ id: `back ${configPath(name)}`, title: t('Roll back {{name}} in {{place}}', { name: name.dataId, place: place(name.namespaceId) }), hint: name.groupName, act: { what: 'back', name } }]
+      ? [
+          {
+            id: `back ${configPath(name)}`,
+            title: t('Roll back {{name}} in {{place}}', { name: name.dataId, place: place(name.namespaceId) }),
+            hint: name.groupName,
+            act: { what: 'back', name },
+          },
+        ]
       : [];
   const out = (machines: MachineInstance[]): Item[] => {
     const byAddress = new Map<string, MachineInstance[]>();
     for (const one of machines) {
-      if (one.enabled && rights.one('w', 'naming', one.namespaceId, one.groupName, one.serviceName)) byAddress.set(one.ip, [...(byAddress.get(one.ip) ?? []), one]);
+      if (one.enabled && rights.one('w', 'naming', one.namespaceId, one.groupName, one.serviceName))
+        byAddress.set(one.ip, [...(byAddress.get(one.ip) ?? []), one]);
     }
     return [...byAddress].map(([ip, working]) => ({
       id: `out ${ip}`,
@@ -75,7 +83,9 @@ function useActions() {
 
 const where = (namespaceId: string, more: string): ReactNode => (
   <>
-    <NamespaceName id={namespaceId} />{punct(', ')}{more}
+    <NamespaceName id={namespaceId} />
+    {punct(', ')}
+    {more}
   </>
 );
 
@@ -88,20 +98,27 @@ function useFoundProposals(text: string): Item[] {
   const place = useNamespaceName();
   const { data = [] } = useProposals();
   const found = data.filter(one => {
-    const namespaces = [...one.configs, ...(one.rules ? [one.rules] : [])].flatMap(({ namespaceId }) => [namespaceId, place(namespaceId)]);
+    const namespaces = [...one.configs, ...(one.rules ? [one.rules] : [])].flatMap(({ namespaceId }) => [
+      namespaceId,
+      place(namespaceId),
+    ]);
     const isNumber = text.replace(/^(proposal|变更申请)?\s*#?/i, '') === String(one.id);
-    return isNumber || hasWords(text, [titleOf(one), one.author, ...one.configs.map(({ dataId }) => dataId), ...namespaces]);
+    return (
+      isNumber || hasWords(text, [titleOf(one), one.author, ...one.configs.map(({ dataId }) => dataId), ...namespaces])
+    );
   });
-  return [...found.filter(one => one.phase === 'open'), ...found.filter(one => one.phase !== 'open')].slice(0, SHOWN).map(one => ({
-    id: `proposal ${one.id}`,
-    title: titleOf(one),
-    hint: (
-      <>
-        {t('proposal {{number}}', { number: one.id })} <ProposalState proposal={one} />
-      </>
-    ),
-    to: `/proposals/${one.id}`,
-  }));
+  return [...found.filter(one => one.phase === 'open'), ...found.filter(one => one.phase !== 'open')]
+    .slice(0, SHOWN)
+    .map(one => ({
+      id: `proposal ${one.id}`,
+      title: titleOf(one),
+      hint: (
+        <>
+          {t('proposal {{number}}', { number: one.id })} <ProposalState proposal={one} />
+        </>
+      ),
+      to: `/proposals/${one.id}`,
+    }));
 }
 
 export function useGroups({ verb, text, finds, here }: Wanted): Group[] {
@@ -114,8 +131,18 @@ export function useGroups({ verb, text, finds, here }: Wanted): Group[] {
   const proposals = useFoundProposals(text);
   const readable = useReadable();
   const namespaces = readable.filter(one => hasWords(text, [one.namespace, one.namespaceShowName]));
-  const configs = finds.configs.map(one => ({ id: `config ${one.id}`, title: one.dataId, hint: where(one.namespaceId, one.groupName), to: configPath(one) }));
-  const ofPlace = (one: Place): Item => ({ id: `recent ${pathOfPlace(one)}`, title: one.name, hint: where(one.namespaceId, one.groupName), to: pathOfPlace(one) });
+  const configs = finds.configs.map(one => ({
+    id: `config ${one.id}`,
+    title: one.dataId,
+    hint: where(one.namespaceId, one.groupName),
+    to: configPath(one),
+  }));
+  const ofPlace = (one: Place): Item => ({
+    id: `recent ${pathOfPlace(one)}`,
+    title: one.name,
+    hint: where(one.namespaceId, one.groupName),
+    to: pathOfPlace(one),
+  });
   const open = placeOf(here);
   const openConfig = open?.kind === 'config' ? [{ ...open, dataId: open.name }] : [];
   const opened = recentItems(user).flatMap(path => placeOf(path) ?? []);
@@ -127,7 +154,13 @@ export function useGroups({ verb, text, finds, here }: Wanted): Group[] {
   if (verb === 'out') return [{ name: t('Actions'), items: actions.out(finds.machines).slice(0, ACTIONS_ASKED) }];
   if (text === '') {
     return [
-      { name: t('Recently opened'), items: opened.filter(one => pathOfPlace(one) !== (open && pathOfPlace(open))).slice(0, SHOWN).map(ofPlace) },
+      {
+        name: t('Recently opened'),
+        items: opened
+          .filter(one => pathOfPlace(one) !== (open && pathOfPlace(open)))
+          .slice(0, SHOWN)
+          .map(ofPlace),
+      },
       { name: t('Actions'), items: openConfig.flatMap(actions.back) },
       { name: t('Pages'), items: pages.main.map(ofPage) },
     ];
@@ -137,23 +170,93 @@ export function useGroups({ verb, text, finds, here }: Wanted): Group[] {
   const query = encodeURIComponent(text);
   const named = new URLSearchParams({ ...interpretationsOf(text, readable)[0] }).toString();
   const configLists = [
-    { id: 'all names', title: t('Configs with “{{text}}” in the Data ID', { text }), hint: '', to: `/configs?${named}` },
-    { id: 'all contents', title: t('Configs that contain “{{text}}”', { text }), hint: '', to: `/configs?content=${query}` },
+    {
+      id: 'all names',
+      title: t('Configs with “{{text}}” in the Data ID', { text }),
+      hint: '',
+      to: `/configs?${named}`,
+    },
+    {
+      id: 'all contents',
+      title: t('Configs that contain “{{text}}”', { text }),
+      hint: '',
+      to: `/configs?content=${query}`,
+    },
   ];
   const serviceLists = [
-    { id: 'all services', title: t('Services with “{{text}}” in the name', { text }), hint: '', to: `/services?${named}` },
-    { id: 'all machines', title: t('Machines with the address “{{text}}”', { text }), hint: '', to: `/machines?address=${query}` },
+    {
+      id: 'all services',
+      title: t('Services with “{{text}}” in the name', { text }),
+      hint: '',
+      to: `/services?${named}`,
+    },
+    {
+      id: 'all machines',
+      title: t('Machines with the address “{{text}}”', { text }),
+      hint: '',
+      to: `/machines?address=${query}`,
+    },
   ];
   return [
-    ...(isLikeAddress(text) ? [machinesOf(machines), { name: t('Actions'), items: actions.out(finds.machines).slice(0, ACTIONS) }] : []),
+    ...(isLikeAddress(text)
+      ? [machinesOf(machines), { name: t('Actions'), items: actions.out(finds.machines).slice(0, ACTIONS) }]
+      : []),
     { name: t('Configs'), items: configs.slice(0, SHOWN) },
-    { name: t('Services'), items: finds.services.slice(0, SHOWN).map(one => ({ id: `service ${one.namespaceId} ${one.groupName} ${one.name}`, title: one.name, hint: where(one.namespaceId, one.groupName), to: servicePath(one.namespaceId, one.groupName, one.name) })) },
-    { name: 'AI', items: finds.ai.slice(0, SHOWN).map(({ kind, namespaceId, name }) => ({ id: `${kind} ${namespaceId} ${name}`, title: name, hint: where(namespaceId, aiKindName(t, kind)), to: aiPath(kind, namespaceId, name) })) },
+    {
+      name: t('Services'),
+      items: finds.services
+        .slice(0, SHOWN)
+        .map(one => ({
+          id: `service ${one.namespaceId} ${one.groupName} ${one.name}`,
+          title: one.name,
+          hint: where(one.namespaceId, one.groupName),
+          to: servicePath(one.namespaceId, one.groupName, one.name),
+        })),
+    },
+    {
+      name: 'AI',
+      items: finds.ai
+        .slice(0, SHOWN)
+        .map(({ kind, namespaceId, name }) => ({
+          id: `${kind} ${namespaceId} ${name}`,
+          title: name,
+          hint: where(namespaceId, aiKindName(t, kind)),
+          to: aiPath(kind, namespaceId, name),
+        })),
+    },
     { name: t('Pages'), items: matching.slice(0, SHOWN).map(ofPage) },
-    { name: t('Namespaces'), items: namespaces.slice(0, SHOWN).map(one => ({ id: `namespace ${one.namespace}`, title: one.namespaceShowName, hint: one.namespace, to: namespacePath(one.namespace) })) },
+    {
+      name: t('Namespaces'),
+      items: namespaces
+        .slice(0, SHOWN)
+        .map(one => ({
+          id: `namespace ${one.namespace}`,
+          title: one.namespaceShowName,
+          hint: one.namespace,
+          to: namespacePath(one.namespace),
+        })),
+    },
     { name: t('Proposals'), items: proposals },
-    { name: t('Config content'), items: finds.contents.map(one => ({ id: `content ${one.id}`, title: one.dataId, hint: `${place(one.namespaceId)}${punct(': ')}${maskedLine(one)}`, to: configPath(one) })) },
-    { name: t('Users'), items: finds.users.slice(0, SHOWN).map(one => ({ id: `user ${one}`, title: one, hint: '', to: `/access/effective?user=${encodeURIComponent(one)}` })) },
+    {
+      name: t('Config content'),
+      items: finds.contents.map(one => ({
+        id: `content ${one.id}`,
+        title: one.dataId,
+        hint: `${place(one.namespaceId)}${punct(': ')}${maskedLine(one)}`,
+        to: configPath(one),
+      })),
+    },
+    {
+      name: t('Users'),
+      items: finds.users
+        .slice(0, SHOWN)
+        .map(one => ({
+          id: `user ${one}`,
+          title: one,
+          hint: '',
+          to: `/access/effective?user=${encodeURIComponent(one)}`,
+        })),
+    },
     { name: t('Actions'), items: isLikeAddress(text) ? [] : finds.configs.slice(0, ACTIONS).flatMap(actions.back) },
     {
       name: t('Full search'),

@@ -53,7 +53,12 @@ export function usePages(): { main: KnownPage[]; all: KnownPage[] } {
   const { isAdministrator, user } = useSession();
   const rights = useRights();
   const entries = useMenu().flat();
-  const main = [...entries.flatMap(entry => (entry.tabs ?? [entry]).map(({ to, name }) => ({ to, name, within: name === entry.name ? '' : entry.name }))), { to: '/settings', name: t('Settings'), within: '' }];
+  const main = [
+    ...entries.flatMap(entry =>
+      (entry.tabs ?? [entry]).map(({ to, name }) => ({ to, name, within: name === entry.name ? '' : entry.name })),
+    ),
+    { to: '/settings', name: t('Settings'), within: '' },
+  ];
   const [configs, ai] = [rights.any('r', 'config'), rights.any('r', 'ai')];
   const further: [isOffered: boolean, to: string, name: string, within: string][] = [
     [configs, '/configs/stages', t('Compare namespaces'), t('Configs')],
@@ -71,6 +76,14 @@ export function usePages(): { main: KnownPage[]; all: KnownPage[] } {
     [isAdministrator, '/access/refused', t('Client authentication'), t('Access')],
     [isAdministrator, '/migration/following', t('Live sync'), t('Migration')],
   ];
-  const own = user === null ? [] : [{ to: '/settings?change=password', name: t('Change your password'), within: t('Settings') }];
-  return { main, all: [...own, ...main, ...further.filter(([isOffered]) => isOffered).map(([, to, name, within]) => ({ to, name, within }))] };
+  const own =
+    user === null ? [] : [{ to: '/settings?change=password', name: t('Change your password'), within: t('Settings') }];
+  return {
+    main,
+    all: [
+      ...own,
+      ...main,
+      ...further.filter(([isOffered]) => isOffered).map(([, to, name, within]) => ({ to, name, within })),
+    ],
+  };
 }

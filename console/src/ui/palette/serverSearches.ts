@@ -30,10 +30,14 @@ export interface SearchResults {
   isDone: boolean;
 }
 
-const findConfigs = async (params: Params): Promise<ConfigHit[]> => (await get<Page<ConfigHit>>('v3/console/rnacos/configs', { ...params, withoutAi: true, uncreated: true })).pageItems;
+const findConfigs = async (params: Params): Promise<ConfigHit[]> =>
+  (await get<Page<ConfigHit>>('v3/console/rnacos/configs', { ...params, withoutAi: true, uncreated: true })).pageItems;
 
 async function findServices(params: Params & { name: string }): Promise<NamedService[]> {
-  const { pageItems, lost } = await get<Page<ServiceHit> & { lost?: Lost[] }>('v3/console/rnacos/services', { ...params, uncreated: true });
+  const { pageItems, lost } = await get<Page<ServiceHit> & { lost?: Lost[] }>('v3/console/rnacos/services', {
+    ...params,
+    uncreated: true,
+  });
   return [...pageItems, ...lostNamed(lost, params.name)];
 }
 
@@ -44,7 +48,7 @@ export function useSearchResults(text: string, isRested: boolean): SearchResults
   const place = useNamespaceName();
   const readings = interpretationsOf(text, useReadable());
   const [configs, services] = [rights.any('r', 'config'), rights.any('r', 'naming')];
-  const search = <T,>(what: string, enabled: boolean, ask: () => Promise<T>) => ({
+  const search = <T>(what: string, enabled: boolean, ask: () => Promise<T>) => ({
     queryKey: ['palette', what, text, readings],
     enabled: enabled && text !== '',
     queryFn: ask,
@@ -53,19 +57,33 @@ export function useSearchResults(text: string, isRested: boolean): SearchResults
     retry: false,
   });
   /** Results for all interpretations of the query where every word matches the name or location. `namesOf` returns the name first. */
-  const byWords = async <One extends { namespaceId: string }>(ask: (params: Params & { name: string }) => Promise<One[]>, namesOf: (one: One) => string[]): Promise<One[]> => {
+  const byWords = async <One extends { namespaceId: string }>(
+    ask: (params: Params & { name: string }) => Promise<One[]>,
+    namesOf: (one: One) => string[],
+  ): Promise<One[]> => {
     const found = (await Promise.all(readings.map(reading => ask({ ...reading, pageNo: 1, pageSize: ASKED })))).flat();
     const once = new Map(found.map(one => [JSON.stringify([one.namespaceId, namesOf(one)]), one]));
-    const fitting = [...once.values()].filter(one => hasWords(text, [...namesOf(one), one.namespaceId, place(one.namespaceId)]));
+    const fitting = [...once.values()].filter(one =>
+      hasWords(text, [...namesOf(one), one.namespaceId, place(one.namespaceId)]),
+    );
     return bestMatches(fitting, one => namesOf(one)[0]!, readings[0]!.name);
   };
   const found = useQueries({
     queries: [
       search('configs', configs, () => byWords(findConfigs, one => [one.dataId, one.groupName])),
-      search('contents', configs && isRested && text.length >= CONTENT_CHARACTERS_MIN, () => findConfigs({ content: text, withText: true, pageNo: 1, pageSize: CONTENTS })),
+      search('contents', configs && isRested && text.length >= CONTENT_CHARACTERS_MIN, () =>
+        findConfigs({ content: text, withText: true, pageNo: 1, pageSize: CONTENTS }),
+      ),
       search('services', services, () => byWords(findServices, one => [one.name, one.groupName])),
-      search('ai', rights.any('r', 'ai'), () => byWords(async params => (await findAi(params)).pageItems, one => [one.name, one.kind])),
-      search('machines', services && isLikeAddress(text), () => get<MachineInstance[]>('v3/console/rnacos/machines', { address: text })),
+      search('ai', rights.any('r', 'ai'), () =>
+        byWords(
+          async params => (await findAi(params)).pageItems,
+          one => [one.name, one.kind],
+        ),
+      ),
+      search('machines', services && isLikeAddress(text), () =>
+        get<MachineInstance[]>('v3/console/rnacos/machines', { address: text }),
+      ),
       search('users', isAdministrator, () => get<string[]>('v3/auth/user/search', { username: text })),
     ],
   });

@@ -17,9 +17,13 @@ export interface ReleaseCheck<Answer> {
 const DRY: ReleaseOptions = { reason: '', dryRun: true };
 
 /** Whether the error is permanent. An unreachable node may recover. */
-const isFinal = (error: unknown): error is ApiError => error instanceof ApiError && error.status >= 200 && error.status < 500;
+const isFinal = (error: unknown): error is ApiError =>
+  error instanceof ApiError && error.status >= 200 && error.status < 500;
 
-export async function checkRelease<Answer>(send: (route: ReleaseOptions) => Promise<Answer>, canWrite: boolean): Promise<ReleaseCheck<Answer>> {
+export async function checkRelease<Answer>(
+  send: (route: ReleaseOptions) => Promise<Answer>,
+  canWrite: boolean,
+): Promise<ReleaseCheck<Answer>> {
   const tryOut = (route: Partial<ReleaseOptions>): Promise<{ dry?: Answer; error?: unknown }> =>
     send({ ...DRY, ...route }).then(
       dry => ({ dry }),
@@ -28,8 +32,15 @@ export async function checkRelease<Answer>(send: (route: ReleaseOptions) => Prom
   const now = canWrite ? await tryOut({}) : {};
   const write = canWrite && !(now.error instanceof ApiError && now.error.isForbidden);
   const isRuled = needsApproval(now.error);
-  const [usual, emergency] = await Promise.all([write && !isRuled ? now : tryOut({ propose: true }), isRuled && tryOut({ emergencyReason: 'dry run' })]);
+  const [usual, emergency] = await Promise.all([
+    write && !isRuled ? now : tryOut({ propose: true }),
+    isRuled && tryOut({ emergencyReason: 'dry run' }),
+  ]);
   // Other failures are reported by the real request, which can be repeated.
   const obstacle = isFinal(usual.error) ? usual.error : undefined;
-  return { rights: { write, approvals: Number(isRuled), emergency: emergency !== false && !needsApproval(emergency.error) }, dry: usual.dry, obstacle };
+  return {
+    rights: { write, approvals: Number(isRuled), emergency: emergency !== false && !needsApproval(emergency.error) },
+    dry: usual.dry,
+    obstacle,
+  };
 }

@@ -10,7 +10,16 @@ import { AI_GROUPS, aiKindName } from '../../lib/ai/entries';
 import { configPath } from '../../lib/navigation/paths';
 import { type DeliveryStatus, nameOf, listenersOf, deliveryStatusOf } from '../../lib/configs/publishedVersions';
 import { joinList } from '../../lib/common/punctuation';
-import { type Change, type CompletedRelease, NotRevertibleError, type ReleaseOptions, type Undone, inverse, isSkippedByUndo, undo } from '../../lib/configs/releases';
+import {
+  type Change,
+  type CompletedRelease,
+  NotRevertibleError,
+  type ReleaseOptions,
+  type Undone,
+  inverse,
+  isSkippedByUndo,
+  undo,
+} from '../../lib/configs/releases';
 import { useRefresh } from '../../session';
 import { NamespaceName } from '../namespaceLabels';
 import { Dialog } from '../dialogs';
@@ -39,7 +48,8 @@ export function DeliveryProgress({ targets }: { targets: readonly Target[] }) {
   const watched = targets.slice(0, WATCHED_MAX).map(one => ({ name: nameOf(one), grayName: one.grayName }));
   const { data } = useQuery({
     queryKey: ['arrival', watched],
-    queryFn: () => Promise.all(watched.map(async ({ name, grayName }) => deliveryStatusOf(await listenersOf(name), grayName))),
+    queryFn: () =>
+      Promise.all(watched.map(async ({ name, grayName }) => deliveryStatusOf(await listenersOf(name), grayName))),
     // A client that is late after some seconds may stay so.
     refetchInterval: ({ state }) => {
       const isEarly = state.dataUpdateCount < 10;
@@ -59,7 +69,8 @@ export function DeliveryProgress({ targets }: { targets: readonly Target[] }) {
       read.length > 0 && (
         <>
           <HealthBar fine={facts.done} out={facts.all - facts.done} label={counted} /> {counted}{' '}
-          {read.some(one => one.apart.count > 0) && t('Some clients stay on their gray version.')} {targets.length > WATCHED_MAX && t('Only the first {{most}} configs were checked.', { most: WATCHED_MAX })}
+          {read.some(one => one.apart.count > 0) && t('Some clients stay on their gray version.')}{' '}
+          {targets.length > WATCHED_MAX && t('Only the first {{most}} configs were checked.', { most: WATCHED_MAX })}
         </>
       )
     );
@@ -72,27 +83,48 @@ export function DeliveryProgress({ targets }: { targets: readonly Target[] }) {
       <HealthBar fine={have} out={all - have} label={counted} /> {counted}{' '}
       {apart.count > 0 && (
         <strong className="warn">
-          {apart.addresses.length > 0 ? t('These clients stay on their gray version: {{who}}.', { who: some(apart.addresses) }) : t('Some clients stay on their gray version.')}{' '}
+          {apart.addresses.length > 0
+            ? t('These clients stay on their gray version: {{who}}.', { who: some(apart.addresses) })
+            : t('Some clients stay on their gray version.')}{' '}
         </strong>
       )}
       {late.length > 0 && t('Outdated: {{addresses}}.', { addresses: some(late) })}{' '}
-      <Link to={`${configPath(first)}/readers`} className="underline">{t('Listeners')}</Link>
+      <Link to={`${configPath(first)}/readers`} className="underline">
+        {t('Listeners')}
+      </Link>
     </>
   );
 }
 
 type Step = Undone['changes'][number];
 
-const isSameConfig = (one: ConfigName, other: ConfigName): boolean => one.namespaceId === other.namespaceId && one.groupName === other.groupName && one.dataId === other.dataId;
+const isSameConfig = (one: ConfigName, other: ConfigName): boolean =>
+  one.namespaceId === other.namespaceId && one.groupName === other.groupName && one.dataId === other.dataId;
 
-const isSameText = (one: Target, other: Target): boolean => isSameConfig(one, other) && (one.grayName ?? '') === (other.grayName ?? '');
+const isSameText = (one: Target, other: Target): boolean =>
+  isSameConfig(one, other) && (one.grayName ?? '') === (other.grayName ?? '');
 
 /** The gray release that an undo starts again, unless its whole config comes back. */
 const grayReleaseIn = (changes: Step[]): Step | undefined =>
-  changes.find(one => one.grayName === 'beta' && one.action === 'create' && changes.every(other => isSameConfig(one, other) && (other === one || other.action !== 'create')));
+  changes.find(
+    one =>
+      one.grayName === 'beta' &&
+      one.action === 'create' &&
+      changes.every(other => isSameConfig(one, other) && (other === one || other.action !== 'create')),
+  );
 
 /** Reverts a release, immediately or by the route that a rule requires. `onUndone` replaces the notice above the page. */
-export function Undoing({ made, asks = false, onUndone, onClose }: { made: CompletedRelease; asks?: boolean; onUndone?: () => unknown; onClose: () => void }) {
+export function Undoing({
+  made,
+  asks = false,
+  onUndone,
+  onClose,
+}: {
+  made: CompletedRelease;
+  asks?: boolean;
+  onUndone?: () => unknown;
+  onClose: () => void;
+}) {
   const { t } = useTranslation();
   const notify = useNotify();
   const go = useNavigate();
@@ -102,8 +134,13 @@ export function Undoing({ made, asks = false, onUndone, onClose }: { made: Compl
   const isKnown = Boolean(made.changes?.length);
   const told = ({ changes }: Undone): string => {
     const count = changes.filter(one => one.action === 'keep').length;
-    const left = [count > 0 && t('{{count}} configs were changed later and were not reverted.', { count }), changes.some(one => one.action === 'final') && t('Some changes cannot be reverted.')];
-    const grayRelease = grayReleaseIn(changes) && t('The gray release is running again. Its clients stay on the gray version until you stop it.');
+    const left = [
+      count > 0 && t('{{count}} configs were changed later and were not reverted.', { count }),
+      changes.some(one => one.action === 'final') && t('Some changes cannot be reverted.'),
+    ];
+    const grayRelease =
+      grayReleaseIn(changes) &&
+      t('The gray release is running again. Its clients stay on the gray version until you stop it.');
     return [t('Reverted.'), grayRelease, ...left].filter(Boolean).join(' ');
   };
   const send = async (route: ReleaseOptions): Promise<Undone> => {
@@ -129,7 +166,12 @@ export function Undoing({ made, asks = false, onUndone, onClose }: { made: Compl
       atOnce={!asks}
       changes={made.changes && inverse(made.changes).filter(one => !staying.some(other => isSameText(one, other)))}
       send={send}
-      preview={dry => <Listed changes={dry.changes.filter(one => !isKnown || isSkippedByUndo(one) || one.grayName)} all={dry.changes} />}
+      preview={dry => (
+        <Listed
+          changes={dry.changes.filter(one => !isKnown || isSkippedByUndo(one) || one.grayName)}
+          all={dry.changes}
+        />
+      )}
       onDone={({ answer, isProposed }) => !isProposed && (onUndone ? onUndone() : leadOn(answer))}
       onClose={onClose}
     />
@@ -152,9 +194,18 @@ function DeadEnd({ end, made, onClose }: { end: NotRevertibleError; made: readon
         <p className="warn" role="alert">
           {end.message}
         </p>
-        {configs.length > 0 && <p className="second">{t('Nothing was changed. You can roll back to an earlier version in the history.')}</p>}
+        {configs.length > 0 && (
+          <p className="second">{t('Nothing was changed. You can roll back to an earlier version in the history.')}</p>
+        )}
         {configs.slice(0, LISTED_MAX).map((one, at) => (
-          <SupersededChange key={at} name={nameOf(one)} grayName={one.grayName} released={made.find(other => isSameText(one, other))} isShown={at < SHOWN_MAX} onLeave={close} />
+          <SupersededChange
+            key={at}
+            name={nameOf(one)}
+            grayName={one.grayName}
+            released={made.find(other => isSameText(one, other))}
+            isShown={at < SHOWN_MAX}
+            onLeave={close}
+          />
         ))}
         {configs.length > LISTED_MAX && <p>{t('and {{count}} more', { count: configs.length - LISTED_MAX })}</p>}
         <Listed changes={end.changes.filter(one => !isConfig(one))} all={end.changes} />
@@ -177,13 +228,24 @@ function ForGray({ step, all }: { step: Step; all: Step[] }) {
   const grayScope = useGrayScope();
   const [name, grayName] = [nameOf(step), step.grayName!];
   // A gray version that has ended has its rule only in the history.
-  const { data } = useQuery({ queryKey: ['rules of variants', name], queryFn: () => get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: ROWS_MAX, withMd5: true }), gcTime: 0 });
+  const { data } = useQuery({
+    queryKey: ['rules of variants', name],
+    queryFn: () =>
+      get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: ROWS_MAX, withMd5: true }),
+    gcTime: 0,
+  });
   const grayRule = data?.pageItems.find(row => row.grayName === grayName)?.grayRule;
   const who = grayRule ? grayScope({ grayName, grayRule }) : grayName;
-  if (step.action === 'remove') return t('The gray release stops, and {{who}} will return to the stable version.', { who });
+  if (step.action === 'remove')
+    return t('The gray release stops, and {{who}} will return to the stable version.', { who });
   const wasReleasedToAll = all.some(one => isSameConfig(one, step) && !one.grayName && one.action === 'change');
   return wasReleasedToAll ? (
-    <span className="warn">{t('The gray release restarts: {{who}} will stay on the gray version until you stop it. All other clients return to the previous stable version.', { who })}</span>
+    <span className="warn">
+      {t(
+        'The gray release restarts: {{who}} will stay on the gray version until you stop it. All other clients return to the previous stable version.',
+        { who },
+      )}
+    </span>
   ) : (
     t('The gray release restarts: {{who}} will get the gray version.', { who })
   );
@@ -191,12 +253,29 @@ function ForGray({ step, all }: { step: Step; all: Step[] }) {
 
 function Listed({ changes, all }: { changes: Step[]; all: Step[] }) {
   const { t } = useTranslation();
-  const actions = { create: t('will be restored'), change: t('will return to its previous content and attributes'), remove: t('will be deleted'), keep: t('was changed later and will not be reverted'), final: t('cannot be reverted') };
-  const lineOf = ({ namespaceId, groupName, dataId, grayName, action, isResource }: Step): [name: string, namespaceId: string, what: string] => {
+  const actions = {
+    create: t('will be restored'),
+    change: t('will return to its previous content and attributes'),
+    remove: t('will be deleted'),
+    keep: t('was changed later and will not be reverted'),
+    final: t('cannot be reverted'),
+  };
+  const lineOf = ({
+    namespaceId,
+    groupName,
+    dataId,
+    grayName,
+    action,
+    isResource,
+  }: Step): [name: string, namespaceId: string, what: string] => {
     const kind = isResource ? (groupName === 'skill' ? 'skill' : 'prompt') : AI_GROUPS[groupName];
     if (!kind) return [[groupName, dataId, grayName].filter(Boolean).join(' / '), namespaceId, actions[action]];
     // The configs that store an MCP server or an agent go back together, and make one line.
-    return [`${aiKindName(t, kind)}${isResource ? ` ${dataId}` : ''}`, namespaceId, action === 'keep' || action === 'final' ? actions[action] : t('will return to its previous state')];
+    return [
+      `${aiKindName(t, kind)}${isResource ? ` ${dataId}` : ''}`,
+      namespaceId,
+      action === 'keep' || action === 'final' ? actions[action] : t('will return to its previous state'),
+    ];
   };
   const lines = [...new Map(changes.map(step => [lineOf(step).join(), step]))];
   if (lines.length === 0) return null;
@@ -206,7 +285,12 @@ function Listed({ changes, all }: { changes: Step[]; all: Step[] }) {
         const [name, namespaceId, what] = lineOf(step);
         return (
           <li key={key}>
-            <strong>{name}</strong> (<NamespaceName id={namespaceId} />) {step.grayName && (step.action === 'create' || step.action === 'remove') ? <ForGray step={step} all={all} /> : what}
+            <strong>{name}</strong> (<NamespaceName id={namespaceId} />){' '}
+            {step.grayName && (step.action === 'create' || step.action === 'remove') ? (
+              <ForGray step={step} all={all} />
+            ) : (
+              what
+            )}
           </li>
         );
       })}
@@ -215,7 +299,15 @@ function Listed({ changes, all }: { changes: Step[]; all: Step[] }) {
   );
 }
 
-export function UndoButton({ made, asks, onUndone }: { made: CompletedRelease; asks?: boolean; onUndone?: () => unknown }) {
+export function UndoButton({
+  made,
+  asks,
+  onUndone,
+}: {
+  made: CompletedRelease;
+  asks?: boolean;
+  onUndone?: () => unknown;
+}) {
   const { t } = useTranslation();
   const [undoes, setUndoes] = useState(false);
   return (

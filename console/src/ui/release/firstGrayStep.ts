@@ -2,7 +2,13 @@
 
 import { useQuery } from '@tanstack/react-query';
 import type { ConfigName } from '../../api/configTypes';
-import { type PercentPlan, nameOf, planPercent, grayVersionsOf, listenersOf } from '../../lib/configs/publishedVersions';
+import {
+  type PercentPlan,
+  nameOf,
+  planPercent,
+  grayVersionsOf,
+  listenersOf,
+} from '../../lib/configs/publishedVersions';
 
 export const FIRST_PERCENT = 10;
 
@@ -14,5 +20,13 @@ async function firstStep(name: ConfigName): Promise<PercentPlan | null> {
 
 export function useFirstStep(config: ConfigName | undefined): PercentPlan | null {
   const name = config && nameOf(config);
-  return useQuery({ queryKey: ['first step', name], queryFn: () => firstStep(name!), enabled: name !== undefined, staleTime: 10_000, retry: false }).data ?? null;
+  return (
+    useQuery({
+      queryKey: ['first step', name],
+      queryFn: () => firstStep(name!),
+      enabled: name !== undefined,
+      staleTime: 10_000,
+      retry: false,
+    }).data ?? null
+  );
 }

@@ -8,7 +8,8 @@ export function GrayReach({ plan: { reached, listening, silent } }: { plan: Perc
   return (
     <p role="status" className={silent.length > 0 ? 'warn' : 'second'}>
       {t('Reaches {{reached}} of {{listening}} listening addresses.', { reached, listening })}{' '}
-      {silent.length > 0 && t('These nodes did not report their listeners: {{nodes}}', { nodes: joinList(silent.map(String)) })}
+      {silent.length > 0 &&
+        t('These nodes did not report their listeners: {{nodes}}', { nodes: joinList(silent.map(String)) })}
     </p>
   );
 }

@@ -10,7 +10,13 @@ import { normalizeLineEndings } from '../../lib/text/lineEndings';
 import { sentence, formatMessage } from '../../lib/common/numberAndTimeFormat';
 import { revealed, withReturnsMarked } from '../../lib/text/invisibleChars';
 import { lazyComponent } from '../../lib/browser/lazyImport';
-import { isUsualPriority, ruleText, nameOf, fetchNewestVersion, grayVersionsOf } from '../../lib/configs/publishedVersions';
+import {
+  isUsualPriority,
+  ruleText,
+  nameOf,
+  fetchNewestVersion,
+  grayVersionsOf,
+} from '../../lib/configs/publishedVersions';
 import { punct } from '../../lib/common/punctuation';
 import { type AttributeChange, type Change, changedAttributes, grayKeyOf } from '../../lib/configs/releases';
 import '../../styles/release.css';
@@ -56,8 +62,16 @@ export function Attributes({ changed: all }: { changed: readonly AttributeChange
     grayRuleExp: t('Gray rule'),
     grayPriority: t('Priority'),
   };
-  const shown = (name: string, value: string): string => (value === '' ? t('(none)') : name === 'encryptedDataKey' ? '••••••••' : revealed(name === 'grayRuleExp' ? ruleText(value) : value));
-  const changed = all.filter(one => one.name !== 'grayPriority' || [one.live, one.proposed].some(value => value !== '' && !isUsualPriority(value)));
+  const shown = (name: string, value: string): string =>
+    value === ''
+      ? t('(none)')
+      : name === 'encryptedDataKey'
+        ? '••••••••'
+        : revealed(name === 'grayRuleExp' ? ruleText(value) : value);
+  const changed = all.filter(
+    one =>
+      one.name !== 'grayPriority' || [one.live, one.proposed].some(value => value !== '' && !isUsualPriority(value)),
+  );
   if (changed.length === 0) return null;
   return (
     <dl className="changed-attributes">
@@ -82,9 +96,19 @@ export function Attributes({ changed: all }: { changed: readonly AttributeChange
 export function UnaffectedClients({ name, ending = [] }: { name: ConfigName; ending?: (string | undefined)[] }) {
   const { t } = useTranslation();
   const who = useGrayScope();
-  const { data = [] } = useQuery({ queryKey: ['variants', nameOf(name)], queryFn: () => grayVersionsOf(nameOf(name)), gcTime: 0 });
+  const { data = [] } = useQuery({
+    queryKey: ['variants', nameOf(name)],
+    queryFn: () => grayVersionsOf(nameOf(name)),
+    gcTime: 0,
+  });
   const staying = data.filter(one => !ending.includes(one.grayName));
-  return staying.length > 0 && <p className="warn">{t('These clients stay on their gray version: {{who}}', { who: staying.map(who).join(punct('; ')) })}</p>;
+  return (
+    staying.length > 0 && (
+      <p className="warn">
+        {t('These clients stay on their gray version: {{who}}', { who: staying.map(who).join(punct('; ')) })}
+      </p>
+    )
+  );
 }
 
 export function Preview({ changes, mistakes = [] }: { changes: readonly Change[]; mistakes?: (SyntaxIssue | null)[] }) {
@@ -94,7 +118,10 @@ export function Preview({ changes, mistakes = [] }: { changes: readonly Change[]
   const left = changes.filter((_, at) => !isListed(at)).length;
   return (
     <>
-      {changes.map((one, at) => isListed(at) && <One key={at} change={one} all={changes} issue={mistakes[at]} isShown={at < SHOWN_MAX} />)}
+      {changes.map(
+        (one, at) =>
+          isListed(at) && <One key={at} change={one} all={changes} issue={mistakes[at]} isShown={at < SHOWN_MAX} />,
+      )}
       {left > 0 && (
         <p>
           <button type="button" className="button" onClick={() => setShowsAll(true)}>
@@ -108,28 +135,59 @@ export function Preview({ changes, mistakes = [] }: { changes: readonly Change[]
 
 function ChangeDiff({ change }: { change: Change }) {
   const { t } = useTranslation();
-  return <Diff before={withReturnsMarked(change.before?.content ?? '')} after={withReturnsMarked(change.after?.content ?? '')} type={typeOf(change)} labels={[t('Current version'), t('After')]} />;
+  return (
+    <Diff
+      before={withReturnsMarked(change.before?.content ?? '')}
+      after={withReturnsMarked(change.after?.content ?? '')}
+      type={typeOf(change)}
+      labels={[t('Current version'), t('After')]}
+    />
+  );
 }
 
 /** The clients of a stopped gray release get the stable version, so the diff is against that, if there is one. */
 function BackToStable({ change }: { change: Change }) {
   const { t } = useTranslation();
-  const { data: stable, isPending } = useQuery({ queryKey: ['stable version', nameOf(change)], queryFn: () => fetchNewestVersion(nameOf(change)), gcTime: 0, retry: false });
+  const { data: stable, isPending } = useQuery({
+    queryKey: ['stable version', nameOf(change)],
+    queryFn: () => fetchNewestVersion(nameOf(change)),
+    gcTime: 0,
+    retry: false,
+  });
   if (isPending) return <div className="editor" />;
   if (!stable) return <ChangeDiff change={change} />;
   const gray = change.before?.content ?? '';
   if (gray === stable.content) return <p className="second">{t('The gray and stable versions are identical.')}</p>;
-  return <Diff before={withReturnsMarked(gray)} after={withReturnsMarked(stable.content)} type={typeOf(change)} labels={[t('Current version'), t('Stable version')]} />;
+  return (
+    <Diff
+      before={withReturnsMarked(gray)}
+      after={withReturnsMarked(stable.content)}
+      type={typeOf(change)}
+      labels={[t('Current version'), t('Stable version')]}
+    />
+  );
 }
 
-function One({ change, all, issue, isShown }: { change: Change; all: readonly Change[]; issue: SyntaxIssue | null | undefined; isShown: boolean }) {
+function One({
+  change,
+  all,
+  issue,
+  isShown,
+}: {
+  change: Change;
+  all: readonly Change[];
+  issue: SyntaxIssue | null | undefined;
+  isShown: boolean;
+}) {
   const { t } = useTranslation();
   const who = useGrayScope();
   const [shows, setShows] = useState(isShown);
   const { namespaceId, groupName, dataId, before, after } = change;
   const gray = grayKeyOf(change);
   const isSame = before?.content === after?.content;
-  const siblings = shows ? all.filter(one => one.namespaceId === namespaceId && one.groupName === groupName && one.dataId === dataId) : [];
+  const siblings = shows
+    ? all.filter(one => one.namespaceId === namespaceId && one.groupName === groupName && one.dataId === dataId)
+    : [];
   // The heading already shows the gray rule.
   const changed = changedAttributes(change).filter(one => one.live !== '' || !one.name.startsWith('gray'));
   return (
@@ -137,11 +195,17 @@ function One({ change, all, issue, isShown }: { change: Change; all: readonly Ch
       <h3>
         {revealed(dataId)}{' '}
         <span className="second">
-          <NamespaceName id={namespaceId} />{punct(', ')}{revealed(groupName)}
+          <NamespaceName id={namespaceId} />
+          {punct(', ')}
+          {revealed(groupName)}
         </span>{' '}
         {gray && <span className="tag gray">{t('Gray version for {{who}}', { who: who(gray) })}</span>}
       </h3>
-      {!after && <p className={gray ? 'second' : 'bad'}>{gray ? t('This gray release will end.') : t('This config will be deleted.')}</p>}
+      {!after && (
+        <p className={gray ? 'second' : 'bad'}>
+          {gray ? t('This gray release will end.') : t('This config will be deleted.')}
+        </p>
+      )}
       <Attributes changed={changed} />
       {issue && (
         <p className="bad" role="alert">
@@ -160,7 +224,9 @@ function One({ change, all, issue, isShown }: { change: Change; all: readonly Ch
       ) : (
         // The end of a gray version beside another change of its config would show the same lines twice.
         (after || !gray || siblings.length === 1) && (
-          <Suspense fallback={<div className="editor" />}>{gray && !after ? <BackToStable change={change} /> : <ChangeDiff change={change} />}</Suspense>
+          <Suspense fallback={<div className="editor" />}>
+            {gray && !after ? <BackToStable change={change} /> : <ChangeDiff change={change} />}
+          </Suspense>
         )
       )}
     </section>

@@ -33,12 +33,28 @@ export function TimeField({ when, onChange }: { when: When; onChange: (when: Whe
   const today = partsOf(openedMs).day;
   const { timeZone } = new Intl.DateTimeFormat().resolvedOptions();
   const atMs = read(when);
-  const help = atMs && atMs <= openedMs ? t('This time is in the past. Choose a later one.') : atMs ? t('Scheduled for {{time}}.', { time: formatSchedule(atMs, i18n.language) }) : t('In your time zone, {{zone}}. Leave empty for no schedule.', { zone: timeZone });
+  const help =
+    atMs && atMs <= openedMs
+      ? t('This time is in the past. Choose a later one.')
+      : atMs
+        ? t('Scheduled for {{time}}.', { time: formatSchedule(atMs, i18n.language) })
+        : t('In your time zone, {{zone}}. Leave empty for no schedule.', { zone: timeZone });
   return (
     <Field name={t('Publish at')} help={help}>
       <span className="row release-time">
-        <input type="date" min={today} value={when.day} onChange={event => onChange({ ...when, day: event.target.value })} />
-        <input className="time" placeholder="22:30" aria-label={t('{{label}}: time', { label: t('Publish at') })} value={when.time} onChange={event => onChange({ ...when, time: event.target.value })} />
+        <input
+          type="date"
+          min={today}
+          value={when.day}
+          onChange={event => onChange({ ...when, day: event.target.value })}
+        />
+        <input
+          className="time"
+          placeholder="22:30"
+          aria-label={t('{{label}}: time', { label: t('Publish at') })}
+          value={when.time}
+          onChange={event => onChange({ ...when, time: event.target.value })}
+        />
       </span>
     </Field>
   );

@@ -26,7 +26,12 @@ interface Props {
 
 export function SupersededChange({ name, grayName, released, isShown, onLeave }: Props) {
   const { t } = useTranslation();
-  const query = useQuery({ queryKey: ['published instead', name, grayName], queryFn: () => fetchNewestVersion(name, grayName), enabled: isShown && released !== undefined, gcTime: 0 });
+  const query = useQuery({
+    queryKey: ['published instead', name, grayName],
+    queryFn: () => fetchNewestVersion(name, grayName),
+    enabled: isShown && released !== undefined,
+    gcTime: 0,
+  });
   const [before, after] = [released?.after?.content ?? '', query.data?.content ?? ''];
   return (
     <section className="release-change">
@@ -44,7 +49,12 @@ export function SupersededChange({ name, grayName, released, isShown, onLeave }:
       {query.error && <Failed error={query.error} again={() => void query.refetch()} />}
       {query.isSuccess && before !== after && (
         <Suspense fallback={<div className="editor" />}>
-          <Diff before={withReturnsMarked(before)} after={withReturnsMarked(after)} type={query.data?.type ?? 'text'} labels={[t('This release'), t('Current version')]} />
+          <Diff
+            before={withReturnsMarked(before)}
+            after={withReturnsMarked(after)}
+            type={query.data?.type ?? 'text'}
+            labels={[t('This release'), t('Current version')]}
+          />
         </Suspense>
       )}
     </section>

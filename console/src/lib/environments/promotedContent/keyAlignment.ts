@@ -19,7 +19,11 @@ const ACTIVATION = /^spring\.(config\.activate\.|profiles($|\[))/;
 function itemsOf(entries: Entries, list: string, marks: readonly string[]): Map<string, Map<string, string>> {
   const [items, prefix] = [new Map<string, Map<string, string>>(), plainKey(list)];
   for (const [key, { value }] of entries) {
-    const [, index, rest = ''] = (key.startsWith(prefix) && documentOf(key) === documentOf(list) && /^(\[\d+\])(.*)/s.exec(plainKey(key).slice(prefix.length))) || [];
+    const [, index, rest = ''] =
+      (key.startsWith(prefix) &&
+        documentOf(key) === documentOf(list) &&
+        /^(\[\d+\])(.*)/s.exec(plainKey(key).slice(prefix.length))) ||
+      [];
     if (index === undefined) continue;
     if (!items.has(index)) items.set(index, new Map());
     if (!isEnvironmentKey(marks, key)) items.get(index)!.set(rest, value);
@@ -31,21 +35,29 @@ function itemsOf(entries: Entries, list: string, marks: readonly string[]): Map<
 export function withWholeLists(marks: readonly string[], keys: string[]): string[] {
   const listsOf = (key: string): string[] => [...key.matchAll(/\[\d+\]/g)].map(found => key.slice(0, found.index));
   const mixed = new Set(keys.filter(key => !isEnvironmentKey(marks, key)).flatMap(listsOf));
-  return [...marks, ...[...new Set(keys.flatMap(listsOf))].filter(list => list && !mixed.has(list) && !isEnvironmentKey(marks, list))];
+  return [
+    ...marks,
+    ...[...new Set(keys.flatMap(listsOf))].filter(list => list && !mixed.has(list) && !isEnvironmentKey(marks, list)),
+  ];
 }
 
 /** The index of each item of one list in the other, unless only the first has it. */
 function matchItems(own: ReturnType<typeof itemsOf>, other: ReturnType<typeof itemsOf>): Map<string, string> {
-  const isUnique = (field: string): boolean => [own, other].every(all => new Set([undefined, ...[...all.values()].map(one => one.get(field))]).size > all.size);
+  const isUnique = (field: string): boolean =>
+    [own, other].every(all => new Set([undefined, ...[...all.values()].map(one => one.get(field))]).size > all.size);
   const field = IDENTITIES.find(isUnique);
-  const [ours = [], theirs = []] = [own, other].map(all => [...all.values()].map(one => (field ? one.get(field)! : JSON.stringify([...one].sort()))));
+  const [ours = [], theirs = []] = [own, other].map(all =>
+    [...all.values()].map(one => (field ? one.get(field)! : JSON.stringify([...one].sort()))),
+  );
   const [indexes, isEqual] = [[...other.keys()], JSON.stringify(ours) === JSON.stringify(theirs)];
   const matches = [...own.keys()].flatMap((index, at): [string, string][] => {
     const found = indexes[isEqual ? at : theirs.indexOf(ours[at]!)];
     return found ? [[index, found]] : [];
   });
   // If both lists have an item of their own, it may have been edited rather than replaced.
-  const isAmbiguous = [ours, theirs].some(all => new Set(all).size < all.length) || (matches.length < own.size && matches.length < other.size);
+  const isAmbiguous =
+    [ours, theirs].some(all => new Set(all).size < all.length) ||
+    (matches.length < own.size && matches.length < other.size);
   if (!isEqual && isAmbiguous) throw new Uncertain();
   return new Map(matches);
 }
@@ -71,9 +83,15 @@ export function translator(own: Entries, other: Entries, marks: readonly string[
     const { condition, names } = ours.get(documentOf(key))!;
     const head = [plainKey(key).split('[')[0]!];
     const unmarked = (all: string[]): string => JSON.stringify(all.filter(name => !isEnvironmentKey(marks, name)));
-    const tests = [() => true, (all: string[]) => all.some(name => isEnvironmentKey(head, name)), (all: string[]) => unmarked(all) === unmarked(names)];
+    const tests = [
+      () => true,
+      (all: string[]) => all.some(name => isEnvironmentKey(head, name)),
+      (all: string[]) => unmarked(all) === unmarked(names),
+    ];
     for (const test of tests) {
-      const [here = [], there = []] = [ours, theirs].map(all => [...all].filter(([, one]) => one.condition === condition && test(one.names)));
+      const [here = [], there = []] = [ours, theirs].map(all =>
+        [...all].filter(([, one]) => one.condition === condition && test(one.names)),
+      );
       if (here.length === 1 && there.length === 1) return there[0]![0];
     }
     throw new Uncertain();
@@ -86,7 +104,8 @@ export function translator(own: Entries, other: Entries, marks: readonly string[
       let translated: string | undefined = part;
       if (/^\[\d+\]$/.test(part) && !isEnvironmentKey(marks, from)) {
         const list = keyIn(documentOf(key), from);
-        if (!lists.has(list)) lists.set(list, matchItems(itemsOf(own, list, marks), itemsOf(other, keyIn(document, to), marks)));
+        if (!lists.has(list))
+          lists.set(list, matchItems(itemsOf(own, list, marks), itemsOf(other, keyIn(document, to), marks)));
         translated = lists.get(list)!.get(part);
         // An item that is marked as a whole must be neither added nor removed.
         if (translated === undefined && isEnvironmentKey(marks, from + part)) throw new Uncertain();
