@@ -403,7 +403,7 @@ fn start_consensus(
         connections.has_token(),
         client_authentication,
     );
-    drop(node.spawn(engine::urgent::run_with_priority(Box::pin(core.run()))));
+    drop(node.spawn(engine::priority_tasks::run_with_priority(Box::pin(core.run()))));
     Ok((handle, writer))
 }
 

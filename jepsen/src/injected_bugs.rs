@@ -39,7 +39,7 @@ pub enum DetectingScenario {
     Naming,
 }
 
-/// The injected bugs of `crates/domain/src/seeded.rs` that these scenarios must detect. Other tests cover the rest.
+/// The injected bugs of `crates/domain/src/injected_bugs.rs` that these scenarios must detect. Other tests cover the rest.
 pub const BUGS: [InjectedBug; 9] = [
     InjectedBug {
         name: "stale-read",

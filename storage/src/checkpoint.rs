@@ -253,7 +253,7 @@ impl CheckpointFile {
         this.write_both_slots(mark)?;
         this.file.sync_all().map_err(error)?;
         if let Some(dir) = path.parent() {
-            crate::dir::sync_directory(dir)?;
+            crate::layout::sync_directory(dir)?;
         }
         Ok(this)
     }

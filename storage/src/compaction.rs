@@ -19,7 +19,7 @@ use raft::Index;
 use crate::error::StorageError;
 use crate::incremental_sync::sync_new_tables;
 use crate::space::InsufficientSpace;
-use crate::store::Store;
+use crate::state_store::Store;
 pub(crate) use plan::GARBAGE_BYTES_MIN;
 use plan::{COMPACTION_HEADROOM_BYTES, CompactionPlan, LEVELED_TRIGGER_RUNS, SCAN_MEMORY_BYTES_MAX};
 

@@ -14,11 +14,11 @@ use raft::{
 };
 
 use crate::checkpoint::{CheckpointFile, CheckpointSlots, LogCheckpoint};
-use crate::dir::{self, DataDirLock, FORMAT_VERSION, FormatFile, Paths};
 use crate::error::{OpenError, StorageError};
 use crate::fault::{FailPoint, Faults};
 use crate::hard_state::{CompactionRecord, HardStateRecord};
 use crate::journal;
+use crate::layout::{self, DataDirLock, FORMAT_VERSION, FormatFile, Paths};
 use crate::log::{Wal, WalChange, entry_position};
 use crate::open::{self, OpenMode};
 use crate::space::{DiskBudget, statvfs};
@@ -89,11 +89,11 @@ impl DataDir {
         let paths = Paths {
             root: dir.as_ref().to_owned(),
         };
-        dir::create_directory_durably(&paths.root).map_err(|error| match error {
+        layout::create_directory_durably(&paths.root).map_err(|error| match error {
             StorageError::File { what, path, source } => OpenError::io(what, path, source),
             other => other.into(),
         })?;
-        dir::reject_foreign_files(&paths)?;
+        layout::reject_foreign_files(&paths)?;
         let lock = DataDirLock::acquire(&paths)?;
         DataDir::from_locked_directory(paths, lock, faults)
     }
@@ -106,13 +106,13 @@ impl DataDir {
         let paths = Paths {
             root: dir.as_ref().to_owned(),
         };
-        dir::reject_foreign_files(&paths)?;
+        layout::reject_foreign_files(&paths)?;
         let lock = DataDirLock::acquire_read_only(&paths)?;
         DataDir::from_locked_directory(paths, lock, Faults::default())
     }
 
     fn from_locked_directory(paths: Paths, lock: DataDirLock, faults: Faults) -> Result<DataDir, OpenError> {
-        if dir::exists(&paths.restore_marker_file())? {
+        if layout::exists(&paths.restore_marker_file())? {
             return Err(OpenError::RestoreUnfinished { folder: paths.root });
         }
         DataDir::read(paths, lock, faults)
@@ -177,7 +177,7 @@ impl DataDir {
             self.paths.state_dir(),
             self.paths.checkpoint_file(),
         ] {
-            dir::move_to_quarantine(&self.paths, &leftover)?;
+            layout::move_to_quarantine(&self.paths, &leftover)?;
         }
         let mark = LogCheckpoint {
             cluster_id,
@@ -231,7 +231,7 @@ impl DataDir {
         };
         self.reject_existing_data()?;
         for leftover in [self.paths.wal(), self.paths.state_dir()] {
-            dir::move_to_quarantine(&self.paths, &leftover)?;
+            layout::move_to_quarantine(&self.paths, &leftover)?;
         }
         self.create_wal(beginning)?;
         self.check_failpoint(FailPoint::FormationWal)?;
@@ -240,8 +240,8 @@ impl DataDir {
         if let Some(tables) = tables {
             fill(&tables)?;
         }
-        dir::create_directory_durably(&self.paths.snapshots())?;
-        dir::sync_directory(&self.paths.root)?;
+        layout::create_directory_durably(&self.paths.snapshots())?;
+        layout::sync_directory(&self.paths.root)?;
         self.check_failpoint(FailPoint::FormationState)?;
         membership::store(&self.paths.members_file(), memberships, &self.faults)?;
         let CheckpointSlots::Read { mark, sequence, .. } = self.slots else {
@@ -281,7 +281,7 @@ impl DataDir {
             paths.snapshots(),
             paths.quarantine_dir(),
         ] {
-            dir::make_private(&path);
+            layout::make_private(&path);
         }
         open::open(self, options, OpenMode::Normal)
     }
@@ -409,7 +409,7 @@ pub(crate) fn describe_existing_data(paths: &Paths) -> Result<Option<String>, St
             }
         }
     }
-    let snapshots = !dir::list(&paths.snapshots())?.is_empty();
+    let snapshots = !layout::list(&paths.snapshots())?.is_empty();
     Ok(snapshots.then(|| "snapshots/ has files".to_owned()))
 }
 
@@ -426,9 +426,10 @@ fn is_initial_log_item(item: &journal::BatchItem<'_>) -> bool {
 
 /// Returns whether any keyspace except fjall's internal one (number 0) has a table file.
 pub(crate) fn has_tables(database: &Path) -> Result<bool, StorageError> {
-    for keyspace in dir::list(&database.join("keyspaces"))? {
-        let is_ours = dir::file_number(&keyspace).is_some_and(|number| number > 0);
-        if is_ours && dir::is_directory(&keyspace)? && !dir::list(&keyspace.join("tables"))?.is_empty() {
+    for keyspace in layout::list(&database.join("keyspaces"))? {
+        let is_ours = layout::file_number(&keyspace).is_some_and(|number| number > 0);
+        if is_ours && layout::is_directory(&keyspace)? && !layout::list(&keyspace.join("tables"))?.is_empty()
+        {
             return Ok(true);
         }
     }

@@ -15,10 +15,10 @@ use std::path::{Path, PathBuf};
 
 use fjall::CompressionType;
 
-use crate::dir::{self, Paths};
 use crate::error::StorageError;
 use crate::fjall_internals::{self, LsmTree};
 use crate::journal::{self, DatabaseKind};
+use crate::layout::{self, Paths};
 use crate::platform;
 use crate::recovery_finding::RecoveryFinding;
 pub(crate) use manifest::{CorruptionMessage, Manifest, TableFile};
@@ -57,15 +57,15 @@ impl DatabaseScan {
     /// Scans the directory without modifying it.
     pub(crate) fn scan_directory(dir: &Path, database: DatabaseKind) -> Result<DatabaseScan, StorageError> {
         let mut survey = DatabaseScan::default();
-        if !dir::exists(dir)? {
+        if !layout::exists(dir)? {
             survey.damage.push(format!("{} is missing", dir.display()));
             return Ok(survey);
         }
         survey.read_top_level(dir, database)?;
         let mut keyspaces = Vec::new();
-        for path in dir::list(&dir.join("keyspaces"))? {
-            match dir::file_number(&path) {
-                Some(number) if dir::is_directory(&path)? => keyspaces.push((number, path)),
+        for path in layout::list(&dir.join("keyspaces"))? {
+            match layout::file_number(&path) {
+                Some(number) if layout::is_directory(&path)? => keyspaces.push((number, path)),
                 _ => survey.strays.push(path),
             }
         }
@@ -90,16 +90,16 @@ impl DatabaseScan {
 
     fn read_top_level(&mut self, dir: &Path, database: DatabaseKind) -> Result<(), StorageError> {
         let (version, lock) = (dir.join("version"), dir.join("lock"));
-        if dir::read(&version)?.as_deref() != Some(VERSION_FILE_CONTENT) {
+        if layout::read(&version)?.as_deref() != Some(VERSION_FILE_CONTENT) {
             self.invalid_static_files.push((version, VERSION_FILE_CONTENT));
         }
-        if dir::exists(&lock)? {
+        if layout::exists(&lock)? {
             self.writable_paths.push(lock);
         } else {
             self.invalid_static_files.push((lock, b""));
         }
         let mut has_journal = false;
-        for path in dir::list(dir)? {
+        for path in layout::list(dir)? {
             let name = path.file_name().and_then(|name| name.to_str());
             if journal::journal_number(&path).is_some() {
                 has_journal = true;
@@ -126,7 +126,7 @@ impl DatabaseScan {
                 return Ok(());
             }
         };
-        for path in dir::list(keyspace)? {
+        for path in layout::list(keyspace)? {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
             match manifest::parse_manifest_number(&path) {
                 Some(number) if number > manifest.number => self.leftovers.push(path),
@@ -136,11 +136,11 @@ impl DatabaseScan {
                 None => {}
             }
         }
-        for path in dir::list(&keyspace.join("tables"))? {
+        for path in layout::list(&keyspace.join("tables"))? {
             if manifest.tables.iter().any(|table| table.path == path) {
                 continue;
             }
-            if dir::file_number(&path).is_some() && !dir::is_directory(&path)? {
+            if layout::file_number(&path).is_some() && !layout::is_directory(&path)? {
                 self.leftovers.push(path);
             } else {
                 self.strays.push(path);
@@ -196,7 +196,7 @@ impl DatabaseScan {
         findings: &mut Vec<RecoveryFinding>,
     ) -> Result<(), StorageError> {
         for stray in &self.strays {
-            let moved = dir::move_to_quarantine(paths, stray)?;
+            let moved = layout::move_to_quarantine(paths, stray)?;
             findings.extend(moved.map(|moved| RecoveryFinding::Stray {
                 path: stray.clone(),
                 moved,
@@ -206,11 +206,11 @@ impl DatabaseScan {
             let within = path.strip_prefix(&paths.root).unwrap_or(path);
             let parts: Vec<_> = within.iter().map(|part| part.to_string_lossy()).collect();
             let name = parts.join("-");
-            dir::rename(path, &paths.root.join(format!("{ORPHAN_PREFIX}{name}")))?;
+            layout::rename(path, &paths.root.join(format!("{ORPHAN_PREFIX}{name}")))?;
         }
         for (path, content) in &self.invalid_static_files {
-            dir::move_to_quarantine(paths, path)?;
-            dir::write_file_atomically(path, content)?;
+            layout::move_to_quarantine(paths, path)?;
+            layout::write_file_atomically(path, content)?;
             findings.push(RecoveryFinding::Rewritten(path.clone()));
         }
         Ok(())
@@ -230,15 +230,15 @@ pub(crate) fn check_writable(path: &Path) -> Result<(), StorageError> {
 /// Disposes of the orphaned files. They are deleted if startup has detected no missing data. Otherwise they are
 /// quarantined in `aside/`, because with an outdated manifest they are the newest tables.
 pub(crate) fn dispose_of_orphans(paths: &Paths, are_needless: bool) -> Result<(), StorageError> {
-    for path in dir::list(&paths.root)? {
+    for path in layout::list(&paths.root)? {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         if !name.starts_with(ORPHAN_PREFIX) {
             continue;
         }
         if are_needless {
-            dir::remove(&path)?;
+            layout::remove(&path)?;
         } else {
-            dir::move_to_quarantine(paths, &path)?;
+            layout::move_to_quarantine(paths, &path)?;
         }
     }
     Ok(())
@@ -252,7 +252,7 @@ pub(crate) fn dispose_of_orphans(paths: &Paths, are_needless: bool) -> Result<()
 pub(crate) fn open(dir: &Path, cache_bytes: u64, has_worker: bool) -> fjall::Result<fjall::Database> {
     if !dir.is_dir() {
         std::fs::create_dir_all(dir)?;
-        crate::dir::make_private(dir);
+        crate::layout::make_private(dir);
     }
     let open = AssertUnwindSafe(|| {
         fjall_internals::builder(dir, has_worker)
@@ -274,10 +274,10 @@ pub(crate) fn open(dir: &Path, cache_bytes: u64, has_worker: bool) -> fjall::Res
 /// then disagree about the tables, and a restart is required.
 pub(crate) fn remove_unfinished_tables(tree: &LsmTree, first: u64) -> Result<(), StorageError> {
     let manifest = read_and_verify_active_manifest(tree)?;
-    for path in dir::list(&tree.keyspace.path().join("tables"))? {
-        let is_new = dir::file_number(&path).is_some_and(|number| number >= first);
+    for path in layout::list(&tree.keyspace.path().join("tables"))? {
+        let is_new = layout::file_number(&path).is_some_and(|number| number >= first);
         if is_new && manifest.tables.iter().all(|table| table.path != path) {
-            dir::remove(&path)?;
+            layout::remove(&path)?;
         }
     }
     Ok(())

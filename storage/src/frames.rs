@@ -34,7 +34,7 @@ impl FrameFile {
     /// # Errors
     /// An I/O error.
     pub fn open(path: &Path, mut read: impl FnMut(Bytes)) -> io::Result<Option<FrameFile>> {
-        crate::dir::make_private(path);
+        crate::layout::make_private(path);
         let mut file = match OpenOptions::new().read(true).write(true).open(path) {
             Ok(file) => file,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -73,7 +73,7 @@ impl FrameFile {
         draft.push(".tmp");
         let draft = PathBuf::from(draft);
         let mut file = File::create(&draft)?;
-        crate::dir::make_private(Path::new(&draft));
+        crate::layout::make_private(Path::new(&draft));
         file.write_all(MAGIC)?;
         Ok(FrameFile {
             path: path.to_owned(),

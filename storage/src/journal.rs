@@ -30,9 +30,9 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use crate::codec::FieldReader;
-use crate::dir::{self, Paths};
 use crate::error::StorageError;
 use crate::fault::{FailPoint, Faults};
+use crate::layout::{self, Paths};
 use crate::platform::{self, FileExt as _};
 
 const TAG_START: u8 = 1;
@@ -526,13 +526,13 @@ pub fn scan_journals(dir: &Path, database: DatabaseKind) -> Result<JournalRepair
 
 /// The number in the name of a fjall journal file; `None` for any other file.
 pub(crate) fn journal_number(path: &Path) -> Option<u64> {
-    dir::parse_canonical_number(path.file_name()?.to_str()?.strip_suffix(".jnl")?)
+    layout::parse_canonical_number(path.file_name()?.to_str()?.strip_suffix(".jnl")?)
 }
 
 /// Lists the fjall journal files in ascending order of their numbers.
 pub(crate) fn list_journals(dir: &Path) -> Result<Vec<(u64, PathBuf)>, StorageError> {
     let numbered = |path: PathBuf| Some((journal_number(&path)?, path));
-    let mut journals: Vec<_> = dir::list(dir)?.into_iter().filter_map(numbered).collect();
+    let mut journals: Vec<_> = layout::list(dir)?.into_iter().filter_map(numbered).collect();
     journals.sort();
     Ok(journals)
 }
@@ -579,8 +579,8 @@ pub(crate) fn quarantine_and_truncate(
     let from = if whole { 0 } else { cut.offset as usize };
     let end = (cut.ends_at as usize).min(content.len());
     let name = format!("{database}-{journal}-from-{from}");
-    let copied = dir::quarantine_path(paths, &name).and_then(|copy| {
-        dir::write_file_atomically(&copy, content.get(from..end).unwrap_or_default())?;
+    let copied = layout::quarantine_path(paths, &name).and_then(|copy| {
+        layout::write_file_atomically(&copy, content.get(from..end).unwrap_or_default())?;
         Ok(copy)
     });
     let copy = match copied {
@@ -599,5 +599,5 @@ pub(crate) fn truncate(cut: &JournalTruncation, faults: &Faults) -> Result<(), S
     let file = File::options().write(true).open(&cut.path).map_err(error)?;
     file.set_len(cut.offset).map_err(error)?;
     file.sync_all().map_err(error)?;
-    cut.path.parent().map_or(Ok(()), dir::sync_directory)
+    cut.path.parent().map_or(Ok(()), layout::sync_directory)
 }

@@ -20,11 +20,11 @@ use fjall::config::{BlockSizePolicy, FilterPolicy};
 use fjall::{Database, KeyspaceCreateOptions, PersistMode, Readable};
 use raft::{Checksum, Entry, EntryId, Index, LogPosition, Term};
 
-use crate::dir::DataDirLock;
 use crate::error::{ReadError, StorageError};
 use crate::fault::Faults;
 use crate::fjall_internals::{self, LsmTree};
 use crate::hard_state::{CompactionRecord, HardStateRecord};
+use crate::layout::DataDirLock;
 use crate::{codec, database, journal};
 pub(crate) use chain::LogScan;
 

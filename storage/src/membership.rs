@@ -11,9 +11,9 @@ use bytes::BufMut;
 use raft::{Configuration, Index, NodeId};
 
 use crate::codec::FieldReader;
-use crate::dir;
 use crate::error::StorageError;
 use crate::fault::Faults;
+use crate::layout;
 
 const MAGIC: &[u8; 8] = b"rnacosMB";
 
@@ -47,13 +47,13 @@ pub(crate) fn store(
     memberships: &[(Index, Configuration)],
     faults: &Faults,
 ) -> Result<(), StorageError> {
-    dir::replace_file(path, &encode_file(memberships), faults)
+    layout::replace_file(path, &encode_file(memberships), faults)
 }
 
 /// Reads the file `members`. Returns `None` if it is missing or corrupt, which is acceptable because it only
 /// duplicates data in the log.
 pub(crate) fn load(path: &Path) -> Result<Option<Memberships>, StorageError> {
-    Ok(dir::read(path)?.and_then(|bytes| decode_file(&bytes)))
+    Ok(layout::read(path)?.and_then(|bytes| decode_file(&bytes)))
 }
 
 fn encode_file(memberships: &[(Index, Configuration)]) -> Vec<u8> {

@@ -31,10 +31,10 @@ use crate::ballast::Ballast;
 use crate::checkpoint::{CheckpointFile, CheckpointSlots, LogCheckpoint};
 use crate::data_dir::DataDir;
 use crate::database::{self, DatabaseScan, Manifest};
-use crate::dir::{self, FORMAT_VERSION, FormatFile, Paths};
 use crate::error::{OpenError, StorageError};
 use crate::hard_state::HardStateRecord;
 use crate::journal::DatabaseKind;
+use crate::layout::{self, FORMAT_VERSION, FormatFile, Paths};
 use crate::log::{LogReader, WalChange};
 use crate::membership::{self, Memberships};
 use crate::metrics::WriterMetrics;
@@ -136,7 +136,7 @@ impl OpenContext {
         ballast.release_for_write(disk_budget.free_bytes(), STARTUP_WRITE_BYTES);
         let (snapshots, damaged) = Snapshots::open(&folder.paths.snapshots(), &disk_budget, &folder.faults)?;
         for path in damaged {
-            dir::move_to_quarantine(&folder.paths, &path)?;
+            layout::move_to_quarantine(&folder.paths, &path)?;
             findings.push(RecoveryFinding::SnapshotDamaged(path));
         }
         Ok(OpenContext {
@@ -465,7 +465,7 @@ impl OpenContext {
             });
         };
         let (node_id, incarnation) = (self.mark.node_id, self.mark.incarnation);
-        dir::move_to_quarantine(&self.data_dir.paths, &self.data_dir.paths.format_file())?;
+        layout::move_to_quarantine(&self.data_dir.paths, &self.data_dir.paths.format_file())?;
         FormatFile {
             version: FORMAT_VERSION,
             cluster_id,
@@ -515,7 +515,7 @@ fn load_checkpoint_file(
         suspicion: Some(since),
         ..LogCheckpoint::default()
     };
-    dir::move_to_quarantine(&dir.paths, &path)?;
+    layout::move_to_quarantine(&dir.paths, &path)?;
     let file = CheckpointFile::create(&path, mark, &dir.faults)?;
     Ok((mark, file, false))
 }

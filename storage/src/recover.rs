@@ -14,9 +14,9 @@ use raft::{Boot, Configuration, Entry, EntryId, EntryKind, HardState, Index, Mem
 
 use crate::checkpoint::{CheckpointSlots, LogCheckpoint};
 use crate::data_dir::DataDir;
-use crate::dir::{self, FORMAT_VERSION, FormatFile};
 use crate::error::OpenError;
 use crate::hard_state::HardStateRecord;
+use crate::layout::{self, FORMAT_VERSION, FormatFile};
 use crate::log::{WalChange, entry_position};
 use crate::open::{self, OpenMode};
 use crate::{ClusterId, OpenedStorage, Options, Paths, RecoveryFinding, StateLayout, membership};
@@ -103,7 +103,7 @@ fn quarantine_unknown_data(dir: &Path) -> Result<Option<RecoveryReport>, OpenErr
     let reason =
         "neither the FORMAT file nor the log checkpoint file (`mark`) identifies the node".to_owned();
     let mut findings = Vec::new();
-    if let Some(moved) = dir::move_to_quarantine(paths, &paths.wal())? {
+    if let Some(moved) = layout::move_to_quarantine(paths, &paths.wal())? {
         findings.push(RecoveryFinding::LogMoved {
             reason: reason.clone(),
             moved,
@@ -115,7 +115,7 @@ fn quarantine_unknown_data(dir: &Path) -> Result<Option<RecoveryReport>, OpenErr
         paths.members_file(),
         paths.checkpoint_file(),
     ] {
-        if let Some(moved) = dir::move_to_quarantine(paths, &path)? {
+        if let Some(moved) = layout::move_to_quarantine(paths, &path)? {
             findings.push(RecoveryFinding::StateMoved {
                 reason: reason.clone(),
                 moved,

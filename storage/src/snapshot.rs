@@ -17,10 +17,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use bytes::Bytes;
 use raft::{ChunkWrite, Configuration, Index, LogPosition, SnapshotMeta};
 
-use crate::dir;
 use crate::error::StorageError;
 use crate::fault::{FailPoint, Faults};
 use crate::incremental_sync::IncrementalSyncFile;
+use crate::layout;
 use crate::platform::FileExt as _;
 use crate::space::{DiskBudget, InsufficientSpace};
 use crate::table::TablesView;
@@ -71,7 +71,7 @@ impl Snapshots {
         room: &Arc<DiskBudget>,
         faults: &Faults,
     ) -> Result<(Snapshots, Vec<PathBuf>), StorageError> {
-        dir::create_directory_durably(dir)?;
+        layout::create_directory_durably(dir)?;
         let error = |source| StorageError::file("cannot read", dir, source);
         let mut files: Vec<SnapshotFile> = Vec::new();
         let mut damaged = Vec::new();
@@ -82,7 +82,7 @@ impl Snapshots {
                 Some("tmp")
                     if path.ends_with(NEW_SNAPSHOT_TEMP_FILE) || path.ends_with(RECEIVE_TEMP_FILE) =>
                 {
-                    dir::remove(&path)?
+                    layout::remove(&path)?
                 }
                 Some("snapshot") => match SnapshotFile::open(&path) {
                     Ok(file) => files.push(file),
@@ -342,7 +342,7 @@ impl Snapshots {
         self.check_failpoint(FailPoint::SnapshotRename)?;
         fs::rename(tmp, &path).map_err(error)?;
         self.check_failpoint(FailPoint::SnapshotRenamed)?;
-        dir::sync_directory(&self.0.dir)?;
+        layout::sync_directory(&self.0.dir)?;
         let opened = SnapshotFile {
             file: Arc::new(File::open(&path).map_err(error)?),
             meta,

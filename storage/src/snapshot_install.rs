@@ -8,7 +8,7 @@ use crate::error::StorageError;
 use crate::fault::FailPoint;
 use crate::hard_state::{decode_log_position, verify_and_strip_crc};
 use crate::snapshot::SnapshotFile;
-use crate::store::Store;
+use crate::state_store::Store;
 use crate::table::{INSTALL_MARKER_KEY, Rows, Tables};
 use crate::write_buffer::RowChange;
 

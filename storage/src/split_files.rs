@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::dir;
 use crate::error::StorageError;
+use crate::layout;
 
 /// The files `former-members` and `yielded` in a data directory.
 #[derive(Clone, Debug)]
@@ -22,7 +22,7 @@ impl SplitFiles {
     }
 
     pub(crate) fn store_former_members(&self, addresses: &[String]) -> Result<(), StorageError> {
-        dir::write_file_atomically(&self.former_members, addresses.join("\n").as_bytes())
+        layout::write_file_atomically(&self.former_members, addresses.join("\n").as_bytes())
     }
 
     /// The addresses of the members in the backup from which this node was restored.
@@ -30,7 +30,7 @@ impl SplitFiles {
     /// # Errors
     /// The file cannot be read.
     pub fn former_members(&self) -> Result<Vec<String>, StorageError> {
-        let bytes = dir::read(&self.former_members)?.unwrap_or_default();
+        let bytes = layout::read(&self.former_members)?.unwrap_or_default();
         Ok(String::from_utf8_lossy(&bytes)
             .lines()
             .map(str::to_owned)
@@ -42,7 +42,7 @@ impl SplitFiles {
     /// # Errors
     /// The file cannot be written.
     pub fn store_yielded(&self) -> Result<(), StorageError> {
-        dir::write_file_atomically(&self.yielded, b"")
+        layout::write_file_atomically(&self.yielded, b"")
     }
 
     /// Whether [`SplitFiles::store_yielded`] was called.
@@ -50,7 +50,7 @@ impl SplitFiles {
     /// # Errors
     /// The directory cannot be read.
     pub fn has_yielded(&self) -> Result<bool, StorageError> {
-        dir::exists(&self.yielded)
+        layout::exists(&self.yielded)
     }
 
     /// Deletes both files.
@@ -59,8 +59,8 @@ impl SplitFiles {
     /// A file cannot be deleted.
     pub fn clear(&self) -> Result<(), StorageError> {
         for file in [&self.former_members, &self.yielded] {
-            if dir::exists(file)? {
-                dir::remove(file)?;
+            if layout::exists(file)? {
+                layout::remove(file)?;
             }
         }
         Ok(())

@@ -17,13 +17,13 @@ use raft::LogPosition;
 
 use crate::changes::RowChanges;
 use crate::codec::FieldReader;
-use crate::dir::{self, DataDirLock, Paths};
 use crate::error::StorageError;
 use crate::fault::Faults;
 use crate::fjall_internals::LsmTree;
 use crate::hard_state::{append_crc, decode_log_position, encode_log_position, verify_and_strip_crc};
+use crate::layout::{self, DataDirLock, Paths};
 use crate::space::DiskBudget;
-use crate::store::{BufferedView, RunningStore, Store};
+use crate::state_store::{BufferedView, RunningStore, Store};
 use crate::verify::Verifier;
 use crate::write_buffer::{KeyRange, RowChange};
 use crate::{database, journal};
@@ -73,7 +73,7 @@ impl Tables {
     pub(crate) fn open(context: &TablesContext) -> Result<Option<Tables>, StorageError> {
         let dir = context.paths.state_dir();
         let error = |source| StorageError::state(&dir, source);
-        let journals = dir::list(&dir)?
+        let journals = layout::list(&dir)?
             .into_iter()
             .filter_map(|path| journal::journal_number(&path));
         if journals.count() > 1 {

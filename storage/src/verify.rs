@@ -12,9 +12,9 @@ use std::thread::JoinHandle;
 use std::time::{Duration, SystemTime};
 
 use crate::database::{CorruptionMessage, DatabaseScan};
-use crate::dir::Paths;
 use crate::error::StorageError;
 use crate::journal::DatabaseKind;
+use crate::layout::Paths;
 
 /// Interval between the starts of two verification passes.
 const VERIFY_INTERVAL: Duration = Duration::from_secs(24 * 3_600);

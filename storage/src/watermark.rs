@@ -10,9 +10,9 @@ use std::path::{Path, PathBuf};
 use bytes::BufMut;
 
 use crate::codec::FieldReader;
-use crate::dir;
 use crate::error::StorageError;
 use crate::fault::Faults;
+use crate::layout;
 
 const MAGIC: &[u8; 8] = b"rnacosWM";
 /// Size of the data between the magic number and the checksum.
@@ -54,7 +54,7 @@ impl WatermarkFile {
             );
             StorageError::file("cannot read", &self.0, source)
         };
-        dir::read(&self.0)?
+        layout::read(&self.0)?
             .map(|bytes| decode(&bytes).ok_or_else(damaged))
             .transpose()
     }
@@ -70,7 +70,7 @@ impl WatermarkFile {
     /// # Errors
     /// The disk failed. The previous contents remain valid.
     pub fn store(&self, watermark: Watermark) -> Result<(), StorageError> {
-        dir::replace_file(&self.0, &encode(watermark), &Faults::default())
+        layout::replace_file(&self.0, &encode(watermark), &Faults::default())
     }
 }
 

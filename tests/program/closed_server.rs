@@ -8,8 +8,8 @@ use std::path::Path;
 
 use hickory_proto::op::{Message, MessageType, OpCode, Query, ResponseCode};
 use hickory_proto::rr::RecordType;
+use rnacos::http::route_table::ROUTES;
 use rnacos::http::routes::RouteAccess;
-use rnacos::http::table::ROUTES;
 use tempfile::TempDir;
 
 use domain::access::PasswordHash;

@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
 use rnacos::http::openapi;
+use rnacos::http::route_table::{self, ROUTES};
 use rnacos::http::routes::{Route, RouteAccess, Verb};
-use rnacos::http::table::{self, ROUTES};
 use serde_json::{Value, json};
 
 use schemas::Schemas;
@@ -246,7 +246,7 @@ fn path_template(path: &str) -> (String, Vec<&'static str>) {
 }
 
 fn describe_operation(route: &Route, exchanges: &[RecordedExchange], schemas: &Schemas) -> Value {
-    let own = table::operations().find(|own| (own.method, own.path) == (route.method, route.path));
+    let own = route_table::operations().find(|own| (own.method, own.path) == (route.method, route.path));
     assert_eq!(
         own.is_some(),
         openapi::requires_description(route),
@@ -328,7 +328,7 @@ fn operation_ids_are_unique() {
     assert_eq!(seen.len(), ROUTES.len());
     let described = ROUTES.iter().filter(|route| openapi::requires_description(route));
     assert_eq!(
-        table::operations().count(),
+        route_table::operations().count(),
         described.count(),
         "a description has no route"
     );

@@ -88,7 +88,7 @@ const BANNED_PATTERNS: &[(&str, &[&str], &str)] = &[
             "crates/engine/src/settings.rs",
             "crates/engine/src/settings/",
             "crates/cli/src/profile.rs",
-            "crates/domain/src/seeded.rs",
+            "crates/domain/src/injected_bugs.rs",
             "crates/domain/src/test_timers.rs",
         ],
         "settings are read in one place",

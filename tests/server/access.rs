@@ -6,7 +6,7 @@ mod switch;
 
 use std::fmt::Write as _;
 
-use rnacos::http::table::ROUTES;
+use rnacos::http::route_table::ROUTES;
 use serde_json::Value;
 
 use support::accounts::{

@@ -17,7 +17,7 @@ mod v3;
 
 use std::collections::BTreeSet;
 
-use rnacos::http::table::ROUTES;
+use rnacos::http::route_table::ROUTES;
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 

@@ -490,7 +490,7 @@ async fn high_priority_task_runs_while_workers_are_blocked() {
     let (begin, started) = tokio::sync::oneshot::channel();
     let (ask, asked) = tokio::sync::oneshot::channel();
     let (response, answered) = std::sync::mpsc::sync_channel(1);
-    let work = tokio::spawn(engine::urgent::run_with_priority(async move {
+    let work = tokio::spawn(engine::priority_tasks::run_with_priority(async move {
         begin.send(()).expect("the test waits");
         asked.await.expect("a query");
         response.send(()).expect("the test waits");

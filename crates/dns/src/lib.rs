@@ -1,4 +1,4 @@
-//! The DNS port, for UDP and TCP. [`engine::zone`] parses queries and encodes responses, and `service::dns` resolves
+//! The DNS port, for UDP and TCP. [`engine::dns_zone`] parses queries and encodes responses, and `service::dns` resolves
 //! the names.
 //!
 //! The port stays closed while the node is starting and has no data, so that resolvers fail over to another node
@@ -17,10 +17,10 @@ use tokio::time::sleep;
 
 use domain::model::address;
 use domain::naming::Host;
+use engine::dns_zone::{Lookup, ResponseBuffers, Transport, Zone};
 use engine::metrics::{self, DnsOutcome};
 use engine::settings;
 use engine::shutdown::Shutdown;
-use engine::zone::{Lookup, ResponseBuffers, Transport, Zone};
 use rnacos_service::Services;
 use rnacos_service::base::failure_log::FailureLog;
 

@@ -13,9 +13,9 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{DnsResponder, SOCKET_ERROR_DELAY};
 use engine::clock;
+use engine::dns_zone::{QUERY_BYTES_MAX, ResponseBuffers, Transport};
 use engine::metrics::DnsOutcome;
 use engine::shutdown::Shutdown;
-use engine::zone::{QUERY_BYTES_MAX, ResponseBuffers, Transport};
 
 /// Maximum number of DNS connections over TCP. A new connection beyond the limit evicts the longest-idle one, so that
 /// idle connections never lock out a client. These connections use file descriptors that the node reserves for internal

@@ -9,8 +9,8 @@ use tokio::time::sleep;
 
 use super::{DnsResponder, SOCKET_ERROR_DELAY};
 use engine::clock;
+use engine::dns_zone::{AddressRateLimits, ResponseBuffers, Transport};
 use engine::metrics::DnsOutcome;
-use engine::zone::{AddressRateLimits, ResponseBuffers, Transport};
 
 /// Large enough for any datagram, because Windows reports an error for one that exceeds the buffer.
 const DATAGRAM_BYTES_MAX: usize = 1 << 16;

@@ -8,7 +8,6 @@
 mod api_token;
 mod comparison;
 mod denied;
-mod directory;
 mod external;
 mod jwt;
 mod login;
@@ -17,15 +16,12 @@ mod renewal;
 mod resource;
 mod secrets;
 mod token;
+mod user_store;
 mod visibility;
 
 pub use api_token::{ApiToken, TokenHash, new_token, token_name_from_user_name as token_name_of};
 pub use comparison::constant_time_eq;
 pub use denied::AccessDenied;
-pub use directory::{
-    ADMINISTRATOR_ROLE, Directory, DirectoryChange, DirectoryEdit, DirectoryError, NAME_BYTES_MAX,
-    USER_DIRECTORY_ENTRIES_MAX, User,
-};
 pub use external::{Account, ExternalLogin, ExternalUser, LDAP_LOGIN_SOURCE, MAPPED_ROLES_MAX};
 pub use jwt::{Jwt, JwtHeader};
 pub use login::{Login, LoginStatus};
@@ -36,4 +32,8 @@ pub use secrets::{
     CONFIGURED_SIGNING_SECRETS_MAX, RetiredSecret, SECRET_LENGTH_MAX, SigningSecretsChange, TokenSecrets,
 };
 pub use token::{Claims, KeyError, TokenError, TokenKeys, encode_base64};
+pub use user_store::{
+    ADMINISTRATOR_ROLE, Directory, DirectoryChange, DirectoryEdit, DirectoryError, NAME_BYTES_MAX,
+    USER_DIRECTORY_ENTRIES_MAX, User,
+};
 pub use visibility::VisibilityFilter;

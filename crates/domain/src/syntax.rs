@@ -7,8 +7,8 @@
 //!
 //! A check takes less than 50 ms per megabyte, for any input.
 
-pub mod place;
 mod properties;
+pub mod reference_position;
 mod rules;
 mod toml;
 mod xml;

@@ -2,21 +2,23 @@
 //! notifications, and shared infrastructure such as settings, logging and TLS. This crate does not interpret client
 //! requests. docs/internals/architecture.md describes the modules and their allowed dependencies.
 
-pub mod addresses;
 pub mod atomic_file;
 pub mod backup;
 pub mod capacity;
 pub mod clock;
 pub mod cluster;
+pub mod connection_counts;
 pub mod consensus;
 mod counted_mutex;
 pub mod discovery;
+pub mod dns_zone;
 pub mod error;
 pub mod listener;
 pub mod local_command;
 pub mod metrics;
 pub mod open_files;
 pub mod platform;
+pub mod priority_tasks;
 pub mod probe;
 pub mod push;
 pub mod secret_keys;
@@ -26,8 +28,6 @@ pub mod shutdown;
 pub mod telemetry;
 pub mod terminal;
 pub mod tls;
-pub mod urgent;
-pub mod zone;
 
 #[cfg(test)]
 use watchdog as _;

@@ -6,7 +6,7 @@
 //! | limit | default | at the limit |
 //! |---|---|---|
 //! | connections | as [`crate::capacity`] allows, or fewer if the open file limit is low ([`crate::open_files`]) | closed immediately, except for the reserve |
-//! | headroom for addresses with few connections | 10% ([`crate::addresses`]) | as above |
+//! | headroom for addresses with few connections | 10% ([`crate::connection_counts`]) | as above |
 //! | reserve for peers | 64 additional connections | closed after 5 s unless a peer has authenticated; clients are rejected |
 //! | wait for a handshake during a connection storm | 5 s | closed |
 //! | HTTP/2 preface | 5 s | closed |
@@ -56,10 +56,10 @@ pub use self::connection_handle::{ConnectionHandle, ConnectionStreamKind};
 use self::connection_task::{ConnectionTask, Http2Connection};
 use self::corked_stream::CorkedStream;
 use self::handshake_queue::HandshakeQueue;
-use crate::addresses::{ConnectionsByAddress, CountedConnection, limit_with_headroom};
 use crate::capacity::Capacity;
 use crate::clock;
 use crate::cluster::{BoxFuture, FailureLogLimiter, PeerRequestExchange, PeerServer};
+use crate::connection_counts::{ConnectionsByAddress, CountedConnection, limit_with_headroom};
 use crate::metrics::{GrpcMetrics, process};
 use crate::open_files::{FileDescriptorBudget, FileDescriptorPermit, Protocol};
 use crate::shutdown::Shutdown;

@@ -7,15 +7,15 @@ mod dependencies;
 mod dns;
 mod environments;
 pub(super) mod files;
-mod find;
 mod imports;
-mod keys;
 mod limits;
 mod maintenance;
 mod namespaces;
 pub(super) mod openapi;
 mod preview;
 mod registry_sync;
+mod response_names;
+mod search;
 mod service_outages;
 mod service_stats;
 mod session;
@@ -29,7 +29,7 @@ pub(super) static ROUTE_TABLE: &[&[Route]] = &[
     cluster::ROUTE_TABLE,
     dns::ROUTE_TABLE,
     files::ROUTE_TABLE,
-    find::ROUTE_TABLE,
+    search::ROUTE_TABLE,
     registry_sync::ROUTE_TABLE,
     preview::ROUTE_TABLE,
     imports::ROUTE_TABLE,

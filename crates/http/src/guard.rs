@@ -14,7 +14,7 @@ use super::reply::{self, JSON, JSON_UTF8, Reply, with_result_code};
 use super::request::Request;
 use super::routes::{Api, Call, Policy, Route, RouteAccess, Verb};
 use super::server::proxying::ProxyInfo;
-use super::{cookie, names};
+use super::{cookie, request_names};
 use domain::access::{Action, Kind, Resource, VisibilityFilter};
 use domain::model::NamespaceId;
 use engine::error::Result;
@@ -82,7 +82,7 @@ fn check_route_permissions(
 ) -> std::result::Result<(), AccessDenied> {
     let permit = |needs: AccessRequirement<'_>| access.check_permission(who, &needs);
     let one_config = |action| {
-        let name = names::raw_config_name(params);
+        let name = request_names::raw_config_name(params);
         match name.key() {
             Ok(key) => {
                 let key = params.checked_config.get_or_init(|| key);
@@ -101,7 +101,7 @@ fn check_route_permissions(
             }
         }
     };
-    let service = |action| match names::raw_service_name(params).key() {
+    let service = |action| match request_names::raw_service_name(params).key() {
         Ok(key) => {
             let key = params.checked_service.get_or_init(|| key);
             permit(AccessRequirement::Resource(Resource::service(key), action))
@@ -120,7 +120,9 @@ fn check_route_permissions(
         _ if *who == Identity::Anonymous => permit(AccessRequirement::Login),
         RouteAccess::ConfigRead => one_config(Action::Read),
         RouteAccess::ConfigWrite => one_config(Action::Write),
-        RouteAccess::ConfigReadOrList if names::is_list_request(params) => permit(AccessRequirement::Login),
+        RouteAccess::ConfigReadOrList if request_names::is_list_request(params) => {
+            permit(AccessRequirement::Login)
+        }
         RouteAccess::ConfigReadOrList => one_config(Action::Read),
         RouteAccess::NamingRead => service(Action::Read),
         RouteAccess::NamingWrite => service(Action::Write),
@@ -147,7 +149,7 @@ fn non_blank(text: Option<&str>) -> Option<&str> {
 pub(super) fn is_checked_by_handler(call: &Call<'_>) -> bool {
     match call.route.access {
         RouteAccess::Checked | RouteAccess::Shown | RouteAccess::ConfigList | RouteAccess::NamingList => true,
-        RouteAccess::ConfigReadOrList => names::is_list_request(&call.params),
+        RouteAccess::ConfigReadOrList => request_names::is_list_request(&call.params),
         _ => false,
     }
 }

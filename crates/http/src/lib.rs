@@ -17,18 +17,18 @@ mod form;
 mod guard;
 mod handler_output;
 mod multipart;
-mod names;
 pub mod openapi;
 mod pagination;
 mod param_recorder;
 mod release_options;
 mod reply;
 mod request;
+mod request_names;
 mod response_body;
+pub mod route_table;
 mod router;
 pub mod routes;
 mod server;
-pub mod table;
 
 mod access;
 mod ai;
@@ -44,7 +44,7 @@ pub use server::{HttpAcceptor, Port, StartupState, connect_in_memory, serve};
 
 /// Creates the request metrics for all HTTP routes.
 pub fn new_metrics() -> engine::metrics::HttpMetrics {
-    let routes = table::ROUTES.iter();
+    let routes = route_table::ROUTES.iter();
     engine::metrics::HttpMetrics::new(routes.map(|route| (route.method.as_str(), route.path)))
 }
 

@@ -6,8 +6,8 @@ use std::sync::LazyLock;
 use http::Method;
 use storage::RandomSeedHashBuilder;
 
+use super::route_table::ROUTES;
 use super::routes::{Policy, Route, Verb};
-use super::table::ROUTES;
 
 /// Result of looking up a request.
 #[derive(Clone, Copy, Debug)]

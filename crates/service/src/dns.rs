@@ -12,10 +12,10 @@ use domain::model::dns::{NAME_MAX, Namespaces};
 use domain::model::{NamespaceId, ServiceKey};
 use domain::naming::{DnsLookupResult, DnsNameError, Registry};
 use engine::discovery;
+use engine::dns_zone::Lookup;
 use engine::metrics;
 use engine::settings;
 use engine::shutdown::Shutdown;
-use engine::zone::Lookup;
 
 /// Maximum number of listed DNS name conflicts (services whose names differ only in case).
 const CASE_CONFLICTS_MAX: usize = 10;

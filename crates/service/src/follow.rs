@@ -5,8 +5,16 @@
 //! * Replication from another site: the remote registry is an rnacos cluster, of which this one keeps read-only copies
 //!   (`site_replication`).
 //!
-//! The replicated state contains the registry sync task and its sync state. `domain::follow` makes all
-//! decisions. The leader executes them ([`leader`]) in these loops:
+//! The replicated state contains the registry sync task and its sync state. `domain::follow` makes all decisions.
+//!
+//! | module | contents |
+//! |---|---|
+//! | [`requests`] | what an operator asks for: preview, start, resolve conflicts, and finish |
+//! | [`loops`] | the background work of the leader |
+//! | `items` | how each kind of stored item is read, compared and copied |
+//! | `mirrors` | how ephemeral instances are mirrored on the other side |
+//!
+//! The leader ([`loops::leader`]) runs these loops:
 //!
 //! | loop | purpose |
 //! |---|---|
@@ -18,50 +26,15 @@
 //! | `periodic_sync` | syncs gray versions, prompts, skills, and implicit namespaces |
 //! | `progress` | stores the report |
 
-mod ai_resources;
-mod attributes;
-mod bases;
-mod configs;
-mod consistency_check;
-mod dubbo_mapping;
 mod error;
-mod final_comparison;
-pub mod finish;
-mod full_listing;
-mod gray_versions;
-mod heartbeats;
-mod instance_counts;
-mod instances;
-mod item_sync;
+mod items;
 mod keys;
-mod last_synced;
-pub mod leader;
-mod local_items;
+pub mod loops;
 mod marker;
-mod moved_instances;
-mod namespaces;
-pub mod pending_changes;
-mod periodic_sync;
-mod persistent;
-mod plan_execution;
+mod mirrors;
 mod pool;
-pub mod preview;
-mod progress;
-mod read_back;
-mod registries;
-mod remote_configs;
-mod report;
-mod secrets;
-mod selection;
-mod services;
+pub mod requests;
 mod site_replication;
-pub mod start;
-mod sync_loop;
-mod sync_ownership;
-mod sync_state;
-pub mod undecided;
-mod watch;
-mod worker;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -69,14 +42,14 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde::Serialize;
 
-pub(crate) use self::bases::{BasesByItem, RegistryBaseStore};
+pub(crate) use self::items::bases::{BasesByItem, RegistryBaseStore};
+pub use self::items::registries::{BaseSelection, RegistryAddress};
+use self::loops::pending_changes::LocalChanges;
+pub use self::loops::report::{PendingRemovals, SyncReport};
+pub use self::loops::worker::SyncDependencies;
 use self::marker::MarkerOwner;
-use self::pending_changes::LocalChanges;
-pub use self::registries::{BaseSelection, RegistryAddress};
-pub use self::report::{PendingRemovals, SyncReport};
 pub use self::site_replication::SiteInfo;
 pub(crate) use self::site_replication::is_same_cluster;
-pub use self::worker::SyncDependencies;
 use super::base::dependencies::SharedDependencies;
 use super::base::error_mapping::{table_read_error, unexpected_outcome_error};
 use super::base::failure_log::FailureLog;

@@ -1,4 +1,4 @@
-//! `engine::zone`: any bytes at the DNS port, over UDP and TCP.
+//! `engine::dns_zone`: any bytes at the DNS port, over UDP and TCP.
 //!
 //! * The message is dropped, or its response is well-formed and echoes its ID and question.
 //! * The server never responds to a response, and never offers recursion.
@@ -12,7 +12,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use domain::model::dns::Namespaces;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{Host, Instance, Origin, Owner, Registry, TimestampClock};
-use engine::zone::{
+use engine::dns_zone::{
     ALLOWED_AMPLIFICATION_FACTOR, AddressRateLimits, Lookup, ResponseBuffers, Transport, Zone,
 };
 use hickory_proto::op::{Edns, Header, Message, MessageType, OpCode, Query};

@@ -12,7 +12,7 @@ use domain::model::{NamespaceId, SecretPins};
 use domain::secret::reference::{self, PREFIX};
 use domain::secret::{Escape, SecretId, is_valid_name};
 use domain::state::{decode_secret, encode_secret};
-use domain::syntax::{Format, place};
+use domain::syntax::{Format, reference_position};
 use engine::secret_keys::KeyRing;
 
 /// Runs each parser on the input.
@@ -65,7 +65,7 @@ fn check_references(content: &[u8]) {
     );
     let text = String::from_utf8_lossy(content);
     for format in Format::ALL {
-        for (_, place) in place::find_all(format, &text).into_iter().take(4) {
+        for (_, place) in reference_position::find_all(format, &text).into_iter().take(4) {
             let _must_not_panic = place.judge(format, &text);
         }
     }

@@ -546,7 +546,7 @@ pub struct TrimAudit {
     #[prost(uint32, tag = "2")]
     pub rows_max: u32,
 }
-/// A change of users, roles or permissions; see crates/domain/src/access/directory.rs.
+/// A change of users, roles or permissions; see crates/domain/src/access/user_store.rs.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AccessEdit {
     /// Exactly one is set. A node stops applying entries if the kind is unknown.

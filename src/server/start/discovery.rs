@@ -7,7 +7,7 @@ use std::sync::Arc;
 use raft::{Configuration, NodeId};
 
 use crate::server::run_blocking;
-use crate::service::follow::pending_changes::LocalChanges;
+use crate::service::follow::loops::pending_changes::LocalChanges;
 use crate::service::naming::lost_services::UnavailableServices;
 use domain::state::{Event, Reader};
 use engine::capacity::Capacity;

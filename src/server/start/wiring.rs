@@ -364,7 +364,7 @@ pub(crate) async fn start_service_tasks(
     let others = services.cluster.peers.clone();
     stopping.spawn_until_shutdown(async move { logins.cluster_wide(&others).poll_logouts().await });
     stopping.spawn_until_shutdown(restore_hidden_accounts(Arc::clone(&services.access)));
-    stopping.spawn_until_shutdown(follow::leader::run(Arc::clone(
+    stopping.spawn_until_shutdown(follow::loops::leader::run(Arc::clone(
         &services.migration.sync_dependencies,
     )));
     stopping.spawn_until_shutdown(Arc::clone(&services.ai.mcp).reconcile_services());

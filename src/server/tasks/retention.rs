@@ -12,7 +12,7 @@ use std::time::Duration;
 use crate::server::run_blocking;
 use crate::service::base::failure_log::FailureLog;
 use crate::service::base::wall_clock::WallClock;
-use domain::seeded::{self, Bug};
+use domain::injected_bugs::{self, Bug};
 use domain::state::{Command, Feature, HistoryRetentionBoundary, Outcome, Reader, TRIM_ROWS_MAX};
 use engine::clock;
 use engine::consensus::Handle;
@@ -115,12 +115,13 @@ impl RetentionTask {
             return Ok(());
         };
         let reader = Arc::clone(&self.reader);
-        let retained =
-            if reader.has_feature(Feature::OrderedRetention) && !seeded::is_enabled(Bug::ClockTrusted) {
-                run_blocking(move || reader.first_unexpired_history_row(expired_ms)).await??
-            } else {
-                None
-            };
+        let retained = if reader.has_feature(Feature::OrderedRetention)
+            && !injected_bugs::is_enabled(Bug::ClockTrusted)
+        {
+            run_blocking(move || reader.first_unexpired_history_row(expired_ms)).await??
+        } else {
+            None
+        };
         let rows = remove_history(&self.handle, before_ms, u64::MAX, retained).await?;
         if rows > 0 {
             tracing::info!(rows, "removed expired config history entries");

@@ -10,10 +10,10 @@ use raft::{Configuration, Incarnation, LogPosition, Member, NodeId};
 
 use super::{BackupFile, Row};
 use crate::data_dir::{DataDir, InitStage, InitialContents};
-use crate::dir::{self, DataDirLock, Paths};
 use crate::error::{OpenError, StorageError};
 use crate::fault::Faults;
 use crate::hard_state::CompactionRecord;
+use crate::layout::{self, DataDirLock, Paths};
 use crate::space::{DiskBudget, statvfs};
 use crate::split_files::SplitFiles;
 use crate::{ClusterId, Table, Watermark, WatermarkFile};
@@ -43,10 +43,10 @@ pub fn check_restore_target(dir: impl AsRef<Path>, file: &BackupFile) -> Result<
     let paths = Paths {
         root: dir.as_ref().to_owned(),
     };
-    if dir::exists(&paths.root)? {
-        dir::reject_foreign_files(&paths)?;
-        let is_used = dir::exists(&paths.format_file())? || dir::exists(&paths.checkpoint_file())?;
-        if is_used && !dir::exists(&paths.restore_marker_file())? {
+    if layout::exists(&paths.root)? {
+        layout::reject_foreign_files(&paths)?;
+        let is_used = layout::exists(&paths.format_file())? || layout::exists(&paths.checkpoint_file())?;
+        if is_used && !layout::exists(&paths.restore_marker_file())? {
             return Err(OpenError::HasData { folder: paths.root });
         }
     }
@@ -77,10 +77,10 @@ pub fn restore(
     let paths = Paths {
         root: dir.as_ref().to_owned(),
     };
-    dir::create_directory_durably(&paths.root)?;
-    dir::reject_foreign_files(&paths)?;
+    layout::create_directory_durably(&paths.root)?;
+    layout::reject_foreign_files(&paths)?;
     let lock = DataDirLock::acquire(&paths)?;
-    if dir::exists(&paths.restore_marker_file())? {
+    if layout::exists(&paths.restore_marker_file())? {
         remove_unfinished_restore(&paths)
             .map_err(|source| OpenError::io("cannot empty", &paths.root, source))?;
     }
@@ -94,7 +94,7 @@ pub fn restore(
         .map_err(StorageError::from)?;
     let (stream, point) = file.stream()?;
     let configuration = single_member_configuration(node);
-    dir::write_file_atomically(&paths.restore_marker_file(), b"")?;
+    layout::write_file_atomically(&paths.restore_marker_file(), b"")?;
     directory.begin_init(node.id, node.incarnation, Some(node.cluster_id))?;
     directory.set_former_cluster_id(node.former_cluster_id);
     remember_former_members(&paths, stream.configuration(), node)?;
@@ -128,7 +128,7 @@ pub fn restore(
     WatermarkFile::in_directory(&paths.root).store(initial_watermark(node.list_timestamp))?;
     fs::remove_file(paths.restore_marker_file())
         .map_err(|source| OpenError::io("cannot remove", paths.restore_marker_file(), source))?;
-    dir::sync_directory(&paths.root)?;
+    layout::sync_directory(&paths.root)?;
     Ok(point)
 }
 

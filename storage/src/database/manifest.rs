@@ -24,8 +24,8 @@ use std::time::{Duration, Instant};
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_128};
 
 use crate::codec::FieldReader;
-use crate::dir;
 use crate::error::StorageError;
+use crate::layout;
 use crate::platform::{self, FileExt as _};
 
 const CURRENT_FILE_BYTES: usize = 8 + 16 + 1;
@@ -55,7 +55,7 @@ impl Manifest {
     /// The outer `Err` is an OS error; the inner `Err` describes corruption.
     pub(crate) fn read(keyspace: &Path) -> Result<Result<Manifest, CorruptionMessage>, StorageError> {
         let path = keyspace.join("current");
-        let Some(current) = dir::read(&path)? else {
+        let Some(current) = layout::read(&path)? else {
             return Ok(Err(missing_file_message(&path)));
         };
         if current.len() != CURRENT_FILE_BYTES {
@@ -67,7 +67,7 @@ impl Manifest {
         let mut fields = FieldReader(&current);
         let (number, checksum, kind) = (fields.u64(), fields.u128(), fields.u8());
         let path = keyspace.join(format!("v{number}"));
-        let Some(list) = dir::read(&path)? else {
+        let Some(list) = layout::read(&path)? else {
             return Ok(Err(missing_file_message(&path)));
         };
         let is_intact = kind == 0 && xxh3_128(&list) == checksum;
@@ -79,20 +79,20 @@ impl Manifest {
 
     /// Rewrites `current` to reference the newest manifest whose tables are all intact. Returns false if there is none.
     pub(crate) fn restore_current_file(keyspace: &Path) -> Result<bool, StorageError> {
-        let names = dir::list(keyspace)?;
+        let names = layout::list(keyspace)?;
         let mut numbers: Vec<u64> = names
             .iter()
             .filter_map(|path| parse_manifest_number(path))
             .collect();
         numbers.sort_unstable();
         for number in numbers.into_iter().rev() {
-            let list = dir::read(&keyspace.join(format!("v{number}")))?.unwrap_or_default();
+            let list = layout::read(&keyspace.join(format!("v{number}")))?.unwrap_or_default();
             let Some(tables) = listed_tables(keyspace, &list) else {
                 continue;
             };
             if super::verify_tables(&tables)?.is_empty() {
                 let current = [&number.to_le_bytes()[..], &xxh3_128(&list).to_le_bytes(), &[0]].concat();
-                dir::write_file_atomically(&keyspace.join("current"), &current)?;
+                layout::write_file_atomically(&keyspace.join("current"), &current)?;
                 return Ok(true);
             }
         }
@@ -102,7 +102,7 @@ impl Manifest {
 
 /// Parses the number in the file name of a manifest.
 pub(super) fn parse_manifest_number(path: &Path) -> Option<u64> {
-    dir::parse_canonical_number(path.file_name()?.to_str()?.strip_prefix('v')?)
+    layout::parse_canonical_number(path.file_name()?.to_str()?.strip_prefix('v')?)
 }
 
 /// An SST file that a manifest lists.

@@ -28,7 +28,7 @@ fn ingest_sorted_run(tree: &LsmTree, rows: &[(&str, &str)]) {
 }
 
 fn table_files(tree: &LsmTree) -> Vec<PathBuf> {
-    let mut files = crate::dir::list(&tree.keyspace.path().join("tables")).unwrap();
+    let mut files = crate::layout::list(&tree.keyspace.path().join("tables")).unwrap();
     files.sort();
     files
 }

@@ -7,7 +7,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
 use super::*;
-use crate::dir::Paths;
+use crate::layout::Paths;
 
 impl Wal {
     fn read<T>(&self, read: impl FnOnce(&Keyspaces) -> T) -> T {

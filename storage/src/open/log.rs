@@ -8,10 +8,10 @@ use raft::{Boot, Configuration, Index, LogPosition};
 
 use super::OpenContext;
 use crate::database::DatabaseScan;
-use crate::dir::{self, Paths};
 use crate::error::{OpenError, ReadError, StorageError};
 use crate::hard_state::{CompactionRecord, HardStateRecord};
 use crate::journal::{self, DatabaseKind, JournalRepairPlan};
+use crate::layout::{self, Paths};
 use crate::log::{LogReader, LogScan, Wal, WalChange, entry_position};
 use crate::membership::{self, Memberships};
 use crate::platform;
@@ -196,11 +196,11 @@ impl OpenContext {
         self.reject_corruption_if_only_voter(&text)?;
         self.record_possible_data_loss(text)?;
         let path = self.data_dir.paths.wal();
-        if let Some(moved) = dir::move_to_quarantine(&self.data_dir.paths, &path)? {
+        if let Some(moved) = layout::move_to_quarantine(&self.data_dir.paths, &path)? {
             self.findings.push(RecoveryFinding::LogMoved { reason, moved });
         }
         let wal = self.open_wal(&path)?;
-        dir::sync_directory(&self.data_dir.paths.root)?;
+        layout::sync_directory(&self.data_dir.paths.root)?;
         Ok(RecoveredLog {
             wal,
             hard: HardStateRecord::default(),
@@ -320,8 +320,8 @@ impl OpenContext {
         }
         copy.commit(records)?;
         drop((reader, copy));
-        dir::sync_directory(&paths.root)?;
-        let moved = dir::move_to_quarantine(&paths, &paths.wal())?;
+        layout::sync_directory(&paths.root)?;
+        let moved = layout::move_to_quarantine(&paths, &paths.wal())?;
         finish_rewrite(&paths)?;
         if let Some(moved) = moved {
             crate::recover::record_last_entry(&moved, log.chain.last.id)?;
@@ -336,14 +336,14 @@ impl OpenContext {
 /// the rewritten log is incomplete.
 pub(super) fn finish_rewrite(paths: &Paths) -> Result<(), StorageError> {
     let copy = paths.new_wal_dir();
-    if !dir::exists(&copy)? {
+    if !layout::exists(&copy)? {
         return Ok(());
     }
-    if dir::exists(&paths.wal())? {
+    if layout::exists(&paths.wal())? {
         std::fs::remove_dir_all(&copy)
             .map_err(|source| StorageError::file("cannot delete", &copy, source))?;
     } else {
-        dir::rename(&copy, &paths.wal())?;
+        layout::rename(&copy, &paths.wal())?;
     }
-    dir::sync_directory(&paths.root)
+    layout::sync_directory(&paths.root)
 }

@@ -10,7 +10,7 @@ use crate::journal::{self, DatabaseKind};
 use crate::recovery_finding::RecoveryFinding;
 use crate::snapshot::SnapshotFile;
 use crate::table::Tables;
-use crate::{StateLayout, dir, membership};
+use crate::{StateLayout, layout, membership};
 
 /// The open tables, or a description of the corruption that makes them unusable.
 pub(super) type TablesOrCorruption = Result<Tables, String>;
@@ -111,12 +111,13 @@ impl OpenContext {
             self.record_possible_data_loss(text)?;
             log.plan_reset(LogPosition::default(), self.newest_membership());
         }
-        if let Some(moved) = dir::move_to_quarantine(&self.data_dir.paths, &self.data_dir.paths.state_dir())?
+        if let Some(moved) =
+            layout::move_to_quarantine(&self.data_dir.paths, &self.data_dir.paths.state_dir())?
         {
             self.findings.push(RecoveryFinding::StateMoved { reason, moved });
         }
         let tables = Tables::open(&self.data_dir.tables_context(self.disk_budget.clone()))?;
-        dir::sync_directory(&self.data_dir.paths.root)?;
+        layout::sync_directory(&self.data_dir.paths.root)?;
         Ok(tables.ok_or(StorageError::StateRecord { what: "applied" })?)
     }
 

@@ -8,9 +8,9 @@ use raft::{Configuration, Index, Member, NodeId};
 use crate::checkpoint::{CheckpointSlots, LogCheckpoint};
 use crate::data_dir::DataDir;
 use crate::database::DatabaseScan;
-use crate::dir::{self, FormatFile, Paths};
 use crate::error::{OpenError, StorageError};
 use crate::journal::{self, DatabaseKind, JournalRepairPlan};
+use crate::layout::{self, FormatFile, Paths};
 use crate::membership::{self, Memberships};
 use crate::snapshot::SnapshotFile;
 
@@ -50,7 +50,7 @@ pub struct Inspection {
 pub fn inspect(dir: impl AsRef<Path>) -> Result<Inspection, OpenError> {
     let directory = DataDir::open_read_only(dir)?;
     let paths = &directory.paths;
-    if matches!(directory.stage(), Ok(crate::InitStage::Empty)) && !dir::exists(&paths.quarantine_dir())? {
+    if matches!(directory.stage(), Ok(crate::InitStage::Empty)) && !layout::exists(&paths.quarantine_dir())? {
         return Err(OpenError::Empty {
             folder: paths.root.clone(),
         });
@@ -91,7 +91,7 @@ fn verify(paths: &Paths, surveys: [&DatabaseScan; 2]) -> Result<(Vec<String>, us
         damage.extend(survey.verify()?);
         verified += survey.tables.len();
     }
-    for path in dir::list(&paths.snapshots())? {
+    for path in layout::list(&paths.snapshots())? {
         if path.extension().is_none_or(|extension| extension != "snapshot") {
             continue;
         }

@@ -12,9 +12,9 @@ use raft::{EntryId, Index, LogPosition, Term};
 use crate::StateLayout;
 use crate::data_dir::DataDir;
 use crate::database::DatabaseScan;
-use crate::dir::{self, Paths};
 use crate::error::{OpenError, StorageError};
 use crate::journal::{self, DatabaseKind};
+use crate::layout::{self, Paths};
 use crate::log::{Wal, WalChange, entry_position};
 
 /// File in a quarantined log that stores the index and term of its last intact entry. It avoids opening the database,
@@ -43,7 +43,7 @@ impl std::fmt::Display for QuarantinedLog {
 /// Records the last intact entry of a quarantined log.
 pub(crate) fn record_last_entry(log: &Path, last: EntryId) -> Result<(), StorageError> {
     let text = format!("{} {}\n", last.index, last.term);
-    match dir::write_file_atomically(&log.join(LAST_ENTRY_FILE), text.as_bytes()) {
+    match layout::write_file_atomically(&log.join(LAST_ENTRY_FILE), text.as_bytes()) {
         // The file is optional: the last index can also be estimated from the fjall journal files.
         Err(error) if error.is_disk_full() => Ok(()),
         written => written,
@@ -64,14 +64,14 @@ pub fn quarantined_logs(dir: impl AsRef<Path>) -> Result<Vec<QuarantinedLog>, St
         if !name.ends_with("-wal") || !path.is_dir() {
             continue;
         }
-        let last = match dir::read(&path.join(LAST_ENTRY_FILE))?.and_then(|note| parse_last_entry_file(&note))
-        {
-            Some(last) => last,
-            None => EntryId {
-                term: Term(0),
-                index: super::inspect::last_index_in_journals(&path)?.unwrap_or_default(),
-            },
-        };
+        let last =
+            match layout::read(&path.join(LAST_ENTRY_FILE))?.and_then(|note| parse_last_entry_file(&note)) {
+                Some(last) => last,
+                None => EntryId {
+                    term: Term(0),
+                    index: super::inspect::last_index_in_journals(&path)?.unwrap_or_default(),
+                },
+            };
         if last.index > Index(0) {
             logs.push(QuarantinedLog {
                 path: path.display().to_string(),

@@ -9,9 +9,9 @@ use super::{RecoveryReport, build_report};
 use crate::checkpoint::{CheckpointFile, CheckpointSlots, LogCheckpoint};
 use crate::data_dir::DataDir;
 use crate::database::DatabaseScan;
-use crate::dir::{self, Paths};
 use crate::error::{OpenError, StorageError};
 use crate::journal::DatabaseKind;
+use crate::layout::{self, Paths};
 use crate::open::{self, OpenMode};
 use crate::{StateLayout, membership};
 
@@ -65,22 +65,22 @@ pub fn unquarantine(
         },
     )?;
     // The existing snapshots match the log that is being replaced, so they are quarantined with it.
-    let mut present = dir::list(&paths.snapshots())?;
+    let mut present = layout::list(&paths.snapshots())?;
     present.extend(chosen.iter().map(|(_, place)| place.clone()));
     let mut moves = Vec::new();
     for path in present {
-        moves.extend(dir::move_to_quarantine(&paths, &path)?.map(|moved| (path, moved)));
+        moves.extend(layout::move_to_quarantine(&paths, &path)?.map(|moved| (path, moved)));
     }
     for (source, place) in chosen {
         let note = source.join(super::quarantine::LAST_ENTRY_FILE);
-        if dir::exists(&note)? {
-            dir::remove(&note)?;
+        if layout::exists(&note)? {
+            layout::remove(&note)?;
         }
-        dir::rename(&source, &place)?;
+        layout::rename(&source, &place)?;
         moves.push((source, place));
     }
-    dir::sync_directory(&paths.quarantine_dir())?;
-    dir::sync_directory(&paths.root)?;
+    layout::sync_directory(&paths.quarantine_dir())?;
+    layout::sync_directory(&paths.root)?;
     drop(directory);
     let memberships = membership::load(&paths.members_file())?.unwrap_or_default();
     let is_lone = membership::is_only_voter(&memberships, mark.node_id);
@@ -158,7 +158,7 @@ fn select_quarantined_dirs(paths: &Paths, wanted: &[String]) -> Result<Vec<(Path
 
 /// The file names in the quarantine directory `aside/`, oldest first.
 pub(super) fn quarantined_names(paths: &Paths) -> Result<Vec<String>, StorageError> {
-    let listed = dir::list(&paths.quarantine_dir())?;
+    let listed = layout::list(&paths.quarantine_dir())?;
     let names = listed.iter().filter_map(|path| path.file_name());
     let mut names: Vec<String> = names.map(|name| name.to_string_lossy().into_owned()).collect();
     names.sort_unstable();

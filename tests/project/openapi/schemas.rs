@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use rnacos::http::openapi::{self, Response, SchemaFn};
-use rnacos::http::table;
+use rnacos::http::route_table;
 use schemars::SchemaGenerator;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
@@ -30,12 +30,12 @@ struct SchemaSet {
 
 impl Schemas {
     pub(super) fn derive() -> Schemas {
-        let responses = table::operations().filter_map(|own| match own.response {
+        let responses = route_table::operations().filter_map(|own| match own.response {
             Response::Json(schema) | Response::JsonLines(schema) => Some(schema),
             Response::Media(_) | Response::Redirect => None,
         });
         let responses = SchemaSet::new(SchemaSettings::draft2020_12().for_serialize(), responses);
-        let requests = table::operations().flat_map(|own| {
+        let requests = route_table::operations().flat_map(|own| {
             parameters(own)
                 .map(|it| it.schema)
                 .chain(own.body.iter().copied())

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 use rnacos::http::openapi::{self, Operation, Presence, Response};
-use rnacos::http::table;
+use rnacos::http::route_table;
 use serde_json::{Value, json};
 use support::http::{HttpResponse, MULTIPART_CONTENT_TYPE, encode_form, encode_multipart, request};
 use support::wait::wait_until;
@@ -94,7 +94,7 @@ impl ValidatingClient {
     /// Asserts that each operation has returned data, and that its handler reads exactly the described parameters.
     pub(super) fn assert_full_coverage(&self) {
         let mut wrong = Vec::new();
-        for own in table::operations() {
+        for own in route_table::operations() {
             match self.succeeded.get(own.id) {
                 None => wrong.push(format!("{}: add a call to responses.rs", own.id)),
                 Some(false) if own.id != OPERATION_WITH_EMPTY_RESPONSE => {
@@ -298,7 +298,7 @@ impl Validator {
 }
 
 fn find_operation(id: &str) -> &'static Operation {
-    table::operations()
+    route_table::operations()
         .find(|own| own.id == id)
         .unwrap_or_else(|| panic!("no operation {id}"))
 }

@@ -1,7 +1,7 @@
 //! Routes that require authentication before the first administrator exists.
 
+use rnacos::http::route_table::ROUTES;
 use rnacos::http::routes::{Route, RouteAccess};
-use rnacos::http::table::ROUTES;
 
 use support::accounts::PASSWORD;
 use support::test_server::TestServer;

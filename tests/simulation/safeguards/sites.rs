@@ -135,7 +135,7 @@ impl Side {
             &stopping,
         );
         let mut tasks = JoinSet::new();
-        tasks.spawn(rnacos::service::follow::leader::run(Arc::clone(
+        tasks.spawn(rnacos::service::follow::loops::leader::run(Arc::clone(
             &node.services.migration.sync_dependencies,
         )));
         tasks.spawn_local(async move {

@@ -9,8 +9,8 @@
 
 use std::sync::Arc;
 
-use super::directory::{Directory, DirectoryChange, DirectoryError, USER_DIRECTORY_ENTRIES_MAX, User};
 use super::password::PasswordHash;
+use super::user_store::{Directory, DirectoryChange, DirectoryError, USER_DIRECTORY_ENTRIES_MAX, User};
 
 /// Maximum number of roles mapped from the groups of an account.
 pub const MAPPED_ROLES_MAX: usize = 1_000;

@@ -10,7 +10,7 @@
 //! SDKs log in again only shortly before their token expires, and a subscriber then has no reason to send the new
 //! token. So a connection must keep working for as long as its password is right.
 
-use super::directory::User;
+use super::user_store::User;
 
 /// What is known about a successful login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

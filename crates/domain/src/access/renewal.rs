@@ -4,9 +4,9 @@ use std::collections::HashMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::directory::User;
 use super::login::{Login, LoginStatus};
 use super::token::Claims;
+use super::user_store::User;
 
 /// Maximum number of logged-out sessions to track. Above this limit, the session whose tokens expire first is
 /// evicted.

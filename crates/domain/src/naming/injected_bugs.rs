@@ -1,5 +1,5 @@
 //! Injected bugs, enabled one at a time. A test checks that the simulation detects each of them; otherwise a passing
-//! simulation would prove little. Some can also be compiled into a server for black-box tests ([`crate::seeded`]).
+//! simulation would prove little. Some can also be compiled into a server for black-box tests ([`crate::injected_bugs`]).
 
 /// A bug that can be injected into the service registry for testing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -106,11 +106,11 @@ pub(crate) fn is_bug_enabled(bug: Bug) -> bool {
 /// Returns false unless the server was built with this injected bug.
 #[cfg(not(test))]
 pub(crate) fn is_bug_enabled(bug: Bug) -> bool {
-    use crate::seeded;
+    use crate::injected_bugs;
     match bug {
-        Bug::DisconnectTakesAll => seeded::is_enabled(seeded::Bug::OneTakesAll),
-        Bug::NoGrace => seeded::is_enabled(seeded::Bug::NoGrace),
-        Bug::GraceNeverEnds => seeded::is_enabled(seeded::Bug::DeadStay),
+        Bug::DisconnectTakesAll => injected_bugs::is_enabled(injected_bugs::Bug::OneTakesAll),
+        Bug::NoGrace => injected_bugs::is_enabled(injected_bugs::Bug::NoGrace),
+        Bug::GraceNeverEnds => injected_bugs::is_enabled(injected_bugs::Bug::DeadStay),
         _ => false,
     }
 }

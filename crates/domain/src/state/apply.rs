@@ -42,10 +42,10 @@ use crate::config::{
     HistoryId, Operation, Publish, Removal,
 };
 use crate::follow::SyncTask;
+use crate::injected_bugs;
 use crate::kinds::document::Documents;
 use crate::model::{ConfigKey, OperationId};
 use crate::namespace::Namespaces;
-use crate::seeded;
 use crate::state::Feature;
 
 /// Milliseconds in a day.
@@ -442,7 +442,7 @@ impl State {
         match command {
             Command::OpenSession => Ok(Outcome::SessionOpened),
             Command::ConfigPut(mut publish) => {
-                publish.authorship.now_ms += seeded::publish_time_skew_ms();
+                publish.authorship.now_ms += injected_bugs::publish_time_skew_ms();
                 self.publish_config(pending, &publish, index)
             }
             Command::ConfigRemove(removal) if Feature::GrayRemoval.is_enabled_at_level(self.level) => {

@@ -25,8 +25,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use raft::{Boot, Configuration, Incarnation, NodeId};
 
 use super::outcome::Outcome;
+use crate::injected_bugs::{self, Bug};
 use crate::model::OperationId;
-use crate::seeded::{self, Bug};
 
 /// Maximum number of operations per deduplication session whose outcomes are retained. Part of the Raft log
 /// format, as are the limits in `state.rs`.
@@ -185,7 +185,7 @@ impl Sessions {
             return DedupResult::Unknown;
         }
         match session.outcomes.get(&counter) {
-            Some(outcome) if !seeded::is_enabled(Bug::DoubleApply) => DedupResult::Repeated(*outcome),
+            Some(outcome) if !injected_bugs::is_enabled(Bug::DoubleApply) => DedupResult::Repeated(*outcome),
             Some(_) | None => DedupResult::Fresh,
         }
     }
@@ -197,7 +197,7 @@ impl Sessions {
         };
         let before = session.outcomes.insert(operation.counter, outcome);
         assert!(
-            before.is_none() || seeded::is_enabled(Bug::DoubleApply),
+            before.is_none() || injected_bugs::is_enabled(Bug::DoubleApply),
             "operation {operation:?} was applied twice"
         );
         self.changes

@@ -17,8 +17,8 @@ use super::log_limiter::FailureLogLimiter;
 use super::rejection::HandshakeRejection;
 use super::service::PeerService;
 use crate::clock;
+use crate::priority_tasks::run_with_priority;
 use crate::shutdown::Shutdown;
-use crate::urgent::run_with_priority;
 
 /// A remote node, in one incarnation (data directory), and the connections to it.
 pub(super) struct Peer {

@@ -40,9 +40,9 @@ use super::token::{ClusterToken, fresh_nonce};
 use super::transport::Transport;
 use super::wire::{self, DecodeError, MessageFrameDecoder};
 use crate::clock;
+use crate::priority_tasks::run_with_priority;
 use crate::shutdown::Shutdown;
 use crate::tls::peer::ChannelBinding;
-use crate::urgent::run_with_priority;
 
 pub(super) const HANDSHAKE_PATH: &str = "/rnacos.cluster.Peer/Handshake";
 pub(super) const RAFT_PATH: &str = "/rnacos.cluster.Peer/Raft";

@@ -10,8 +10,8 @@ use tokio::time::Instant;
 use super::pending::{PendingOperationId, PendingOperations};
 use super::queues::{QueueGauges, QueueLengths, queued_count};
 use super::status::NodeStatus;
+use domain::injected_bugs::{self, Bug};
 use domain::model::OperationId;
-use domain::seeded::{self, Bug};
 use domain::state::{Author, Command, Outcome};
 
 /// Maximum number of proposals, reads and membership or leadership requests queued for the raft loop. Additional
@@ -212,7 +212,7 @@ impl Handle {
     /// # Errors
     /// See [`ReadError`]. Retrying is always safe.
     pub async fn read_index(&self, deadline: Instant) -> Result<(), ReadError> {
-        if seeded::is_enabled(Bug::StaleRead) {
+        if injected_bugs::is_enabled(Bug::StaleRead) {
             return Ok(());
         }
         let mut timeout = READ_INDEX_ROUND_TIMEOUT;

@@ -36,8 +36,8 @@ use super::ticks::{TICK, TickTimer};
 use super::transport::Transport;
 use crate::clock;
 use crate::shutdown::Shutdown;
+use domain::injected_bugs;
 use domain::model::OperationId;
-use domain::seeded;
 use domain::state::{self, Command, Outcome, State};
 
 /// Maximum number of inputs taken from each queue per event loop iteration, so that a flood of one kind cannot delay
@@ -215,7 +215,7 @@ impl Node {
             counter: 0,
         };
         let applied_at_start = recovered.applied;
-        seeded::inject_raft_bug(&mut config);
+        injected_bugs::inject_raft_bug(&mut config);
         let raft = Raft::new(config, identity, recovered, seed)?;
         let (message_sender, messages) = mpsc::channel(INBOX_BATCHES_MAX);
         let (unreachable_sender, unreachable) = mpsc::channel(INBOX_BATCHES_MAX);

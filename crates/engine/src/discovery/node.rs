@@ -28,13 +28,13 @@ use domain::distro::{
     CLOCK_START_MS, Distro, DistroStats, GRACE_PERIOD_MS, Membership, REREGISTRATION_WAIT_MS,
     responsible_member,
 };
+use domain::injected_bugs::{self, Bug};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{
     BUCKET_COUNT, HEARTBEAT_TIMEOUT_MS, HeartbeatResult, Instance, InstanceKind, InstanceKindMismatch,
     Origin, Owner, RecordDelta, Registration, Registry, RegistryClocks, RegistryEvent, ReplicatedNamingValue,
     Timestamp,
 };
-use domain::seeded::{self, Bug};
 
 /// Interval at which timers and the replication protocol are run.
 const TICK: Duration = Duration::from_millis(100);
@@ -520,7 +520,7 @@ impl Discovery {
 
     /// Whether reads can be served. An incomplete registry must not report a service as empty.
     pub fn readiness(&self) -> Readiness {
-        if self.ready.load(Ordering::Acquire) || seeded::is_enabled(Bug::EmptyAtOnce) {
+        if self.ready.load(Ordering::Acquire) || injected_bugs::is_enabled(Bug::EmptyAtOnce) {
             return Readiness::Ready;
         }
         let shared = self.lock();
@@ -664,7 +664,7 @@ impl Discovery {
         self.ticked_ms.store(now_ms, Ordering::Release);
         let this = &mut *shared;
         this.registry.set_memory_limit(self.capacity.registry_bytes_max());
-        if !self.expiry_enabled.load(Ordering::Acquire) || seeded::is_enabled(Bug::DeadStay) {
+        if !self.expiry_enabled.load(Ordering::Acquire) || injected_bugs::is_enabled(Bug::DeadStay) {
             // Instances do not expire, but tombstones and instances retained for reconnecting clients expire as usual.
             this.registry.renew_heartbeat_deadlines(now_ms);
         }

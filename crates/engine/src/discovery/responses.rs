@@ -7,9 +7,9 @@ use super::rendering::{ResponseFormat, empty_response};
 use super::response_cache::{Freshness, RenderJob, ResponseLookup};
 use crate::shared_json::SharedJson;
 use domain::distro::CLOCK_START_MS;
+use domain::injected_bugs::{self, Bug};
 use domain::model::ServiceKey;
 use domain::naming::{Filter, Timestamp};
-use domain::seeded::{self, Bug};
 
 /// How long [`Bug::EmptyAtOnce`] returns no instances, in milliseconds. This is longer than it takes to load them from
 /// other nodes.
@@ -32,7 +32,9 @@ impl DiscoveryState {
         form: ResponseFormat,
         freshness: Freshness,
     ) -> (Option<Timestamp>, ResponseLookup) {
-        if seeded::is_enabled(Bug::EmptyAtOnce) && now_ms < CLOCK_START_MS + INJECTED_EMPTY_INSTANCE_LIST_MS {
+        if injected_bugs::is_enabled(Bug::EmptyAtOnce)
+            && now_ms < CLOCK_START_MS + INJECTED_EMPTY_INSTANCE_LIST_MS
+        {
             let json = empty_response(&self.registry, service, filter, form);
             return (self.content_timestamp(service), ResponseLookup::Ready(json));
         }
@@ -100,7 +102,7 @@ impl Discovery {
             Freshness::SincePush
         };
         if !is_first
-            && !seeded::is_enabled(Bug::PushedEmpty)
+            && !injected_bugs::is_enabled(Bug::PushedEmpty)
             && let Some((state, json)) = self
                 .cached_responses
                 .find_rendered(service, filter, form, freshness)
@@ -118,7 +120,7 @@ impl Discovery {
                 // so raise the local one.
                 shared.registry.raise_timestamp(self.now_ms(), service);
             }
-            if seeded::is_enabled(Bug::PushedEmpty) {
+            if injected_bugs::is_enabled(Bug::PushedEmpty) {
                 let json = empty_response(&shared.registry, service, filter, form);
                 return Some((current.unwrap_or_default(), ResponseLookup::Ready(json)));
             }

@@ -30,7 +30,7 @@ use crate::clock;
 use crate::cluster::{
     HTTP2_WINDOW_BYTES as PEER_WINDOW_BYTES, InboundConnection, PeerAuthState, PeerRequestExchange,
 };
-use crate::urgent::run_with_priority;
+use crate::priority_tasks::run_with_priority;
 
 /// An HTTP/2 connection, and the stream that buffers its output.
 pub(super) struct Http2Connection {

@@ -9,9 +9,9 @@ use tokio::time::Instant;
 use super::dirty_set::{DirtyItems, DirtySet};
 use super::listeners::Slot;
 use domain::config::{Client, ClientConfigVersion, ClientLabels};
+use domain::injected_bugs::{self, Bug};
 use domain::model::Md5;
 use domain::secret::SecretReader;
-use domain::seeded::{self, Bug};
 
 /// A client that listens to configs, with dirty flags for the configs that have changed since it last checked.
 #[derive(Debug, Default)]
@@ -111,7 +111,7 @@ impl ConfigWatcher {
 
     /// Marks a watch as changed.
     pub fn mark_changed(&self, slot: Slot, since: Instant) {
-        if !seeded::is_enabled(Bug::NeverNotified) {
+        if !injected_bugs::is_enabled(Bug::NeverNotified) {
             self.marks.mark_dirty(slot, since);
         }
     }

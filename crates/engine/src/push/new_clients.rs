@@ -13,8 +13,8 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::config::ConfigPush;
+use domain::injected_bugs::{self, Bug};
 use domain::model::{ConfigKey, NamespaceId};
-use domain::seeded::{self, Bug};
 
 /// Maximum number of remembered config changes. Above it the oldest are dropped; clients then detect them at their
 /// next MD5 comparison.
@@ -98,7 +98,7 @@ impl ClientWithoutListeners {
     pub async fn wait_for_changes(&mut self) -> Vec<ConfigKey> {
         loop {
             let changes = self.take_changes();
-            if !changes.is_empty() && !seeded::is_enabled(Bug::NeverNotified) {
+            if !changes.is_empty() && !injected_bugs::is_enabled(Bug::NeverNotified) {
                 return changes;
             }
             if self.last_change.changed().await.is_err() {

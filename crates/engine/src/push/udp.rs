@@ -16,9 +16,9 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use domain::injected_bugs::{self, Bug};
 use domain::model::ServiceKey;
 use domain::naming::RegistryEvent;
-use domain::seeded::{self, Bug};
 
 /// Maximum number of subscriptions on this node; they take about 20 MiB. Additional clients are not notified and rely
 /// on polling.
@@ -73,7 +73,7 @@ pub struct UdpPush {
 impl UdpPush {
     /// Records changed services. Called under the lock of the registry; takes a short lock.
     pub fn on_events(&self, events: &[RegistryEvent]) {
-        if self.count.load(Ordering::Acquire) == 0 || seeded::is_enabled(Bug::NeverNotified) {
+        if self.count.load(Ordering::Acquire) == 0 || injected_bugs::is_enabled(Bug::NeverNotified) {
             return;
         }
         let mut noted = self.changed_services.lock();

@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use crate::handler_output::HandlerOutput;
-use crate::names;
+use crate::request_names;
 use crate::routes::{Call, Route, route_table};
 use domain::config::batch::BatchStepPrecondition;
 use domain::config::{VersionSelector, label_expression};
@@ -167,7 +167,7 @@ fn change_atomically(mut call: Call<'_>) -> Result<HandlerOutput> {
         .map_err(|error| Error::Invalid(format!("changes must be a JSON array of changes: {error}")))?;
     let mut caller = call.caller_for_immediate_publish()?;
     let configs = &call.services.configs;
-    let namespace = names::raw_config_name(&call.params).namespace;
+    let namespace = request_names::raw_config_name(&call.params).namespace;
     let message = call
         .params
         .first_present(&["message", "publishMessage", "changeMessage"]);

@@ -8,8 +8,8 @@ use serde::Serialize;
 use crate::dialect::Dialect;
 use crate::form::Params;
 use crate::handler_output::HandlerOutput;
-use crate::names;
 use crate::reply::{self, JSON, Reply};
+use crate::request_names;
 use crate::routes::{Call, Route, route_table};
 use domain::access::{Action, Resource};
 use engine::error::{Error, Result};
@@ -61,7 +61,7 @@ fn client_metrics_reply(dialect: Dialect, reports: impl Serialize) -> Reply {
 
 /// Checks that the request names a config, because API v3 reports client metrics only for a single config.
 fn require_data_id_and_group(params: &Params<'_>) -> Result<()> {
-    let name = names::raw_config_name(params);
+    let name = request_names::raw_config_name(params);
     let ip = params.get("ip").ok_or(Error::missing_parameter("ip"))?;
     domain::model::validate::ip(ip.trim()).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
     name.check_characters()?;
@@ -84,7 +84,7 @@ fn parse_and_authorize(call: &Call<'_>) -> Result<ClientMetricsRequest> {
         call.permissions().require_administrator()?;
     } else {
         call.check_permission(
-            &Resource::config(&names::raw_config_name(&call.params).key()?),
+            &Resource::config(&request_names::raw_config_name(&call.params).key()?),
             Action::Read,
         )?;
     }
@@ -103,7 +103,7 @@ fn parse_metrics_request(params: &Params<'_>) -> Result<ClientMetricsRequest> {
     domain::model::validate::ip(&ip).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
     let is_named = params.get("dataId").is_some_and(|name| !name.trim().is_empty());
     let keys = if is_named {
-        let key = names::raw_config_name(params).key()?;
+        let key = request_names::raw_config_name(params).key()?;
         let named = format!("{}+{}", key.data_id(), key.group());
         match key.namespace() {
             // 2.x clients omit the default namespace; 3.x clients call it `public`.

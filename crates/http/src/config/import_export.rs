@@ -14,8 +14,8 @@ use super::selection::{self, parse_config_ids};
 use crate::dialect::Dialect;
 use crate::form::Params;
 use crate::handler_output::HandlerOutput;
-use crate::names;
 use crate::reply::{self, Reply, ResultEnvelope};
+use crate::request_names;
 use crate::response_body::{ChunkWriter, ResponseBody};
 use crate::routes::{Api, Call, Route, route_table};
 use domain::access::{Action, Kind, Resource, VisibilityFilter};
@@ -93,7 +93,7 @@ pub(super) fn export_archive(call: &Call<'_>, form: ManifestFormat) -> Result<Ha
 }
 
 fn requested_namespace(call: &Call<'_>) -> Result<NamespaceId> {
-    let name = names::raw_config_name(&call.params);
+    let name = request_names::raw_config_name(&call.params);
     validate_namespace(name.namespace.or(call.params.get("targetNamespaceId")))
 }
 

@@ -12,9 +12,9 @@ use serde_json::json;
 use crate::dialect::Dialect;
 use crate::form::{self, Params};
 use crate::handler_output::HandlerOutput;
-use crate::names;
 use crate::reply::{self, JSON_UTF8, Reply, disable_caching};
 use crate::request::Request;
+use crate::request_names;
 use crate::routes::{Call, Route, route_table};
 use domain::access::{Action, Resource};
 use domain::config::ClientConfigVersion;
@@ -375,7 +375,7 @@ fn watched_configs(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn ip_param<'a>(params: &'a Params<'_>) -> Result<&'a str> {
-    names::raw_config_name(params).check_characters()?;
+    request_names::raw_config_name(params).check_characters()?;
     params.get("ip").ok_or(Error::missing_parameter("ip"))
 }
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::releases::{NamespacedChangeJson, build_release};
 use crate::form;
 use crate::handler_output::HandlerOutput;
-use crate::names;
+use crate::request_names;
 use crate::routes::{Call, Route, route_table};
 use domain::model::NamespaceId;
 use domain::proposal::{Edit, ProposedRules, ScheduledTime};
@@ -200,7 +200,7 @@ fn parse_proposal_action(call: &Call<'_>) -> Result<Edit> {
 }
 
 fn requested_namespace(call: &Call<'_>) -> Result<NamespaceId> {
-    let name = names::raw_config_name(&call.params);
+    let name = request_names::raw_config_name(&call.params);
     name.check_characters()?;
     Ok(NamespaceId::from(name.namespace))
 }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use crate::form::{self, Params};
 use crate::handler_output::HandlerOutput;
-use crate::names;
 use crate::reply;
+use crate::request_names;
 use crate::routes::Call;
 use domain::config::{LABEL_PRIORITY, label_expression};
 use engine::error::Result;
@@ -28,7 +28,7 @@ pub(super) fn publish(mut call: Call<'_>) -> Result<HandlerOutput> {
     let cas_md5 = header_or("casMd5");
     let beta_ips = header_or("betaIps");
     let new = PublishRequest {
-        name: names::raw_config_name(params),
+        name: request_names::raw_config_name(params),
         content,
         tag: params.get("tag"),
         gray: requested_gray_version(params)?,

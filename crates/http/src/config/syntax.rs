@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::handler_output::HandlerOutput;
-use crate::names;
+use crate::request_names;
 use crate::routes::{Call, Route, route_table};
 use domain::model::NamespaceId;
 use domain::syntax::{Mode, Rules};
@@ -16,7 +16,7 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
 };
 
 fn requested_namespace(call: &Call<'_>) -> Result<NamespaceId> {
-    let name = names::raw_config_name(&call.params);
+    let name = request_names::raw_config_name(&call.params);
     name.check_characters()?;
     Ok(NamespaceId::from(name.namespace))
 }

@@ -10,9 +10,9 @@ use super::{import_export, publishing};
 use crate::dialect::Dialect;
 use crate::form::DefaultNamespaceId;
 use crate::handler_output::{HandlerOutput, ListResponseWriter};
-use crate::names;
 use crate::pagination::{PageJson, parse_page};
 use crate::reply::{self, JSON_UTF8, Reply, RestResult, empty_to_null};
+use crate::request_names;
 use crate::routes::{Call, Route, route_table};
 use domain::access::Kind;
 use domain::config::{Entry, EntryWithAuthor, GrayVersion, Pattern, Query};
@@ -33,7 +33,7 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
 
 /// GET: reads a config, unless a query parameter requests a list, the details, or the beta version.
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
-    if let Some(form) = names::export_format(&call.params) {
+    if let Some(form) = request_names::export_format(&call.params) {
         return import_export::export_archive(&call, form);
     }
     if let Some(mode) = call.params.get("search") {
@@ -92,7 +92,7 @@ fn search(call: &Call<'_>, mode: &str) -> Result<HandlerOutput> {
         "blur" => Pattern::blur,
         other => return Err(Error::Invalid(format!("invalid search : {other}"))),
     };
-    let name = names::raw_config_name(params);
+    let name = request_names::raw_config_name(params);
     let visible = call.visibility_filter(Kind::Config, Some(&NamespaceId::from(name.namespace)))?;
     // Wildcards are allowed in group and Data ID, but the namespace must be a valid ID.
     RawConfigName {

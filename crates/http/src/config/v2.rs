@@ -4,8 +4,8 @@ use super::publishing;
 use super::reading::{ConfigRenderer, headers_and_content, read};
 use crate::dialect::Dialect;
 use crate::handler_output::HandlerOutput;
-use crate::names;
 use crate::reply::Reply;
+use crate::request_names;
 use crate::routes::{Call, Route, route_table};
 use engine::error::{Error, Result};
 use engine::shared_json::SharedJson;
@@ -46,7 +46,7 @@ fn publish(call: Call<'_>) -> Result<HandlerOutput> {
     ];
     for (name, text) in given {
         if text.is_none_or(|text| text.trim().is_empty()) {
-            names::raw_config_name(params).check_characters()?;
+            request_names::raw_config_name(params).check_characters()?;
             return Err(Error::Missing { name, kind: "" });
         }
     }

@@ -12,10 +12,10 @@ use super::{publishing, reading};
 use crate::dialect::Dialect;
 use crate::form::Params;
 use crate::handler_output::HandlerOutput;
-use crate::names;
 use crate::pagination::{PageJson, parse_page_v3};
 use crate::reply::Reply;
 use crate::reply::{self, TEXT_PLAIN_UTF8, empty_to_null, with_result_code};
+use crate::request_names;
 use crate::routes::{Call, Route, route_table};
 use domain::access::Kind;
 use domain::config::{Entry, EntryWithAuthor, GrayRule, GrayVersion, Pattern, Query, RuleKind};
@@ -246,7 +246,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
 /// Intended for tools that list or compare all configs.
 fn list_names(call: Call<'_>) -> Result<HandlerOutput> {
     let mut query = parse_search_query(&call.params)?;
-    let name = names::raw_config_name(&call.params);
+    let name = request_names::raw_config_name(&call.params);
     let mut group = SearchPattern::default();
     let mut data_id = SearchPattern::default();
     if call.params.flag("ignoreCase")?.unwrap_or(false) {
@@ -290,7 +290,7 @@ fn parse_search_query(params: &Params<'_>) -> Result<Query> {
         "blur" => Pattern::blur,
         other => return Err(Error::Invalid(format!("invalid search : {other}"))),
     };
-    let name = names::raw_config_name(params);
+    let name = request_names::raw_config_name(params);
     // Wildcards are allowed in group and Data ID, but the namespace must be a valid ID.
     RawConfigName {
         namespace: name.namespace,

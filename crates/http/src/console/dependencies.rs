@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::cluster::ConnectionJson;
-use super::keys::{ConfigKeyJson, ServiceKeyJson};
+use super::response_names::{ConfigKeyJson, ServiceKeyJson};
 use crate::handler_output::HandlerOutput;
 use crate::pagination::parse_page_v3;
 use crate::routes::{Call, Route, route_table};
@@ -15,7 +15,7 @@ use domain::model::ServiceKey;
 use domain::naming::ServiceCounts;
 use engine::error::Result;
 use rnacos_service::clients::processes::ClientProcess;
-use rnacos_service::dependencies::{CallerGroup, ServiceDependencies};
+use rnacos_service::service_graph::{CallerGroup, ServiceDependencies};
 
 /// Maximum number of connections listed for a group of client processes that the server cannot tell apart.
 const CONNECTIONS_MAX: usize = 100;

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use serde::Serialize;
 
-use super::keys::ServiceKeyJson;
+use super::response_names::ServiceKeyJson;
 use crate::handler_output::HandlerOutput;
 use crate::routes::{Call, Route, route_table};
 use domain::access::{Kind, Resource};

@@ -59,7 +59,7 @@ fn compare_environments(call: Call<'_>) -> Result<HandlerOutput> {
     let wanted = EnvironmentFilter {
         name: SearchPattern::substring(call.params.get("name").unwrap_or_default())?,
         is_overlapping: call.params.flag("overlapping")?.unwrap_or(false),
-        without_ai: super::find::excludes_ai_configs(&call.params)?,
+        without_ai: super::search::excludes_ai_configs(&call.params)?,
         comparison: match call.params.get("state").unwrap_or_default() {
             "" => None,
             text => {

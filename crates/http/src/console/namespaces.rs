@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::form::Params;
 use crate::handler_output::HandlerOutput;
-use crate::names;
+use crate::request_names;
 use crate::routes::{Call, Route, route_table};
 use domain::model::NamespaceId;
 use domain::namespace::Colour;
@@ -27,7 +27,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
 /// lists of property keys to add to or remove from those whose values may differ between namespaces.
 fn update_namespace_settings(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
-    let name = names::raw_config_name(params);
+    let name = request_names::raw_config_name(params);
     name.check_characters()?;
     let namespace = NamespaceId::from(name.namespace);
     let change = SettingsChange {

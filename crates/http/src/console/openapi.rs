@@ -10,7 +10,6 @@ use super::cluster::ClusterClientsJson;
 use super::dependencies::{DependenciesJson, ProcessPageJson};
 use super::dns::ServiceDnsJson;
 use super::environments::{EnvironmentRowJson, EnvironmentsJson};
-use super::find::{FoundConfigJson, FoundInstanceJson, FoundServiceJson, SummaryJson};
 use super::imports::ImportResultsJson;
 use super::limits::{CreatedLimitJson, NumberedLimit};
 use super::maintenance::{InstanceRefJson, UpdatedInstancesJson};
@@ -18,6 +17,7 @@ use super::preview::{
     ConfigDifferenceJson, ConfigPermissionsJson, DeletedConfigJson, NamespaceDiffJson, NotifiedListenersJson,
 };
 use super::registry_sync::FinishSyncResultJson;
+use super::search::{FoundConfigJson, FoundInstanceJson, FoundServiceJson, SummaryJson};
 use super::service_outages::{PageWithUnavailableServices, ServiceOutageJson};
 use super::session::SessionJson;
 use super::webhooks::CreatedWebhookJson;
@@ -35,9 +35,9 @@ use rnacos_service::cluster::members::MemberState;
 use rnacos_service::config::delivery_status::ClusterDeliveryStatus;
 use rnacos_service::config::gray_releases::{PercentPlan, RunningGrayRelease};
 use rnacos_service::config::preview::GrayRuleMatches;
-use rnacos_service::follow::finish::RemainingClient;
-use rnacos_service::follow::preview::Preview;
-use rnacos_service::follow::undecided::{UndecidedItem, UndecidedVersions};
+use rnacos_service::follow::requests::finish::RemainingClient;
+use rnacos_service::follow::requests::preview::Preview;
+use rnacos_service::follow::requests::undecided::{UndecidedItem, UndecidedVersions};
 use rnacos_service::follow::{SiteInfo, SyncStatus};
 use rnacos_service::imports::JobStatus;
 use rnacos_service::namespace::settings::NamespaceSettingsView;

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::find::{SearchScope, excludes_ai_configs, optional_namespace};
-use super::keys::ConfigKeyJson;
+use super::response_names::ConfigKeyJson;
+use super::search::{SearchScope, excludes_ai_configs, optional_namespace};
 use crate::form::Params;
 use crate::handler_output::HandlerOutput;
 use crate::pagination::{PageJson, parse_page_v3};

@@ -10,8 +10,8 @@ use crate::routes::{Call, Route, route_table};
 use domain::follow::RegistryId;
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
-use rnacos_service::follow::finish::RemainingClient;
-use rnacos_service::follow::start::SyncOptions;
+use rnacos_service::follow::requests::finish::RemainingClient;
+use rnacos_service::follow::requests::start::SyncOptions;
 use rnacos_service::follow::{RegistryAddress, SyncPhase, SyncSide, SyncTask};
 
 #[rustfmt::skip]

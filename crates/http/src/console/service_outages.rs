@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::keys::{ConfigKeyJson, ServiceKeyJson};
+use super::response_names::{ConfigKeyJson, ServiceKeyJson};
 use crate::handler_output::HandlerOutput;
 use crate::routes::{Call, Route, route_table};
 use domain::access::{Kind, Resource, VisibilityFilter};

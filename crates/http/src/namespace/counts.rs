@@ -2,7 +2,7 @@
 //! skip.
 
 use crate::handler_output::HandlerOutput;
-use crate::names;
+use crate::request_names;
 use crate::routes::{Call, Route, route_table};
 use domain::model::NamespaceId;
 use engine::error::Result;
@@ -13,7 +13,7 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
 };
 
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
-    let name = names::raw_config_name(&call.params);
+    let name = request_names::raw_config_name(&call.params);
     name.check_characters()?;
     let namespace = NamespaceId::from(name.namespace);
     call.reply_expensive_read(move |services| services.namespaces.resource_counts(&namespace))

@@ -1,7 +1,7 @@
 //! Fault injection for tests: a deliberate authentication bug. See `service/base/bugs.rs`.
 
 use super::connection_credentials::ConnectionCredentials;
-use domain::seeded::{Bug, is_enabled};
+use domain::injected_bugs::{Bug, is_enabled};
 
 /// Clears the credentials of a connection after a request that neither requires nor carries any
 /// ([`Bug::LoginForgotten`]).

@@ -1,5 +1,5 @@
 //! Injected bugs that corrupt a request before it is handled, or a response before it is sent. Bugs in deeper
-//! layers are injected where they take effect. [`domain::seeded`] describes all of them.
+//! layers are injected where they take effect. [`domain::injected_bugs`] describes all of them.
 //!
 //! Without the feature `seeded-bugs` none of these functions has an effect, and the compiler removes their calls.
 
@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
+use domain::injected_bugs::{Bug, is_enabled};
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{Filter, Instance, Metadata, Owner, Registry, StoredInstance};
-use domain::seeded::{Bug, is_enabled};
 use engine::discovery::Discovery;
 
 /// An address that no instance has (RFC 5737).

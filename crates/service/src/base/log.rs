@@ -7,9 +7,9 @@ use std::time::Duration;
 use super::caller::{Caller, Identity};
 use super::readiness::Readiness;
 use super::release_options::MultiPartRelease;
+use domain::injected_bugs::{self, Bug};
 use domain::model::NamespaceId;
 use domain::proposal::EMERGENCY_ROLE;
-use domain::seeded::{self, Bug};
 use domain::state::{Author, AuthorType, Command, Feature, Outcome, Reader};
 use engine::clock;
 use engine::consensus::{Handle, ProposeError};
@@ -136,7 +136,8 @@ impl ReplicatedLog {
         let Some(authorization) = &caller.authorization else {
             return Ok(None);
         };
-        if !self.state.has_feature(Feature::AccessRevisions) || seeded::is_enabled(Bug::RevokedWrites) {
+        if !self.state.has_feature(Feature::AccessRevisions) || injected_bugs::is_enabled(Bug::RevokedWrites)
+        {
             return Ok(None);
         }
         let directory = self.state.access_directory();

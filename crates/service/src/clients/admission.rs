@@ -20,8 +20,8 @@ use domain::overload::{
     AdmissionController, AdmissionDecision, Limit, LoadLevel, THROTTLE_DELAY_MAX, ThrottleReason,
 };
 pub use domain::overload::{Client, RESPONSE_BYTES_PER_COST_UNIT, Request};
-use engine::addresses::{ConnectionsByAddress, CountedConnection};
 use engine::clock;
+use engine::connection_counts::{ConnectionsByAddress, CountedConnection};
 use engine::error::{Error, Result};
 use engine::metrics::{MetricsWriter, names};
 

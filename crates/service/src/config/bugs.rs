@@ -6,8 +6,8 @@ use super::listen::{ConfigStateSource, ListenedConfig};
 use super::request::PublishRequest;
 use crate::secret_resolver::ServedMd5;
 use domain::config::ClientConfigVersion;
+use domain::injected_bugs::{Bug, is_enabled};
 use domain::model::{ConfigKey, NamespaceId};
-use domain::seeded::{Bug, is_enabled};
 use engine::push::ConfigWatcher;
 
 /// Length to which [`Bug::ContentChanged`] truncates content, in bytes.

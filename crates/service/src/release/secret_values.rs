@@ -1,4 +1,4 @@
-//! Warns if an application's config parser would change or reject the value of a secret. `domain::syntax::place`
+//! Warns if an application's config parser would change or reject the value of a secret. `domain::syntax::reference_position`
 //! explains why the warnings do not reveal the value.
 
 use std::collections::BTreeSet;
@@ -11,7 +11,7 @@ use domain::config::batch::StoredConfigVersions;
 use domain::config::{Publish, Rotation, SelectedVersion};
 use domain::model::{ConfigKey, ConfigType};
 use domain::secret::SecretId;
-use domain::syntax::place::{self, Fidelity, Place};
+use domain::syntax::reference_position::{self, Fidelity, Place};
 use domain::syntax::{Format, Mode};
 use engine::error::{Error, Result};
 
@@ -152,14 +152,14 @@ async fn find_reference_places(
     let content = content.clone();
     crate::syntax::run_parser(move || {
         format
-            .map(|format| place::find_all(format, &String::from_utf8_lossy(&content)))
+            .map(|format| reference_position::find_all(format, &String::from_utf8_lossy(&content)))
             .unwrap_or_default()
     })
     .await
 }
 
 fn value_warning(fidelity: Fidelity, config_name: &str, format: Format, name: &str) -> Option<String> {
-    let safe_reference = place::safe_reference(format, name);
+    let safe_reference = reference_position::safe_reference(format, name);
     let format = format.as_str();
     match fidelity {
         Fidelity::Exact => None,

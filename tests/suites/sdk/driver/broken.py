@@ -1,4 +1,4 @@
-"""Bugs of crates/domain/src/seeded.rs, and the cases that must fail on a server that has them."""
+"""Bugs of crates/domain/src/injected_bugs.rs, and the cases that must fail on a server that has them."""
 
 # Each bug with the cases that must fail. Cases for any number of nodes are run with one node.
 BROKEN = {

@@ -1,0 +1,403 @@
+//! Console searches for configs, services, machines and AI registry entries across all namespaces.
+
+use std::borrow::Cow;
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+use tokio::runtime::Handle;
+
+use super::response_names::{ConfigKeyJson, ServiceKeyJson};
+use super::service_outages::PageWithUnavailableServices;
+use crate::form::Params;
+use crate::handler_output::HandlerOutput;
+use crate::naming::{HealthJson, InstanceWithHealthJson};
+use crate::pagination::{PageJson, page_range, parse_page_v3};
+use crate::reply::LazyList;
+use crate::routes::{Call, Route, route_table};
+use domain::access::Kind;
+use domain::kinds::StoredKind;
+use domain::model::{NamespaceId, Page};
+use engine::clock;
+use engine::error::{Error, Result};
+use rnacos_service::Services;
+use rnacos_service::config::find::{ConfigSearchHit, ConfigSearchQuery, Line, SortOrder};
+use rnacos_service::naming::find::{HostFilter, HostInstance};
+use rnacos_service::naming::lists::{ListedService, ServiceFilter};
+use rnacos_service::search::SearchPattern;
+
+#[rustfmt::skip]
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
+    Get "/v3/console/rnacos/ai"       Console Checked    Log      V3 search_ai_resources;
+    Get "/v3/console/rnacos/configs"  Console ConfigList Log      V3 search_configs;
+    Get "/v3/console/rnacos/services" Console NamingList Registry V3 search_services;
+    Get "/v3/console/rnacos/machines" Console NamingList Registry V3 search_instances;
+};
+
+/// Maximum size of one config's content in search results, in bytes. The console scans the content for
+/// passwords to mask.
+const HIT_CONTENT_BYTES_MAX: usize = 256 << 10;
+/// Maximum total size of the contents in search results, in bytes. Additional results have no content.
+const TOTAL_CONTENT_BYTES_MAX: usize = 4 << 20;
+
+fn trimmed_param(params: &Params<'_>, name: &str) -> String {
+    params.get(name).map(str::trim).unwrap_or_default().to_owned()
+}
+
+/// The namespace in the request; `None` for all.
+pub(super) fn optional_namespace(params: &Params<'_>) -> Option<NamespaceId> {
+    let id = params
+        .get("namespaceId")
+        .map(str::trim)
+        .filter(|id| !id.is_empty());
+    id.map(|id| NamespaceId::from(Some(id)))
+}
+
+/// Whether a list omits the configs that store MCP servers and agents.
+pub(super) fn excludes_ai_configs(params: &Params<'_>) -> Result<bool> {
+    Ok(params.flag("withoutAi")?.unwrap_or(false))
+}
+
+/// The namespaces that a search covers.
+pub(super) struct SearchScope {
+    /// `None` for all.
+    pub(super) namespace: Option<NamespaceId>,
+    /// Whether "all" includes the namespaces that are in use, but were never created.
+    includes_uncreated: bool,
+}
+
+impl SearchScope {
+    pub(super) fn parse(params: &Params<'_>) -> Result<SearchScope> {
+        Ok(SearchScope {
+            namespace: optional_namespace(params),
+            includes_uncreated: params.flag("uncreated")?.unwrap_or(false),
+        })
+    }
+
+    /// `in_use` returns the namespaces that have an item of the kind that is searched for.
+    pub(super) fn namespaces(
+        self,
+        services: &Services,
+        in_use: impl FnOnce() -> Result<Vec<NamespaceId>>,
+    ) -> Result<Vec<NamespaceId>> {
+        if let Some(namespace) = self.namespace {
+            return Ok(vec![namespace]);
+        }
+        let created = services.namespaces.all().into_iter();
+        let mut all = Vec::from_iter(created.map(|namespace| namespace.id));
+        if self.includes_uncreated {
+            let mut uncreated = BTreeSet::from_iter(in_use()?);
+            for id in &all {
+                uncreated.remove(id);
+            }
+            all.extend(uncreated);
+        }
+        Ok(all)
+    }
+}
+
+/// Searches configs. `withText=true` adds the full content of each config that matches `content`, because the console
+/// cannot tell from a single line whether it must mask a password.
+fn search_configs(call: Call<'_>) -> Result<HandlerOutput> {
+    let params = &call.params;
+    let page = parse_page_v3(&call.params)?;
+    let scope = SearchScope::parse(params)?;
+    let visible = call.visibility_filter(Kind::Config, scope.namespace.as_ref())?;
+    let with_text = params.flag("withText")?.unwrap_or(false);
+    let search = ConfigSearchQuery {
+        name: SearchPattern::substring(&trimmed_param(params, "name"))?,
+        content: SearchPattern::substring(&trimmed_param(params, "content"))?,
+        group: trimmed_param(params, "groupName"),
+        tag: trimmed_param(params, "tag"),
+        kinds: params.list_elements("type"),
+        without_ai: excludes_ai_configs(params)?,
+        order: match &*trimmed_param(params, "order") {
+            "" | "changed" => SortOrder::Changed,
+            "name" => SortOrder::Name,
+            other => {
+                return Err(Error::Invalid(format!(
+                    "invalid order '{other}': expected changed or name"
+                )));
+            }
+        },
+    };
+    call.reply_with_list(move |services, list| {
+        let namespaces = scope.namespaces(services, || Ok(services.namespaces.with_configs()))?;
+        let found = services
+            .configs
+            .find_configs(&namespaces, &search, page, &visible)?;
+        let room = Cell::new(if with_text { TOTAL_CONTENT_BYTES_MAX } else { 0 });
+        list.reply(PageJson::with_lazy_items(&found, |hit| {
+            config_hit_json(hit, &room)
+        }))
+    })
+}
+
+/// A config in search results.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct FoundConfigJson<'a> {
+    id: String,
+    #[serde(flatten)]
+    key: ConfigKeyJson,
+    r#type: &'a str,
+    md5: &'a str,
+    bytes: usize,
+    app_name: &'a str,
+    tags: &'a [Box<str>],
+    description: &'a str,
+    /// The user who last modified the config.
+    user: &'a str,
+    modified_ms: i64,
+    /// Number of gray versions.
+    variants: usize,
+    /// The line of the config that matches the search term `content`.
+    line: Option<&'a Line>,
+    content: Option<Cow<'a, str>>,
+}
+
+/// Renders one search hit as JSON. `room` is the remaining budget for contents, in bytes.
+fn config_hit_json<'a>(hit: &'a ConfigSearchHit, room: &Cell<usize>) -> FoundConfigJson<'a> {
+    let entry = &hit.entry;
+    let key = &hit.entry.key;
+    let fits = hit.line.is_some() && entry.content.len() <= room.get().min(HIT_CONTENT_BYTES_MAX);
+    let content = fits.then(|| {
+        room.set(room.get() - entry.content.len());
+        String::from_utf8_lossy(&entry.content)
+    });
+    FoundConfigJson {
+        id: entry.id.0.to_string(),
+        key: key.into(),
+        r#type: entry.attributes.kind.as_str(),
+        md5: entry.md5_hex.as_str(),
+        bytes: entry.content.len(),
+        app_name: &entry.attributes.app_name,
+        tags: &entry.attributes.tags,
+        description: entry.attributes.description.as_deref().unwrap_or_default(),
+        user: &hit.user,
+        modified_ms: entry.modified_ms,
+        variants: hit.gray_count,
+        line: hit.line.as_ref(),
+        content,
+    }
+}
+
+/// MCP servers, agents, prompts and skills whose names contain `name`. `kind` selects one of the four.
+fn search_ai_resources(call: Call<'_>) -> Result<HandlerOutput> {
+    let params = &call.params;
+    let page = parse_page_v3(&call.params)?;
+    let scope = SearchScope::parse(params)?;
+    let name = SearchPattern::substring(&trimmed_param(params, "name"))?;
+    let kinds = match &*trimmed_param(params, "kind") {
+        "" => vec![
+            StoredKind::McpServer,
+            StoredKind::Agent,
+            StoredKind::Prompt,
+            StoredKind::Skill,
+        ],
+        "mcpServer" => vec![StoredKind::McpServer],
+        "agent" => vec![StoredKind::Agent],
+        "prompt" => vec![StoredKind::Prompt],
+        "skill" => vec![StoredKind::Skill],
+        other => {
+            return Err(Error::Invalid(format!(
+                "invalid kind '{other:.64}': expected mcpServer, agent, prompt or skill"
+            )));
+        }
+    };
+    let visible = call.permissions().visibility_filter_or_empty(Kind::Ai);
+    call.reply_with_list(move |services, list| {
+        let namespaces = scope.namespaces(services, || {
+            let implicit = services.namespaces.implicit_namespaces()?;
+            Ok(implicit.into_iter().map(|namespace| namespace.id).collect())
+        })?;
+        let found = services.ai.find(&namespaces, &kinds, &name, &visible);
+        list.reply(PageJson::from(page.paginate(found)))
+    })
+}
+
+fn search_services(call: Call<'_>) -> Result<HandlerOutput> {
+    let params = &call.params;
+    let page = parse_page_v3(&call.params)?;
+    let scope = SearchScope::parse(params)?;
+    let visible = call.visibility_filter(Kind::Naming, scope.namespace.as_ref())?;
+    let configs = call.permissions().visibility_filter_or_empty(Kind::Config);
+    let wanted = ServiceFilter {
+        name: trimmed_param(params, "name"),
+        group: trimmed_param(params, "groupName"),
+        instance: trimmed_param(params, "instance"),
+        with_instances: params.get("withInstances") == Some("true"),
+        ignores_case: true,
+    };
+    call.reply_with_list(move |services, list| {
+        let namespaces = scope.namespaces(services, || {
+            let mut in_use = services.naming.registry.namespaces_with_services();
+            in_use.extend(services.naming.subscribers.lost.namespaces());
+            Ok(in_use)
+        })?;
+        let found =
+            services
+                .naming
+                .registry
+                .search_services(&namespaces, &wanted, page_range(page), &visible);
+        let troubled = found.unhealthy;
+        let instances = found.instances;
+        let out = found.offline;
+        let found = Page::new(page, found.count, found.listed);
+        let empty =
+            services
+                .naming
+                .subscribers
+                .lost
+                .list_visible(&visible, &namespaces, wanted.name_predicate());
+        let found = PageJson::with_lazy_items(&found, |listed| service_hit_json(services, listed));
+        list.reply(SummaryJson {
+            found: PageWithUnavailableServices::new(found, &empty, &configs),
+            troubled,
+            instances,
+            out,
+        })
+    })
+}
+
+/// A page of services, with totals over all matches.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[schemars(rename = "ServiceSearch")]
+pub(super) struct SummaryJson<Found> {
+    #[serde(flatten)]
+    found: Found,
+    /// Number of services with problems; they are listed first.
+    troubled: usize,
+    /// Total number of instances of the matching services.
+    instances: usize,
+    /// Number of instances that were taken offline.
+    out: usize,
+}
+
+/// A service in search results.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct FoundServiceJson {
+    #[serde(flatten)]
+    key: ServiceKeyJson,
+    clusters: usize,
+    instances: usize,
+    /// Healthy instances, without those that were taken offline.
+    healthy: usize,
+    failing: usize,
+    /// Instances that were taken offline.
+    out: usize,
+    is_protected: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    lacks_dns_name: bool,
+}
+
+fn service_hit_json(services: &Services, listed: &ListedService) -> FoundServiceJson {
+    let dns = services.naming.dns.as_ref();
+    FoundServiceJson {
+        key: (&listed.service).into(),
+        clusters: listed.counts.clusters,
+        instances: listed.counts.instances,
+        healthy: listed.counts.serving,
+        failing: listed.counts.unhealthy_online_count(),
+        out: listed.counts.offline,
+        is_protected: listed.is_protect_threshold_reached(),
+        lacks_dns_name: dns.is_some_and(|dns| dns.has_no_dns_name(&listed.service)),
+    }
+}
+
+/// Instances of all services at an address. With `exact=true`, a partial address matches nothing. With `out=true`, only
+/// instances that were taken offline; the address is then optional.
+fn search_instances(call: Call<'_>) -> Result<HandlerOutput> {
+    let address = trimmed_param(&call.params, "address");
+    let only_out = call.params.flag("out")?.unwrap_or(false);
+    if address.is_empty() && !only_out {
+        return Err(Error::missing_parameter("address"));
+    }
+    let is_exact = call.params.flag("exact")?.unwrap_or(false);
+    let visible = call.visibility_filter(Kind::Naming, None)?;
+    let is_partial = call.params.flag("warn")?.unwrap_or(false) && !visible.is_unrestricted();
+    let listing = call.reply_with_list(move |services, list| {
+        let machines = if is_exact {
+            HostFilter::exact(&address)
+        } else {
+            HostFilter::from_search(&address)
+        };
+        let machines = if only_out {
+            machines.only_offline()
+        } else {
+            machines
+        };
+        let found = services.naming.registry.find_host_instances(machines, &visible)?;
+        let keys: Vec<_> = found
+            .iter()
+            .map(|found| (found.service.clone(), found.endpoint.clone()))
+            .collect();
+        let health = Handle::current().block_on(services.naming.health.cluster_reports(&keys));
+        let now_ms = clock::wall_ms();
+        let site = services.migration.follow.remote_address();
+        let shown = found
+            .iter()
+            .zip(&health)
+            .map(|(found, report)| InstanceWithHealthJson {
+                instance: instance_hit_json(found, site.as_deref()),
+                health: HealthJson::new(report, now_ms),
+            });
+        list.reply(LazyList(shown))
+    });
+    match listing? {
+        HandlerOutput::Pending(listing) if is_partial => Ok(HandlerOutput::deferred(async move {
+            let mut reply = listing.await?;
+            let warning = "only services that you have permission to read are included; the host may have instances in other \
+                 namespaces or groups";
+            crate::reply::add_warning_header(reply.headers_mut(), warning);
+            Ok(reply)
+        })),
+        response => Ok(response),
+    }
+}
+
+/// An instance in search results.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct FoundInstanceJson<'a> {
+    namespace_id: String,
+    group_name: &'a str,
+    service_name: &'a str,
+    ip: &'a str,
+    port: u16,
+    cluster_name: &'a str,
+    healthy: bool,
+    enabled: bool,
+    weight: f64,
+    ephemeral: bool,
+    /// Address of the remote registry from which the instance was mirrored, if any.
+    site: Option<&'a str>,
+    metadata: BTreeMap<&'a str, &'a str>,
+    others: usize,
+    until_ms: Option<i64>,
+    taken_out: bool,
+    /// False for an instance that is gone, but will be offline if it registers again.
+    registered: bool,
+}
+
+fn instance_hit_json<'a>(found: &'a HostInstance, site: Option<&'a str>) -> FoundInstanceJson<'a> {
+    FoundInstanceJson {
+        namespace_id: found.service.namespace_id().as_public_str().to_owned(),
+        group_name: found.service.group(),
+        service_name: found.service.name(),
+        ip: &found.endpoint.ip,
+        port: found.endpoint.port,
+        cluster_name: &found.endpoint.cluster,
+        healthy: found.view.healthy,
+        enabled: found.view.instance.enabled,
+        weight: found.view.instance.weight,
+        ephemeral: found.view.ephemeral,
+        site: site.filter(|_| found.view.is_copy),
+        metadata: found.view.instance.metadata.iter().collect(),
+        others: found.available_elsewhere,
+        until_ms: found.until_ms,
+        taken_out: found.is_offline,
+        registered: found.is_registered,
+    }
+}

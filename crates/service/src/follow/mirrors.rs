@@ -1,0 +1,7 @@
+//! Mirrors the ephemeral instances of each registry in the other.
+
+pub(super) mod heartbeats;
+pub(super) mod instance_counts;
+pub(super) mod instances;
+pub(super) mod plan_execution;
+pub(super) mod services;

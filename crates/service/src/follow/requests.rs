@@ -1,0 +1,8 @@
+//! Handles the requests of operators: to preview, start and finish a sync, and to resolve undecided items.
+
+pub(super) mod final_comparison;
+pub mod finish;
+pub(super) mod last_synced;
+pub mod preview;
+pub mod start;
+pub mod undecided;

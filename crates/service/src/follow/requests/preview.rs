@@ -1,0 +1,341 @@
+//! Dry run of a registry sync task: lists its initial writes, so that operators can review them first.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use super::start::SyncOptions;
+use crate::follow::error::Result;
+use crate::follow::items::bases::RegistryBaseStore;
+use crate::follow::items::persistent::PersistentLists;
+use crate::follow::items::remote_configs::RemoteConfigs;
+use crate::follow::items::selection::ListedItem;
+use crate::follow::loops::sync_loop::{SyncContext, SyncedKind};
+use crate::follow::loops::worker::{SyncDependencies, SyncWorker};
+use crate::follow::mirrors::instances::RemoteServices;
+use crate::follow::{RegistryAddress, SyncReport, SyncSide, SyncTask};
+use domain::follow::SyncKey;
+use domain::follow::{
+    ItemBase, ItemWrite, RegistryId, RemoteService, ServiceSyncSnapshot, WriteOperation,
+    resembling_registries,
+};
+use domain::model::{NamespaceId, ServiceKey, UnknownNamespace};
+use engine::error::Error;
+
+/// The writes that starting a registry sync task would make.
+#[derive(Debug, Default, Serialize, schemars::JsonSchema)]
+#[schemars(rename = "SyncPlan")]
+#[serde(rename_all = "camelCase")]
+pub struct Preview {
+    /// Whether a last-synced state shows which registry has changed an item. Without it, every item that
+    /// exists in only one registry counts as new.
+    pub has_base: bool,
+    /// Writes to the remote registry.
+    pub there: Vec<PlannedWrite>,
+    /// Writes to this cluster.
+    pub here: Vec<PlannedWrite>,
+    /// Number of local ephemeral instances that will be synced to the remote registry.
+    pub copies_there: usize,
+    /// Warnings about missing namespaces, a copied base and undecided items.
+    pub warnings: Vec<String>,
+}
+
+/// A write that the initial sync would make.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct PlannedWrite {
+    /// Kind and name of the item to write, such as `config prod/shop/app.yaml`.
+    pub item: String,
+    /// The type of write: `create`, `update` or `delete`.
+    pub action: &'static str,
+    /// Whether the write discards a change in the target registry.
+    pub is_conflict: bool,
+}
+
+impl Preview {
+    fn add(&mut self, side: SyncSide, item: String, action: &'static str, is_conflict: bool) {
+        let writes = match side {
+            SyncSide::Remote => &mut self.there,
+            SyncSide::Local => &mut self.here,
+        };
+        writes.push(PlannedWrite {
+            item,
+            action,
+            is_conflict,
+        });
+    }
+}
+
+/// The comparison that precedes a sync.
+pub(in crate::follow) struct InitialComparison {
+    pub(in crate::follow) preview: Preview,
+    /// The address of the remote registry, and the known registries that it resembles.
+    pub(in crate::follow) registry: RegistryAddress,
+    pub(in crate::follow) remote_configs: RemoteConfigs,
+    /// The keys of all compared items, if the remote registry was restored from a backup.
+    pub(in crate::follow) distrusted: Option<Vec<SyncKey>>,
+}
+
+/// Compares both registries, and writes nothing.
+pub(in crate::follow) async fn preview(
+    dependencies: &Arc<SyncDependencies>,
+    task: &mut SyncTask,
+    options: SyncOptions,
+) -> Result<InitialComparison> {
+    let mut context = SyncContext::new(open_worker(dependencies, task, None).await?);
+    let listed = list_namespaces(dependencies, task, &mut context, &mut Vec::new()).await?;
+    let is_restored = dependencies
+        .follow
+        .check_restore(context.pool.primary_client()?, options)
+        .await?;
+    let names: Vec<_> = listed
+        .iter()
+        .map(|namespace| (namespace.id.as_str(), namespace.name.as_str()))
+        .collect();
+    let unknown = task
+        .namespaces
+        .iter()
+        .filter_map(|id| UnknownNamespace::detect(id.as_public_str(), &names));
+    let warnings = unknown
+        .map(|unknown| format!("in the remote registry, {unknown}"))
+        .collect();
+    let remote_namespaces = listed
+        .iter()
+        .map(|namespace| NamespaceId::new(&namespace.id))
+        .collect();
+    let remote_listing = RemoteConfigs::list(&mut context).await?;
+    let mut preview = Preview {
+        warnings,
+        ..Preview::default()
+    };
+    let address = select_bases(dependencies, task, options, &remote_listing).await?;
+    if !task.is_read_only {
+        let base_address = if options.ignores_base {
+            RegistryAddress::default()
+        } else {
+            address.clone()
+        };
+        if dependencies.follow.has_registry_bases() {
+            preview
+                .warnings
+                .extend(dependencies.follow.select_base(&base_address).await?.notice());
+        }
+        context.worker = open_worker(dependencies, task, Some(base_address)).await?;
+        context
+            .worker
+            .lock_sync_state()
+            .namespaces
+            .extend(context.namespaces.iter().cloned());
+    }
+    let worker = Arc::clone(&context.worker);
+    let namespaces = worker.namespace_bases().await?;
+    let configs = worker.list_configs(&remote_listing, None).await?;
+    let (instances, remote_mirror_count) = list_all_instances(&mut context.for_other_resource_kind()).await?;
+    worker.preview_namespaces(&remote_namespaces, &namespaces, &mut preview);
+    preview.has_base = namespaces.values().any(|base| base.synced.is_some());
+    let mut keys = Vec::new();
+    for mut item in configs.into_iter().chain(instances) {
+        if is_restored {
+            item.bases.own = item.bases.own.distrusted();
+        }
+        preview.has_base |= item.bases.own.synced.is_some();
+        worker.preview_item(&item, &mut preview);
+        keys.push(item.key);
+    }
+    preview.there.sort_unstable();
+    preview.here.sort_unstable();
+    Ok(InitialComparison {
+        preview: Preview {
+            copies_there: remote_mirror_count,
+            ..preview
+        },
+        registry: address,
+        remote_configs: remote_listing,
+        distrusted: is_restored.then_some(keys),
+    })
+}
+
+/// Returns the address that selects the bases of a task. At feature level 5, also adds the bases of similar registries
+/// to the task.
+async fn select_bases(
+    dependencies: &SyncDependencies,
+    task: &mut SyncTask,
+    options: SyncOptions,
+    remote_listing: &RemoteConfigs,
+) -> Result<RegistryAddress> {
+    let mut address = RegistryAddress::new(task.urls().next().unwrap_or_default());
+    // The marker config has shown that all these addresses lead to the same registry.
+    address.ids.extend(
+        task.urls().map(RegistryId::from_address).chain(
+            dependencies
+                .follow
+                .state
+                .sync_task()
+                .map(|running| running.base_id()),
+        ),
+    );
+    address.same_as = options.same_as;
+    if options.ignores_base || task.is_read_only || !dependencies.follow.supports_last_synced_state() {
+        return Ok(address);
+    }
+    let mut base = dependencies.follow.load_last_synced_state().await?;
+    base.retain(|entry| task.includes_namespace(&entry.key.namespace_id()));
+    let resembles = address
+        .resembles
+        .insert(resembling_registries(&base, |key| remote_listing.md5(key)));
+    if !dependencies.follow.has_registry_bases() {
+        let ids = address.ids.iter().chain(&address.same_as).chain(&*resembles);
+        task.bases
+            .extend(ids.filter(|id| base.iter().any(|entry| entry.registry == **id)));
+        task.bases.sort_unstable();
+        task.bases.dedup();
+    }
+    Ok(address)
+}
+
+/// Lists the persistent instances of both sides. Also returns the number of ephemeral ones to mirror remotely.
+pub(in crate::follow) async fn list_all_instances(
+    context: &mut SyncContext<ServiceKey>,
+) -> Result<(Vec<ListedItem>, usize)> {
+    let remote_listing = RemoteServices::list(context).await?;
+    let worker = &context.worker;
+    let mut local_services = worker.list_local_services();
+    local_services.retain(|name, _| worker.task.includes_namespace(&name.namespace_id()));
+    for name in remote_listing.services.keys() {
+        local_services.entry(name.clone()).or_default();
+    }
+    let rules = worker.sync_rules(context.pool.product);
+    let now_ms = worker.now_ms();
+    let empty_service = RemoteService::default();
+    let mut lists = PersistentLists::default();
+    let mut mirror_count = 0;
+    lists.confirmed_removals = Some(0);
+    for (name, local) in &local_services {
+        let remote = remote_listing.services.get(name).unwrap_or(&empty_service);
+        let mut service_state = worker.lock_sync_state().services.remove(name).unwrap_or_default();
+        let writes = service_state
+            .plan_sync(ServiceSyncSnapshot {
+                now_ms,
+                remote,
+                local,
+                rules,
+            })
+            .writes;
+        mirror_count += writes
+            .iter()
+            .filter(|write| write.operation == WriteOperation::Register)
+            .count();
+        lists.add(name, remote, local);
+    }
+    Ok((
+        worker.list_persistent(&lists, &BTreeSet::new()).await?,
+        mirror_count,
+    ))
+}
+
+/// Creates a worker for a single comparison. It uses the bases for `address` if given, or else those of the task.
+pub(in crate::follow) async fn open_worker(
+    dependencies: &Arc<SyncDependencies>,
+    task: &SyncTask,
+    address: Option<RegistryAddress>,
+) -> Result<Arc<SyncWorker>> {
+    let bases = address.map_or_else(
+        || RegistryBaseStore::of_task(&dependencies.follow, task),
+        |address| RegistryBaseStore::new(&dependencies.follow, address, Some(task.clone())),
+    );
+    let report = dependencies
+        .follow
+        .task_and_report()?
+        .map_or_else(SyncReport::default, |(_, report)| report);
+    let worker = SyncWorker::open(dependencies, bases, task.clone(), report, false).await;
+    Ok(worker.ok_or_else(|| {
+        Error::Internal("failed to read the last-synced state of the remote registry".to_owned())
+    })?)
+}
+
+/// Stores the namespaces to compare in `context.namespaces` and in the worker's sync state. Returns the namespaces that
+/// were explicitly created in the remote registry.
+pub(in crate::follow) async fn list_namespaces<K>(
+    dependencies: &SyncDependencies,
+    task: &SyncTask,
+    context: &mut SyncContext<K>,
+    failures: &mut Vec<String>,
+) -> Result<Vec<client::Namespace>> {
+    let client = context.pool.connect(task).await?;
+    let explicit_namespaces = client.namespaces().await?;
+    let worker = &context.worker;
+    worker.find_implicit_namespaces(client).await?;
+    let local_namespaces = dependencies
+        .namespaces
+        .all()
+        .into_iter()
+        .map(|namespace| namespace.id.clone());
+    let others = local_namespaces
+        .chain(worker.local_namespaces_in_use())
+        .chain(task.namespaces.iter().cloned());
+    let listed = explicit_namespaces
+        .iter()
+        .map(|namespace| NamespaceId::new(&namespace.id))
+        .chain([NamespaceId::default()])
+        .collect();
+    worker
+        .add_namespaces(client, listed, others.collect(), failures)
+        .await?;
+    context.namespaces = worker.lock_sync_state().namespaces.iter().cloned().collect();
+    Ok(explicit_namespaces)
+}
+
+impl SyncWorker {
+    fn preview_namespaces(
+        &self,
+        remote_listing: &BTreeSet<NamespaceId>,
+        bases: &BTreeMap<NamespaceId, ItemBase>,
+        preview: &mut Preview,
+    ) {
+        let local_namespaces: BTreeSet<_> = self
+            .dependencies
+            .namespaces
+            .all()
+            .into_iter()
+            .map(|namespace| namespace.id.clone())
+            .collect();
+
+        for id in remote_listing.symmetric_difference(&local_namespaces) {
+            let side = if remote_listing.contains(id) {
+                SyncSide::Local
+            } else {
+                SyncSide::Remote
+            };
+            let will_be_created = if self.task.is_read_only {
+                side == SyncSide::Local
+            } else {
+                bases.get(id).is_none_or(ItemBase::is_tombstone)
+            };
+            if will_be_created && self.task.includes_namespace(id) && !id.is_default() {
+                preview.add(side, format!("namespace {id}"), "create", false);
+            }
+        }
+    }
+
+    fn preview_item(&self, listed: &ListedItem, preview: &mut Preview) {
+        let decision = self.predict_decision(listed);
+        let item = listed.key.to_string();
+        let is_merged =
+            self.is_mapping_conflict(&listed.key, listed.fingerprints.map(Option::as_ref), &decision);
+        if decision.base.undecided.is_some() {
+            preview
+                .warnings
+                .push(format!("{item}: {}", migration::sync::UNDECIDED));
+        }
+        for side in [SyncSide::Remote, SyncSide::Local] {
+            let action = match decision.writes[side] {
+                Some(ItemWrite::Create) => "create",
+                Some(ItemWrite::Delete) => "delete",
+                None if !is_merged || decision.is_in_sync() => continue,
+                _ => "update",
+            };
+            preview.add(side, item.clone(), action, decision.conflicts[side] && !is_merged);
+        }
+    }
+}

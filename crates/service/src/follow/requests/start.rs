@@ -1,0 +1,253 @@
+//! Checks that run before a registry sync task is started or changed.
+
+use std::sync::Arc;
+
+use super::preview::InitialComparison;
+use super::preview::{Preview, preview};
+use crate::base::caller::Caller;
+use crate::follow::marker::MarkerOwner;
+use crate::follow::{RegistryBaseStore, SyncPhase};
+use crate::follow::{
+    RegistrySync, SyncDependencies, SyncEdit, SyncReport, SyncTask, is_same_cluster, marker, pool,
+    site_replication,
+};
+use client::Client;
+use domain::follow::{RegistryId, SyncEditRejection, SyncKey, normalize_registry_address};
+use domain::state::Feature;
+use engine::cluster::BoxFuture;
+use engine::error::{Error, Result};
+
+/// Options for starting a registry sync task.
+#[derive(Clone, Copy, Debug)]
+pub struct SyncOptions {
+    /// Whether to take over from another cluster that is syncing with the registry.
+    pub take_over: bool,
+    /// Whether to ignore the last-synced state recorded by earlier imports, exports and registry sync tasks.
+    pub ignores_base: bool,
+    /// Another address under which the registry has a base.
+    pub same_as: Option<RegistryId>,
+}
+
+impl SyncDependencies {
+    /// Lists the initial writes that [`SyncDependencies::start_sync`] would make, without making them.
+    ///
+    /// # Errors
+    /// Same as [`SyncDependencies::start_sync`].
+    pub fn preview(
+        self: Arc<Self>,
+        mut task: SyncTask,
+        options: SyncOptions,
+    ) -> BoxFuture<'static, Result<Preview>> {
+        Box::pin(async move {
+            self.follow.validate_task(&mut task, options, true).await?;
+            Ok(Box::pin(preview(&self, &mut task, options)).await?.preview)
+        })
+    }
+
+    /// Starts syncing with a remote registry, or changes the options of the running sync.
+    ///
+    /// # Errors
+    /// The remote registry does not respond or is synced by another cluster, this cluster already syncs with
+    /// a different registry, or the Raft write fails.
+    pub fn start_sync(
+        self: Arc<Self>,
+        mut task: SyncTask,
+        options: SyncOptions,
+        caller: &Caller,
+    ) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            self.follow.validate_task(&mut task, options, true).await?;
+            if !task.is_read_only {
+                let InitialComparison {
+                    preview: planned,
+                    registry: address,
+                    remote_configs: configs,
+                    distrusted,
+                } = Box::pin(preview(&self, &mut task, options)).await?;
+                let url = task.redacted_url();
+                let writes = planned.there.len();
+                tracing::info!(
+                    url,
+                    writes,
+                    has_base = planned.has_base,
+                    "computed the changes that the initial sync will write to the remote registry"
+                );
+                // A running sync continues as soon as the marker is written, so its bases are changed first.
+                if let Some(listed) = distrusted {
+                    RegistryBaseStore::of_task(&self.follow, &task)
+                        .distrust(listed)
+                        .await?;
+                }
+                let is_ignored = |key: &SyncKey, task: &SyncTask| {
+                    options.ignores_base && task.includes_namespace(&key.namespace_id())
+                };
+                if options.ignores_base && self.follow.state.sync_task().is_some() {
+                    let id = self.follow.select_base(&address).await?.registry.id;
+                    self.follow.remove_bases(id, |key| is_ignored(key, &task)).await?;
+                }
+                self.follow.validate_task(&mut task, options, false).await?;
+                if self.follow.has_registry_bases() {
+                    let is_listed =
+                        |key: &SyncKey| matches!(key, SyncKey::Config(key) if configs.md5(key).is_some());
+                    let id = self.follow.open_base(&address, is_listed).await?.registry.id;
+                    if self.follow.state.sync_task().is_none() {
+                        self.follow.remove_bases(id, |key| is_ignored(key, &task)).await?;
+                        // Clear old conflicts, which earlier imports, exports and syncs have already reported.
+                        self.follow.dismiss_conflicts_of(&task).await?;
+                        task.bases = Vec::from_iter(planned.has_base.then_some(id));
+                    }
+                }
+            }
+            self.follow.apply_sync_edit(SyncEdit::Begin(task), caller).await
+        })
+    }
+}
+
+impl RegistrySync {
+    /// Returns whether the bases must be distrusted, because the registry of the running migration was restored.
+    pub(in crate::follow) async fn check_restore(
+        &self,
+        client: &mut Client,
+        options: SyncOptions,
+    ) -> Result<bool> {
+        let running = self.task_and_report()?.map(|(task, _)| task);
+        let Some(task) = running.filter(|task| {
+            !task.is_read_only && matches!(task.phase, SyncPhase::Running | SyncPhase::Paused)
+        }) else {
+            return Ok(false);
+        };
+        if options.ignores_base {
+            self.log
+                .require_feature(Feature::RegistryBases, "changes to the base of a running sync")?;
+        }
+        let owner = MarkerOwner::read(client, &self.node).await?;
+        if let Some(reason) = owner.halt_reason(&task)
+            && !options.take_over
+        {
+            return Err(Error::Invalid(reason));
+        }
+        let is_restored = owner == MarkerOwner::Missing && !options.ignores_base;
+        if is_restored {
+            self.log.require_feature(
+                Feature::SyncSafeguards,
+                "takeovers of a restored registry without --ignore-base",
+            )?;
+        }
+        // A backup taken during the sync contains the marker, so its restore cannot be detected. The operator declares
+        // such a restore with `--take-over`.
+        let is_declared_restored = owner == MarkerOwner::ThisCluster
+            && options.take_over
+            && !options.ignores_base
+            && self.has_safeguards();
+        Ok(is_restored || is_declared_restored)
+    }
+
+    /// Validates a sync task and fills in its derived fields. Unless it is a dry run, this also writes this
+    /// cluster's marker to the remote registry.
+    async fn validate_task(&self, task: &mut SyncTask, options: SyncOptions, is_dry_run: bool) -> Result<()> {
+        self.log.require_feature(Feature::Sync, "registry sync tasks")?;
+        let url = normalize_registry_address(&task.url).map_err(|error| Error::Invalid(error.to_string()))?;
+        task.url = url.into();
+        if task.requires_feature_level_4() {
+            let what = "registry sync tasks with multiple addresses or with decryption";
+            self.log.require_feature(Feature::SyncOptions, what)?;
+        }
+        // Nothing may be written to the remote registry if this cluster rejects the sync task.
+        self.log.catch_up().await?;
+        let running_task = self.task_and_report()?;
+        if let Some((running_task, _)) = &running_task {
+            // The state machine compares full URLs, and version 0.3 may have stored the remote registry's URL
+            // with credentials.
+            if running_task.redacted_url() == *task.url {
+                task.url.clone_from(&running_task.url);
+            }
+            let replacement_check =
+                running_task.check_replacement(task, self.state.has_feature(Feature::SyncOptions));
+            replacement_check.map_err(|rejection| Error::Invalid(rejection.to_string()))?;
+            if is_dry_run {
+                task.bases.clone_from(&running_task.bases);
+            }
+        }
+        let task_with_old_address = running_task.filter(|(running_task, _)| running_task.url != task.url);
+        let mut expected_identity =
+            task_with_old_address.map(|(_, report)| self.stored_remote_identity(task, &report));
+        let mut is_new_address = expected_identity.is_some();
+        for url in task.urls() {
+            let mut client = pool::new_remote_client(task, url)?;
+            let identity = self.query_remote_identity(&mut client, task).await?;
+            match expected_identity.as_deref() {
+                Some(expected_identity) if expected_identity == identity || expected_identity.is_empty() => {}
+                Some(_) if is_new_address => return Err(Error::Invalid(SyncEditRejection::Busy.to_string())),
+                Some(_) => {
+                    let reason =
+                        format!("{url} belongs to a different registry than the first address in the list");
+                    return Err(Error::Invalid(reason));
+                }
+                None if task.is_read_only => expected_identity = Some(identity),
+                None if is_dry_run => {
+                    expected_identity = Some(self.check_takeover_allowed(identity, options.take_over)?)
+                }
+                None => {
+                    expected_identity = Some(
+                        self.take_over_sync_ownership(&mut client, identity, options.take_over)
+                            .await?,
+                    )
+                }
+            }
+            is_new_address = false;
+        }
+        Ok(())
+    }
+
+    /// The expected identity of the remote registry: the stored cluster ID of the remote site for read-only
+    /// replication, or else this cluster's ID, as written to the remote marker config.
+    fn stored_remote_identity(&self, task: &SyncTask, report: &SyncReport) -> String {
+        if task.is_read_only {
+            report.kept.site.clone()
+        } else {
+            self.node.cluster_id().to_owned()
+        }
+    }
+
+    /// The identity of the remote registry, as reported by one of its nodes.
+    async fn query_remote_identity(&self, client: &mut Client, task: &SyncTask) -> Result<String> {
+        let cluster_id = self.node.cluster_id();
+        if task.is_read_only {
+            let checked = site_replication::check_primary_cluster(client, task, cluster_id).await;
+            return checked.map_err(|error| Error::Invalid(error.to_string()));
+        }
+        if is_same_cluster(client, cluster_id).await {
+            return Err(Error::Invalid(format!(
+                "{} is an address of this cluster",
+                task.address()
+            )));
+        }
+        Ok(marker::sync_owner_cluster(client).await?.unwrap_or_default())
+    }
+
+    /// Fails if the marker names another cluster and `take_over` is not set. Otherwise returns `current_owner`, the
+    /// cluster ID in the marker.
+    fn check_takeover_allowed(&self, current_owner: String, take_over: bool) -> Result<String> {
+        if current_owner.is_empty() || current_owner == self.node.cluster_id() || take_over {
+            return Ok(current_owner);
+        }
+        Err(Error::Invalid(format!(
+            "rnacos cluster {current_owner} is already syncing with that registry; use --take-over to sync from this cluster \
+             instead"
+        )))
+    }
+
+    /// Writes this cluster's ID to the remote marker in place of `current_owner`, and returns the new ID.
+    async fn take_over_sync_ownership(
+        &self,
+        client: &mut Client,
+        current_owner: String,
+        take_over: bool,
+    ) -> Result<String> {
+        let cluster_id = self.node.cluster_id();
+        if self.check_takeover_allowed(current_owner, take_over)? != cluster_id {
+            marker::acquire_sync_ownership(client, cluster_id).await?;
+        }
+        Ok(cluster_id.to_owned())
+    }
+}

@@ -1,0 +1,218 @@
+//! Lists and resolves undecided items, for which the sync cannot tell which side has changed.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+
+use crate::follow::SyncDependencies;
+use crate::follow::error::SyncError;
+use crate::follow::pool::RemoteClientPool;
+use crate::follow::{RegistrySync, SyncKey, SyncSide};
+use domain::follow::KnownRegistry;
+use domain::follow::{ItemBase, RegistryId, Sides};
+use domain::state::Reader;
+use engine::cluster::BoxFuture;
+use engine::error::{Error, Result};
+use migration::item::Item;
+use migration::sync::Snapshot;
+use serde_json::json;
+
+/// An item that neither side overwrites until a user has chosen one.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct UndecidedItem {
+    /// Kind and name, such as `config prod/shop/app.yaml`.
+    pub item: String,
+    /// Address of the remote registry.
+    pub registry: String,
+    /// Whether this cluster has the item.
+    pub ours: bool,
+    /// Whether the remote registry has the item.
+    pub theirs: bool,
+    /// The fields that differ, such as `text` or `description`, if both sides have the item.
+    pub differences: BTreeSet<String>,
+    /// Why a user must choose.
+    pub reason: String,
+    /// The MD5 of this cluster's version.
+    pub ours_md5: Option<String>,
+    /// The MD5 of the remote version.
+    pub theirs_md5: Option<String>,
+}
+
+/// The current versions of an undecided item, as text. A missing version is null.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+pub struct UndecidedVersions {
+    /// The version in this cluster.
+    pub ours: Option<String>,
+    /// The version in the remote registry.
+    pub theirs: Option<String>,
+}
+
+/// An undecided item with its stored base.
+struct UndecidedBase {
+    listed: UndecidedItem,
+    registry: RegistryId,
+    key: SyncKey,
+    base: ItemBase,
+}
+
+impl UndecidedItem {
+    fn new(key: &SyncKey, base: &ItemBase, registry: &str) -> Option<UndecidedItem> {
+        let Sides { local, remote } = base.choices()?;
+        let fields = local
+            .as_ref()
+            .zip(remote.as_ref())
+            .map(|(local, remote)| local.differences(remote));
+        let reason = match base.held_deletion {
+            _ if base.is_distrusted => "the remote registry was restored",
+            Some(side) => side.held_deletion_reason(),
+            None if base.pending.is_some() => "a write to the remote registry was interrupted",
+            None => "the sync base does not show which side changed it",
+        };
+        Some(UndecidedItem {
+            item: key.to_string(),
+            registry: registry.to_owned(),
+            ours: local.is_some(),
+            theirs: remote.is_some(),
+            differences: fields
+                .into_iter()
+                .flatten()
+                .map(|field| field.name().to_owned())
+                .collect(),
+            reason: reason.to_owned(),
+            ours_md5: local.map(|version| version.md5.to_string()),
+            theirs_md5: remote.map(|version| version.md5.to_string()),
+        })
+    }
+
+    /// Whether a user can select the item by this name. The kind of a config is optional.
+    pub fn has_name(&self, name: &str) -> bool {
+        self.item == name || self.item.strip_prefix("config ") == Some(name)
+    }
+}
+
+impl SyncDependencies {
+    /// Reads both versions of an undecided item. Only a running sync has the credentials for that.
+    ///
+    /// # Errors
+    /// The item is not undecided in the running sync, or the remote registry does not respond.
+    pub fn undecided_versions<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<UndecidedVersions>> {
+        Box::pin(async move {
+            let not_found = || Error::NotFound(format!("{name} is not undecided in a running sync"));
+            let task = self.follow.state.sync_task().ok_or_else(not_found)?;
+            let undecided = self.follow.undecided_bases(Some(task.base_id())).await?;
+            let key = &undecided
+                .iter()
+                .find(|entry| entry.listed.has_name(name))
+                .ok_or_else(not_found)?
+                .key;
+
+            let mut pool = RemoteClientPool::default();
+            pool.connect(&task).await?;
+            let registry = pool.remote_registry();
+            let client = pool.primary_client()?;
+            let mut remote = registry
+                .read(client, key)
+                .await
+                .known()
+                .map_err(SyncError::from)?;
+            if let Some(version) = &mut remote
+                && !task.decrypts
+            {
+                version
+                    .restore_ciphertext(client)
+                    .await
+                    .map_err(SyncError::from)?;
+            }
+            Ok(UndecidedVersions {
+                ours: self.local_item(key).map(version_text),
+                theirs: remote.map(version_text),
+            })
+        })
+    }
+}
+
+fn version_text(version: Snapshot) -> String {
+    match version.item {
+        Item::Config(config) => format!("attributes: {}\n{}", json!(config.attributes), config.content),
+        other => format!("{:#}", json!(other)),
+    }
+}
+
+impl RegistrySync {
+    /// The undecided items and held deletions of one registry, or of all.
+    ///
+    /// # Errors
+    /// The bases cannot be read.
+    pub fn undecided_items(&self, address: Option<RegistryId>) -> BoxFuture<'_, Result<Vec<UndecidedItem>>> {
+        Box::pin(async move {
+            let undecided = self.undecided_bases(address).await?;
+            Ok(undecided.into_iter().map(|entry| entry.listed).collect())
+        })
+    }
+
+    async fn undecided_bases(&self, address: Option<RegistryId>) -> Result<Vec<UndecidedBase>> {
+        let mut registries = self.read_tables(Reader::sync_registries).await?;
+        if let Some(replica) = self.state.sync_task().filter(|task| task.is_read_only) {
+            registries.push(KnownRegistry {
+                id: replica.base_id(),
+                address: replica.redacted_url(),
+                aliases: vec![replica.registry_id()],
+                ..KnownRegistry::default()
+            });
+        }
+        registries.retain(|registry| address.is_none_or(|id| registry.has_address(id)));
+        self.collect_bases(move |key, bases| {
+            Vec::from_iter(bases.into_iter().filter_map(|(id, base)| {
+                let registry = registries.iter().find(|registry| registry.id == id)?;
+                Some(UndecidedBase {
+                    listed: UndecidedItem::new(&key, &base, &registry.address)?,
+                    registry: id,
+                    key: key.clone(),
+                    base,
+                })
+            }))
+        })
+        .await
+    }
+
+    /// Chooses a side for one undecided item, or for all. The next sync, import or export copies it. Returns the number
+    /// of items.
+    ///
+    /// # Errors
+    /// The item is not undecided, has changed in the meantime, or the Raft write fails.
+    pub fn resolve<'a>(
+        &'a self,
+        address: Option<RegistryId>,
+        name: Option<&'a str>,
+        kept: SyncSide,
+    ) -> BoxFuture<'a, Result<usize>> {
+        Box::pin(async move {
+            let mut items = self.undecided_bases(address).await?;
+            if let Some(name) = name {
+                items.retain(|entry| entry.listed.has_name(name));
+                if items.is_empty() {
+                    return Err(Error::NotFound(format!("{name} is not undecided")));
+                }
+            }
+            let count = items.len();
+            let mut updates = BTreeMap::<_, Vec<_>>::new();
+            for UndecidedBase {
+                registry: id,
+                key,
+                base,
+                ..
+            } in items
+            {
+                tracing::info!(item = %key, ?kept, "an operator has chosen a side for an undecided item");
+                updates.entry(id).or_default().push((key, base.choose(kept)));
+            }
+            for (id, updates) in updates {
+                let changed =
+                    || Error::Conflict("an undecided item has just changed; list the items again".to_owned());
+                self.put_bases(id, updates).await?.ok_or_else(changed)?;
+            }
+            Ok(count)
+        })
+    }
+}
