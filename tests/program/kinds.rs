@@ -376,7 +376,7 @@ async fn record_copy_results(
         let other_words = match kind {
             StoredKind::History => "config history",
             StoredKind::Role => "its role names",
-            StoredKind::Variant => "variant beta of",
+            StoredKind::Gray => "variant beta of",
             StoredKind::Namespace => "namespace source: without",
             _ => kind.name(),
         };

@@ -56,7 +56,7 @@ fn declarations(source: &str) -> Vec<(String, String)> {
             head = line;
         }
         let mut text = line.trim().to_owned();
-        let is_variant = head.starts_with("pub enum")
+        let is_gray = head.starts_with("pub enum")
             && line
                 .strip_prefix("    ")
                 .is_some_and(|it| it.starts_with(char::is_uppercase));
@@ -76,7 +76,7 @@ fn declarations(source: &str) -> Vec<(String, String)> {
             if !line.starts_with(' ') || head.starts_with("impl") {
                 lines.next();
             }
-        } else if is_variant || is_variant_field || text.starts_with("pub ") {
+        } else if is_gray || is_variant_field || text.starts_with("pub ") {
             while text.contains(" fn ") && !text.ends_with(['{', '}']) {
                 text += lines.next().expect("a body").trim();
             }
@@ -173,9 +173,9 @@ fn enumerated_values_keep_their_spelling() {
         let source = read(file);
         let code = source.split("#[cfg(test)]\nmod").next().unwrap_or_default();
         for value in serde_json::from_str::<Vec<String>>(&format!("[{values}]")).expect("strings") {
-            let is_variant = |line: &str| line.trim().trim_end_matches(',').eq_ignore_ascii_case(&value);
+            let is_gray = |line: &str| line.trim().trim_end_matches(',').eq_ignore_ascii_case(&value);
             let is_defined = code.contains(&format!("{value:?}"))
-                || (code.contains("rename_all") && code.lines().any(is_variant));
+                || (code.contains("rename_all") && code.lines().any(is_gray));
             assert!(
                 is_defined,
                 "{place}: scripts compare with {value:?}, which {file} no longer has"

@@ -173,9 +173,9 @@ async fn gray_versions_match_by_address_and_tag() {
         };
         assert_eq!(client.send_request(&variant).await.body["resultCode"], 200);
     }
-    let formal = client.query("app").await.body;
+    let stable = client.query("app").await.body;
     assert_eq!(
-        (&formal["content"], &formal["beta"], formal.get("tag")),
+        (&stable["content"], &stable["beta"], stable.get("tag")),
         (&json!("formal"), &json!(false), None)
     );
     let beta = other.query("app").await.body;

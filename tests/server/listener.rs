@@ -79,7 +79,7 @@ async fn gray_versions_wake_only_matching_clients() {
     let tagged = client.with_header("vipserver-tag", "t1");
     let beta = chosen.spawn_poll(&listening_configs_entry("a", "1"));
     let tag = tagged.spawn_poll(&listening_configs_entry("a", "1"));
-    let formal = client.spawn_poll(&listening_configs_entry("a", "1"));
+    let stable = client.spawn_poll(&listening_configs_entry("a", "1"));
     client.wait_for_pending_polls(3).await;
     let publish = format!("{CONFIGS_PATH}?group=g&dataId=a");
     let with_ips = client.with_header("betaips", "10.0.0.1");
@@ -97,7 +97,7 @@ async fn gray_versions_wake_only_matching_clients() {
     let beta = chosen.spawn_poll(&listening_configs_entry("a", "beta"));
     client.wait_for_pending_polls(2).await;
     client.publish("", "a", "2").await;
-    assert_eq!(formal.await.unwrap(), "a|g;");
+    assert_eq!(stable.await.unwrap(), "a|g;");
     client.wait_for_pending_polls(1).await;
     let stop = format!("{publish}&beta=true");
     assert_eq!(client.send("DELETE", &stop, "").await.status, 200);

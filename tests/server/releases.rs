@@ -67,7 +67,7 @@ impl ReleaseFixture {
     /// Returns a config as clients can read it: content, attributes and gray versions.
     async fn config(&self, namespace: &str, name: &str) -> Value {
         let query = format!("namespaceId={namespace}&groupName=g&dataId={name}");
-        let formal = self
+        let stable = self
             .send_admin_request("GET", "/v3/admin/cs/config", &query)
             .await;
         let variants = self
@@ -78,7 +78,7 @@ impl ReleaseFixture {
             .map(|it| json!([it["grayName"], it["grayRule"], it["content"]]))
             .collect();
         let fields = ["content", "type", "desc", "configTags", "appName", "schema"];
-        json!([fields.map(|field| formal[field].clone()), variants])
+        json!([fields.map(|field| stable[field].clone()), variants])
     }
 }
 

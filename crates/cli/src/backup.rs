@@ -236,7 +236,7 @@ fn backup_summary(json: bool, manifest: &Manifest, counts: &BackupItemCounts) ->
         manifest.index,
         manifest.version,
         format_count(counts.configs, "config"),
-        format_count(counts.variants, "gray version"),
+        format_count(counts.gray_versions, "gray version"),
         format_count(counts.history, "historical version"),
         format_count(counts.namespaces, "namespace"),
         format_count(counts.instances, "persistent instance"),

@@ -363,7 +363,7 @@ async fn history(
                 "D" => "delete",
                 other => other,
             };
-            let gray_suffix = if version.is_variant { " (gray version)" } else { "" };
+            let gray_suffix = if version.is_gray { " (gray version)" } else { "" };
             [
                 version.id.clone(),
                 time,

@@ -347,7 +347,7 @@ async fn write_items(
                 }
                 let uses_secrets = match &item {
                     Item::Config(config) => !config.attributes.secret_versions.is_empty(),
-                    Item::Variant(gray) => !gray.config.attributes.secret_versions.is_empty(),
+                    Item::Gray(gray) => !gray.config.attributes.secret_versions.is_empty(),
                     _ => false,
                 };
                 let Some(item) = secrets.apply(item, report).await? else {

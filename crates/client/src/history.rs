@@ -29,7 +29,8 @@ pub struct Version {
     /// Kind of change: `I`, `U` or `D` for inserted, updated or deleted.
     pub operation: String,
     /// Whether the change affected a gray version, such as a beta version.
-    pub is_variant: bool,
+    #[serde(rename = "isVariant")]
+    pub is_gray: bool,
     /// Time of the change, as formatted by the server.
     pub at: String,
     /// Author of the change.
@@ -91,7 +92,7 @@ impl Client {
         let (versions, _) = self
             .history_page_of_size(key, 1, NEWEST_CHANGES_PAGE_SIZE)
             .await?;
-        Ok(versions.into_iter().find(|version| !version.is_variant))
+        Ok(versions.into_iter().find(|version| !version.is_gray))
     }
 
     async fn history_page(&mut self, key: ResourceKey<'_>, number: usize) -> Result<(Vec<Version>, u64)> {
@@ -122,7 +123,7 @@ impl Client {
         let version = |row: &Value| Version {
             id: first_field_as_string(row, &["id"]),
             operation: first_field_as_string(row, &["opType"]).trim().to_owned(),
-            is_variant: first_field_as_string(row, &["publishType"]) == "gray",
+            is_gray: first_field_as_string(row, &["publishType"]) == "gray",
             at: first_field_as_string(row, &["modifyTime", "lastModifiedTime"]),
             user: first_field_as_string(row, &["srcUser"]),
             message: first_field_as_string(row, &["changeMessage"]),
@@ -228,7 +229,7 @@ impl Client {
             let (versions, total) = self.history_page(key, page).await?;
             seen += versions.len() as u64;
             let is_last = versions.is_empty() || seen >= total;
-            for version in versions.into_iter().filter(|version| !version.is_variant) {
+            for version in versions.into_iter().filter(|version| !version.is_gray) {
                 match version.id.parse::<u64>() {
                     Ok(id) if id > number => next = Some(id),
                     _ => return Ok(next),
@@ -281,7 +282,7 @@ fn parse_history_content(row: &Value) -> (String, Attributes) {
 
 /// If a complete history begins with an update: the number of the version before it, and that update.
 fn initial_version(history: &[Version]) -> Option<(u64, &Version)> {
-    let oldest_stable = history.iter().rfind(|version| !version.is_variant)?;
+    let oldest_stable = history.iter().rfind(|version| !version.is_gray)?;
     let oldest_id = history.last()?.id.parse().ok()?;
     (oldest_stable.operation == "U").then_some((initial_version_number(oldest_id), oldest_stable))
 }

@@ -20,11 +20,11 @@ pub struct Listeners {
     /// Number of listeners that have the latest version.
     pub current: usize,
     /// Number of listeners that are assigned to a gray version.
-    #[serde(skip_serializing)]
-    pub on_variant: usize,
+    #[serde(rename = "onVariant", skip_serializing)]
+    pub on_gray: usize,
     /// Number of listeners of each gray version; empty before rnacos 0.7.
-    #[serde(skip_serializing)]
-    pub by_variant: std::collections::BTreeMap<String, usize>,
+    #[serde(rename = "byVariant", skip_serializing)]
+    pub by_gray_name: std::collections::BTreeMap<String, usize>,
     /// Number of listeners that never get a gray version, such as replicas.
     #[serde(skip_serializing)]
     pub stable_only: usize,
@@ -43,8 +43,8 @@ pub struct Listener {
     /// ID of the client's gRPC connection; empty for a long poll, or if the server does not return it.
     pub id: String,
     /// Name of the client's gray version; empty for the stable version.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub variant: String,
+    #[serde(rename = "variant", skip_serializing_if = "String::is_empty")]
+    pub gray_name: String,
     /// Whether the client never gets a gray version.
     #[serde(skip_serializing)]
     pub is_stable_only: bool,

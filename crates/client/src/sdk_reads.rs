@@ -72,9 +72,9 @@ impl Client {
     }
 
     async fn get_existing_config_as_sdk(&mut self, key: ResourceKey<'_>) -> Result<SdkConfigRead> {
-        let of = |is_variant: bool, content: &[u8], named: &str| {
+        let of = |is_gray: bool, content: &[u8], named: &str| {
             let md5 = Md5::of(content);
-            if is_variant {
+            if is_gray {
                 SdkConfigRead::Gray
             } else {
                 SdkConfigRead::Content([md5, Md5::from_hex(named).unwrap_or(md5)])

@@ -25,7 +25,7 @@ pub enum Bug {
     UnsyncedAck,
     /// `cas-ignored`: the expected MD5 of a publish is ignored.
     CasIgnored,
-    /// `gray-is-formal`: publishing a beta or tag version replaces the stable version.
+    /// `gray-is-stable`: publishing a beta or tag version replaces the stable version.
     GrayIsFormal,
     /// `content-changed`: contents lose their carriage returns and everything after 150,000 bytes.
     ContentChanged,

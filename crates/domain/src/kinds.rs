@@ -56,7 +56,8 @@ kinds! {
     /// The stable version of a config.
     Config: "configs",
     /// A gray version of a config, served only to some clients.
-    Variant: "gray versions",
+    #[serde(rename = "variant")]
+    Gray: "gray versions",
     /// The earlier versions of a config.
     History: "config history",
     /// An MCP server. Its versions are configs.
@@ -199,9 +200,9 @@ pub enum CountLimit {
 }
 
 use StoredKind::{
-    Agent, ApprovalRule, Audit, ClientLimit, Config, Follow, History, Instance, Lock, LoginSetting,
+    Agent, ApprovalRule, Audit, ClientLimit, Config, Follow, Gray, History, Instance, Lock, LoginSetting,
     McpServer, Membership, Namespace, NamespaceSetting, Override, Permission, Prompt, Proposal, Quota, Role,
-    Secret, Service, Session, SigningSecret, Skill, Switch, SyntaxRule, Token, User, Variant, Webhook,
+    Secret, Service, Session, SigningSecret, Skill, Switch, SyntaxRule, Token, User, Webhook,
 };
 
 impl StoredKind {
@@ -214,7 +215,7 @@ impl StoredKind {
             Session => Tables(&[t::SESSIONS, t::OPERATION_OUTCOMES]),
             Namespace => Tables(&[t::NAMESPACES]),
             Config => Tables(&[t::CONFIGS]),
-            Variant => Tables(&[t::GRAY_VERSIONS]),
+            Gray => Tables(&[t::GRAY_VERSIONS]),
             History => Tables(&[t::HISTORY_RANGES, t::HISTORY, t::HISTORY_DAY_INDEX]),
             McpServer => Groups(&[
                 mcp::MCP_SUMMARY_GROUP,
@@ -257,9 +258,8 @@ impl StoredKind {
     /// Whether this object kind is namespaced rather than cluster-scoped.
     pub fn is_namespaced(self) -> bool {
         match self {
-            Namespace | Config | Variant | History | McpServer | Agent | Prompt | Skill | Service
-            | Instance | Override | Proposal | ApprovalRule | SyntaxRule | NamespaceSetting | Quota
-            | Secret => true,
+            Namespace | Config | Gray | History | McpServer | Agent | Prompt | Skill | Service | Instance
+            | Override | Proposal | ApprovalRule | SyntaxRule | NamespaceSetting | Quota | Secret => true,
             Membership | Session | Switch | Webhook | ClientLimit | User | Role | Permission | Token
             | LoginSetting | SigningSecret | Audit | Lock | Follow => false,
         }
@@ -269,7 +269,7 @@ impl StoredKind {
     /// namespace requires an administrator.
     pub fn write_access(self) -> WriteAccess {
         match self {
-            Config | Variant | Proposal | NamespaceSetting => WriteAccess::Permitted(access::Kind::Config),
+            Config | Gray | Proposal | NamespaceSetting => WriteAccess::Permitted(access::Kind::Config),
             McpServer | Agent | Prompt | Skill => WriteAccess::Permitted(access::Kind::Ai),
             Service | Instance | Override => WriteAccess::Permitted(access::Kind::Naming),
             Secret => WriteAccess::Permitted(access::Kind::Secret),
@@ -285,7 +285,7 @@ impl StoredKind {
         use Action as A;
         match self {
             Namespace => &[A::NamespaceCreate, A::NamespaceUpdate, A::NamespaceDelete],
-            Config | Variant | McpServer | Agent => &[A::ConfigPublish, A::ConfigRemove],
+            Config | Gray | McpServer | Agent => &[A::ConfigPublish, A::ConfigRemove],
             Prompt => &[A::PromptChange, A::PromptDelete],
             Skill => &[A::SkillChange, A::SkillDelete],
             Secret => &[A::SecretSet, A::SecretDelete, A::SecretExport],
@@ -339,7 +339,7 @@ impl StoredKind {
     /// Returns the webhook topic for changes to this object kind; `None` if they are not audited.
     pub fn webhook_topic(self) -> Option<WebhookTopic> {
         match self {
-            Config | Variant | McpServer | Agent => Some(WebhookTopic::Config),
+            Config | Gray | McpServer | Agent => Some(WebhookTopic::Config),
             Proposal => Some(WebhookTopic::Proposal),
             Namespace | Prompt | Skill | Service | Override | ApprovalRule | SyntaxRule
             | NamespaceSetting | Quota | Switch | Webhook | ClientLimit | User | Role | Permission
@@ -351,7 +351,7 @@ impl StoredKind {
     /// Returns which backups contain this object kind.
     pub fn backup_inclusion(self) -> BackupInclusion {
         match self {
-            Membership | Namespace | Config | Variant | History | McpServer | Agent | Prompt | Skill
+            Membership | Namespace | Config | Gray | History | McpServer | Agent | Prompt | Skill
             | Service | Instance | Override | Proposal | ApprovalRule | SyntaxRule | NamespaceSetting
             | Quota | Switch | Webhook | ClientLimit | Follow | Secret => BackupInclusion::All,
             User | Role | Permission | Token | LoginSetting | SigningSecret | Audit => {
@@ -371,7 +371,7 @@ impl StoredKind {
             Follow => SecretRedaction::Part("password"),
             // rnacos 0.3 wrote the credentials of a synced registry into change reasons.
             History | Audit => SecretRedaction::Part("credentials of a synced registry"),
-            Membership | Session | Namespace | Config | Variant | McpServer | Agent | Prompt | Skill
+            Membership | Session | Namespace | Config | Gray | McpServer | Agent | Prompt | Skill
             | Service | Instance | Override | Proposal | ApprovalRule | SyntaxRule | NamespaceSetting
             | Quota | Switch | ClientLimit | Role | Permission | LoginSetting | Lock => SecretRedaction::None,
         }
@@ -381,7 +381,7 @@ impl StoredKind {
     /// require approval.
     pub fn approval_scope(self) -> ApprovalScope {
         match self {
-            Namespace | Config | Variant | ApprovalRule => ApprovalScope::Yes,
+            Namespace | Config | Gray | ApprovalRule => ApprovalScope::Yes,
             McpServer | Agent | Prompt | Skill => ApprovalScope::IfNamed,
             Membership | Session | History | Service | Instance | Override | Proposal | SyntaxRule
             | NamespaceSetting | Quota | Switch | Webhook | ClientLimit | User | Role | Permission
@@ -396,9 +396,9 @@ impl StoredKind {
     /// that is filling it.
     pub fn is_removable_on_full_disk(self) -> bool {
         match self {
-            Namespace | Config | Variant | History | McpServer | Agent | Prompt | Skill | Service
-            | Instance | Override | Proposal | Webhook | ClientLimit | User | Role | Permission | Token
-            | Audit | Lock | Follow | Secret => true,
+            Namespace | Config | Gray | History | McpServer | Agent | Prompt | Skill | Service | Instance
+            | Override | Proposal | Webhook | ClientLimit | User | Role | Permission | Token | Audit
+            | Lock | Follow | Secret => true,
             // Objects of these kinds are small and are only ever replaced.
             Membership | Session | ApprovalRule | SyntaxRule | NamespaceSetting | Quota | Switch
             | LoginSetting | SigningSecret => false,
@@ -428,7 +428,7 @@ impl StoredKind {
             }
             Audit => CountLimit::Fixed("one million entries; the oldest entry is removed"),
             Namespace => count(crate::namespace::NAMESPACES_MAX, "namespaces", "delete one"),
-            Variant => count(
+            Gray => count(
                 crate::config::gray::GRAY_VERSIONS_MAX,
                 "gray versions per config",
                 "delete one",

@@ -90,7 +90,8 @@ pub struct BackupItemCounts {
     /// Number of configs.
     pub configs: u64,
     /// Number of gray versions of configs.
-    pub variants: u64,
+    #[serde(rename = "variants")]
+    pub gray_versions: u64,
     /// Number of config history entries.
     pub history: u64,
     /// Number of persistent instances.
@@ -238,7 +239,7 @@ impl Backup {
                 }
                 BackupRow::Gray(gray) => {
                     add_pins(&gray.key, &gray.attributes);
-                    &mut counts.variants
+                    &mut counts.gray_versions
                 }
                 // In the file, the secrets table comes after the tables of configs and gray versions.
                 BackupRow::Secret(id, secret) => {

@@ -254,7 +254,7 @@ impl Batch {
 fn item_namespace(item: &Item) -> Option<&str> {
     match item {
         Item::Config(it) => Some(&it.name.namespace),
-        Item::Variant(it) => Some(&it.config.name.namespace),
+        Item::Gray(it) => Some(&it.config.name.namespace),
         Item::Service(it) => Some(&it.name.namespace),
         Item::Instance(it) => Some(&it.name.namespace),
         Item::Resource(it) => Some(&it.namespace),
@@ -265,7 +265,7 @@ fn item_namespace(item: &Item) -> Option<&str> {
 fn item_content_bytes(item: &Item) -> usize {
     let config = match item {
         Item::Config(it) => it,
-        Item::Variant(it) => &it.config,
+        Item::Gray(it) => &it.config,
         Item::Resource(it) => return it.content.len() + it.settings.description.len() + it.message.len(),
         _ => return 0,
     };

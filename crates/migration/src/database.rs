@@ -150,10 +150,10 @@ impl<T: Tables> DatabaseReader<'_, T> {
         for row in rows {
             let name = item_name_from_row(&row);
             let found = match parse_gray_rule(table, &row) {
-                Ok((variant, rule)) if known.insert((name.clone(), variant.clone())) => {
+                Ok((gray_name, rule)) if known.insert((name.clone(), gray_name.clone())) => {
                     match config_content(&row) {
-                        Ok(content) => SourceEvent::Item(Item::Variant(Box::new(GrayVersionItem {
-                            variant,
+                        Ok(content) => SourceEvent::Item(Item::Gray(Box::new(GrayVersionItem {
+                            gray_name,
                             rule,
                             config: Config {
                                 name,
@@ -163,7 +163,7 @@ impl<T: Tables> DatabaseReader<'_, T> {
                             },
                         }))),
                         Err(reason) => {
-                            SkippedItem::failure_event(format!("variant {variant} of {name}"), reason)
+                            SkippedItem::failure_event(format!("variant {gray_name} of {name}"), reason)
                         }
                     }
                 }

@@ -21,7 +21,8 @@ pub enum Item {
     /// A config.
     Config(Box<Config>),
     /// A gray version of a config.
-    Variant(Box<GrayVersionItem>),
+    #[serde(rename = "variant")]
+    Gray(Box<GrayVersionItem>),
     /// A user.
     User(User),
     /// A role assigned to a user.
@@ -187,7 +188,8 @@ impl Config {
 #[serde(rename_all = "camelCase")]
 pub struct GrayVersionItem {
     /// Name of the gray version.
-    pub variant: String,
+    #[serde(rename = "variant")]
+    pub gray_name: String,
     /// Selects the clients that receive the gray version.
     pub rule: Rule,
     /// The config with the content of the gray version.
@@ -204,7 +206,7 @@ impl GrayVersionItem {
             content, attributes, ..
         } = it.config;
         Ok(GrayVersionItem {
-            variant: it.name,
+            gray_name: it.name,
             rule: serde_json::from_value(it.rule)?,
             config: Config {
                 name,
@@ -432,7 +434,7 @@ impl Item {
         match self {
             Item::Namespace(it) => format!("namespace {}", it.id),
             Item::Config(it) => format!("config {}", it.name),
-            Item::Variant(it) => format!("variant {} of {}", it.variant, it.config.name),
+            Item::Gray(it) => format!("variant {} of {}", it.gray_name, it.config.name),
             Item::User(it) => format!("user {}", it.user),
             Item::Role(it) => format!("role {} of {}", it.role, it.user),
             Item::Permission(it) => format!("permission {} {} {}", it.role, it.resource, it.action),

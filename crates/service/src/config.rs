@@ -61,7 +61,7 @@ const CHANGE_MESSAGE_LENGTH_MAX: usize = 1_024;
 #[derive(Clone, Debug)]
 pub enum ServedVersion {
     /// The stable version.
-    Formal(Arc<Entry>),
+    Stable(Arc<Entry>),
     /// A gray version that matches the client's address, tag or labels.
     Matched(Arc<GrayVersion>),
     /// The gray version for the tag in the request.
@@ -72,7 +72,7 @@ impl ServedVersion {
     /// Namespace, group and Data ID of the config.
     pub fn key(&self) -> &ConfigKey {
         match self {
-            ServedVersion::Formal(entry) => &entry.key,
+            ServedVersion::Stable(entry) => &entry.key,
             ServedVersion::Matched(gray) | ServedVersion::Tag(gray, _) => &gray.key,
         }
     }
@@ -80,7 +80,7 @@ impl ServedVersion {
     /// Content of the served config version.
     pub fn content(&self) -> &bytes::Bytes {
         match self {
-            ServedVersion::Formal(entry) => &entry.content,
+            ServedVersion::Stable(entry) => &entry.content,
             ServedVersion::Matched(gray) | ServedVersion::Tag(gray, _) => &gray.content,
         }
     }
@@ -89,7 +89,7 @@ impl ServedVersion {
     /// served.
     pub fn uses_secrets(&self) -> bool {
         let attributes = match self {
-            ServedVersion::Formal(entry) => &entry.attributes,
+            ServedVersion::Stable(entry) => &entry.attributes,
             ServedVersion::Matched(gray) | ServedVersion::Tag(gray, _) => &gray.attributes,
         };
         !attributes.secret_versions.is_empty()
@@ -98,7 +98,7 @@ impl ServedVersion {
     /// MD5 of the content.
     pub fn md5(&self) -> Md5 {
         match self {
-            ServedVersion::Formal(entry) => entry.md5,
+            ServedVersion::Stable(entry) => entry.md5,
             ServedVersion::Matched(gray) | ServedVersion::Tag(gray, _) => gray.md5,
         }
     }
@@ -264,7 +264,7 @@ impl Configs {
 
     /// A gray version without a type gets that of its config, because SDKs choose their parser by the type.
     fn published_type(&self, key: &ConfigKey, version: &VersionSelector, requested: &str) -> ConfigType {
-        if *version != VersionSelector::Formal
+        if *version != VersionSelector::Stable
             && requested.trim().is_empty()
             && let Some(stable) = self.state.get(key)
         {
@@ -405,12 +405,12 @@ impl Configs {
     pub fn read(&self, key: &ConfigKey, tag: Option<&str>, client: &Client<'_>) -> Option<ServedVersion> {
         match tag.filter(|tag| !tag.trim().is_empty()) {
             Some(tag) => {
-                let variant = VersionSelector::tag(tag);
-                let gray = self.state.gray_version(key, variant.gray_name())?;
+                let selector = VersionSelector::tag(tag);
+                let gray = self.state.gray_version(key, selector.gray_name())?;
                 Some(ServedVersion::Tag(gray, tag.to_owned()))
             }
             None => Some(match self.state.select_config_version(key, client)? {
-                SelectedVersion::Formal(entry) => ServedVersion::Formal(entry),
+                SelectedVersion::Stable(entry) => ServedVersion::Stable(entry),
                 SelectedVersion::Gray(gray) => ServedVersion::Matched(gray),
             }),
         }
@@ -422,11 +422,11 @@ impl Configs {
     /// Same as [`SecretResolver::resolve`](super::secret_resolver::SecretResolver::resolve).
     pub async fn resolve_secrets(&self, who: &Identity, mut served: ServedVersion) -> Result<ServedVersion> {
         match &mut served {
-            ServedVersion::Formal(entry) => {
+            ServedVersion::Stable(entry) => {
                 let (content, md5) = self
                     .releases
                     .resolver
-                    .resolve(who, &SelectedVersion::Formal(Arc::clone(entry)))
+                    .resolve(who, &SelectedVersion::Stable(Arc::clone(entry)))
                     .await?;
                 let entry = Arc::make_mut(entry);
                 entry.content = content;
@@ -455,19 +455,19 @@ impl Configs {
     pub async fn remove(
         &self,
         mut key: ConfigKey,
-        variant: VersionSelector,
+        selector: VersionSelector,
         caller: &Caller,
     ) -> Result<Vec<String>> {
         bugs::inject_removal_bug(&mut key);
-        let removal = self.removal_step(key, &variant, caller);
+        let removal = self.removal_step(key, &selector, caller);
         Ok(self.releases.execute(caller, removal.into()).await?.warnings)
     }
 
     /// Builds the release step that removes a config or one of its gray versions.
-    pub fn removal_step(&self, key: ConfigKey, variant: &VersionSelector, caller: &Caller) -> Removal {
+    pub fn removal_step(&self, key: ConfigKey, selector: &VersionSelector, caller: &Caller) -> Removal {
         Removal {
             key,
-            gray_name: Some(variant.gray_name().to_owned()).filter(|_| *variant != VersionSelector::Formal),
+            gray_name: Some(selector.gray_name().to_owned()).filter(|_| *selector != VersionSelector::Stable),
             authorship: self.authorship(caller),
         }
     }
@@ -491,7 +491,7 @@ impl Configs {
         let found = ids.iter().filter_map(|id| self.state.config_by_id(*id));
         let chosen = found.map(|entry| {
             (
-                self.removal_step(entry.key.clone(), &VersionSelector::Formal, caller),
+                self.removal_step(entry.key.clone(), &VersionSelector::Stable, caller),
                 entry.id,
             )
         });

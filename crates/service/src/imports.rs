@@ -93,7 +93,7 @@ impl ImportOptions {
 fn owning_config(item: &Item) -> Option<&ItemName> {
     match item {
         Item::Config(it) => Some(&it.name),
-        Item::Variant(it) => Some(&it.config.name),
+        Item::Gray(it) => Some(&it.config.name),
         _ => None,
     }
 }
@@ -222,7 +222,7 @@ impl Importer {
         match item {
             Item::Namespace(it) => self.import_namespace(it, options).await,
             Item::Config(it) => self.sync.configs.import_config(*it, options).await,
-            Item::Variant(it) => self.sync.configs.import_gray_version(*it, options).await,
+            Item::Gray(it) => self.sync.configs.import_gray_version(*it, options).await,
             Item::User(it) => self.access.import_user(&it, options).await,
             Item::Role(it) => self.access.import_role(&it, options).await,
             Item::Permission(it) => self.access.import_permission(&it, options).await,

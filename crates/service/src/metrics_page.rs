@@ -83,7 +83,7 @@ impl Services {
     fn render_config_metrics(&self, page: &mut MetricsWriter) {
         page.add_integer(&names::CONFIGS, &[], self.configs.state.config_count() as u64);
         page.add_integer(
-            &names::CONFIG_VARIANTS,
+            &names::CONFIGS_WITH_GRAY_VERSIONS,
             &[],
             self.configs.state.gray_config_count() as u64,
         );

@@ -120,7 +120,7 @@ impl Services {
                 PeerQuery::Deliveries(hook) => {
                     encode_json(&self.operation.webhooks.attempts.for_webhook(&hook))
                 }
-                PeerQuery::Troubles {} => encode_json(&local_alerts(
+                PeerQuery::Alerts {} => encode_json(&local_alerts(
                     &self.access,
                     &self.operation.backups,
                     &self.naming.proxied,

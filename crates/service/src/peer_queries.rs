@@ -242,7 +242,8 @@ pub(super) enum PeerQuery {
     /// The node's delivery attempts for the webhook with this ID. Returns a list.
     Deliveries(String),
     /// Problems that only the node knows about. Returns a set of alerts, for webhooks.
-    Troubles {},
+    #[serde(rename = "troubles")]
+    Alerts {},
     /// The running or latest import job of the node. Returns a [`JobStatus`](super::imports::JobStatus), or null.
     ImportJob {},
     /// Cancels the running import of the node. Returns whether there was one.

@@ -170,7 +170,7 @@ impl Services {
             Err(_) => return None,
         };
         let (attributes, modified_ms, rule) = match &version {
-            ServedVersion::Formal(entry) => (&entry.attributes, entry.modified_ms, None),
+            ServedVersion::Stable(entry) => (&entry.attributes, entry.modified_ms, None),
             ServedVersion::Matched(gray) | ServedVersion::Tag(gray, _) => {
                 (&gray.attributes, gray.modified_ms, Some(&gray.rule))
             }

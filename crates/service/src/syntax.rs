@@ -146,12 +146,11 @@ impl SyntaxChecker {
         if mode == Mode::Off {
             return Ok(None);
         }
-        let is_variant = publish.version != VersionSelector::Formal;
-        let formal = is_variant.then(|| self.state.get(key)).flatten();
+        let is_gray = publish.version != VersionSelector::Stable;
+        let stable = is_gray.then(|| self.state.get(key)).flatten();
         // A client that encrypts a config also encrypts its gray versions.
-        let is_variant_encrypted =
-            formal.is_some_and(|formal| !formal.attributes.encrypted_data_key.is_empty());
-        Ok((!is_variant_encrypted).then_some((format, mode)))
+        let is_gray_encrypted = stable.is_some_and(|stable| !stable.attributes.encrypted_data_key.is_empty());
+        Ok((!is_gray_encrypted).then_some((format, mode)))
     }
 
     /// Whether the config has or had this content, in which case the publish is a rollback or changes only the

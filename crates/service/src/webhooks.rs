@@ -263,7 +263,7 @@ impl Webhooks {
             let (number, position, free) = self.find_free_webhook_id()?;
             let mut start = DeliveryCursor::restart_from_row(end, &position);
             // Any alerts are those of a deleted webhook with this ID.
-            start.troubles.clear();
+            start.alerts.clear();
             if self.documents.replace(caller, &position, Some(&start)).await?
                 && self.documents.replace(caller, &free, Some(&hook)).await?
             {

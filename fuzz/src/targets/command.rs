@@ -310,7 +310,7 @@ fn arbitrary_publish(input: &mut FuzzInput<'_>) -> Publish {
             rule,
         }
     } else {
-        VersionSelector::Formal
+        VersionSelector::Stable
     };
     Publish {
         kind: [Text, Json, Xml, Yaml, Html, Properties, Toml, Unset][input.number_below(8)],

@@ -63,7 +63,7 @@ pub(super) fn requests_for_kind(kind: StoredKind) -> SampleCrudRequests {
             "GET /v1/cs/configs?tenant=NS&group=g&dataId=NAME",
             "DELETE /v1/cs/configs?tenant=NS&group=g&dataId=NAME",
         ),
-        K::Variant => http(
+        K::Gray => http(
             "POST /v1/cs/configs?tenant=NS&group=g&dataId=base&content=NAME&betaIps=10.0.0.1",
             "GET /v3/admin/cs/config/beta?namespaceId=NS&groupName=g&dataId=base",
             "DELETE /v3/admin/cs/config/beta?namespaceId=NS&groupName=g&dataId=base",

@@ -195,7 +195,7 @@ impl Key {
                 version: if self == Key::Beta {
                     VersionSelector::beta(IP)
                 } else {
-                    VersionSelector::Formal
+                    VersionSelector::Stable
                 },
                 ..Publish::new(key, it["content"].clone(), authorship)
             })),

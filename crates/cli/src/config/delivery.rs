@@ -48,10 +48,10 @@ pub(super) async fn list_listeners(mut context: Context, name: &ConfigName) -> C
     let to_row = |client: &Listener| {
         let connection = if client.id.is_empty() { "-" } else { &client.id };
         let version = if client.is_current { "latest" } else { "outdated" };
-        let gray = if client.variant.is_empty() {
+        let gray = if client.gray_name.is_empty() {
             "-"
         } else {
-            &client.variant
+            &client.gray_name
         };
         [client.ip.as_str(), connection, version, gray].map(str::to_owned)
     };
@@ -91,12 +91,14 @@ struct DeliveryProgress {
 
 impl Delivery {
     pub(super) fn of_stable_version(content: &str, listeners_before: Listeners) -> Delivery {
-        Delivery::new("", content, listeners_before, |client| client.variant.is_empty())
+        Delivery::new("", content, listeners_before, |client| {
+            client.gray_name.is_empty()
+        })
     }
 
     pub(super) fn of_gray_step(plan: &GrayStepPlan, listeners_before: Listeners) -> Delivery {
         let uses_stable_or_this_gray =
-            |client: &Listener| client.variant.is_empty() || client.variant == plan.gray_name;
+            |client: &Listener| client.gray_name.is_empty() || client.gray_name == plan.gray_name;
         if matches!(plan.action, GrayAction::Promote | GrayAction::Stop) {
             return Delivery::new("", &plan.after, listeners_before, uses_stable_or_this_gray);
         }
@@ -112,7 +114,7 @@ impl Delivery {
                 };
                 uses_stable_or_this_gray(client) && !client.is_stable_only && rule.matches(&properties)
             }
-            RuleKind::Tag => client.variant == plan.gray_name,
+            RuleKind::Tag => client.gray_name == plan.gray_name,
             // Only gRPC clients have labels. They remain in the listener list during an update, so they need not be
             // recorded in advance.
             RuleKind::Label | RuleKind::LabelTerms | RuleKind::Other(_) => false,
@@ -143,16 +145,16 @@ impl Delivery {
 
     fn progress(&self, listeners: &Listeners) -> DeliveryProgress {
         let version_listener_count = if self.is_stable() {
-            listeners.listening.saturating_sub(listeners.on_variant)
+            listeners.listening.saturating_sub(listeners.on_gray)
         } else {
-            listeners.by_variant.get(&self.gray_name).copied().unwrap_or(0)
+            listeners.by_gray_name.get(&self.gray_name).copied().unwrap_or(0)
         };
         let md5 = self.md5.to_string();
         let is_updated = |client: &Listener| client.is_current && (self.is_stable() || client.md5 == md5);
         let listed = listeners
             .clients
             .iter()
-            .filter(|client| client.variant == self.gray_name);
+            .filter(|client| client.gray_name == self.gray_name);
         let mut pending: Vec<_> = listed
             .clone()
             .filter(|client| !is_updated(client))
@@ -192,7 +194,7 @@ impl Delivery {
     /// Whether clients listen, but the published version reaches none of them.
     fn reaches_no_listener(&self, listeners: &Listeners, progress: &DeliveryProgress) -> bool {
         let has_other_listeners = if self.is_stable() {
-            listeners.on_variant > 0
+            listeners.on_gray > 0
         } else {
             listeners.listening > listeners.stable_only
         };
@@ -220,21 +222,21 @@ impl Delivery {
         if !progress.pending.is_empty() {
             clauses.push(format!("pending: {}", progress.pending.join(", ")));
         }
-        if self.is_stable() && listeners.on_variant > 0 {
+        if self.is_stable() && listeners.on_gray > 0 {
             let gray_listeners = listeners
                 .clients
                 .iter()
-                .filter(|client| !client.variant.is_empty());
+                .filter(|client| !client.gray_name.is_empty());
             let mut names: Vec<_> = gray_listeners
                 .take(PRINTED_GRAY_LISTENERS_MAX)
-                .map(|client| format!("{} ({})", client.ip, client.variant))
+                .map(|client| format!("{} ({})", client.ip, client.gray_name))
                 .collect();
-            if names.len() < listeners.on_variant {
+            if names.len() < listeners.on_gray {
                 names.push("...".to_owned());
             }
             clauses.push(format!(
                 "{} with a gray version instead: {}",
-                listeners.on_variant,
+                listeners.on_gray,
                 names.join(", ")
             ));
         }

@@ -143,13 +143,13 @@ async fn previous_version_on_older_server(
     for change in &history {
         // Nacos reports no releases, and removes the gray version of a promotion separately.
         let is_part_of_stable_change = change.operation == "D" && change.release.is_empty()
-            || history.iter().any(|other| {
-                !other.is_variant && !other.release.is_empty() && other.release == change.release
-            });
-        if change.is_variant && is_part_of_stable_change {
+            || history
+                .iter()
+                .any(|other| !other.is_gray && !other.release.is_empty() && other.release == change.release);
+        if change.is_gray && is_part_of_stable_change {
             continue;
         }
-        if change.is_variant {
+        if change.is_gray {
             return Err(Failure::Failed(format!(
                 "nothing was changed: the newest change of {} belongs to a gray release; stop that, or name a version \
                  from `rnacos config history`",

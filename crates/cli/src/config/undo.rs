@@ -192,7 +192,7 @@ async fn configs_of_last_release(
     for listed in context.client.configs_with_attributes(namespace).await? {
         let key = (namespace, listed.group.as_str(), listed.data_id.as_str());
         let changes = context.client.fetch_config_history(key).await?;
-        let changes = changes.into_iter().filter(|change| !change.is_variant);
+        let changes = changes.into_iter().filter(|change| !change.is_gray);
         let mut changes = changes.enumerate();
         let Some((position, change)) =
             changes.find(|(_, change)| message_contains_reason(&change.message, message))

@@ -39,7 +39,7 @@ pub(super) fn read_backup(backup: &Backup, on_item: ItemCallback<'_>) -> Result<
                 let changes = take_config_history(&detail, &mut history)?;
                 Item::Config(Box::new(to_config_item(&detail, changes)))
             }
-            BackupRow::Gray(gray) => Item::Variant(Box::new(to_gray_version(&gray))),
+            BackupRow::Gray(gray) => Item::Gray(Box::new(to_gray_version(&gray))),
             BackupRow::Access(change) => match to_access_item(change) {
                 Some(item) => item,
                 None => continue,
@@ -74,7 +74,7 @@ fn take_config_history(
         let BackupRow::History { row, content_follows } = row.map_err(to_source_error)? else {
             continue;
         };
-        if row.key != *key || row.version != Version::Formal {
+        if row.key != *key || row.version != Version::Stable {
             continue;
         }
         let change = to_history_entry(&row)?;
@@ -127,7 +127,7 @@ fn to_config_item(detail: &EntryWithAuthor, history: Vec<ConfigHistoryEntry>) ->
 
 fn to_gray_version(gray: &GrayVersion) -> GrayVersionItem {
     GrayVersionItem {
-        variant: gray.name.to_string(),
+        gray_name: gray.name.to_string(),
         rule: Rule {
             kind: gray.rule.kind.as_str().to_owned(),
             version: gray.rule.version.to_string(),

@@ -261,10 +261,10 @@ enum PruneOutcome {
 pub(super) async fn newest_change(
     source: &mut Client,
     key: client::ResourceKey<'_>,
-    is_variant: bool,
+    is_gray: bool,
 ) -> Result<Option<Version>, ClientError> {
     match source.fetch_config_history(key).await {
-        Ok(changes) => Ok(changes.into_iter().find(|change| change.is_variant == is_variant)),
+        Ok(changes) => Ok(changes.into_iter().find(|change| change.is_gray == is_gray)),
         // This server does not allow the name, so the config never existed locally.
         Err(ClientError::Refused(_) | ClientError::NotFound(_)) => Ok(None),
         Err(error) => Err(error),

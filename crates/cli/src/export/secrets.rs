@@ -31,7 +31,7 @@ impl SecretFilter {
     ) -> Result<Option<Item>, ClientError> {
         let (config, gray_name) = match &mut item {
             Item::Config(config) => (&mut **config, ""),
-            Item::Variant(gray) => (&mut gray.config, gray.variant.as_str()),
+            Item::Gray(gray) => (&mut gray.config, gray.gray_name.as_str()),
             _ => return Ok(Some(item)),
         };
         let what = config.name.to_string();

@@ -46,7 +46,7 @@ impl SyncedExport<'_> {
     ) -> Result<ItemImportResult> {
         let item = match item {
             Item::Service(service) => return self.export_service(clients, key, service).await,
-            Item::Variant(gray)
+            Item::Gray(gray)
                 if gray.rule.kind != "beta" && (gray.rule.kind != "tag" || self.product != Product::Own) =>
             {
                 return self
@@ -64,7 +64,7 @@ impl SyncedExport<'_> {
                     .attributes
                     .differing_attribute_names(&self.remote.storable(&config.attributes))
             }
-            Some(Item::Variant(gray))
+            Some(Item::Gray(gray))
                 if needs_creation
                     && comparison.stored.revision == 0
                     && self.was_beta_stopped_in_target(clients, gray).await? =>

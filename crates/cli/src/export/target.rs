@@ -68,10 +68,10 @@ impl TargetRegistry {
             Item::Role(_) | Item::Permission(_) if self.kind == SourceProduct::RNacos => {
                 Some("r-nacos supports only three built-in roles")
             }
-            Item::Variant(_) if self.kind == SourceProduct::RNacos => {
+            Item::Gray(_) if self.kind == SourceProduct::RNacos => {
                 Some("r-nacos does not support gray releases")
             }
-            Item::Variant(gray) if gray.rule.kind == "percent" => {
+            Item::Gray(gray) if gray.rule.kind == "percent" => {
                 Some("Nacos does not support gray releases by percent")
             }
             Item::Resource(_) if self.kind == SourceProduct::RNacos => {

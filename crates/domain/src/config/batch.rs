@@ -70,7 +70,7 @@ pub enum BatchStepError {
 #[derive(Clone, Debug)]
 pub struct StoredConfigVersions {
     /// The stable version, if there is one.
-    pub formal: Option<Arc<Entry>>,
+    pub stable: Option<Arc<Entry>>,
     /// The gray versions.
     pub grays: GrayVersions,
 }
@@ -79,9 +79,9 @@ impl StoredConfigVersions {
     /// The stable version, followed by the gray versions.
     pub fn iter(&self) -> impl Iterator<Item = SelectedVersion> {
         let grays = self.grays.as_slice().iter().cloned().map(SelectedVersion::Gray);
-        self.formal
+        self.stable
             .clone()
-            .map(SelectedVersion::Formal)
+            .map(SelectedVersion::Stable)
             .into_iter()
             .chain(grays)
     }
@@ -89,8 +89,8 @@ impl StoredConfigVersions {
     /// Replaces the version that a change has published or removed.
     pub(crate) fn apply(&mut self, after: &VersionsAfterChange) {
         match after {
-            VersionsAfterChange::Formal(detail) => self.formal = Some(Arc::new(detail.entry.clone())),
-            VersionsAfterChange::NoFormal => self.formal = None,
+            VersionsAfterChange::Stable(detail) => self.stable = Some(Arc::new(detail.entry.clone())),
+            VersionsAfterChange::NoStable => self.stable = None,
             VersionsAfterChange::Gray(_, all) | VersionsAfterChange::NoGray(_, all) => {
                 self.grays = all.clone()
             }
@@ -99,7 +99,7 @@ impl StoredConfigVersions {
 
     /// See [`gray_base::stable_md5`].
     pub fn stable_md5(&self) -> Md5 {
-        gray_base::stable_md5(self.formal.as_deref())
+        gray_base::stable_md5(self.stable.as_deref())
     }
 
     /// Whether any version pins a secret.
@@ -178,7 +178,7 @@ impl BatchStep {
             secrets,
             precondition: super::PublishPrecondition::None,
             version: match stored {
-                SelectedVersion::Formal(_) => VersionSelector::Formal,
+                SelectedVersion::Stable(_) => VersionSelector::Stable,
                 SelectedVersion::Gray(gray) => VersionSelector::Gray {
                     name: gray.name.clone(),
                     rule: gray.rule.clone(),
@@ -235,7 +235,7 @@ impl BatchStep {
     pub fn gray_name(&self) -> Option<&str> {
         match &self.change {
             BatchStepOperation::Publish(publish) => match &publish.version {
-                VersionSelector::Formal => None,
+                VersionSelector::Stable => None,
                 VersionSelector::Gray { name, .. } => Some(name),
             },
             BatchStepOperation::Remove(removal) => removal.gray_name.as_deref(),
@@ -243,9 +243,9 @@ impl BatchStep {
     }
 
     /// MD5 of the version that the batch step changes.
-    fn current_md5(&self, StoredConfigVersions { formal, grays }: &StoredConfigVersions) -> Option<Md5> {
+    fn current_md5(&self, StoredConfigVersions { stable, grays }: &StoredConfigVersions) -> Option<Md5> {
         match self.gray_name() {
-            None => formal.as_ref().map(|entry| entry.md5),
+            None => stable.as_ref().map(|entry| entry.md5),
             Some(name) => grays.by_name(name).map(|gray| gray.md5),
         }
     }
@@ -268,12 +268,12 @@ impl BatchStep {
     /// The result of this batch step; `None` if there is nothing to remove.
     fn compute_change_result(
         &self,
-        StoredConfigVersions { formal, grays }: &StoredConfigVersions,
+        StoredConfigVersions { stable, grays }: &StoredConfigVersions,
         numbers: ConfigAndHistoryIds,
         secrets: &Secrets,
     ) -> Result<Option<ConfigChangeResult>, BatchStepError> {
         let before = VersionsBeforeChange {
-            formal: formal.as_deref(),
+            stable: stable.as_deref(),
             grays,
             stores_all_attributes: true,
             secrets,
@@ -306,8 +306,8 @@ pub fn implied_gray_removals(
     for (at, step) in steps.iter().enumerate() {
         if let BatchStepOperation::Remove(removal) = &step.change
             && last.get(&(&removal.key, None)) == Some(&at)
-            && let StoredConfigVersions { formal, grays } = stored(&removal.key)
-            && (formal.is_some() || includes_gray_only)
+            && let StoredConfigVersions { stable, grays } = stored(&removal.key)
+            && (stable.is_some() || includes_gray_only)
         {
             let unnamed = grays
                 .as_slice()

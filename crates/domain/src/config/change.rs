@@ -21,7 +21,7 @@ use crate::secret::{PinRequest, SecretError, Secrets};
 pub enum VersionSelector {
     /// The stable version, for all clients that match no gray version.
     #[default]
-    Formal,
+    Stable,
     /// A gray version, which only some clients see.
     Gray {
         /// Name of the gray version.
@@ -52,7 +52,7 @@ impl VersionSelector {
     /// Name of the gray version; empty for the stable version, as in history rows.
     pub fn gray_name(&self) -> &str {
         match self {
-            VersionSelector::Formal => "",
+            VersionSelector::Stable => "",
             VersionSelector::Gray { name, .. } => name,
         }
     }
@@ -152,7 +152,7 @@ impl ImportedChange {
             config_id: numbers.config,
             operation: self.operation,
             gray_base: None,
-            version: VersionSelector::Formal,
+            version: VersionSelector::Stable,
             content: self.content.clone(),
             md5: Md5::of(&self.content),
             attributes: self.attributes.clone().into_shared(),
@@ -185,7 +185,7 @@ impl Publish {
             encrypted_data_key: String::new(),
             secrets: Vec::new(),
             precondition: PublishPrecondition::None,
-            version: VersionSelector::Formal,
+            version: VersionSelector::Stable,
             gray_base: BaseUpdate::Keep,
             imported_history: Vec::new(),
             authorship,
@@ -267,7 +267,7 @@ pub struct ConfigAndHistoryIds {
 #[derive(Clone, Copy, Debug)]
 pub struct VersionsBeforeChange<'a> {
     /// The stable version.
-    pub formal: Option<&'a Entry>,
+    pub stable: Option<&'a Entry>,
     /// The gray versions.
     pub grays: &'a GrayVersions,
     /// Whether gray version rows and history rows store all attributes. True from feature level 3.
@@ -282,7 +282,7 @@ impl VersionsBeforeChange<'_> {
     fn new_attributes(&self, publish: &Publish, old: Option<&Attributes>) -> Result<Attributes, SecretError> {
         let mut attributes = publish.attributes(old);
         if !publish.secrets.is_empty() {
-            let stable = self.formal.map(|entry| &*entry.attributes);
+            let stable = self.stable.map(|entry| &*entry.attributes);
             let grays = self.grays.as_slice().iter().map(|gray| &*gray.attributes);
             let all = old.into_iter().chain(stable).chain(grays);
             let current = |name: &str| all.clone().find_map(|version| version.secret_versions.get(name));
@@ -309,9 +309,9 @@ pub struct ConfigChangeResult {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum VersionsAfterChange {
     /// The new stable version.
-    Formal(Box<EntryWithAuthor>),
+    Stable(Box<EntryWithAuthor>),
     /// The stable version is removed.
-    NoFormal,
+    NoStable,
     /// The new gray version, and all gray versions including it.
     Gray(Arc<GrayVersion>, GrayVersions),
     /// The name of the removed gray version, and the remaining ones.
@@ -342,7 +342,7 @@ pub fn publish(
     numbers: ConfigAndHistoryIds,
 ) -> Result<ConfigChangeResult, PublishRejection> {
     let mut edit = match &publish.version {
-        VersionSelector::Formal => publish_stable(before, publish, numbers),
+        VersionSelector::Stable => publish_stable(before, publish, numbers),
         VersionSelector::Gray { name, rule } => publish_gray(before, publish, name, rule, numbers),
     }?;
     edit.history.has_all_attributes = before.stores_all_attributes;
@@ -357,8 +357,8 @@ pub fn remove(
 ) -> Option<ConfigChangeResult> {
     let (mut history, after) = match &removal.gray_name {
         None => {
-            let history = stable_history_row(before.formal?, Operation::Delete, &removal.authorship, numbers);
-            (history, VersionsAfterChange::NoFormal)
+            let history = stable_history_row(before.stable?, Operation::Delete, &removal.authorship, numbers);
+            (history, VersionsAfterChange::NoStable)
         }
         Some(name) => {
             let gray = before.grays.by_name(name)?;
@@ -383,7 +383,7 @@ fn publish_stable(
     publish: &Publish,
     numbers: ConfigAndHistoryIds,
 ) -> Result<ConfigChangeResult, PublishRejection> {
-    let old = before.formal;
+    let old = before.stable;
     check_precondition(publish, old.map(|entry| entry.md5))?;
     let now_ms = publish.authorship.now_ms;
     let entry = Entry {
@@ -411,7 +411,7 @@ fn publish_stable(
         ip: publish.authorship.ip.clone(),
     };
     Ok(ConfigChangeResult {
-        after: VersionsAfterChange::Formal(Box::new(detail)),
+        after: VersionsAfterChange::Stable(Box::new(detail)),
         history,
         affects_clients,
     })
@@ -447,7 +447,7 @@ fn publish_gray(
         key: publish.key.clone(),
         name: name.into(),
         rule: rule.clone(),
-        base: publish.gray_base.apply(old.map(|gray| &**gray), before.formal),
+        base: publish.gray_base.apply(old.map(|gray| &**gray), before.stable),
         id: old.map_or(numbers.config, |gray| gray.id),
         content: copy_content(&publish.content),
         md5: publish.md5,
@@ -494,7 +494,7 @@ fn stable_history_row(
         config_id: entry.id,
         gray_base: None,
         operation,
-        version: VersionSelector::Formal,
+        version: VersionSelector::Stable,
         content: entry.content.clone(),
         md5: entry.md5,
         attributes: Arc::clone(&entry.attributes),

@@ -303,14 +303,14 @@ pub struct GrayVersions(Arc<[Arc<GrayVersion>]>);
 
 impl GrayVersions {
     /// Sorts the gray versions into evaluation order.
-    pub fn new(mut variants: Vec<Arc<GrayVersion>>) -> GrayVersions {
-        variants.sort_by(|a, b| {
+    pub fn new(mut gray_versions: Vec<Arc<GrayVersion>>) -> GrayVersions {
+        gray_versions.sort_by(|a, b| {
             b.rule
                 .priority
                 .cmp(&a.rule.priority)
                 .then_with(|| a.name.cmp(&b.name))
         });
-        GrayVersions(variants.into())
+        GrayVersions(gray_versions.into())
     }
 
     /// The gray versions in evaluation order.

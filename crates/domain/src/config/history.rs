@@ -71,7 +71,7 @@ pub struct ConfigHistoryRow {
     pub config_id: ConfigId,
     /// Kind of the config change.
     pub operation: Operation,
-    /// The changed version. Shown as publish type `formal`, or as `gray` with the name and rule of the gray version.
+    /// The changed version. Shown as publish type `stable`, or as `gray` with the name and rule of the gray version.
     pub version: VersionSelector,
     /// The [base](super::gray_base) of the recorded gray version, if it had one.
     pub gray_base: Option<Md5>,

@@ -88,7 +88,7 @@ struct StableChange<'a> {
 /// Plans the rollback of the latest change, or of the change at `at_ms`. `history` is sorted newest first.
 pub fn plan(stored: &StoredConfigVersions, history: &[ConfigHistoryRow], at_ms: Option<i64>) -> RollbackPlan {
     let mut plan = RollbackPlan {
-        md5: stored.formal.as_ref().map(|stable| stable.md5.to_string()),
+        md5: stored.stable.as_ref().map(|stable| stable.md5.to_string()),
         ..RollbackPlan::default()
     };
     let is_selected = |row: &ConfigHistoryRow| at_ms.is_none_or(|at_ms| row.at_ms == at_ms);
@@ -147,12 +147,12 @@ fn stable_changes<'a>(
     history: &'a [ConfigHistoryRow],
 ) -> Vec<StableChange<'a>> {
     let mut after = stored
-        .formal
+        .stable
         .as_ref()
         .map(|stable| (stable.md5, &*stable.attributes));
     let mut rows = history
         .iter()
-        .filter(|row| row.version == VersionSelector::Formal)
+        .filter(|row| row.version == VersionSelector::Stable)
         .peekable();
     let mut changes = Vec::new();
     while let Some(row) = rows.next() {
@@ -193,7 +193,7 @@ fn blocks_rollback(
     stored: &StoredConfigVersions,
 ) -> bool {
     let gray_name = row.version.gray_name();
-    if row.version == VersionSelector::Formal || gray_name == CONFLICT_GRAY_NAME {
+    if row.version == VersionSelector::Stable || gray_name == CONFLICT_GRAY_NAME {
         return false;
     }
     match reverted {

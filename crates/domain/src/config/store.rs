@@ -78,7 +78,7 @@ impl Eq for KeyedEntry {}
 #[derive(Clone, Debug)]
 pub enum SelectedVersion {
     /// The stable version.
-    Formal(Arc<Entry>),
+    Stable(Arc<Entry>),
     /// A gray version.
     Gray(Arc<GrayVersion>),
 }
@@ -87,7 +87,7 @@ impl SelectedVersion {
     /// Namespace, group and Data ID of the config.
     pub fn key(&self) -> &ConfigKey {
         match self {
-            SelectedVersion::Formal(entry) => &entry.key,
+            SelectedVersion::Stable(entry) => &entry.key,
             SelectedVersion::Gray(gray) => &gray.key,
         }
     }
@@ -95,7 +95,7 @@ impl SelectedVersion {
     /// Name of the gray version; empty for the stable version.
     pub fn gray_name(&self) -> &str {
         match self {
-            SelectedVersion::Formal(_) => "",
+            SelectedVersion::Stable(_) => "",
             SelectedVersion::Gray(gray) => &gray.name,
         }
     }
@@ -103,7 +103,7 @@ impl SelectedVersion {
     /// The stored content, in which references to secrets are not resolved.
     pub fn content(&self) -> &bytes::Bytes {
         match self {
-            SelectedVersion::Formal(entry) => &entry.content,
+            SelectedVersion::Stable(entry) => &entry.content,
             SelectedVersion::Gray(gray) => &gray.content,
         }
     }
@@ -111,7 +111,7 @@ impl SelectedVersion {
     /// MD5 of the stored content.
     pub fn md5(&self) -> Md5 {
         match self {
-            SelectedVersion::Formal(entry) => entry.md5,
+            SelectedVersion::Stable(entry) => entry.md5,
             SelectedVersion::Gray(gray) => gray.md5,
         }
     }
@@ -119,7 +119,7 @@ impl SelectedVersion {
     /// Attributes of the version.
     pub fn attributes(&self) -> &Attributes {
         match self {
-            SelectedVersion::Formal(entry) => &entry.attributes,
+            SelectedVersion::Stable(entry) => &entry.attributes,
             SelectedVersion::Gray(gray) => &gray.attributes,
         }
     }
@@ -164,7 +164,7 @@ impl Store {
         let mut versions: Vec<_> = keys
             .iter()
             .filter_map(|key| self.get(key))
-            .map(SelectedVersion::Formal)
+            .map(SelectedVersion::Stable)
             .collect();
         let grays = self.grays.read();
         versions.extend(
@@ -190,7 +190,7 @@ impl Store {
         if let Some(gray) = self.gray_versions(key).select_for_client(client) {
             return Some(SelectedVersion::Gray(gray.clone()));
         }
-        self.get(key).map(SelectedVersion::Formal)
+        self.get(key).map(SelectedVersion::Stable)
     }
 
     /// The config with this ID, in any namespace.
@@ -499,7 +499,7 @@ mod tests {
         let key = ConfigKey::new(&NamespaceId::new(namespace), "g", data_id);
         let publish = Publish::new(key, content.to_owned(), Authorship::default());
         let before = VersionsBeforeChange {
-            formal: None,
+            stable: None,
             grays: &GrayVersions::default(),
             stores_all_attributes: true,
             secrets: &crate::secret::Secrets::default(),
@@ -512,7 +512,7 @@ mod tests {
             .expect("publishes")
             .after
         {
-            VersionsAfterChange::Formal(detail) => Arc::new(detail.entry),
+            VersionsAfterChange::Stable(detail) => Arc::new(detail.entry),
             other => panic!("{other:?}"),
         }
     }

@@ -33,7 +33,7 @@ impl<'a> AuditSubject<'a> {
         };
         match kind {
             K::Config
-            | K::Variant
+            | K::Gray
             | K::McpServer
             | K::Agent
             | K::Service

@@ -2,9 +2,9 @@
 //! skipped.
 
 use super::StoredKind::{
-    self, Agent, ApprovalRule, Audit, ClientLimit, Config, Follow, History, Instance, Lock, LoginSetting,
-    McpServer, Membership, Namespace, NamespaceSetting, Override, Permission, Prompt, Proposal, Quota, Role,
-    Secret, Service, Session, SigningSecret, Skill, Switch, SyntaxRule, Token, User, Variant, Webhook,
+    self, Agent, ApprovalRule, Audit, ClientLimit, Config, Follow, Gray, History, Instance, Lock,
+    LoginSetting, McpServer, Membership, Namespace, NamespaceSetting, Override, Permission, Prompt, Proposal,
+    Quota, Role, Secret, Service, Session, SigningSecret, Skill, Switch, SyntaxRule, Token, User, Webhook,
 };
 
 /// An operation that copies the contents of a namespace.
@@ -101,8 +101,8 @@ impl StoredKind {
             (Namespace, Promote | Clone) => {
                 Skipped("the target namespace keeps its own name and description")
             }
-            (Variant, Import | Export) => Copied,
-            (Variant, Promote | Clone | CopyOperation::Follow) => {
+            (Gray, Import | Export) => Copied,
+            (Gray, Promote | Clone | CopyOperation::Follow) => {
                 Skipped("gray rules apply only to clients of the source namespace")
             }
             (History, Import | Export) => Copied,
@@ -146,9 +146,7 @@ impl StoredKind {
     pub fn object_references(self) -> ObjectReferences {
         match self {
             McpServer => ObjectReferences::ServiceWithNamespace,
-            Variant | History | Proposal | ApprovalRule | SyntaxRule => {
-                ObjectReferences::SameNamespace(Config)
-            }
+            Gray | History | Proposal | ApprovalRule | SyntaxRule => ObjectReferences::SameNamespace(Config),
             Config => ObjectReferences::SameNamespace(Secret),
             Agent | Instance | Override => ObjectReferences::SameNamespace(Service),
             Permission | Webhook | Follow => ObjectReferences::Namespaces,

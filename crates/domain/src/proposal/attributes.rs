@@ -105,7 +105,7 @@ pub(super) fn attribute_changes(live: Option<&PublishedVersion>, publish: &Publi
 
 fn gray_rule(publish: &Publish) -> Option<&GrayRule> {
     match &publish.version {
-        VersionSelector::Formal => None,
+        VersionSelector::Stable => None,
         VersionSelector::Gray { rule, .. } => Some(rule),
     }
 }

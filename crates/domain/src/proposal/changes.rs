@@ -75,7 +75,7 @@ impl PublishedVersion {
             values: attributes::attribute_values(stored_attributes, rule),
         };
         if gray_name.is_empty() {
-            let entry = stored.formal.as_ref()?;
+            let entry = stored.stable.as_ref()?;
             return Some(new_version(entry.md5, &entry.content, &entry.attributes, None));
         }
         let gray = stored.grays.by_name(gray_name)?;

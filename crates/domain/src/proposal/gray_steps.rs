@@ -116,7 +116,7 @@ impl Proposal {
         // The step was proposed below level 7, so any publish since the gray release began counts as a change.
         let running = stored.grays.by_name(&change.gray_name);
         let gray_started_ms = running.map_or(self.opened_ms, |gray| gray.created_ms.min(self.opened_ms));
-        match &stored.formal {
+        match &stored.stable {
             Some(stable) => stable.modified_ms > gray_started_ms,
             None => running.is_none(),
         }

@@ -491,9 +491,9 @@ impl State {
         publish: &Publish,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
-        let StoredConfigVersions { formal, grays } = self.current_config_versions(pending, &publish.key);
+        let StoredConfigVersions { stable, grays } = self.current_config_versions(pending, &publish.key);
         let before = VersionsBeforeChange {
-            formal: formal.as_deref(),
+            stable: stable.as_deref(),
             grays: &grays,
             stores_all_attributes: Feature::FullAttributes.is_enabled_at_level(self.level),
             secrets: &self.secrets,
@@ -511,7 +511,7 @@ impl State {
             _ => Outcome::ConfigUpdated(id),
         };
         if !publish.imported_history.is_empty()
-            && matches!((&edit.after, &formal), (VersionsAfterChange::Formal(_), None))
+            && matches!((&edit.after, &stable), (VersionsAfterChange::Stable(_), None))
         {
             // History IDs must ascend, so this change gets an ID after those of the imported rows.
             edit.history.id = allocate_ids(index, publish.imported_history.len() as u64).history;
@@ -519,7 +519,7 @@ impl State {
         }
         self.store_config_change(
             pending,
-            StoredConfigVersions { formal, grays },
+            StoredConfigVersions { stable, grays },
             edit,
             &publish.authorship,
             index,
@@ -562,9 +562,9 @@ impl State {
         index: Index,
         position: u64,
     ) -> Result<bool, ApplyError> {
-        let StoredConfigVersions { formal, grays } = self.current_config_versions(pending, &removal.key);
+        let StoredConfigVersions { stable, grays } = self.current_config_versions(pending, &removal.key);
         let before = VersionsBeforeChange {
-            formal: formal.as_deref(),
+            stable: stable.as_deref(),
             grays: &grays,
             stores_all_attributes: Feature::FullAttributes.is_enabled_at_level(self.level),
             secrets: &self.secrets,
@@ -574,7 +574,7 @@ impl State {
         };
         self.store_config_change(
             pending,
-            StoredConfigVersions { formal, grays },
+            StoredConfigVersions { stable, grays },
             edit,
             &removal.authorship,
             index,
@@ -591,7 +591,7 @@ impl State {
     ) -> Result<Outcome, ApplyError> {
         let selected = configs.into_iter().enumerate().filter(|(_, (key, id))| {
             self.current_config_versions(pending, key)
-                .formal
+                .stable
                 .is_some_and(|it| it.id == *id)
         });
         let removal = |key| Removal {
@@ -624,7 +624,7 @@ impl State {
     /// Returns the current stable and gray versions of a config, including changes made by the log entries being
     /// applied.
     fn current_config_versions(&self, pending: &PendingChanges, key: &ConfigKey) -> StoredConfigVersions {
-        let formal = pending
+        let stable = pending
             .configs
             .get(key)
             .cloned()
@@ -634,52 +634,52 @@ impl State {
             .get(key)
             .cloned()
             .unwrap_or_else(|| self.reader.gray_versions(key));
-        StoredConfigVersions { formal, grays }
+        StoredConfigVersions { stable, grays }
     }
 
     /// Writes the new state of a config and the history row of the change.
     fn store_config_change(
         &mut self,
         pending: &mut PendingChanges,
-        StoredConfigVersions { formal, grays }: StoredConfigVersions,
+        StoredConfigVersions { stable, grays }: StoredConfigVersions,
         mut edit: ConfigChangeResult,
         authorship: &Authorship,
         index: Index,
     ) -> Result<(), ApplyError> {
         edit.history.release = pending.release;
         let key = edit.history.key.clone();
-        let mut head = self.history_row_range(pending, &key, formal.as_deref())?;
+        let mut head = self.history_row_range(pending, &key, stable.as_deref())?;
         let day = append_history(&mut pending.batch, &mut head.now, &edit.history, true, authorship);
         self.trim_from.rewind_to_day(day);
-        if audit::is_config_change_audited(&edit, formal.as_deref(), &grays, self.level) {
-            let md5s = md5s_before_and_after(&edit.after, formal.as_deref(), &grays);
+        if audit::is_config_change_audited(&edit, stable.as_deref(), &grays, self.level) {
+            let md5s = md5s_before_and_after(&edit.after, stable.as_deref(), &grays);
             let record = audit::config_change_record(&edit.history, md5s, self.level);
             self.append_audit_row(pending, record);
         }
         pending.heads.insert(key.clone(), head);
-        pending.digest -= replaced_version_digest(&edit.after, formal.as_deref(), &grays);
-        let formal = formal.map(|entry| entry.content_id());
-        let before = ConfigVersionMd5s { formal, grays };
+        pending.digest -= replaced_version_digest(&edit.after, stable.as_deref(), &grays);
+        let stable = stable.map(|entry| entry.content_id());
+        let before = ConfigVersionMd5s { stable, grays };
         let mut after = before.clone();
         match edit.after {
-            VersionsAfterChange::Formal(detail) => {
-                after.formal = Some(detail.entry.content_id());
+            VersionsAfterChange::Stable(detail) => {
+                after.stable = Some(detail.entry.content_id());
                 pending.digest += Digest::of_config(&detail.entry);
                 let row = row_codec::encode_config(&detail);
                 row_codec::put(&mut pending.batch, row_codec::CONFIGS, key.as_bytes(), &row);
                 pending.configs.insert(key.clone(), Some(Arc::new(detail.entry)));
             }
-            VersionsAfterChange::NoFormal => {
-                after.formal = None;
+            VersionsAfterChange::NoStable => {
+                after.stable = None;
                 pending.batch.delete(row_codec::CONFIGS, key.as_bytes());
                 pending.configs.insert(key.clone(), None);
             }
-            VersionsAfterChange::Gray(variant, all) => {
-                pending.digest += Digest::of_gray_version(&variant);
+            VersionsAfterChange::Gray(version, all) => {
+                pending.digest += Digest::of_gray_version(&version);
                 pending.batch.put(
                     row_codec::GRAY_VERSIONS,
-                    &row_codec::gray_key(&key, &variant.name),
-                    row_codec::encode_gray_version(&variant),
+                    &row_codec::gray_key(&key, &version.name),
+                    row_codec::encode_gray_version(&version),
                 );
                 after.grays = all.clone();
                 pending.grays.insert(key.clone(), all);
@@ -704,17 +704,17 @@ impl State {
     }
 
     /// Returns the row range of a config's history, including changes made by the log entries being applied.
-    /// `formal` is the current stable version of the config.
+    /// `stable` is the current stable version of the config.
     fn history_row_range(
         &self,
         pending: &PendingChanges,
         key: &ConfigKey,
-        formal: Option<&Entry>,
+        stable: Option<&Entry>,
     ) -> Result<HistoryRangeChange, ApplyError> {
         if let Some(head) = pending.heads.get(key) {
             return Ok(*head);
         }
-        let kept = match formal {
+        let kept = match stable {
             Some(entry) => history_ranges::unpack(entry.history),
             None if self.orphans.may_contain(key) => None,
             None => Some(HistoryRowRange::default()),
@@ -727,7 +727,7 @@ impl State {
                 super::has_single_voter(self.membership.as_ref()),
             )?,
         };
-        Ok(HistoryRangeChange::new(head, formal.is_some()))
+        Ok(HistoryRangeChange::new(head, stable.is_some()))
     }
 
     fn raise_feature_level(
@@ -842,7 +842,7 @@ impl State {
     ) {
         for (key, change) in heads {
             let mark = history_ranges::pack(change.now);
-            let formal = if let Some(changed) = configs.get_mut(key) {
+            let stable = if let Some(changed) = configs.get_mut(key) {
                 changed.as_mut()
             } else if let Some(entry) = self.reader.get(key) {
                 // A gray version changed or the history was trimmed. Only the history row range cached with the stable
@@ -851,8 +851,8 @@ impl State {
             } else {
                 None
             };
-            self.orphans.update_for_change(key, change, formal.is_some());
-            if let Some(entry) = formal {
+            self.orphans.update_for_change(key, change, stable.is_some());
+            if let Some(entry) = stable {
                 Arc::make_mut(entry).history = mark;
             }
         }
@@ -980,15 +980,15 @@ pub(super) fn allocate_ids(index: Index, position: u64) -> ConfigAndHistoryIds {
 /// Returns the MD5s of the affected config version before and after a change.
 fn md5s_before_and_after(
     after: &VersionsAfterChange,
-    formal: Option<&Entry>,
+    stable: Option<&Entry>,
     grays: &GrayVersions,
 ) -> audit::Md5Change {
     let gray = |name| grays.by_name(name).map(|gray| gray.md5);
-    let formal = formal.map(|entry| entry.md5);
+    let stable = stable.map(|entry| entry.md5);
     let (old, new) = match after {
-        VersionsAfterChange::Formal(detail) => (formal, Some(detail.entry.md5)),
-        VersionsAfterChange::NoFormal => (formal, None),
-        VersionsAfterChange::Gray(variant, _) => (gray(&variant.name), Some(variant.md5)),
+        VersionsAfterChange::Stable(detail) => (stable, Some(detail.entry.md5)),
+        VersionsAfterChange::NoStable => (stable, None),
+        VersionsAfterChange::Gray(version, _) => (gray(&version.name), Some(version.md5)),
         VersionsAfterChange::NoGray(name, _) => (gray(name), None),
     };
     audit::Md5Change { old, new }
@@ -997,13 +997,13 @@ fn md5s_before_and_after(
 /// Digest of the config version that a change replaces or removes; zero if there was none.
 fn replaced_version_digest(
     after: &VersionsAfterChange,
-    formal: Option<&Entry>,
+    stable: Option<&Entry>,
     grays: &GrayVersions,
 ) -> Digest {
     let gray = |name| grays.by_name(name).map(|gray| Digest::of_gray_version(gray));
     let before = match after {
-        VersionsAfterChange::Formal(_) | VersionsAfterChange::NoFormal => formal.map(Digest::of_config),
-        VersionsAfterChange::Gray(variant, _) => gray(&variant.name),
+        VersionsAfterChange::Stable(_) | VersionsAfterChange::NoStable => stable.map(Digest::of_config),
+        VersionsAfterChange::Gray(version, _) => gray(&version.name),
         VersionsAfterChange::NoGray(name, _) => gray(name),
     };
     before.unwrap_or_default()

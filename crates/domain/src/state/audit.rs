@@ -151,10 +151,10 @@ pub(super) struct Md5Change {
 }
 
 /// Whether a config change is audited. Since feature level 4, a no-op publish is not, because a client that
-/// repeats it would evict all other rows. `formal` and `grays` are the versions before the change.
+/// repeats it would evict all other rows. `stable` and `grays` are the versions before the change.
 pub(super) fn is_config_change_audited(
     edit: &ConfigEdit,
-    formal: Option<&Entry>,
+    stable: Option<&Entry>,
     grays: &GrayVersions,
     level: u32,
 ) -> bool {
@@ -162,11 +162,11 @@ pub(super) fn is_config_change_audited(
         return Feature::AuditLog.is_enabled_at_level(level);
     }
     match &edit.after {
-        VersionsAfterChange::Formal(new) => formal.is_none_or(|old| old.attributes != new.entry.attributes),
+        VersionsAfterChange::Stable(new) => stable.is_none_or(|old| old.attributes != new.entry.attributes),
         VersionsAfterChange::Gray(new, _) => grays
             .by_name(&new.name)
             .is_none_or(|old| old.attributes != new.attributes),
-        VersionsAfterChange::NoFormal | VersionsAfterChange::NoGray(..) => true,
+        VersionsAfterChange::NoStable | VersionsAfterChange::NoGray(..) => true,
     }
 }
 

@@ -514,7 +514,7 @@ impl Command {
             Command::OpenSession => true,
             Command::ConfigRemove(Removal {
                 gray_name: Some(_), ..
-            }) => removes(K::Variant),
+            }) => removes(K::Gray),
             Command::ConfigRemove(removal) => removes(K::from_config_group(removal.key.group())),
             Command::ConfigRemoveBatch { .. } => removes(K::Config),
             Command::NamespaceDelete(_) => removes(K::Namespace),
@@ -878,9 +878,9 @@ fn authorship_from_wire(origin: Option<wire::Origin>) -> Result<Authorship, Comm
     })
 }
 
-pub(super) fn version_selector_to_wire(variant: &VersionSelector) -> Option<wire::Variant> {
-    match variant {
-        VersionSelector::Formal => None,
+pub(super) fn version_selector_to_wire(selector: &VersionSelector) -> Option<wire::Variant> {
+    match selector {
+        VersionSelector::Stable => None,
         VersionSelector::Gray { name, rule } => Some(wire::Variant {
             name: name.to_string(),
             rule: Some(rule_to_wire(rule)),
@@ -892,7 +892,7 @@ pub(super) fn version_selector_from_wire(
     variant: Option<wire::Variant>,
 ) -> Result<VersionSelector, CommandError> {
     let Some(variant) = variant else {
-        return Ok(VersionSelector::Formal);
+        return Ok(VersionSelector::Stable);
     };
     let rule = variant
         .rule

@@ -64,10 +64,10 @@ pub(super) struct HistoryRangeChange {
 
 impl HistoryRangeChange {
     /// Starts tracking changes to a history, from its current row range.
-    pub(super) fn new(head: HistoryRowRange, has_formal: bool) -> HistoryRangeChange {
+    pub(super) fn new(head: HistoryRowRange, has_stable: bool) -> HistoryRangeChange {
         HistoryRangeChange {
             now: head,
-            was_orphan: !has_formal && !head.is_empty(),
+            was_orphan: !has_stable && !head.is_empty(),
         }
     }
 }
@@ -95,9 +95,9 @@ impl OrphanedHistories {
         &mut self,
         key: &ConfigKey,
         change: &HistoryRangeChange,
-        has_formal: bool,
+        has_stable: bool,
     ) {
-        let is_orphan = !has_formal && !change.now.is_empty();
+        let is_orphan = !has_stable && !change.now.is_empty();
         if is_orphan == change.was_orphan {
             return;
         }

@@ -171,7 +171,7 @@ impl Reader {
     /// Returns the stable version and the gray versions of a config.
     pub fn all_versions(&self, key: &ConfigKey) -> StoredConfigVersions {
         StoredConfigVersions {
-            formal: self.get(key),
+            stable: self.get(key),
             grays: self.gray_versions(key),
         }
     }
@@ -533,8 +533,8 @@ impl InMemoryState {
             digest += Digest::of_gray_version(&gray);
             grays.entry(gray.key.clone()).or_default().push(Arc::new(gray));
         }
-        for (key, variants) in grays {
-            store.set_gray_versions(&key, GrayVersions::new(variants));
+        for (key, gray_versions) in grays {
+            store.set_gray_versions(&key, GrayVersions::new(gray_versions));
         }
         let mut namespaces = Namespaces::default();
         for row in tables.scan(row_codec::NAMESPACES, &[]) {
@@ -647,7 +647,7 @@ fn next_stable_content(
 ) -> Result<Option<(Md5, Bytes)>, ReadError> {
     for found in read_history_rows(tables, key, later) {
         let StoredHistoryRow { row, content_follows } = found?.1;
-        if row.version == VersionSelector::Formal && !content_follows {
+        if row.version == VersionSelector::Stable && !content_follows {
             return Ok(Some((row.md5, row.content)));
         }
     }

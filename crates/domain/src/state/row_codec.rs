@@ -533,7 +533,7 @@ pub(super) struct StoredHistoryRow {
 /// Imported rows always include their content, because the source registry may be missing changes between them.
 pub(super) fn encode_history_row(row: &ConfigHistoryRow, day: u64, is_own: bool) -> wire::HistoryRow {
     let content_follows =
-        is_own && row.operation == Operation::Insert && row.version == VersionSelector::Formal;
+        is_own && row.operation == Operation::Insert && row.version == VersionSelector::Stable;
     let operation = match row.operation {
         Operation::Insert => wire::Operation::Insert,
         Operation::Update => wire::Operation::Update,

@@ -114,7 +114,7 @@ fn events_report_visible_changes_in_log_order() {
     let beta = node.reader().gray_versions(&key("d"));
     let none = GrayVersions::default;
     let versions = |content: Option<&str>, grays| ConfigVersionMd5s {
-        formal: content.map(|content| Md5::of(content.as_bytes())),
+        stable: content.map(|content| Md5::of(content.as_bytes())),
         grays,
     };
     let event = |entry: usize, before, after| Event::ConfigChanged {

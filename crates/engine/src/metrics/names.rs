@@ -168,7 +168,7 @@ families! {
     TABLES_VERIFIED = Gauge "rnacos_tables_verified_timestamp_seconds" "Unix time at which this node last finished \
         verifying the checksums of all its LSM table files. 0 if no verification has finished since startup.";
     CONFIGS = Gauge "rnacos_configs" "Configs on this node.";
-    CONFIG_VARIANTS = Gauge "rnacos_config_variant_keys" "Configs with beta, tag or other gray versions.";
+    CONFIGS_WITH_GRAY_VERSIONS = Gauge "rnacos_config_variant_keys" "Configs with beta, tag or other gray versions.";
     NAMESPACES = Gauge "rnacos_namespaces" "Namespaces created by users.";
     NAMING_READY = Gauge "rnacos_naming_ready" "1 while this node serves reads of the service registry. 0 while it loads the registry, or waits for clients \
          after a restart.";

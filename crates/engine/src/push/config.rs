@@ -152,9 +152,9 @@ impl ConfigPush {
         match event {
             Event::ConfigChanged {
                 key, before, after, ..
-            } if before.formal.is_some() != after.formal.is_some() => {
+            } if before.stable.is_some() != after.stable.is_some() => {
                 self.fuzzy
-                    .on_existence_change(key.clone(), after.formal.is_some());
+                    .on_existence_change(key.clone(), after.stable.is_some());
             }
             Event::Reloaded { .. } => self.fuzzy.on_reload(),
             _ => {}

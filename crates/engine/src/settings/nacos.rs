@@ -254,7 +254,7 @@ pub(super) fn is_listed(name: &str) -> bool {
     NACOS_ENV_VARIABLES
         .iter()
         .flat_map(|it| it.names)
-        .flat_map(|it| name_variants(it))
+        .flat_map(|it| name_spellings(it))
         .any(|it| it == name)
 }
 
@@ -287,7 +287,7 @@ fn check_nacos_variables(given: impl Fn(&str) -> Option<String>) -> NacosVariabl
         if variable.replacements.iter().any(|name| given(name).is_some()) {
             continue;
         }
-        for name in variable.names.iter().flat_map(|name| name_variants(name)) {
+        for name in variable.names.iter().flat_map(|name| name_spellings(name)) {
             let asks = given(&name).filter(|text| (variable.needs_warning)(text.trim()));
             let Some(text) = asks.filter(|_| !(has_service_link && name == "MYSQL_SERVICE_HOST")) else {
                 continue;
@@ -318,7 +318,7 @@ fn check_nacos_variables(given: impl Fn(&str) -> Option<String>) -> NacosVariabl
 
 /// The names under which Spring, and thus Nacos, finds a variable: `NACOS_CORE_AUTH_ENABLED`, `nacos_core_auth_enabled`
 /// and `nacos.core.auth.enabled`.
-fn name_variants(name: &str) -> [String; 3] {
+fn name_spellings(name: &str) -> [String; 3] {
     let small = name.to_ascii_lowercase();
     let dotted = small.replace('_', ".");
     [name.to_owned(), small, dotted]

@@ -175,7 +175,7 @@ const TAG_HEADER: &str = "Vipserver-Tag";
 /// Builds a config query response without the config's content.
 fn response_without_content(reading: &ServedVersion) -> ConfigQueryResponse<'_> {
     match reading {
-        ServedVersion::Formal(entry) => stable_version_response(entry),
+        ServedVersion::Stable(entry) => stable_version_response(entry),
         ServedVersion::Matched(gray) => {
             let tag = match gray.rule.kind {
                 RuleKind::Tag => Some(&*gray.rule.expression),
@@ -289,11 +289,11 @@ async fn remove<'a>(
     let tag = non_blank_value(request.tag.as_ref());
     tag.map_or(Ok(()), validate::tag)
         .map_err(|invalid| Error::Invalid(invalid.to_string()))?;
-    let variant = tag.map_or(VersionSelector::Formal, VersionSelector::tag);
+    let selector = tag.map_or(VersionSelector::Stable, VersionSelector::tag);
     let warnings = call
         .services()
         .configs
-        .remove(key, variant, &call.caller())
+        .remove(key, selector, &call.caller())
         .await?;
     Ok(ConfigRemoveResponse {
         message: (!warnings.is_empty()).then(|| Text::from(warnings.join("; "))),

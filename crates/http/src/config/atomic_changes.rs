@@ -119,9 +119,9 @@ impl ChangeJson {
                     "unknown field {name:.64} in a config change"
                 )));
             }
-            let variant = gray.map(|gray| gray.name.to_owned());
-            let mut removal = configs.removal_step(self.key(namespace)?, &VersionSelector::Formal, caller);
-            removal.gray_name = variant;
+            let gray_name = gray.map(|gray| gray.name.to_owned());
+            let mut removal = configs.removal_step(self.key(namespace)?, &VersionSelector::Stable, caller);
+            removal.gray_name = gray_name;
             release.remove(removal, expected);
             return Ok(());
         };

@@ -26,10 +26,10 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
 /// evaluated. With `withBase=true`, a named version includes its base.
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
     let key = call.config_key()?;
-    let variants = call.services.configs.gray_versions(&key);
+    let gray_versions = call.services.configs.gray_versions(&key);
     let name = call.params.get("grayName").filter(|name| !name.trim().is_empty());
     if let Some(name) = name {
-        let Some(gray) = variants.by_name(name.trim()) else {
+        let Some(gray) = gray_versions.by_name(name.trim()) else {
             reserved_names::check_gray_name(name).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
             return Err(Error::NotFound("Config gray version not found".to_owned()));
         };
@@ -47,7 +47,7 @@ fn get(call: Call<'_>) -> Result<HandlerOutput> {
             Ok(json)
         });
     }
-    let shown: Vec<_> = variants
+    let shown: Vec<_> = gray_versions
         .as_slice()
         .iter()
         .map(|gray| gray_version_json(gray, Some(gray.attributes.kind)))
@@ -79,12 +79,12 @@ fn remove(call: Call<'_>) -> Result<HandlerOutput> {
         kind: "",
     })?;
     // Only the name is needed to remove a gray version, so the rule is a placeholder.
-    let variant = match VersionSelector::tag("") {
+    let selector = match VersionSelector::tag("") {
         VersionSelector::Gray { rule, .. } => VersionSelector::Gray {
             name: name.into(),
             rule,
         },
-        formal @ VersionSelector::Formal => formal,
+        stable @ VersionSelector::Stable => stable,
     };
-    remove_gray_version(&call, variant)
+    remove_gray_version(&call, selector)
 }

@@ -176,7 +176,7 @@ impl HistoryRowJson {
     /// Converts a history row. As in Nacos, rows in lists have no content and no MD5.
     fn new(row: &ConfigHistoryRow, whole: bool, spelling: DefaultNamespaceId) -> HistoryRowJson {
         let some = |text: &str| (!text.is_empty()).then(|| text.to_owned());
-        let publish_type = if row.version == VersionSelector::Formal {
+        let publish_type = if row.version == VersionSelector::Stable {
             "formal"
         } else {
             "gray"

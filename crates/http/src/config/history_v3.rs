@@ -142,7 +142,7 @@ fn row_with_content_reply(row: &ConfigHistoryRow) -> Reply {
 }
 
 fn history_summary_json(row: &ConfigHistoryRow) -> Value {
-    let is_formal = row.version == VersionSelector::Formal;
+    let is_stable = row.version == VersionSelector::Stable;
     let mut shown = json!({
         "id": row.id.0.to_string(),
         "namespaceId": row.key.public_namespace(),
@@ -156,7 +156,7 @@ fn history_summary_json(row: &ConfigHistoryRow) -> Value {
         "srcIp": empty_to_null(&row.ip),
         "srcUser": empty_to_null(&row.user),
         "opType": history::padded_operation_type(row),
-        "publishType": if is_formal { "formal" } else { "gray" },
+        "publishType": if is_stable { "formal" } else { "gray" },
     });
     if let Some(shown) = shown.as_object_mut().filter(|_| !row.message.is_empty()) {
         shown.insert("changeMessage".to_owned(), json!(&*row.message));

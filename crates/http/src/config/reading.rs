@@ -160,7 +160,7 @@ fn reject_stale_not_found<T>(services: &Services, found: Option<T>) -> Result<Op
 /// Headers and content of a config for HTTP clients.
 pub(super) fn headers_and_content(reading: &ServedVersion) -> (HeaderMap, Bytes) {
     match reading {
-        ServedVersion::Formal(entry) => {
+        ServedVersion::Stable(entry) => {
             let headers = config_headers(&entry.attributes, entry.md5_hex, entry.last_modified);
             (headers, entry.content.clone())
         }

@@ -56,8 +56,8 @@ fn remove_v1(call: Call<'_>) -> Result<HandlerOutput> {
 /// DELETE: removes a config, or with `tag` only that gray version.
 fn remove(call: Call<'_>) -> Result<HandlerOutput> {
     let tag = call.params.get("tag").filter(|tag| !tag.trim().is_empty());
-    let variant = tag.map_or(VersionSelector::Formal, VersionSelector::tag);
-    remove_gray_version(&call, variant)
+    let selector = tag.map_or(VersionSelector::Stable, VersionSelector::tag);
+    remove_gray_version(&call, selector)
 }
 
 /// DELETE `/beta`: removes the beta version, so that all clients see the stable version again.
@@ -65,12 +65,12 @@ fn stop_beta(call: Call<'_>) -> Result<HandlerOutput> {
     remove_gray_version(&call, VersionSelector::beta(""))
 }
 
-pub(super) fn remove_gray_version(call: &Call<'_>, variant: VersionSelector) -> Result<HandlerOutput> {
+pub(super) fn remove_gray_version(call: &Call<'_>, selector: VersionSelector) -> Result<HandlerOutput> {
     let key = call.config_key()?;
     let caller = call.caller_for_immediate_publish()?;
     let services = Arc::clone(call.services);
     call.await_and_reply_with_warnings(
-        async move { services.configs.remove(key, variant, &caller).await },
+        async move { services.configs.remove(key, selector, &caller).await },
         true,
     )
 }

@@ -150,12 +150,12 @@ fn get_beta(call: Call<'_>) -> Result<HandlerOutput> {
                 Err(Error::NotFound("Config is not in beta.".to_owned()))
             };
         };
-        let formal = if console {
+        let stable = if console {
             services.configs.detail(&key)?
         } else {
             None
         };
-        let kind = formal.map(|formal| formal.entry.attributes.kind);
+        let kind = stable.map(|stable| stable.entry.attributes.kind);
         Ok(gray_version_json(&gray, kind))
     })
 }
@@ -387,23 +387,23 @@ impl<'a> From<&'a ServedVersion> for ConfigQueryJson<'a> {
             beta: false,
             success: true,
         };
-        let variant = |gray: &'a GrayVersion| {
+        let from_gray = |gray: &'a GrayVersion| {
             let key = &*gray.attributes.encrypted_data_key;
             read(key, gray.attributes.kind, gray.md5_hex.as_str(), gray.modified_ms)
         };
         match reading {
-            ServedVersion::Formal(entry) => {
+            ServedVersion::Stable(entry) => {
                 let key = &*entry.attributes.encrypted_data_key;
                 let md5 = entry.md5_hex.as_str();
                 read(key, entry.attributes.kind, md5, entry.modified_ms)
             }
             ServedVersion::Matched(gray) => ConfigQueryJson {
                 beta: gray.rule.kind == RuleKind::Beta,
-                ..variant(gray)
+                ..from_gray(gray)
             },
             ServedVersion::Tag(gray, tag) => ConfigQueryJson {
                 tag: Some(tag),
-                ..variant(gray)
+                ..from_gray(gray)
             },
         }
     }

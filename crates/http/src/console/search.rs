@@ -150,7 +150,8 @@ pub(super) struct FoundConfigJson<'a> {
     user: &'a str,
     modified_ms: i64,
     /// Number of gray versions.
-    variants: usize,
+    #[serde(rename = "variants")]
+    gray_versions: usize,
     /// The line of the config that matches the search term `content`.
     line: Option<&'a Line>,
     content: Option<Cow<'a, str>>,
@@ -176,7 +177,7 @@ fn config_hit_json<'a>(hit: &'a ConfigSearchHit, room: &Cell<usize>) -> FoundCon
         description: entry.attributes.description.as_deref().unwrap_or_default(),
         user: &hit.user,
         modified_ms: entry.modified_ms,
-        variants: hit.gray_count,
+        gray_versions: hit.gray_count,
         line: hit.line.as_ref(),
         content,
     }
@@ -240,7 +241,7 @@ fn search_services(call: Call<'_>) -> Result<HandlerOutput> {
                 .naming
                 .registry
                 .search_services(&namespaces, &wanted, page_range(page), &visible);
-        let troubled = found.unhealthy;
+        let unhealthy_services = found.unhealthy;
         let instances = found.instances;
         let out = found.offline;
         let found = Page::new(page, found.count, found.listed);
@@ -253,7 +254,7 @@ fn search_services(call: Call<'_>) -> Result<HandlerOutput> {
         let found = PageJson::with_lazy_items(&found, |listed| service_hit_json(services, listed));
         list.reply(SummaryJson {
             found: PageWithUnavailableServices::new(found, &empty, &configs),
-            troubled,
+            unhealthy_services,
             instances,
             out,
         })
@@ -267,7 +268,8 @@ pub(super) struct SummaryJson<Found> {
     #[serde(flatten)]
     found: Found,
     /// Number of services with problems; they are listed first.
-    troubled: usize,
+    #[serde(rename = "troubled")]
+    unhealthy_services: usize,
     /// Total number of instances of the matching services.
     instances: usize,
     /// Number of instances that were taken offline.

@@ -13,10 +13,10 @@ const ENCRYPTED_READ_ATTEMPTS: u32 = 3;
 
 impl ServerReader<'_> {
     pub(super) async fn read_configs(&mut self, namespace: &str) -> Result<()> {
-        let mut variants = 0;
+        let mut gray_versions = 0;
         for listed in self.client.configs(namespace, "", "").await? {
             let name = ItemName::new(namespace, &listed.group, &listed.data_id);
-            variants += self.read_config(name).await?;
+            gray_versions += self.read_config(name).await?;
         }
         if !self.is_rnacos {
             return Ok(());
@@ -24,7 +24,7 @@ impl ServerReader<'_> {
         let id = item::namespace_or_public(namespace);
         let counts = skipped_data::namespace_counts(self.client, id).await?;
         let all = counts.and_then(|counts| counts.get("variant").copied());
-        match all.unwrap_or(0).saturating_sub(variants) {
+        match all.unwrap_or(0).saturating_sub(gray_versions) {
             0 => Ok(()),
             count => {
                 let what = format!("gray versions in {id} without a stable version ({count})");
@@ -57,21 +57,21 @@ impl ServerReader<'_> {
         if config.is_decrypted {
             self.emit_notice(Topic::Decrypted, &name).await?;
         }
-        let variants = self.read_gray_versions(&name).await?;
+        let gray_versions = self.read_gray_versions(&name).await?;
         self.emit(Item::Config(Box::new(Config {
             name: name.clone(),
             content: config.content,
             attributes: config.attributes,
             history: Vec::new(),
             reported: self.reported,
-            has_no_beta: variants
+            has_no_beta: gray_versions
                 .as_ref()
                 .is_some_and(|all| all.iter().all(|it| it.name != "beta")),
         })))
         .await?;
-        let variants = variants.unwrap_or_default();
-        let count = variants.len();
-        for mut it in variants {
+        let gray_versions = gray_versions.unwrap_or_default();
+        let count = gray_versions.len();
+        for mut it in gray_versions {
             // Some servers omit a gray version's MD5, which would show whether it was decrypted. So assume that it was
             // if the stable version was.
             if it.config.is_decrypted || was_decrypted {
@@ -143,7 +143,7 @@ impl ServerReader<'_> {
 fn convert_gray_version(name: ItemName, it: client::RemoteGrayVersion) -> SourceEvent {
     let what = format!("variant {} of {name}", it.name);
     match GrayVersionItem::from_remote(name, it) {
-        Ok(it) => Item::Variant(Box::new(it)).into(),
+        Ok(it) => Item::Gray(Box::new(it)).into(),
         Err(error) => SkippedItem::skip_event(what, error.to_string()),
     }
 }

@@ -94,7 +94,7 @@ impl<W: Write> ExportFileWriter<W> {
             }
             Item::Config(it) if it.attributes.is_encrypted() => left(DATA_KEYS_UNSUPPORTED_REASON),
             Item::Config(it) => self.write_config(*it)?,
-            Item::Variant(_) => left("r-nacos does not support gray releases"),
+            Item::Gray(_) => left("r-nacos does not support gray releases"),
             Item::Resource(_) => left(super::PROMPTS_AND_SKILLS_UNSUPPORTED),
             Item::Service(_) => left("r-nacos does not store service settings"),
             Item::Instance(it) => {

@@ -68,9 +68,9 @@ impl RemoteRegistry {
         let name = item_name(key);
         match key {
             SyncKey::Config(_) => self.read_config(client, name).await,
-            SyncKey::Gray(_, variant) => {
+            SyncKey::Gray(_, gray_name) => {
                 let gray_versions = client.list_gray_versions(name.key()).await?;
-                let Some(gray) = gray_versions.into_iter().find(|gray| gray.name == **variant) else {
+                let Some(gray) = gray_versions.into_iter().find(|gray| gray.name == **gray_name) else {
                     return Ok(None);
                 };
                 let response = Some(gray.config.clone());
@@ -78,7 +78,7 @@ impl RemoteRegistry {
                     .map_err(|error| ClientError::Refused(error.to_string().into()))?;
                 Ok(Some(Snapshot {
                     response,
-                    ..Item::Variant(Box::new(item)).into()
+                    ..Item::Gray(Box::new(item)).into()
                 }))
             }
             SyncKey::Persistent(service, endpoint) | SyncKey::Copy(service, endpoint) => {

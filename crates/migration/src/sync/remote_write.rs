@@ -206,7 +206,7 @@ impl RemoteRegistry {
                 };
                 client.publish(name.key(), new).await
             }
-            (Some(Item::Variant(gray)), _) => {
+            (Some(Item::Gray(gray)), _) => {
                 let audience = match gray.rule.kind.as_str() {
                     "tag" => GrayReleaseTarget::Tag(&gray.rule.expression),
                     _ => GrayReleaseTarget::Addresses(&gray.rule.expression),
@@ -244,7 +244,9 @@ impl RemoteRegistry {
                     .await
             }
             (None, SyncKey::Config(_)) => client.delete_config(name.key()).await,
-            (None, SyncKey::Gray(_, variant)) if **variant == *"beta" => client.stop_beta(name.key()).await,
+            (None, SyncKey::Gray(_, gray_name)) if **gray_name == *"beta" => {
+                client.stop_beta(name.key()).await
+            }
             _ => Err(ClientError::Refused(
                 format!("{} cannot be written to the remote registry", comparison.key).into(),
             )),
@@ -305,7 +307,7 @@ async fn save_discarded_content<S: BaseStore>(
     }
     match old.item {
         Item::Config(config) => store.save_overwritten(*config).await,
-        Item::Variant(gray) => store.save_overwritten(gray.config).await,
+        Item::Gray(gray) => store.save_overwritten(gray.config).await,
         _ => Ok(()),
     }
 }

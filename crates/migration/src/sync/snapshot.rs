@@ -65,7 +65,7 @@ pub fn sync_key(item: &Item) -> Option<SyncKey> {
     Some(match item {
         Item::Namespace(namespace) => SyncKey::Namespace(NamespaceId::new(&namespace.id)),
         Item::Config(config) => SyncKey::Config(config.name.config_key()),
-        Item::Variant(gray) => SyncKey::Gray(gray.config.name.config_key(), gray.variant.as_str().into()),
+        Item::Gray(gray) => SyncKey::Gray(gray.config.name.config_key(), gray.gray_name.as_str().into()),
         Item::Service(service) => SyncKey::Service(service.name.service_key()),
         Item::Instance(instance) => SyncKey::Persistent(
             instance.name.service_key(),
@@ -119,7 +119,7 @@ fn item_fingerprint(item: &Item) -> Fingerprint {
     match item {
         Item::Namespace(namespace) => Fingerprint::of_namespace(&namespace.name, &namespace.description),
         Item::Config(config) => config_fingerprint(config),
-        Item::Variant(gray) => Fingerprint::of_gray_version(
+        Item::Gray(gray) => Fingerprint::of_gray_version(
             Md5::of(gray.config.content.as_bytes()),
             &gray.rule.expression,
             gray.rule.priority,
@@ -178,7 +178,7 @@ pub(super) fn merge(target: &Item, source: &Item, is_selected: impl Fn(Field) ->
             TYPE => attributes.kind, DESCRIPTION => attributes.description, APPLICATION => attributes.app,
             TAGS => attributes.tags, USE => attributes.purpose, EFFECT => attributes.effect,
             SCHEMA => attributes.schema),
-        (Item::Variant(new), Item::Variant(from)) => {
+        (Item::Gray(new), Item::Gray(from)) => {
             copy_selected!(new, from: CONTENT => config, GRAY_RULE => rule)
         }
         (Item::Service(new), Item::Service(from)) => copy_selected!(new, from:

@@ -130,7 +130,7 @@ impl AiStore {
     ) {
         if self.configs.state.get(&key).is_some() {
             release.remove(
-                self.configs.removal_step(key, &VersionSelector::Formal, caller),
+                self.configs.removal_step(key, &VersionSelector::Stable, caller),
                 expected,
             );
         }

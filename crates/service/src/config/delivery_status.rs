@@ -24,11 +24,13 @@ pub struct DeliveryStatus {
     /// Number of listeners that have the latest version.
     pub current: usize,
     /// Number of listeners that receive a gray version instead of the stable one.
-    pub on_variant: usize,
+    #[serde(rename = "onVariant")]
+    pub on_gray: usize,
     /// The clients. The list is truncated if there are too many.
     pub clients: Vec<ListeningClient>,
     /// Number of listeners of each gray version that has any.
-    pub by_variant: BTreeMap<String, usize>,
+    #[serde(rename = "byVariant")]
+    pub by_gray_name: BTreeMap<String, usize>,
     /// Number of listeners that never get a gray version, such as replicas.
     pub stable_only: usize,
 }
@@ -48,7 +50,8 @@ pub struct ListeningClient {
     /// MD5 of the version that the client has; empty if it has none.
     pub md5: String,
     /// Name of the gray version that the client sees; empty for the stable version.
-    pub variant: String,
+    #[serde(rename = "variant")]
+    pub gray_name: String,
     /// Whether the client never gets a gray version.
     pub is_stable_only: bool,
     /// Whether the client gets no changes, because its login has ended or may not read the config.
@@ -94,7 +97,7 @@ impl DeliveryStatus {
 /// Puts outdated listeners first, and then those of a gray version, so that a truncated list still has them.
 fn sort_exceptions_first(clients: &mut [ListeningClient]) {
     clients.sort_unstable();
-    clients.sort_by_key(|client| (client.is_current, client.variant.is_empty()));
+    clients.sort_by_key(|client| (client.is_current, client.gray_name.is_empty()));
 }
 
 impl ConfigListenerReports {
@@ -130,15 +133,15 @@ impl ConfigListenerReports {
 
     /// Clients of all nodes that listen to a config.
     pub(super) async fn cluster_delivery_status(&self, key: &ConfigKey) -> ClusterDeliveryStatus {
-        let formal = self.state.get(key).map(|entry| entry.md5.to_string());
+        let stable = self.state.get(key).map(|entry| entry.md5.to_string());
         let grays = self.state.gray_versions(key);
         let grays = grays.as_slice().iter();
         let mut newest: LatestMd5s = grays
             .map(|gray| (gray.name.to_string(), gray.md5.to_string()))
             .collect();
-        newest.extend(formal.iter().map(|md5| (String::new(), md5.clone())));
+        newest.extend(stable.iter().map(|md5| (String::new(), md5.clone())));
         let mut all = ClusterDeliveryStatus {
-            md5: formal.unwrap_or_default(),
+            md5: stable.unwrap_or_default(),
             silent: Vec::new(),
             found: self.local_delivery_status(key, &newest),
         };
@@ -155,16 +158,16 @@ impl ConfigListenerReports {
             };
             all.found.listening += there.listening;
             all.found.current += there.current;
-            all.found.on_variant += there.on_variant;
+            all.found.on_gray += there.on_gray;
             all.found.stable_only += there.stable_only;
             // Nodes before 0.7 do not count by gray version.
-            let by_variant = if there.by_variant.is_empty() {
-                count_by_variant(&there.clients)
+            let by_gray_name = if there.by_gray_name.is_empty() {
+                count_by_gray_name(&there.clients)
             } else {
-                there.by_variant
+                there.by_gray_name
             };
-            for (name, count) in by_variant {
-                *all.found.by_variant.entry(name).or_default() += count;
+            for (name, count) in by_gray_name {
+                *all.found.by_gray_name.entry(name).or_default() += count;
             }
             all.found.clients.extend(there.clients);
         }
@@ -181,8 +184,8 @@ impl ConfigListenerReports {
             .into_iter()
             .map(|(watcher, seen)| {
                 let gray = watcher.with_client_properties(|client| grays.select_for_client(client).cloned());
-                let variant = gray.map(|gray| gray.name.to_string()).unwrap_or_default();
-                let wanted = newest.get(&variant).and_then(|md5| Md5::from_hex(md5));
+                let gray_name = gray.map(|gray| gray.name.to_string()).unwrap_or_default();
+                let wanted = newest.get(&gray_name).and_then(|md5| Md5::from_hex(md5));
                 ListeningClient {
                     is_current: seen.is_up_to_date(wanted),
                     ip: watcher.ip().to_owned(),
@@ -190,7 +193,7 @@ impl ConfigListenerReports {
                     md5: seen.md5_string(),
                     is_stable_only: watcher.with_client_properties(|client| client.reads_only_stable()),
                     is_suspended: self.resolver.is_suspended(key, &watcher),
-                    variant,
+                    gray_name,
                     ..ListeningClient::default()
                 }
             })
@@ -199,18 +202,21 @@ impl ConfigListenerReports {
         DeliveryStatus {
             listening: clients.len(),
             current: clients.iter().filter(|client| client.is_current).count(),
-            on_variant: clients.iter().filter(|client| !client.variant.is_empty()).count(),
-            by_variant: count_by_variant(&clients),
+            on_gray: clients
+                .iter()
+                .filter(|client| !client.gray_name.is_empty())
+                .count(),
+            by_gray_name: count_by_gray_name(&clients),
             stable_only: clients.iter().filter(|client| client.is_stable_only).count(),
             clients: clients.into_iter().take(LISTED_LISTENERS_MAX).collect(),
         }
     }
 }
 
-fn count_by_variant(clients: &[ListeningClient]) -> BTreeMap<String, usize> {
+fn count_by_gray_name(clients: &[ListeningClient]) -> BTreeMap<String, usize> {
     let mut counts = BTreeMap::new();
-    for client in clients.iter().filter(|client| !client.variant.is_empty()) {
-        *counts.entry(client.variant.clone()).or_default() += 1;
+    for client in clients.iter().filter(|client| !client.gray_name.is_empty()) {
+        *counts.entry(client.gray_name.clone()).or_default() += 1;
     }
     counts
 }

@@ -227,7 +227,7 @@ impl ConfigListenerReports {
             release.listeners = Some(
                 status
                     .found
-                    .by_variant
+                    .by_gray_name
                     .get(&release.gray_name)
                     .copied()
                     .unwrap_or(0),

@@ -151,7 +151,7 @@ impl StepPlanner<'_> {
 
     fn stable_content(&self) -> String {
         self.stored
-            .formal
+            .stable
             .as_ref()
             .map(|stable| lossy_text(&stable.content))
             .unwrap_or_default()
@@ -175,9 +175,9 @@ impl StepPlanner<'_> {
                 selection.name
             )));
         }
-        let source_version = match (running, &stored.formal) {
+        let source_version = match (running, &stored.stable) {
             (Some(gray), _) => SelectedVersion::Gray(Arc::clone(gray)),
-            (None, Some(stable)) => SelectedVersion::Formal(Arc::clone(stable)),
+            (None, Some(stable)) => SelectedVersion::Stable(Arc::clone(stable)),
             (None, None) => {
                 return Err(Error::Invalid(format!(
                     "{config_name} has no stable version; publish one first"
@@ -246,7 +246,7 @@ impl StepPlanner<'_> {
     fn promote(&self, release: &mut Release) -> Result<GrayStepPlan> {
         let gray = self.running_gray_version()?;
         self.check_expected_md5(gray.md5)?;
-        let stable = self.stored.formal.as_ref();
+        let stable = self.stored.stable.as_ref();
         // Attributes that describe the content come from the gray version. The others keep their stable values.
         let attributes = Attributes {
             kind: gray.attributes.kind,

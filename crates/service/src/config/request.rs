@@ -173,7 +173,7 @@ impl<'a> PublishRequest<'a> {
             (Some(gray), ..) => gray.version_selector(),
             (None, Some(ips), _) => VersionSelector::beta(ips),
             (None, None, Some(tag)) => VersionSelector::tag(tag),
-            (None, None, None) => VersionSelector::Formal,
+            (None, None, None) => VersionSelector::Stable,
         }
     }
 }

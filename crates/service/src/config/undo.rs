@@ -468,7 +468,7 @@ impl Configs {
         let key = &change.key;
         let before = (change.md5, without_secret_versions(&change.attributes));
         let is_same = match &change.version {
-            VersionSelector::Formal => self
+            VersionSelector::Stable => self
                 .state
                 .get(key)
                 .map(|current| (current.md5, without_secret_versions(&current.attributes)) == before),
@@ -535,7 +535,7 @@ impl Configs {
     ) -> Result<UndoEffect> {
         let key = &change.key;
         let current_md5 = match &change.version {
-            VersionSelector::Formal => self.state.get(key).map(|entry| entry.md5),
+            VersionSelector::Stable => self.state.get(key).map(|entry| entry.md5),
             VersionSelector::Gray { name, .. } => self.state.gray_version(key, name).map(|gray| gray.md5),
         };
         let expected = current_md5.map_or(BatchStepPrecondition::Absent, BatchStepPrecondition::Content);
@@ -545,7 +545,7 @@ impl Configs {
             return Ok(UndoEffect::Remove);
         }
         let mut publication = self.build_restore_publish(caller, change);
-        if change.version != VersionSelector::Formal {
+        if change.version != VersionSelector::Stable {
             let base = recorded_base(&self.state, change).map_err(table_read_error)?;
             publication.publish.gray_base = BaseUpdate::Set(base);
         }

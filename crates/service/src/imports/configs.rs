@@ -77,7 +77,7 @@ impl Configs {
         let changes = changes
             .map_err(|error| Error::Internal(error.to_string()))?
             .map_err(table_read_error)?;
-        let is_beta = |variant: &config::VersionSelector| matches!(variant, config::VersionSelector::Gray { name, .. } if &**name == "beta");
+        let is_beta = |selector: &config::VersionSelector| matches!(selector, config::VersionSelector::Gray { name, .. } if &**name == "beta");
         let newest = changes.items.into_iter().find(|change| is_beta(&change.version));
         Ok(newest.is_some_and(|change| is_import_message(&change.message)))
     }
@@ -142,7 +142,7 @@ impl Configs {
     ) -> Result<ItemImportResult> {
         let config = &it.config;
         let key = raw_name(&config.name).key()?;
-        let here = self.state.gray_version(&key, &it.variant);
+        let here = self.state.gray_version(&key, &it.gray_name);
         let is_other_rule = here.as_ref().is_some_and(|gray| {
             let rule = &gray.rule;
             rule.kind != RuleKind::from_name(&it.rule.kind)
@@ -171,7 +171,7 @@ impl Configs {
             cas_md5: (outcome == Outcome::Created).then_some(CREATE_ONLY_MD5),
             message: Some(&options.message),
             gray: Some(NewGrayVersion {
-                name: &it.variant,
+                name: &it.gray_name,
                 kind: &it.rule.kind,
                 version: &it.rule.version,
                 expression: &it.rule.expression,

@@ -99,7 +99,7 @@ impl Importer {
         let is_tracked = match item {
             Item::Namespace(it) => !["", "public"].contains(&it.id.trim()) && it.id.len() <= NAME_BYTES_MAX,
             Item::Config(it) => is_config(&it.name),
-            Item::Variant(it) => is_config(&it.config.name) && it.variant.len() <= NAME_BYTES_MAX,
+            Item::Gray(it) => is_config(&it.config.name) && it.gray_name.len() <= NAME_BYTES_MAX,
             Item::Service(it) => is_service(&it.name),
             Item::Instance(it) => {
                 is_service(&it.name)

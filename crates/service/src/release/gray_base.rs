@@ -109,7 +109,7 @@ fn derive_base(
             break;
         }
         let is_creation = row.operation == Operation::Insert;
-        if row.version == VersionSelector::Formal {
+        if row.version == VersionSelector::Stable {
             // The row of an update or a deletion contains the content from before that change.
             base = if is_creation { stable_md5(None) } else { row.md5 };
             continue;

@@ -141,7 +141,7 @@ impl Releases {
                 return Err(self.outdated_base_error(&gray, base, stable));
             }
             if promotion.expected == BatchStepPrecondition::Any {
-                promotion.expected = stored.formal.map_or(BatchStepPrecondition::Absent, |entry| {
+                promotion.expected = stored.stable.map_or(BatchStepPrecondition::Absent, |entry| {
                     BatchStepPrecondition::Content(entry.md5)
                 });
             }

@@ -339,9 +339,9 @@ impl Releases {
 /// it.
 fn may_expose_secret_to_new_listeners(publish: &Publish, stored: &StoredConfigVersions) -> bool {
     let covers_same_listeners = |version: &SelectedVersion| match (version, &publish.version) {
-        (SelectedVersion::Formal(_), _) => true,
+        (SelectedVersion::Stable(_), _) => true,
         (SelectedVersion::Gray(gray), VersionSelector::Gray { rule, .. }) => gray.rule == *rule,
-        (SelectedVersion::Gray(_), VersionSelector::Formal) => false,
+        (SelectedVersion::Gray(_), VersionSelector::Stable) => false,
     };
     let versions: Vec<_> = stored.iter().filter(covers_same_listeners).collect();
     let is_newly_pinned = |request: &PinRequest| {

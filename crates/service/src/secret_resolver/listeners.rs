@@ -66,7 +66,7 @@ impl SecretListenerPermissionQuery {
     pub(crate) fn for_publish(publish: &Publish) -> SecretListenerPermissionQuery {
         SecretListenerPermissionQuery {
             rule: match &publish.version {
-                VersionSelector::Formal => None,
+                VersionSelector::Stable => None,
                 VersionSelector::Gray { rule, .. } => {
                     Some([rule.kind.as_str(), &rule.version, &rule.expression].map(str::to_owned))
                 }

@@ -70,7 +70,7 @@ impl Alert {
 #[serde(rename_all = "camelCase")]
 pub(super) struct AlertNotification {
     #[serde(flatten)]
-    pub(super) trouble: Alert,
+    pub(super) alert: Alert,
     /// Whether the alert is resolved.
     pub(super) is_over: bool,
 }
@@ -116,40 +116,39 @@ impl WebhookAlerts {
             .chain(&found.unreachable)
             .map(Alert::dedup_key)
             .collect();
-        let is_over = |trouble: &Alert| match trouble.kind {
-            WebhookEventKind::Service => trouble.service().is_none_or(|key| has_instances(&key)),
-            _ => !going_on.contains(&trouble.dedup_key()),
+        let is_over = |alert: &Alert| match alert.kind {
+            WebhookEventKind::Service => alert.service().is_none_or(|key| has_instances(&key)),
+            _ => !going_on.contains(&alert.dedup_key()),
         };
         let (over, known): (BTreeSet<_>, BTreeSet<_>) =
             std::mem::take(&mut self.known).into_iter().partition(is_over);
         let identities: BTreeSet<_> = known.iter().map(Alert::dedup_key).collect();
-        let is_new = |trouble: &&Alert| {
-            let is_wanted = trouble.kind != WebhookEventKind::Service
-                || filter.matches_resource(StoredKind::Service, &trouble.target);
+        let is_new = |alert: &&Alert| {
+            let is_wanted = alert.kind != WebhookEventKind::Service
+                || filter.matches_resource(StoredKind::Service, &alert.target);
             let is_of_services =
-                trouble.kind == WebhookEventKind::Proxy && filter.has_kind(WebhookEventKind::Service);
-            (filter.has_kind(trouble.kind) || is_of_services)
+                alert.kind == WebhookEventKind::Proxy && filter.has_kind(WebhookEventKind::Service);
+            (filter.has_kind(alert.kind) || is_of_services)
                 && is_wanted
-                && !identities.contains(&trouble.dedup_key())
-                && !is_over(trouble)
+                && !identities.contains(&alert.dedup_key())
+                && !is_over(alert)
         };
         let started: Vec<_> = found.active.iter().filter(is_new).cloned().collect();
         self.known = known;
         self.known.extend(started.iter().cloned());
         if self.known.len() > KNOWN_ALERTS_MAX {
-            self.known
-                .retain(|trouble| going_on.contains(&trouble.dedup_key()));
+            self.known.retain(|alert| going_on.contains(&alert.dedup_key()));
         }
         // No notice is sent when a login lockout or a proxy failure alert ends.
         let over = over
             .into_iter()
-            .filter(|trouble| !matches!(trouble.kind, WebhookEventKind::Login | WebhookEventKind::Proxy));
+            .filter(|alert| !matches!(alert.kind, WebhookEventKind::Login | WebhookEventKind::Proxy));
         let notices = over
-            .map(|trouble| (trouble, true))
-            .chain(started.into_iter().map(|trouble| (trouble, false)));
+            .map(|alert| (alert, true))
+            .chain(started.into_iter().map(|alert| (alert, false)));
         self.waiting
-            .extend(notices.map(|(trouble, is_over)| AlertNotification { trouble, is_over }));
-        self.waiting.sort_by_key(|notice| notice.trouble.priority_rank());
+            .extend(notices.map(|(alert, is_over)| AlertNotification { alert, is_over }));
+        self.waiting.sort_by_key(|notice| notice.alert.priority_rank());
         let left_out = self.waiting.len().saturating_sub(QUEUED_NOTIFICATIONS_MAX);
         self.waiting.truncate(QUEUED_NOTIFICATIONS_MAX);
         left_out as u64
@@ -207,7 +206,7 @@ mod tests {
         assert_eq!(problems.update(&filter, found, |_| have_instances), 0);
         let notices = problems.waiting.drain(..);
         notices
-            .map(|notice| (notice.trouble.target, notice.is_over))
+            .map(|notice| (notice.alert.target, notice.is_over))
             .collect()
     }
 
@@ -267,7 +266,7 @@ mod tests {
             (0..QUEUED_NOTIFICATIONS_MAX).map(|number| alert(WebhookEventKind::Login, &number.to_string()));
         let found = check_result_with_alerts(logins.chain([alert(WebhookEventKind::Node, NODE)]));
         assert_eq!(problems.update(&WebhookFilter::default(), &found, |_| false), 1);
-        assert_eq!(problems.waiting[0].trouble.target, NODE);
+        assert_eq!(problems.waiting[0].alert.target, NODE);
         assert_eq!(
             problems.alerts_to_persist(),
             None,

@@ -23,7 +23,8 @@ pub struct DeliveryAttempt {
     /// Number of changes in the message.
     pub(super) changes: usize,
     /// Number of alerts in the message.
-    pub(super) troubles: usize,
+    #[serde(rename = "troubles")]
+    pub(super) alerts: usize,
     pub(super) is_accepted: bool,
     /// HTTP status of the response; `None` if there was no response.
     pub(super) status: Option<u16>,

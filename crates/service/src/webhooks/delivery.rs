@@ -183,7 +183,7 @@ impl WebhookDeliveryState {
             batch: PendingBatch {
                 changes: Vec::new(),
                 offset: 0,
-                alerts: WebhookAlerts::new(progress.troubles.clone()),
+                alerts: WebhookAlerts::new(progress.alerts.clone()),
                 last_alert_check: None,
                 since: now,
             },
@@ -207,15 +207,14 @@ impl WebhookDeliveryState {
         let is_quiet = self.read_changes(webhooks).await?;
         let is_late =
             now >= self.batch.since + BATCH_DELAY_MAX || self.batch.changes.len() >= CHANGES_PER_MESSAGE_MAX;
-        let has_troubles = !self.batch.alerts.waiting.is_empty();
-        if self.batch.changes.is_empty() && self.progress.missed == 0 && !has_troubles {
+        let has_alerts = !self.batch.alerts.waiting.is_empty();
+        if self.batch.changes.is_empty() && self.progress.missed == 0 && !has_alerts {
             self.progress.next = self.read;
             // A new filter or a new leader can drop the message that failed.
             self.progress.failing_since_ms = None;
             self.progress.error.clear();
             self.attempts = 0;
-        } else if (is_quiet || is_late || has_troubles) && webhooks.rate_limiter.try_acquire(&self.hook, now)
-        {
+        } else if (is_quiet || is_late || has_alerts) && webhooks.rate_limiter.try_acquire(&self.hook, now) {
             self.send(webhooks).await;
             if self.update_stored_alerts() || self.progress.is_stopped {
                 // Store the delivery position immediately, so that a new leader rarely repeats a message.
@@ -251,10 +250,10 @@ impl WebhookDeliveryState {
     /// changed.
     fn update_stored_alerts(&mut self) -> bool {
         let known = self.batch.alerts.alerts_to_persist();
-        let Some(known) = known.filter(|known| *known != self.progress.troubles) else {
+        let Some(known) = known.filter(|known| *known != self.progress.alerts) else {
             return false;
         };
-        self.progress.troubles = known;
+        self.progress.alerts = known;
         true
     }
 
@@ -308,7 +307,7 @@ impl WebhookDeliveryState {
             at_ms: now_ms,
             took_ms: clock::wall_ms() - now_ms,
             changes: count,
-            troubles: notices,
+            alerts: notices,
             is_accepted: answered.is_accepted,
             status: answered.status,
             error: answered.error.clone(),
@@ -323,7 +322,7 @@ impl WebhookDeliveryState {
                     .first()
                     .map_or(self.read, |(number, _)| *number),
                 resumed: self.progress.resumed,
-                troubles: std::mem::take(&mut self.progress.troubles),
+                alerts: std::mem::take(&mut self.progress.alerts),
                 ..DeliveryCursor::default()
             };
             self.batch.alerts.waiting.drain(..notices);

@@ -190,8 +190,8 @@ pub(super) struct DeliveryCursor {
     /// Number of times that the webhook was resumed. Incrementing the count restarts the delivery.
     pub(super) resumed: u64,
     /// The active alerts that the webhook has been notified of.
-    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
-    pub(super) troubles: BTreeSet<Alert>,
+    #[serde(rename = "troubles", skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) alerts: BTreeSet<Alert>,
 }
 
 impl Document for DeliveryCursor {
@@ -215,7 +215,7 @@ impl DeliveryCursor {
             next,
             resumed: self.resumed + 1,
             // The receiver must still learn when these alerts end.
-            troubles: self.troubles,
+            alerts: self.alerts,
             ..DeliveryCursor::default()
         }
     }
@@ -235,12 +235,12 @@ mod tests {
         }]);
         let stopped = DeliveryCursor {
             is_stopped: true,
-            troubles: alerts.clone(),
+            alerts: alerts.clone(),
             ..DeliveryCursor::default()
         };
         let resumed = stopped.resume_at(7);
         assert!(!resumed.is_stopped);
-        assert_eq!(resumed.troubles, alerts);
+        assert_eq!(resumed.alerts, alerts);
     }
 
     /// Only the validation is tested: the address guard has its own tests, and nothing is contacted here.

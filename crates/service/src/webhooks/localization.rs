@@ -95,7 +95,7 @@ impl Language {
 
     /// Renders an alert as a sentence for a chat message.
     pub(super) fn render_alert(self, notice: &AlertNotification) -> String {
-        let Alert { kind, target, reason } = &notice.trouble;
+        let Alert { kind, target, reason } = &notice.alert;
         let wording = match (kind, notice.is_over) {
             (WebhookEventKind::Service, false) => {
                 ["Service {0} has no instances left.", "服务 {0} 已没有任何实例。"]

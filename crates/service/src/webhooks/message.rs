@@ -35,8 +35,8 @@ pub(super) struct Message {
     /// The changes, oldest first.
     changes: Vec<ReportedChange>,
     /// Alerts that were raised or resolved since the last message.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    troubles: Vec<AlertNotification>,
+    #[serde(rename = "troubles", skip_serializing_if = "Vec::is_empty")]
+    alerts: Vec<AlertNotification>,
 }
 
 /// A change as reported to a webhook. It never includes config content.
@@ -97,7 +97,7 @@ pub(super) fn changes_message(
         cluster_id: id,
         sent_ms: now_ms,
         missed,
-        troubles: problems.to_vec(),
+        alerts: problems.to_vec(),
         changes: records
             .iter()
             .map(|(number, record)| ReportedChange {
@@ -151,14 +151,14 @@ impl Message {
             self.missed,
         ));
         lines.extend(
-            self.troubles
+            self.alerts
                 .iter()
                 .take(TEXT_LINES_MAX)
                 .map(|notice| language.render_alert(notice)),
         );
         lines.extend(counted(
             ["More alerts not shown: {0}.", "另有 {0} 条此类通知。"],
-            beyond(self.troubles.len()),
+            beyond(self.alerts.len()),
         ));
         lines.extend(self.changes.iter().take(TEXT_LINES_MAX).map(|change| {
             let who = if change.user.is_empty() {
@@ -187,8 +187,8 @@ impl Message {
     /// row IDs, so `round` distinguishes them from identical earlier ones.
     pub(super) fn dedup_key(&self, round: u64) -> String {
         let numbers: Vec<u64> = self.changes.iter().map(|change| change.number).collect();
-        let round = (numbers.is_empty() || !self.troubles.is_empty()).then_some(round);
-        let content = serde_json::json!([numbers, self.troubles, self.missed, round]);
+        let round = (numbers.is_empty() || !self.alerts.is_empty()).then_some(round);
+        let content = serde_json::json!([numbers, self.alerts, self.missed, round]);
         let hash = Sha256::digest(content.to_string());
         let hash: String = hash[..8].iter().map(|byte| format!("{byte:02x}")).collect();
         match numbers.last() {
@@ -210,7 +210,7 @@ mod tests {
             ..ReportedChange::default()
         };
         let notice = |node: &&str| AlertNotification {
-            trouble: Alert {
+            alert: Alert {
                 kind: WebhookEventKind::Node,
                 target: (*node).to_owned(),
                 reason: String::new(),
@@ -224,7 +224,7 @@ mod tests {
             sent_ms,
             missed: 0,
             changes: numbers.iter().map(change).collect(),
-            troubles: nodes.iter().map(notice).collect(),
+            alerts: nodes.iter().map(notice).collect(),
         }
     }
 

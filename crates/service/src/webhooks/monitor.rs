@@ -63,7 +63,7 @@ impl AlertMonitor {
             let mut found = local_alerts(&self.access, &self.backups, &self.proxied, &webhooks.node);
             for others in self
                 .peers
-                .query_connected::<BTreeSet<Alert>>(&PeerQuery::Troubles {})
+                .query_connected::<BTreeSet<Alert>>(&PeerQuery::Alerts {})
                 .await
             {
                 found.extend(others);
@@ -110,7 +110,7 @@ impl AlertMonitor {
     }
 }
 
-/// The alerts that are known only to this node. Handles [`PeerQuery::Troubles`].
+/// The alerts that are known only to this node. Handles [`PeerQuery::Alerts`].
 pub(crate) fn local_alerts(
     access: &Access,
     backups: &Backups,

@@ -31,7 +31,7 @@ fn publish_request(content: &str, now_ms: i64) -> Publish {
 
 fn resulting_stable_version(edit: ConfigChangeResult) -> EntryWithAuthor {
     match edit.after {
-        VersionsAfterChange::Formal(detail) => *detail,
+        VersionsAfterChange::Stable(detail) => *detail,
         other => panic!("{other:?}"),
     }
 }
@@ -59,7 +59,7 @@ fn publish_resets_omitted_attributes_except_app_name_and_tags() {
     };
     let edit = publish(
         VersionsBeforeChange {
-            formal: None,
+            stable: None,
             grays: &none,
             stores_all_attributes: true,
             secrets: &crate::secret::Secrets::default(),
@@ -76,7 +76,7 @@ fn publish_resets_omitted_attributes_except_app_name_and_tags() {
 
     let second = publish_request("two", 2);
     let before = VersionsBeforeChange {
-        formal: Some(&inserted.entry),
+        stable: Some(&inserted.entry),
         grays: &none,
         stores_all_attributes: true,
         secrets: &crate::secret::Secrets::default(),
@@ -119,7 +119,7 @@ fn publish_resets_omitted_attributes_except_app_name_and_tags() {
         ..publish_request("two", 3)
     };
     let before = VersionsBeforeChange {
-        formal: Some(&updated.entry),
+        stable: Some(&updated.entry),
         grays: &none,
         stores_all_attributes: true,
         secrets: &crate::secret::Secrets::default(),
@@ -140,7 +140,7 @@ fn cas_inserts_when_absent_and_rejects_md5_mismatch() {
         ..publish_request("new", 1)
     };
     let absent = VersionsBeforeChange {
-        formal: None,
+        stable: None,
         grays: &none,
         stores_all_attributes: true,
         secrets: &crate::secret::Secrets::default(),
@@ -148,7 +148,7 @@ fn cas_inserts_when_absent_and_rejects_md5_mismatch() {
     let inserted =
         resulting_stable_version(publish(absent, &cas(Md5::of(b"any")), change_ids(1)).expect("inserts"));
     let present = VersionsBeforeChange {
-        formal: Some(&inserted.entry),
+        stable: Some(&inserted.entry),
         grays: &none,
         stores_all_attributes: true,
         secrets: &crate::secret::Secrets::default(),
@@ -172,7 +172,7 @@ fn removal_records_content_and_ignores_missing_config() {
     let inserted = resulting_stable_version(
         publish(
             VersionsBeforeChange {
-                formal: None,
+                stable: None,
                 grays: &none,
                 stores_all_attributes: true,
                 secrets: &crate::secret::Secrets::default(),
@@ -189,7 +189,7 @@ fn removal_records_content_and_ignores_missing_config() {
     };
     let edit = remove(
         VersionsBeforeChange {
-            formal: Some(&inserted.entry),
+            stable: Some(&inserted.entry),
             grays: &none,
             stores_all_attributes: true,
             secrets: &crate::secret::Secrets::default(),
@@ -198,7 +198,7 @@ fn removal_records_content_and_ignores_missing_config() {
         change_ids(2),
     )
     .expect("removes");
-    assert_eq!(edit.after, VersionsAfterChange::NoFormal);
+    assert_eq!(edit.after, VersionsAfterChange::NoStable);
     assert_eq!(
         (edit.history.operation, &edit.history.content[..]),
         (Operation::Delete, &b"one"[..])
@@ -206,7 +206,7 @@ fn removal_records_content_and_ignores_missing_config() {
     assert_eq!(
         remove(
             VersionsBeforeChange {
-                formal: None,
+                stable: None,
                 grays: &none,
                 stores_all_attributes: true,
                 secrets: &crate::secret::Secrets::default(),
@@ -223,7 +223,7 @@ fn removal_records_content_and_ignores_missing_config() {
     assert_eq!(
         remove(
             VersionsBeforeChange {
-                formal: Some(&inserted.entry),
+                stable: Some(&inserted.entry),
                 grays: &none,
                 stores_all_attributes: true,
                 secrets: &crate::secret::Secrets::default(),
@@ -248,7 +248,7 @@ fn gray_versions_are_ordered_by_priority_and_limited() {
         };
         let edit = publish(
             VersionsBeforeChange {
-                formal: None,
+                stable: None,
                 grays: &grays,
                 stores_all_attributes: true,
                 secrets: &crate::secret::Secrets::default(),
@@ -278,7 +278,7 @@ fn gray_versions_are_ordered_by_priority_and_limited() {
     };
     let edit = publish(
         VersionsBeforeChange {
-            formal: None,
+            stable: None,
             grays: &grays,
             stores_all_attributes: true,
             secrets: &crate::secret::Secrets::default(),
@@ -302,7 +302,7 @@ fn gray_versions_are_ordered_by_priority_and_limited() {
         grays = resulting_gray_versions(
             &publish(
                 VersionsBeforeChange {
-                    formal: None,
+                    stable: None,
                     grays: &grays,
                     stores_all_attributes: true,
                     secrets: &crate::secret::Secrets::default(),
@@ -318,7 +318,7 @@ fn gray_versions_are_ordered_by_priority_and_limited() {
         ..publish_request("x", 3)
     };
     let before = VersionsBeforeChange {
-        formal: None,
+        stable: None,
         grays: &grays,
         stores_all_attributes: true,
         secrets: &crate::secret::Secrets::default(),

@@ -175,7 +175,7 @@ impl State {
         Ok(match key {
             SyncKey::Config(key) => self
                 .current_config_versions(pending, key)
-                .formal
+                .stable
                 .map(|config| Fingerprint::of_config(config.md5, &config.attributes)),
             SyncKey::Gray(key, name) => {
                 let grays = self.current_config_versions(pending, key).grays;

@@ -660,7 +660,7 @@ fn tagv2_gray_rules_are_unknown_in_old_log() {
         match Envelope::decode(&bytes).expect("an envelope").command {
             Ok(Command::ConfigPut(publish)) => match publish.version {
                 VersionSelector::Gray { rule, .. } => rule.check(),
-                VersionSelector::Formal => panic!("a variant"),
+                VersionSelector::Stable => panic!("a variant"),
             },
             other => panic!("{other:?}"),
         }

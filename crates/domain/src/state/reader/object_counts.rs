@@ -38,7 +38,7 @@ impl Reader {
                 self.for_each_key(namespace, |key| count += usize::from(is_counted(key.group())));
                 count
             }
-            K::Variant => self.count_rows(tables::GRAY_VERSIONS, &[id])?,
+            K::Gray => self.count_rows(tables::GRAY_VERSIONS, &[id])?,
             K::History => self.count_rows(tables::HISTORY_RANGES, &[id])?,
             K::Prompt => self.count_rows(tables::AI_RESOURCES, &["prompt", id])?,
             K::Skill => self.count_rows(tables::AI_RESOURCES, &["skill", id])?,

@@ -254,7 +254,7 @@ impl Reader {
         let first_id = crate::state::first_id_for_log_index(raft::Index(proposal.id));
         change.deletes_config()
             && self.has_feature(Feature::GrayRemoval)
-            && (stored.formal.is_some() || self.has_feature(Feature::GrayOnlyRemoval))
+            && (stored.stable.is_some() || self.has_feature(Feature::GrayOnlyRemoval))
             && stored.grays.as_slice().iter().any(|gray| {
                 (gray.id.0 > first_id || gray.modified_ms > proposal.opened_ms) && !is_in_proposal(&gray.name)
             })

@@ -179,11 +179,11 @@ type Model = BTreeMap<(ConfigKey, String), String>;
 fn apply_to_model(model: &Model, steps: &[BatchStep]) -> Option<Model> {
     let mut model = model.clone();
     for step in steps {
-        let variant = match &step.change {
+        let gray_name = match &step.change {
             BatchStepOperation::Publish(publish) => publish.version.gray_name().to_owned(),
             BatchStepOperation::Remove(removal) => removal.gray_name.clone().unwrap_or_default(),
         };
-        let name = (step.key().clone(), variant);
+        let name = (step.key().clone(), gray_name);
         let found = model.get(&name).map(|content| Md5::of(content.as_bytes()));
         let is_expected = match step.expected {
             BatchStepPrecondition::Any => true,
@@ -230,7 +230,7 @@ fn random_step(random: &mut Random) -> BatchStep {
     let version = if gray {
         VersionSelector::tag("t")
     } else {
-        VersionSelector::Formal
+        VersionSelector::Stable
     };
     let publish = Publish {
         version,
@@ -277,8 +277,8 @@ fn random_batches_are_atomic() {
                 }
             }
             for data_id in ["a", "b", "c", "d"].map(key) {
-                let formal = model.get(&(data_id.clone(), String::new()));
-                assert_eq!(config_content(&node, &data_id).as_ref(), formal, "seed {seed}");
+                let stable = model.get(&(data_id.clone(), String::new()));
+                assert_eq!(config_content(&node, &data_id).as_ref(), stable, "seed {seed}");
                 let gray = node
                     .reader()
                     .gray_version(&data_id, "tag_t")

@@ -166,7 +166,7 @@ fn random_label_gray_publish(random: &mut Random) -> Publish {
         effect: text(random),
         schema: text(random),
         version: if random.one_in_n_chance(3) {
-            VersionSelector::Formal
+            VersionSelector::Stable
         } else {
             VersionSelector::Gray {
                 name: random.pick_word(&["label_one", "label_two"]).into(),

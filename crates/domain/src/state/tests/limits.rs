@@ -139,7 +139,7 @@ fn history_cases() -> Vec<(Command, ExpectedOutcome)> {
 }
 
 fn gray_version_cases() -> Vec<(Command, ExpectedOutcome)> {
-    let variant = |data_id: &str, name: &str, rule: GrayRule| {
+    let publish_gray = |data_id: &str, name: &str, rule: GrayRule| {
         let name = name.into();
         Command::ConfigPut(Box::new(Publish {
             version: VersionSelector::Gray { name, rule },
@@ -149,19 +149,19 @@ fn gray_version_cases() -> Vec<(Command, ExpectedOutcome)> {
     let rule = || GrayRule::tag("t");
     let long = |bytes| GrayRule::beta(&"1".repeat(bytes));
     let mut commands: Vec<_> = (0..10)
-        .map(|number| (variant("grays", &format!("v{number}"), rule()), Stored))
+        .map(|number| (publish_gray("grays", &format!("v{number}"), rule()), Stored))
         .collect();
     let refused = |error| Is(Outcome::GrayRefused(error));
     commands.extend([
-        (variant("grays", "v10", rule()), refused(GrayError::TooMany)),
-        (variant("names", &"n".repeat(128), rule()), Stored),
+        (publish_gray("grays", "v10", rule()), refused(GrayError::TooMany)),
+        (publish_gray("names", &"n".repeat(128), rule()), Stored),
         (
-            variant("names", &"n".repeat(129), rule()),
+            publish_gray("names", &"n".repeat(129), rule()),
             refused(GrayError::RuleFormat),
         ),
-        (variant("rules", "at", long(32_768)), Stored),
+        (publish_gray("rules", "at", long(32_768)), Stored),
         (
-            variant("rules", "beyond", long(32_769)),
+            publish_gray("rules", "beyond", long(32_769)),
             refused(GrayError::RuleFormat),
         ),
     ]);

@@ -116,7 +116,7 @@ impl Model {
         {
             return Outcome::CasMismatch;
         }
-        let formal = publish.version == VersionSelector::Formal;
+        let stable = publish.version == VersionSelector::Stable;
         let tags = publish
             .tags
             .as_ref()
@@ -128,7 +128,7 @@ impl Model {
             content: publish.content.to_vec(),
             kind: publish.kind.as_str(),
             app_name: publish.app_name.clone().unwrap_or_else(old_app),
-            tags: if formal {
+            tags: if stable {
                 tags.unwrap_or_else(old_tags)
             } else {
                 vec![]
@@ -208,8 +208,8 @@ fn assert_matches_model(node: &Node, model: &Model, seed: u64) {
     for namespace in ["", "dev", "test"] {
         let query = Query::all(NamespaceId::new(namespace));
         let found = reader.search(&query, &VisibilityFilter::allow_all(), everything);
-        let formal = |(key, gray): &ConfigVersionKey| gray.is_empty() && key.namespace() == namespace;
-        let mut expected: Vec<_> = model.stored.iter().filter(|(name, _)| formal(name)).collect();
+        let stable = |(key, gray): &ConfigVersionKey| gray.is_empty() && key.namespace() == namespace;
+        let mut expected: Vec<_> = model.stored.iter().filter(|(name, _)| stable(name)).collect();
         expected.sort_by_key(|(_, stored)| stored.id);
         assert_eq!(found.total, expected.len(), "seed {seed}");
         for (entry, ((key, _), stored)) in found.items.iter().zip(expected) {
@@ -224,7 +224,7 @@ fn assert_matches_model(node: &Node, model: &Model, seed: u64) {
                 encrypted_data_key: entry.attributes.encrypted_data_key.to_string(),
                 created_ms: entry.created_ms,
                 modified_ms: entry.modified_ms,
-                version: VersionSelector::Formal,
+                version: VersionSelector::Stable,
             };
             assert_eq!(&got, stored, "seed {seed}");
             assert_eq!(
@@ -242,12 +242,12 @@ fn assert_matches_model(node: &Node, model: &Model, seed: u64) {
         let gray = reader
             .gray_version(key, name)
             .unwrap_or_else(|| panic!("{key} {name} is missing, seed {seed}"));
-        let variant = VersionSelector::Gray {
+        let selector = VersionSelector::Gray {
             name: gray.name.clone(),
             rule: gray.rule.clone(),
         };
         assert_eq!(
-            (gray.id.0, &gray.content[..], &variant),
+            (gray.id.0, &gray.content[..], &selector),
             (stored.id, &stored.content[..], &stored.version)
         );
     }

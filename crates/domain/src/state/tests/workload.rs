@@ -52,7 +52,7 @@ impl Workload {
         match self.random.random_index(10) {
             0 => VersionSelector::beta(self.random.pick_word(&["10.0.0.1", "10.0.0.1,10.0.0.2", " "])),
             1 => VersionSelector::tag(self.random.pick_word(&["t1", "t2"])),
-            _ => VersionSelector::Formal,
+            _ => VersionSelector::Stable,
         }
     }
 

@@ -54,8 +54,8 @@ impl ScriptedNode {
 
     /// Applies a publish: makes it visible to readers first, and then notifies waiting clients.
     pub(crate) fn publish(&self, name: &str, content: &str) {
-        let versions = |formal| ConfigVersionMd5s {
-            formal,
+        let versions = |stable| ConfigVersionMd5s {
+            stable,
             grays: GrayVersions::default(),
         };
         let before = self.state.lock().insert(key(name), md5(content));

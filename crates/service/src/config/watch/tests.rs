@@ -686,12 +686,12 @@ async fn client_converges_monotonically_under_any_timing() {
 async fn gray_version_notifies_only_matching_clients() {
     use domain::config::change::{ConfigAndHistoryIds, VersionsAfterChange, VersionsBeforeChange, publish};
     use domain::config::{Authorship, ConfigId, HistoryId, Publish, VersionSelector};
-    let variant = Publish {
+    let gray_publish = Publish {
         version: VersionSelector::beta("10.0.0.1"),
         ..Publish::new(key("a"), "beta", Authorship::default())
     };
     let before = VersionsBeforeChange {
-        formal: None,
+        stable: None,
         grays: &GrayVersions::default(),
         stores_all_attributes: true,
         secrets: &domain::secret::Secrets::default(),
@@ -700,12 +700,13 @@ async fn gray_version_notifies_only_matching_clients() {
         config: ConfigId(1),
         history: HistoryId(1),
     };
-    let Ok(VersionsAfterChange::Gray(_, grays)) = publish(before, &variant, numbers).map(|edit| edit.after)
+    let Ok(VersionsAfterChange::Gray(_, grays)) =
+        publish(before, &gray_publish, numbers).map(|edit| edit.after)
     else {
         panic!("no variant");
     };
-    let versions = |formal: &str, grays: &GrayVersions| ConfigVersionMd5s {
-        formal: Some(md5(formal)),
+    let versions = |stable: &str, grays: &GrayVersions| ConfigVersionMd5s {
+        stable: Some(md5(stable)),
         grays: grays.clone(),
     };
     let none = GrayVersions::default();

@@ -54,8 +54,8 @@ impl SyncDependencies {
                     expression: expression.to_string(),
                     priority: *priority,
                 };
-                Item::Variant(Box::new(GrayVersionItem {
-                    variant: name.to_string(),
+                Item::Gray(Box::new(GrayVersionItem {
+                    gray_name: name.to_string(),
                     rule,
                     config: config(&gray.content, &gray.attributes),
                 }))
@@ -226,7 +226,7 @@ impl SyncWorker {
                     .map_or(BatchStepPrecondition::Any, BatchStepPrecondition::Content);
                 let mut release = Release::default();
                 release.remove(
-                    configs.removal_step(key, &VersionSelector::Formal, &caller),
+                    configs.removal_step(key, &VersionSelector::Stable, &caller),
                     expected,
                 );
                 configs.releases.execute(&caller, release).await.map(drop)
