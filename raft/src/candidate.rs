@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::core::Core;
-use crate::injected_bugs::Bug;
+use crate::injected_bugs::RaftBug;
 use crate::message::{Body, VoteReply, VoteRequest};
 use crate::quorum::VoteTally;
 use crate::role::ElectionTimer;
@@ -19,7 +19,7 @@ pub(crate) struct Candidate {
     /// Votes received so far. Includes the node's own vote once that is durable.
     votes: BTreeMap<NodeId, bool>,
     /// Sequence number of the disk write that persists the node's vote for itself. The vote counts only once this write
-    /// is durable (see `Bug::R1`).
+    /// is durable (see `RaftBug::VoteBeforeSync`).
     own_vote: Option<Token>,
     pub(crate) timer: ElectionTimer,
 }
@@ -56,7 +56,7 @@ impl Candidate {
             last: core.log.last(),
             transfer,
         };
-        let is_early = core.is_bug_injected(Bug::R1);
+        let is_early = core.is_bug_injected(RaftBug::VoteBeforeSync);
         for id in other_voters(core) {
             if is_early {
                 core.send(id, Body::Vote(request));

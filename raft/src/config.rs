@@ -38,7 +38,7 @@ pub struct Config {
     pub readers_max: usize,
     /// The safety check to disable, to prove that tests detect the resulting bug.
     #[cfg(feature = "seeded-bugs")]
-    pub bug: Option<crate::Bug>,
+    pub bug: Option<crate::RaftBug>,
 }
 
 impl Default for Config {

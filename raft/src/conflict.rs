@@ -6,7 +6,7 @@
 //! leader, and reports the conflict in [`crate::Status::conflict`].
 
 use crate::core::Core;
-use crate::injected_bugs::Bug;
+use crate::injected_bugs::RaftBug;
 use crate::message::{AppendRequest, SnapshotMeta};
 use crate::types::{EntryId, Index, NodeId, Term};
 
@@ -49,7 +49,7 @@ impl Core {
         let Some((index, own_term, leader_term)) = found else {
             return false;
         };
-        if self.is_bug_injected(Bug::R54) {
+        if self.is_bug_injected(RaftBug::CommittedConflictIgnored) {
             return true;
         }
         // Keep only the first conflict with each leader; later AppendEntries requests would report the same conflict at

@@ -13,7 +13,7 @@ use crate::effects::{Effects, LoadRequest, LoadTarget, Persist, ReadOutcome};
 use crate::entry::{Entry, EntryKind};
 use crate::error::RejectionReason;
 use crate::inflight::EntrySizeQueue;
-use crate::injected_bugs::Bug;
+use crate::injected_bugs::RaftBug;
 use crate::input::LoadResult;
 use crate::log::Log;
 use crate::membership::{Configuration, MembershipHistory};
@@ -136,14 +136,14 @@ impl Core {
 
     /// Returns whether a test has injected this bug.
     #[cfg(feature = "seeded-bugs")]
-    pub(crate) fn is_bug_injected(&self, bug: Bug) -> bool {
+    pub(crate) fn is_bug_injected(&self, bug: RaftBug) -> bool {
         self.config.bug == Some(bug)
     }
 
     /// Always false without the feature `seeded-bugs`.
     #[cfg(not(feature = "seeded-bugs"))]
     #[inline]
-    pub(crate) fn is_bug_injected(&self, _: Bug) -> bool {
+    pub(crate) fn is_bug_injected(&self, _: RaftBug) -> bool {
         false
     }
 
@@ -153,7 +153,7 @@ impl Core {
     }
 
     /// Returns whether this node is a voter. Both its ID and its incarnation (data directory ID) must match, so that a
-    /// node that has lost its data does not take the old voter's place (see `Bug::R30`).
+    /// node that has lost its data does not take the old voter's place (see `RaftBug::IncarnationIgnored`).
     pub(crate) fn is_voter(&self) -> bool {
         let configuration = self.configuration();
         configuration.is_voter(self.id())
@@ -309,7 +309,7 @@ impl Core {
             self.committed
         );
         self.log.truncate_from(from, previous);
-        if !self.is_bug_injected(Bug::R13) {
+        if !self.is_bug_injected(RaftBug::ReplacedEntryMarkedDurable) {
             self.writes.truncate_from(from);
         }
         while self
@@ -325,7 +325,7 @@ impl Core {
             self.next_write.truncate_from = Some(earlier.min(from));
             self.writes.rewind_to(from.prev());
         }
-        if !self.is_bug_injected(Bug::R5Rollback) && self.memberships.truncate_from(from) {
+        if !self.is_bug_injected(RaftBug::MembershipNotRolledBack) && self.memberships.truncate_from(from) {
             self.on_configuration_changed();
         }
     }
@@ -373,7 +373,7 @@ impl Core {
         if self.is_installing_snapshot() || self.apply_load.is_some() {
             return;
         }
-        let durable = if self.is_bug_injected(Bug::R46) {
+        let durable = if self.is_bug_injected(RaftBug::AppliesBeforeSync) {
             self.log.last().index
         } else {
             self.log.durable_index()

@@ -12,7 +12,7 @@
 //! member, but until then its vote can help to elect a leader that is missing the entry.
 //!
 //! A suspect member may also have forgotten terms and votes. The leader therefore clears it only after an entry that was
-//! appended since then is committed without it. This commit proves two things (see `Bug::R56`, `Bug::R57`):
+//! appended since then is committed without it. This commit proves two things (see `RaftBug::SuspectClearedOnCatchUp`, `RaftBug::SuspectClearedAfterHeartbeats`):
 //!
 //! - No other leader was elected with a forgotten vote, because a leader that has been replaced cannot commit.
 //! - None will be, because a candidate that got such a vote lacks the entry, and a quorum now refuses it.
@@ -21,7 +21,7 @@ use bytes::Bytes;
 
 use crate::core::Core;
 use crate::entry::EntryKind;
-use crate::injected_bugs::Bug;
+use crate::injected_bugs::RaftBug;
 use crate::leader::Leader;
 use crate::message::{AcknowledgedEntry, Body, DataLossRepaired};
 use crate::types::{DiskSpaceLevel, EntryId, Index, NodeId, Term};
@@ -29,7 +29,7 @@ use crate::types::{DiskSpaceLevel, EntryId, Index, NodeId, Term};
 impl Core {
     /// Returns the entry at `index`, the last one that member `id` has acknowledged to this leader.
     pub(crate) fn last_acknowledged_entry(&self, id: NodeId, index: Index) -> Option<AcknowledgedEntry> {
-        if index == Index(0) || self.is_bug_injected(Bug::R53) {
+        if index == Index(0) || self.is_bug_injected(RaftBug::TrustsAcksBeforeRestart) {
             return None;
         }
         let term = self.log.term(index).unwrap_or(Term(0));
@@ -65,7 +65,9 @@ impl Core {
 impl Leader {
     /// Appends a no-op if a suspect peer is waiting for an entry, and no other one has been appended.
     pub(crate) fn append_noop_for_suspects(&mut self, core: &mut Core) {
-        if core.is_bug_injected(Bug::R56) || core.is_bug_injected(Bug::R57) {
+        if core.is_bug_injected(RaftBug::SuspectClearedOnCatchUp)
+            || core.is_bug_injected(RaftBug::SuspectClearedAfterHeartbeats)
+        {
             return;
         }
         let last = core.log.last().index;
@@ -107,9 +109,11 @@ impl Leader {
             id != core.id() && acked_round <= suspect.noticed_in_round
         };
         match core.config.bug {
-            Some(Bug::R43) => true,
-            Some(Bug::R56) => has_caught_up,
-            Some(Bug::R57) => has_caught_up && !core.configuration().has_quorum(is_silent),
+            Some(RaftBug::DataLossClearedAtFirstAck) => true,
+            Some(RaftBug::SuspectClearedOnCatchUp) => has_caught_up,
+            Some(RaftBug::SuspectClearedAfterHeartbeats) => {
+                has_caught_up && !core.configuration().has_quorum(is_silent)
+            }
             _ => false,
         }
     }

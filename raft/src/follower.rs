@@ -3,7 +3,7 @@
 use crate::core::{Core, TERM_AND_INDEX_MAX};
 use crate::entry::{Entry, EntryKind};
 use crate::error::RejectionReason;
-use crate::injected_bugs::Bug;
+use crate::injected_bugs::RaftBug;
 use crate::membership::Configuration;
 use crate::message::{
     AppendReply, AppendRequest, Body, Heartbeat, HeartbeatReply, Proposal, ProposalOutcome, ReadIndexReply,
@@ -67,9 +67,10 @@ impl Core {
     /// Returns whether this node would grant the vote. A suspect node (one with possible data loss) never
     /// does, because its log may be missing entries that it helped to commit. Neither does a node that knows
     /// no membership yet; otherwise two nodes that have lost their data could elect each other. A learner may
-    /// vote, because the candidate's log may already contain the entry that promotes it (see `Bug::R6`).
+    /// vote, because the candidate's log may already contain the entry that promotes it (see `RaftBug::LearnerRefusesVote`).
     fn may_grant_vote(&self, request: &VoteRequest) -> bool {
-        let is_barred = self.is_bug_injected(Bug::R6) && self.configuration().is_learner(self.id());
+        let is_barred =
+            self.is_bug_injected(RaftBug::LearnerRefusesVote) && self.configuration().is_learner(self.id());
         self.suspicion.is_none()
             && !self.configuration().members.is_empty()
             && !is_barred
@@ -102,7 +103,7 @@ impl Core {
             term: request.term,
             granted,
         });
-        if self.is_bug_injected(Bug::R1) {
+        if self.is_bug_injected(RaftBug::VoteBeforeSync) {
             self.send(from, reply);
         } else {
             self.reply(from, reply);
@@ -144,7 +145,9 @@ impl Core {
                 return;
             }
         }
-        let is_old_truncated = self.is_bug_injected(Bug::R12) && fresh.is_empty() && end > self.committed;
+        let is_old_truncated = self.is_bug_injected(RaftBug::DuplicateAppendTruncates)
+            && fresh.is_empty()
+            && end > self.committed;
         let is_truncating = fresh
             .first()
             .is_some_and(|first| first.index() <= self.log.last().index);
@@ -182,7 +185,7 @@ impl Core {
 
     /// Returns the number of leading entries that are already in the log. For a stale or duplicate AppendEntries
     /// request, this is all of them. Such a request must change nothing, and in particular must not truncate the log
-    /// (see `Bug::R12`).
+    /// (see `RaftBug::DuplicateAppendTruncates`).
     fn count_existing_entries(&self, entries: &[Entry], base: Index) -> usize {
         let is_new = |entry: &&Entry| entry.index() > base && !self.log.contains_entry(entry.id);
         entries
@@ -219,11 +222,11 @@ impl Core {
     }
 
     /// Acknowledges that the log matches the leader's up to `matched`. Sent after the entries are durable
-    /// (see `Bug::R2`).
+    /// (see `RaftBug::AckBeforeSync`).
     fn acknowledge_entries(&mut self, to: NodeId, matched: Index) {
         self.acknowledged = (self.term, matched);
         let reply = Body::AppendReply(AppendReply::Accepted { matched });
-        if matched <= self.log.durable_index() || self.is_bug_injected(Bug::R2) {
+        if matched <= self.log.durable_index() || self.is_bug_injected(RaftBug::AckBeforeSync) {
             self.reply(to, reply);
         } else {
             self.send_after_persist(to, reply);
@@ -256,9 +259,9 @@ impl Core {
 
     /// Replies to a stale leader with the current term. Otherwise that leader would continue to lead, while
     /// this node could neither follow it nor be elected, because of pre-vote and check-quorum (see
-    /// `Bug::R7`).
+    /// `RaftBug::IgnoresLowerTermLeader`).
     pub(crate) fn reply_to_stale_leader(&mut self, from: NodeId) {
-        if self.is_bug_injected(Bug::R7) {
+        if self.is_bug_injected(RaftBug::IgnoresLowerTermLeader) {
             return;
         }
         let durable = Index(0);

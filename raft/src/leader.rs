@@ -8,7 +8,7 @@ use crate::core::Core;
 use crate::entry::{Entry, EntryKind};
 use crate::error::RejectionReason;
 use crate::inflight::EntrySizeQueue;
-use crate::injected_bugs::Bug;
+use crate::injected_bugs::RaftBug;
 use crate::membership::{Change, Configuration};
 use crate::message::{
     AppendReply, Body, Heartbeat, HeartbeatReply, Proposal, ProposalOutcome, ReadIndexReply, Sender,
@@ -40,7 +40,7 @@ pub(crate) struct Leader {
 }
 
 impl Leader {
-    /// Starts a term. Appends the no-op (Raft paper §8; see `Bug::R4`) and initially assumes that every peer has the
+    /// Starts a term. Appends the no-op (Raft paper §8; see `RaftBug::ServesBeforeNoOp`) and initially assumes that every peer has the
     /// complete log.
     pub(crate) fn new(core: &mut Core) -> Leader {
         let mut leader = Leader {
@@ -249,9 +249,9 @@ impl Leader {
 
     /// Only one change may be in progress, and none may start before the no-op is committed. Otherwise a new
     /// leader, which does not know the commit index yet, could start a change that overlaps with a change of
-    /// the previous leader (Ongaro's note of 2015; see `Bug::R4`, `Bug::R5`).
+    /// the previous leader (Ongaro's note of 2015; see `RaftBug::ServesBeforeNoOp`, `RaftBug::OverlappingMembershipChanges`).
     fn membership_change_error(&self, core: &Core) -> Option<RejectionReason> {
-        if !self.is_noop_committed(core) && !core.is_bug_injected(Bug::R4) {
+        if !self.is_noop_committed(core) && !core.is_bug_injected(RaftBug::ServesBeforeNoOp) {
             return Some(RejectionReason::TermNotCommitted);
         }
         if self.transfer.is_some() {
@@ -259,7 +259,7 @@ impl Leader {
         }
         let is_pending =
             core.memberships.current_entry_index() > core.committed || core.configuration().is_joint();
-        if is_pending && !core.is_bug_injected(Bug::R5) {
+        if is_pending && !core.is_bug_injected(RaftBug::OverlappingMembershipChanges) {
             return Some(RejectionReason::ChangeInProgress);
         }
         self.low_disk_space_error(core, true)
@@ -321,13 +321,14 @@ impl Leader {
             return;
         }
         let belief = InjectedStaleAckBugs {
-            in_restarts: core.is_bug_injected(Bug::R44) || core.is_bug_injected(Bug::R53),
-            in_suspects: core.is_bug_injected(Bug::R44),
+            in_restarts: core.is_bug_injected(RaftBug::SuspectKeepsMatchIndex)
+                || core.is_bug_injected(RaftBug::TrustsAcksBeforeRestart),
+            in_suspects: core.is_bug_injected(RaftBug::SuspectKeepsMatchIndex),
         };
         peer.record_sender_state(sender, core.log.last().index, belief);
         #[cfg(feature = "seeded-bugs")]
         if let Some(suspect) = &mut peer.suspect
-            && core.is_bug_injected(Bug::R57)
+            && core.is_bug_injected(RaftBug::SuspectClearedAfterHeartbeats)
         {
             suspect.noticed_in_round.get_or_insert(self.round);
         }
@@ -392,9 +393,9 @@ impl Leader {
 
     /// Advances the commit index to the last entry that a quorum has stored, but only if that is an entry of the
     /// current term. An older entry may still be replaced even if a majority has stored it (Raft paper §5.4.2 and
-    /// figure 8; see `Bug::R3`).
+    /// figure 8; see `RaftBug::CommitsOlderTermByCount`).
     pub(crate) fn maybe_commit(&mut self, core: &mut Core) {
-        let own = if core.is_bug_injected(Bug::R2) {
+        let own = if core.is_bug_injected(RaftBug::AckBeforeSync) {
             core.log.last().index
         } else {
             core.log.durable_index()
@@ -412,7 +413,8 @@ impl Leader {
         if agreed <= core.committed {
             return;
         }
-        if core.log.term(agreed) != Some(core.term) && !core.is_bug_injected(Bug::R3) {
+        if core.log.term(agreed) != Some(core.term) && !core.is_bug_injected(RaftBug::CommitsOlderTermByCount)
+        {
             return;
         }
         core.advance_commit_index(agreed);
@@ -434,7 +436,7 @@ impl Leader {
             return;
         }
         peer.acked_round = peer.acked_round.max(reply.round);
-        if !core.is_bug_injected(Bug::R14) {
+        if !core.is_bug_injected(RaftBug::LostAppendNotResent) {
             self.resume_replication(core, from, reply);
         }
         // On an idle cluster no acknowledgements arrive, so a learner's catch-up round may also end with a heartbeat
@@ -468,14 +470,14 @@ impl Leader {
     }
 
     fn start_read_index_round(&mut self, core: &mut Core) {
-        if core.is_bug_injected(Bug::R9) && self.reads.has_queued_reads() {
+        if core.is_bug_injected(RaftBug::ReadWithoutQuorum) && self.reads.has_queued_reads() {
             self.round += 1;
             self.reads.start_round(self.round, core.committed);
             self.serve_confirmed_reads(core, u64::MAX);
             return;
         }
         if !self.reads.should_start_round()
-            || !(self.is_noop_committed(core) || core.is_bug_injected(Bug::R4))
+            || !(self.is_noop_committed(core) || core.is_bug_injected(RaftBug::ServesBeforeNoOp))
         {
             return;
         }

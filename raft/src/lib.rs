@@ -38,7 +38,7 @@
 //! # Ordering rules
 //!
 //! 1. *Messages in [`Persist::then_send`] are sent only after the write is durable.* These are votes, vote requests,
-//!    acknowledgements and the first messages of a new term; no other "sync before reply" rule is needed (R1, R2).
+//!    acknowledgements and the first messages of a new term; no other "sync before reply" rule is needed.
 //! 2. Writes become durable in token order; [`Input::Persisted`] confirms its token *and all earlier ones*. Writes may
 //!    be coalesced: the final state of several writes may be written in one operation, if all their messages are then
 //!    sent in order.
@@ -50,14 +50,14 @@
 //!    `Installed` may arrive late; stale ones are ignored.
 //! 6. A failed write is fatal: pass no more inputs, and restart from the disk. There is no input for it.
 //! 7. After a crash all state comes from [`RecoveredState`]: entries above `RecoveredState::applied` may be applied
-//!    again, so that index must be stored atomically with the effects of its entries (R16).
+//!    again, so that index must be stored atomically with the effects of its entries.
 //! 8. A snapshot created by the driver must carry [`Raft::configuration_at`] its last index.
 //! 9. Pass [`Input::Compact`] only for entries that are *durable* in the state machine.
 //! 10. The file of a snapshot whose last chunk was confirmed must be kept until its [`Input::Installed`], even if a
 //!     local snapshot is completed in the meantime.
 //! 11. If the file does not match its [`SnapshotMeta`] after the last chunk, the driver passes
 //!     [`Input::SnapshotRefused`] before that chunk's [`Input::Persisted`], and removes the chunk's [`SnapshotReply`]
-//!     from `then_send`. This is the only message that may be withheld (R15).
+//!     from `then_send`. This is the only message that may be withheld.
 //!
 //! # Guarantees
 //!
@@ -99,16 +99,16 @@
 //! count neither its acknowledgements nor its heartbeat replies, and ignore replies from its earlier boots. A leader
 //! that learns of a suspect node appends a no-op. Once that entry is committed without the node, and the node has it
 //! too, the leader sends [`Body::Cleared`]. The node persists this ([`Persist::clear_suspicion`]) and counts towards
-//! quorums again (R43, R51, R56, R57).
+//! quorums again.
 //!
 //! A log may also lose acknowledged entries at its end without any sign of corruption. Each heartbeat therefore names
 //! the last entry that its receiver has acknowledged in this term ([`AcknowledgedEntry`]); a node that is missing this
-//! entry marks itself as suspect ([`Persist::raise_suspicion`]; R53).
+//! entry marks itself as suspect ([`Persist::raise_suspicion`]).
 //!
 //! # Lagging members
 //!
 //! A leader compacts its log ([`Input::Compact`]) only as far as responsive members have it, or will have it from the
-//! snapshot that they are receiving, however long that takes (R55). [`Input::KeepMax`] limits the bytes retained this
+//! snapshot that they are receiving, however long that takes. [`Input::KeepMax`] limits the bytes retained this
 //! way; nothing is retained on a disk that is low on space.
 //!
 //! # Terminology
@@ -144,9 +144,8 @@
 //!
 //! # Injected bugs
 //!
-//! With the feature `seeded-bugs`, [`Config`] has a field `bug: Option<Bug>` that disables one safety check; see
-//! [`Bug`] for the list. Comments refer to the hazards that these checks prevent by the same names: R1, R2, R3, R4, R5,
-//! R5Rollback, R6, R7, R9, R12, R13, R14, R15, R16, R30, R43, R44, R46, R51, R53, R54, R55, R56, R57.
+//! With the feature `seeded-bugs`, [`Config`] has a field `bug: Option<RaftBug>` that disables one safety check; see
+//! [`RaftBug`] for the list.
 
 mod candidate;
 mod config;
@@ -181,7 +180,7 @@ mod types;
 mod untimed;
 mod writes;
 
-pub use injected_bugs::Bug;
+pub use injected_bugs::RaftBug;
 
 pub use config::Config;
 pub use conflict::LogConflict;

@@ -338,7 +338,7 @@ impl<'a> Reader<'a> {
 /// All memberships in the log: the one in effect at the compaction point and all later ones.
 ///
 /// A configuration takes effect as soon as it is appended (Raft thesis §4.1), so the last one applies. If its entry is
-/// truncated, the previous one takes effect again (see `Bug::R5`).
+/// truncated, the previous one takes effect again (see `RaftBug::OverlappingMembershipChanges`).
 #[derive(Clone, Debug)]
 pub(crate) struct MembershipHistory {
     /// Configurations with their log indices, in ascending order. Never empty; the first is at or before the compaction

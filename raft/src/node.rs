@@ -12,7 +12,7 @@ use crate::effects::{Effects, Persist, RoleChange, RoleKind};
 use crate::error::{ConfigError, RejectionReason};
 use crate::follower::Follower;
 use crate::inflight::EntrySizeQueue;
-use crate::injected_bugs::Bug;
+use crate::injected_bugs::RaftBug;
 use crate::input::{Input, LoadResult};
 use crate::leader::Leader;
 use crate::log::Log;
@@ -123,11 +123,11 @@ impl Raft {
 
     /// Disables a startup safety check if a test has injected the corresponding bug.
     fn apply_injected_bugs(&mut self, base: Index) {
-        if self.core.is_bug_injected(Bug::R16) {
+        if self.core.is_bug_injected(RaftBug::ReappliesAfterRestart) {
             self.core.applying = base;
             self.core.applied = base;
         }
-        if self.core.is_bug_injected(Bug::R51) {
+        if self.core.is_bug_injected(RaftBug::DataLossIgnoredAtStart) {
             self.core.suspicion = None;
         }
     }
@@ -365,7 +365,7 @@ impl Raft {
             Some(incarnation) if incarnation != sender.incarnation => {
                 !is_from_leader(&message.body)
                     && !is_from_candidate(&message.body)
-                    && !self.core.is_bug_injected(Bug::R30)
+                    && !self.core.is_bug_injected(RaftBug::IncarnationIgnored)
             }
             // A reply sent before the node's restart describes its disk at that time, and that disk may have lost data
             // since.
@@ -384,7 +384,9 @@ impl Raft {
     fn record_sender(&mut self, message: &Message) {
         let sender = &message.sender;
         let known = self.core.configuration().member_incarnation(sender.id);
-        if known.is_none() || (known != Some(sender.incarnation) && !self.core.is_bug_injected(Bug::R30)) {
+        if known.is_none()
+            || (known != Some(sender.incarnation) && !self.core.is_bug_injected(RaftBug::IncarnationIgnored))
+        {
             return;
         }
         let newest = (sender.incarnation, Boot(0));
@@ -633,7 +635,7 @@ impl Raft {
 
     fn on_persisted(&mut self, token: Token) {
         if let Some(index) = self.core.writes.mark_persisted(token) {
-            let index = if self.core.is_bug_injected(Bug::R13) {
+            let index = if self.core.is_bug_injected(RaftBug::ReplacedEntryMarkedDurable) {
                 index.min(self.core.log.last().index)
             } else {
                 index

@@ -73,13 +73,13 @@ pub(crate) struct PeerDataLoss {
     pub(crate) since: Boot,
     /// Index of the first entry that the leader appends after it has learned of the possible data loss.
     pub(crate) target: Index,
-    /// The last heartbeat round before the leader learned of it. Only `Bug::R57` sets and uses this.
+    /// The last heartbeat round before the leader learned of it. Only `RaftBug::SuspectClearedAfterHeartbeats` sets and uses this.
     #[cfg(feature = "seeded-bugs")]
     pub(crate) noticed_in_round: Option<u64>,
 }
 
 /// Deliberate bugs: whether to keep relying on a peer's earlier acknowledgements. Both must be false in
-/// correct operation (see `Bug::R44`, `Bug::R53`).
+/// correct operation (see `RaftBug::SuspectKeepsMatchIndex`, `RaftBug::TrustsAcksBeforeRestart`).
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct InjectedStaleAckBugs {
     /// Keep relying on acknowledgements after the peer has restarted.

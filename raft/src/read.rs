@@ -5,7 +5,7 @@
 //! itself.
 //!
 //! Round numbers are never reused within a term. Read IDs are never reused, and replies contain the boot
-//! number of the requesting node (see `Bug::R9`). "Never" includes other incarnations: while a round waits
+//! number of the requesting node (see `RaftBug::ReadWithoutQuorum`). "Never" includes other incarnations: while a round waits
 //! for its quorum, the requesting node may lose its data and rejoin with the same ID and possibly the same
 //! boot number.
 

@@ -71,7 +71,7 @@ impl Leader {
     }
 
     /// Handles a heartbeat reply. Any entry sent before that heartbeat and still unacknowledged may be lost (see
-    /// `Bug::R14`).
+    /// `RaftBug::LostAppendNotResent`).
     ///
     /// A slow disk has the same symptom: the peer has received the entries and is waiting for the fsync. So the entries
     /// are not resent immediately. An empty AppendEntries request is sent instead, which the peer rejects if it is

@@ -1,6 +1,6 @@
 //! Receiving a snapshot and resetting the log to it.
 //!
-//! The steps must happen in this order (see `Bug::R15`):
+//! The steps must happen in this order (see `RaftBug::LogResetAtFirstChunk`):
 //!
 //! 1. The chunks are written in order. Each is acknowledged once it is durable.
 //! 2. When the last chunk is durable, the file is complete. Only then is the log reset (`Persist::reset_to`).
@@ -15,7 +15,7 @@ use bytes::{Bytes, BytesMut};
 
 use crate::core::Core;
 use crate::effects::{ChunkWrite, SnapshotTask};
-use crate::injected_bugs::Bug;
+use crate::injected_bugs::RaftBug;
 use crate::message::{AppendReply, Body, SnapshotChunk, SnapshotMeta, SnapshotReply};
 use crate::types::{DiskSpaceLevel, NodeId, Token};
 
@@ -123,7 +123,7 @@ impl Core {
     /// Writes a snapshot chunk if it starts at the expected offset.
     fn accept_chunk(&mut self, chunk: SnapshotChunk) {
         let token = self.writes.next_token();
-        let is_reset_early = self.is_bug_injected(Bug::R15);
+        let is_reset_early = self.is_bug_injected(RaftBug::LogResetAtFirstChunk);
         let Some(receiving) = &mut self.receiving else {
             return;
         };

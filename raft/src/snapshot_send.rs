@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 
 use crate::core::{Core, DiskReadPurpose, PendingSnapshot};
 use crate::effects::{LoadTarget, SnapshotTask};
-use crate::injected_bugs::Bug;
+use crate::injected_bugs::RaftBug;
 use crate::input::LoadResult;
 use crate::leader::Leader;
 use crate::message::{Body, SnapshotChunk, SnapshotMeta, SnapshotReply};
@@ -365,7 +365,7 @@ fn required_log_start(peer: &Progress, core: &Core) -> Option<Index> {
         return None;
     }
     match &peer.mode {
-        ReplicationMode::Snapshot(_) if core.is_bug_injected(Bug::R55) => None,
+        ReplicationMode::Snapshot(_) if core.is_bug_injected(RaftBug::CompactsDuringSnapshotInstall) => None,
         ReplicationMode::Snapshot(sending) => match sending.meta() {
             Some(meta) => Some(meta.last.index),
             None => core.pending_snapshot.map(|making| making.from),

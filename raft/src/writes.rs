@@ -11,7 +11,7 @@ struct PendingWrite {
     /// The log is durable up to this index when the token is confirmed.
     ///
     /// A completion confirms the entries that were written, not those at the same indices now. So this index
-    /// must be lowered when the log is truncated. Otherwise the following could happen (see `Bug::R13`):
+    /// must be lowered when the log is truncated. Otherwise the following could happen (see `RaftBug::ReplacedEntryMarkedDurable`):
     /// entries 5 and 6 of term 1 are written (token 1). A leader of term 2 replaces entry 5 (token 2). A
     /// leader of term 3, which has never seen that entry, appends 5 and 6 of term 1 again (token 3). Now
     /// token 1 is confirmed. The entry at index 6 has the right term, but the disk is about to execute token

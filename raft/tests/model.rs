@@ -114,13 +114,13 @@ fn unfinished_search_fails() {
 #[cfg(feature = "seeded-bugs")]
 #[test]
 fn injected_core_bugs_are_found() {
-    use raft::Bug;
+    use raft::RaftBug;
 
     let cases = [
-        (Bug::R2, &profiles::RESTARTS, 3),
-        (Bug::R9, &profiles::READS, 8),
-        (Bug::R56, &profiles::ROLLBACKS, 13),
-        (Bug::R57, &profiles::ROLLBACKS, 13),
+        (RaftBug::AckBeforeSync, &profiles::RESTARTS, 3),
+        (RaftBug::ReadWithoutQuorum, &profiles::READS, 8),
+        (RaftBug::SuspectClearedOnCatchUp, &profiles::ROLLBACKS, 13),
+        (RaftBug::SuspectClearedAfterHeartbeats, &profiles::ROLLBACKS, 13),
     ];
     for (bug, profile, event_count) in cases {
         let faulty = raft::Config {

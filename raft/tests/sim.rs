@@ -127,8 +127,11 @@ fn injected_driver_bugs_are_detected() {
 #[test]
 fn injected_core_bugs_are_detected() {
     // These need a rare order of events, which the model checker finds.
-    let checked_by_model = [raft::Bug::R56, raft::Bug::R57];
-    for bug in raft::Bug::ALL
+    let checked_by_model = [
+        raft::RaftBug::SuspectClearedOnCatchUp,
+        raft::RaftBug::SuspectClearedAfterHeartbeats,
+    ];
+    for bug in raft::RaftBug::ALL
         .into_iter()
         .filter(|bug| !checked_by_model.contains(bug))
     {

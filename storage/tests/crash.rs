@@ -131,7 +131,7 @@ fn run_workload(node: &mut Node, camera: &CrashImageRecorder) {
     node.vote(2, 3).unwrap();
     camera.update_acknowledged(|promise| promise.vote = (2, Some(3)));
     // Let the recorded fsync position reach the end of the log, so that the truncation goes below it (see
-    // `Bug::R44`).
+    // `RaftBug::SuspectKeepsMatchIndex`).
     camera.update_acknowledged(|promise| promise.truncating_from = Some(3));
     let truncate_from = Some(node.prepare_truncation(3));
     let entries = node.next_entries(3, &[b"over", b"written"]);

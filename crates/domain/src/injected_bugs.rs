@@ -9,9 +9,9 @@
 
 /// A bug that can be injected for testing. Each description begins with the value for `SEEDED_BUG`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Bug {
+pub enum ServerBug {
     /// `stale-read`: a node serves linearizable reads from its own state, without contacting the leader. (The similar
-    /// bug of a leader that does not check whether it still leads, `raft::Bug::R9`, cannot be found with real
+    /// bug of a leader that does not check whether it still leads, `raft::RaftBug::ReadWithoutQuorum`, cannot be found with real
     /// processes, because the old leader steps down before another one is elected. The simulator finds it.)
     StaleRead,
     /// `lost-ack`: a leader acknowledges entries after appending them, before they are committed.
@@ -19,47 +19,47 @@ pub enum Bug {
     /// `double-apply`: a repeated operation is applied again.
     DoubleApply,
     /// `applied-apart`: node 2 stores a different publish time from the other nodes.
-    AppliedApart,
+    ReplicasDiverge,
     /// `unsynced-ack`: followers acknowledge entries, and the leader counts itself, before they are synced
-    /// (`raft::Bug::R2`).
+    /// (`raft::RaftBug::AckBeforeSync`).
     UnsyncedAck,
     /// `cas-ignored`: the expected MD5 of a publish is ignored.
     CasIgnored,
     /// `gray-is-stable`: publishing a beta or tag version replaces the stable version.
-    GrayIsFormal,
+    GrayReplacesStable,
     /// `content-changed`: contents lose their carriage returns and everything after 150,000 bytes.
     ContentChanged,
     /// `remove-ignored`: removing a config reports success but does nothing.
     RemoveIgnored,
     /// `public-apart`: the namespace IDs "public" and "" refer to different namespaces.
-    PublicApart,
+    PublicNamespaceIsSeparate,
     /// `never-told`: clients that listen to configs or subscribe to services are not notified of changes.
     NeverNotified,
     /// `listen-blind`: over gRPC, a new listen request is not compared with the current version, so the
     /// client does not learn of changes made while it was disconnected.
-    ListenBlind,
+    ListenSkipsComparison,
     /// `clients-unasked`: a query for the config versions that clients have cached returns an empty result.
-    ClientsUnasked,
+    ClientVersionsEmpty,
     /// `fuzzy-never-told`: clients that watch a pattern get the initial matches but no later changes.
     FuzzyNeverNotified,
     /// `words-lost`: the weight and the metadata sent by a client for an instance are lost.
-    WordsLost,
+    WeightAndMetadataLost,
     /// `not-deregistered`: deregistering an instance reports success but does nothing.
     NotDeregistered,
     /// `batch-adds`: instances missing from a new batch are not removed.
-    BatchAdds,
+    BatchKeepsOldInstances,
     /// `redo-changes`: registering an existing instance again increments its weight.
-    RedoChanges,
+    ReregistrationChangesWeight,
     /// `redo-ignored`: registering an instance that any node already lists reports success but does nothing.
-    RedoIgnored,
+    ReregistrationIgnored,
     /// `pushed-empty`: subscribers get services without their instances.
-    PushedEmpty,
+    PushWithoutInstances,
     /// `dead-stay`: instances remain after their heartbeats, connections or nodes have ended.
-    DeadStay,
+    DeadInstancesRemain,
     /// `one-takes-all`: an instance with several owners on a node is removed when one of them is gone.
-    OneTakesAll,
+    DisconnectRemovesOtherOwners,
     /// `beats-ignored`: heartbeats report success but do not keep instances alive.
-    BeatsIgnored,
+    HeartbeatsIgnored,
     /// `disabled-shown`: disabled instances are listed like others.
     DisabledShown,
     /// `clusters-ignored`: a query for certain clusters returns the instances of all clusters.
@@ -71,28 +71,28 @@ pub enum Bug {
     /// `persistent-forgotten`: a persistent instance is only kept in the memory of the node that received the request.
     PersistentForgotten,
     /// `empty-at-once`: a restarted node returns empty lists for three seconds, and then its instances.
-    EmptyAtOnce,
+    EmptyListsAfterRestart,
     /// `login-forgotten`: over gRPC, a request that needs no login, such as a health check, clears the login of its
     /// connection if it carries no credentials.
     LoginForgotten,
     /// `no-grace`: the instances of another node are dropped as soon as it cannot be reached.
-    NoGrace,
+    NoGracePeriod,
     /// `never-lagging`: a node that has caught up once never reports itself as lagging again.
     NeverLagging,
     /// `never-moves`: an isolated node asks no client to move. This is the control for lasting faults.
-    NeverMoves,
+    IsolatedNodeKeepsClients,
     /// `revoked-writes`: a write omits the revision of the users and permissions against which it was authorized.
-    RevokedWrites,
+    WriteSkipsRevocationCheck,
     /// `clock-trusted`: a node trusts its own wall clock, even if it jumps or the other members disagree.
     ClockTrusted,
     /// `prune-unread`: `export --prune` takes an item that it failed to read for deleted.
-    PruneUnread,
+    PrunesUnreadItems,
     /// `registration-ignored`: a registration with unchanged values does not protect an instance from a synced deletion.
     RegistrationIgnored,
     /// `marker-rewritten`: the sync writes a missing marker again, and so takes a restored registry for an edited one.
     MarkerRewritten,
     /// `displaced-finish`: `follow finish` compares nothing if the marker names another cluster.
-    DisplacedFinish,
+    DisplacedFinishSkipsComparison,
     /// `mapping-always-merged`: the sync merges every change in the group `mapping`.
     MappingAlwaysMerged,
     /// `base-by-content`: a registry that resembles a known one uses the base of that one.
@@ -113,67 +113,67 @@ pub enum Bug {
 
 /// All injectable bugs, each with the value of `SEEDED_BUG` that selects it.
 #[cfg(feature = "seeded-bugs")]
-const BUGS_BY_NAME: &[(&str, Bug)] = &[
-    ("stale-read", Bug::StaleRead),
-    ("lost-ack", Bug::LostAck),
-    ("double-apply", Bug::DoubleApply),
-    ("applied-apart", Bug::AppliedApart),
-    ("unsynced-ack", Bug::UnsyncedAck),
-    ("cas-ignored", Bug::CasIgnored),
-    ("gray-is-formal", Bug::GrayIsFormal),
-    ("content-changed", Bug::ContentChanged),
-    ("remove-ignored", Bug::RemoveIgnored),
-    ("public-apart", Bug::PublicApart),
-    ("never-told", Bug::NeverNotified),
-    ("listen-blind", Bug::ListenBlind),
-    ("clients-unasked", Bug::ClientsUnasked),
-    ("fuzzy-never-told", Bug::FuzzyNeverNotified),
-    ("words-lost", Bug::WordsLost),
-    ("not-deregistered", Bug::NotDeregistered),
-    ("batch-adds", Bug::BatchAdds),
-    ("redo-changes", Bug::RedoChanges),
-    ("redo-ignored", Bug::RedoIgnored),
-    ("pushed-empty", Bug::PushedEmpty),
-    ("dead-stay", Bug::DeadStay),
-    ("one-takes-all", Bug::OneTakesAll),
-    ("beats-ignored", Bug::BeatsIgnored),
-    ("disabled-shown", Bug::DisabledShown),
-    ("clusters-ignored", Bug::ClustersIgnored),
-    ("groups-mixed", Bug::GroupsMixed),
-    ("pages-ignored", Bug::PagesIgnored),
-    ("persistent-forgotten", Bug::PersistentForgotten),
-    ("empty-at-once", Bug::EmptyAtOnce),
-    ("login-forgotten", Bug::LoginForgotten),
-    ("no-grace", Bug::NoGrace),
-    ("never-lagging", Bug::NeverLagging),
-    ("never-moves", Bug::NeverMoves),
-    ("revoked-writes", Bug::RevokedWrites),
-    ("clock-trusted", Bug::ClockTrusted),
-    ("prune-unread", Bug::PruneUnread),
-    ("registration-ignored", Bug::RegistrationIgnored),
-    ("marker-rewritten", Bug::MarkerRewritten),
-    ("displaced-finish", Bug::DisplacedFinish),
-    ("mapping-always-merged", Bug::MappingAlwaysMerged),
-    ("base-by-content", Bug::BaseByContent),
-    ("instance-without-base", Bug::InstanceWithoutBase),
-    ("config-without-base", Bug::ConfigWithoutBase),
-    ("sync-without-pending", Bug::SyncWithoutPending),
-    ("finish-unchecked", Bug::FinishUnchecked),
-    ("sync-unconditional", Bug::SyncUnconditional),
-    ("attributes-unsynced", Bug::AttributesUnsynced),
+const BUGS_BY_NAME: &[(&str, ServerBug)] = &[
+    ("stale-read", ServerBug::StaleRead),
+    ("lost-ack", ServerBug::LostAck),
+    ("double-apply", ServerBug::DoubleApply),
+    ("applied-apart", ServerBug::ReplicasDiverge),
+    ("unsynced-ack", ServerBug::UnsyncedAck),
+    ("cas-ignored", ServerBug::CasIgnored),
+    ("gray-is-formal", ServerBug::GrayReplacesStable),
+    ("content-changed", ServerBug::ContentChanged),
+    ("remove-ignored", ServerBug::RemoveIgnored),
+    ("public-apart", ServerBug::PublicNamespaceIsSeparate),
+    ("never-told", ServerBug::NeverNotified),
+    ("listen-blind", ServerBug::ListenSkipsComparison),
+    ("clients-unasked", ServerBug::ClientVersionsEmpty),
+    ("fuzzy-never-told", ServerBug::FuzzyNeverNotified),
+    ("words-lost", ServerBug::WeightAndMetadataLost),
+    ("not-deregistered", ServerBug::NotDeregistered),
+    ("batch-adds", ServerBug::BatchKeepsOldInstances),
+    ("redo-changes", ServerBug::ReregistrationChangesWeight),
+    ("redo-ignored", ServerBug::ReregistrationIgnored),
+    ("pushed-empty", ServerBug::PushWithoutInstances),
+    ("dead-stay", ServerBug::DeadInstancesRemain),
+    ("one-takes-all", ServerBug::DisconnectRemovesOtherOwners),
+    ("beats-ignored", ServerBug::HeartbeatsIgnored),
+    ("disabled-shown", ServerBug::DisabledShown),
+    ("clusters-ignored", ServerBug::ClustersIgnored),
+    ("groups-mixed", ServerBug::GroupsMixed),
+    ("pages-ignored", ServerBug::PagesIgnored),
+    ("persistent-forgotten", ServerBug::PersistentForgotten),
+    ("empty-at-once", ServerBug::EmptyListsAfterRestart),
+    ("login-forgotten", ServerBug::LoginForgotten),
+    ("no-grace", ServerBug::NoGracePeriod),
+    ("never-lagging", ServerBug::NeverLagging),
+    ("never-moves", ServerBug::IsolatedNodeKeepsClients),
+    ("revoked-writes", ServerBug::WriteSkipsRevocationCheck),
+    ("clock-trusted", ServerBug::ClockTrusted),
+    ("prune-unread", ServerBug::PrunesUnreadItems),
+    ("registration-ignored", ServerBug::RegistrationIgnored),
+    ("marker-rewritten", ServerBug::MarkerRewritten),
+    ("displaced-finish", ServerBug::DisplacedFinishSkipsComparison),
+    ("mapping-always-merged", ServerBug::MappingAlwaysMerged),
+    ("base-by-content", ServerBug::BaseByContent),
+    ("instance-without-base", ServerBug::InstanceWithoutBase),
+    ("config-without-base", ServerBug::ConfigWithoutBase),
+    ("sync-without-pending", ServerBug::SyncWithoutPending),
+    ("finish-unchecked", ServerBug::FinishUnchecked),
+    ("sync-unconditional", ServerBug::SyncUnconditional),
+    ("attributes-unsynced", ServerBug::AttributesUnsynced),
 ];
 
 /// Returns whether this bug is enabled.
 #[cfg(not(feature = "seeded-bugs"))]
 #[must_use]
-pub const fn is_enabled(_bug: Bug) -> bool {
+pub const fn is_enabled(_bug: ServerBug) -> bool {
     false
 }
 
 /// Returns whether this bug is enabled.
 #[cfg(feature = "seeded-bugs")]
 #[must_use]
-pub fn is_enabled(bug: Bug) -> bool {
+pub fn is_enabled(bug: ServerBug) -> bool {
     selected_bug() == Some(bug)
 }
 
@@ -186,12 +186,12 @@ pub const fn publish_time_skew_ms() -> i64 {
 }
 
 /// Milliseconds that this node adds to the time of a publish when applying it. Only node 2 adds any, with
-/// [`Bug::AppliedApart`].
+/// [`ServerBug::ReplicasDiverge`].
 #[cfg(feature = "seeded-bugs")]
 #[must_use]
 pub fn publish_time_skew_ms() -> i64 {
     let is_second = || std::env::var("RNACOS_RAFT_NODE_ID").is_ok_and(|id| id == "2");
-    i64::from(is_enabled(Bug::AppliedApart) && is_second())
+    i64::from(is_enabled(ServerBug::ReplicasDiverge) && is_second())
 }
 
 /// Does nothing, because this build has no injected Raft bugs.
@@ -207,7 +207,7 @@ pub fn inject_raft_bug(config: &mut raft::Config) {
         "this server was built with seeded bugs: use it for tests only"
     );
     config.bug = match chosen {
-        Some(Bug::UnsyncedAck) => Some(raft::Bug::R2),
+        Some(ServerBug::UnsyncedAck) => Some(raft::RaftBug::AckBeforeSync),
         _ => None,
     };
 }
@@ -217,8 +217,8 @@ pub fn inject_raft_bug(config: &mut raft::Config) {
 /// # Panics
 /// There is no bug with this name. Ignoring a misspelt name would look as if the harness failed to find the bug.
 #[cfg(feature = "seeded-bugs")]
-fn selected_bug() -> Option<Bug> {
-    static SELECTED_BUG: std::sync::OnceLock<Option<Bug>> = std::sync::OnceLock::new();
+fn selected_bug() -> Option<ServerBug> {
+    static SELECTED_BUG: std::sync::OnceLock<Option<ServerBug>> = std::sync::OnceLock::new();
     *SELECTED_BUG.get_or_init(|| {
         let given = std::env::var("SEEDED_BUG").ok()?;
         let known = BUGS_BY_NAME.iter().find(|(name, _)| *name == given);

@@ -200,7 +200,7 @@ fn recovered_entries_of_unknown_size_are_compacted_gradually() {
 }
 
 /// Entries 5 and 6 of term 1 are being written, are replaced by entry 5 of term 2, and are then appended
-/// again. The completion of the first write must not count for them. See `Bug::R13`.
+/// again. The completion of the first write must not count for them. See `RaftBug::ReplacedEntryMarkedDurable`.
 #[test]
 fn write_completion_of_overwritten_entry_is_ignored() {
     let mut writes = WriteTracker::new(crate::types::HardState::default(), Index(4));

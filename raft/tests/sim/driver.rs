@@ -431,7 +431,7 @@ impl World {
         Ok(())
     }
 
-    /// Checks that the first entry that a leader commits is from its own term. See `Bug::R3`.
+    /// Checks that the first entry that a leader commits is from its own term. See `RaftBug::CommitsOlderTermByCount`.
     fn check_first_commit(&mut self, at: usize) -> CheckResult {
         let node = &mut self.nodes[at];
         let process = node.process.as_mut().expect("running");

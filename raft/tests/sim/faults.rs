@@ -187,7 +187,7 @@ impl World {
         Ok(())
     }
 
-    /// Empties the data directory. The node is a different member from now on (see `Bug::R30`).
+    /// Empties the data directory. The node is a different member from now on (see `RaftBug::IncarnationIgnored`).
     fn wipe_data_dir(&mut self, at: usize) -> CheckResult {
         if !self.can_tolerate_data_loss(at) {
             return Ok(());

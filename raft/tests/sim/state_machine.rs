@@ -1,5 +1,5 @@
 //! The replicated state machine of the simulated cluster: a few versioned registers, sessions for
-//! exactly-once semantics (see `Bug::R16`), and a digest of all applied entries.
+//! exactly-once semantics (see `RaftBug::ReappliesAfterRestart`), and a digest of all applied entries.
 //!
 //! It is deterministic: it depends only on the entry and its own state.
 

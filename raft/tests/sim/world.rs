@@ -97,7 +97,7 @@ impl Ord for ScheduledEvent {
 
 /// The bug injected into the Raft core.
 #[cfg(feature = "seeded-bugs")]
-pub(crate) type InjectedRaftBug = raft::Bug;
+pub(crate) type InjectedRaftBug = raft::RaftBug;
 /// Without the feature `seeded-bugs`, no bug can be injected into the Raft core.
 #[cfg(not(feature = "seeded-bugs"))]
 #[derive(Clone, Copy, Debug)]

@@ -12,7 +12,7 @@ use std::time::Duration;
 use crate::server::run_blocking;
 use crate::service::base::failure_log::FailureLog;
 use crate::service::base::wall_clock::WallClock;
-use domain::injected_bugs::{self, Bug};
+use domain::injected_bugs::{self, ServerBug};
 use domain::state::{Command, Feature, HistoryRetentionBoundary, Outcome, Reader, TRIM_ROWS_MAX};
 use engine::clock;
 use engine::consensus::Handle;
@@ -116,7 +116,7 @@ impl RetentionTask {
         };
         let reader = Arc::clone(&self.reader);
         let retained = if reader.has_feature(Feature::OrderedRetention)
-            && !injected_bugs::is_enabled(Bug::ClockTrusted)
+            && !injected_bugs::is_enabled(ServerBug::ClockTrusted)
         {
             run_blocking(move || reader.first_unexpired_history_row(expired_ms)).await??
         } else {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use client::{Client, ClientError, Product, ServerInfo, Version};
 use domain::follow::{ItemWrite, SyncKey};
-use domain::injected_bugs::{self, Bug};
+use domain::injected_bugs::{self, ServerBug};
 use migration::batcher::ImportFilter;
 use migration::item::{Item, MARKER_CONFIG, SkippedItem, SourceEvent};
 use migration::live_server::{self, SourceProduct};
@@ -121,7 +121,7 @@ impl RemoteOnlyScan<'_> {
         };
         let (read_result, (target_only, unreadable)) = tokio::join!(Box::pin(reading), collecting);
         let is_pruning_unsafe = (local_items.is_incomplete || self.pass.base.is_unavailable())
-            && !injected_bugs::is_enabled(Bug::PruneUnread);
+            && !injected_bugs::is_enabled(ServerBug::PrunesUnreadItems);
         let not_pruned = "nothing is deleted in the target, because this cluster could not be read completely or has no quorum";
         for why in read_result
             .err()
@@ -205,7 +205,7 @@ impl RemoteOnlyScan<'_> {
             comparison = pass.decide(key, comparison.items, true);
         }
         let this_cluster = RemoteRegistry::new(Product::Own, &ServerInfo::default());
-        if !injected_bugs::is_enabled(Bug::PruneUnread)
+        if !injected_bugs::is_enabled(ServerBug::PrunesUnreadItems)
             && this_cluster.read(source, key).await.known()?.is_some()
         {
             return Ok(PruneOutcome::NothingToReport);

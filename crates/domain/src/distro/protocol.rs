@@ -7,7 +7,7 @@ mod timestamps;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use crate::naming::injected_bugs::{Bug, is_bug_enabled};
+use crate::naming::injected_bugs::{RegistryBug, is_bug_enabled};
 use crate::naming::{BUCKET_COUNT, Batch, BatchRejected, Digest, Origin, RecordKey, Registry, Revision};
 
 use super::membership::Membership;
@@ -631,7 +631,7 @@ impl Distro {
         let living: BTreeSet<u64> = self.live_members().collect();
         if living != self.last_live_members {
             self.last_live_members = living;
-            if !is_bug_enabled(Bug::NoFreshDeadline) {
+            if !is_bug_enabled(RegistryBug::DeadlinesNotExtended) {
                 registry.extend_heartbeat_deadlines(now_ms);
             }
         }
@@ -692,7 +692,7 @@ impl Distro {
             }
             return;
         };
-        if is_bug_enabled(Bug::NoLoad) {
+        if is_bug_enabled(RegistryBug::ServesBeforeLoading) {
             self.loading_since = None;
         }
         let all = self.members_known && self.peers.len() + 1 == self.membership.count();
@@ -700,7 +700,9 @@ impl Distro {
         if (all || late) && self.peers.values().all(heard_out) {
             self.loading_since = None;
             self.loaded_from_peer = self.peers.values().any(|peer| peer.incomplete.is_none());
-            if self.client_wait_deadline_ms == 0 && !is_bug_enabled(Bug::NoCommonWait) {
+            if self.client_wait_deadline_ms == 0
+                && !is_bug_enabled(RegistryBug::StartingNodeSkipsReconnectWait)
+            {
                 let awaited = self.peers.values().filter_map(|peer| peer.incomplete);
                 let longest_ms = awaited
                     .map(|lacks| lacks.remaining_wait_ms)

@@ -4,7 +4,7 @@
 
 use super::fingerprint::{DIVERGED, EMPTY_DIGEST, NO_CONTENT_MD5, UNCERTAIN, digest};
 use super::{Field, Fingerprint, ItemBase, KnownBases, Sides, SyncSide, Synced};
-use crate::injected_bugs::{self, Bug};
+use crate::injected_bugs::{self, ServerBug};
 
 /// Reason reported for an item of a read-only namespace that exists only locally.
 pub const LOCAL_ONLY_REASON: &str = "this config or instance exists only in the local cluster; it is kept, but cannot \
@@ -238,7 +238,7 @@ fn merge_fields(current: Sides<&Fingerprint>, base: &ItemBase, rules: MergeRules
             _ if field == Field::DATA_KEY && current.local.md5 != current.remote.md5 => {
                 (content_target, false)
             }
-            _ if field == Field::TYPE && injected_bugs::is_enabled(Bug::AttributesUnsynced) => {
+            _ if field == Field::TYPE && injected_bugs::is_enabled(ServerBug::AttributesUnsynced) => {
                 (content_target.or(Some(rules.winner.other())), false)
             }
             Some((false, false)) => (None, false),

@@ -20,7 +20,7 @@ use std::sync::Arc;
 use crate::model::{Endpoint, ServiceKey};
 
 use super::changes::BUCKET_COUNT;
-use super::injected_bugs::{Bug, is_bug_enabled};
+use super::injected_bugs::{RegistryBug, is_bug_enabled};
 use super::reconnecting_clients::RECOVERY_RESYNC_MS;
 use super::record::{Origin, Owner, Record, RecordBody};
 use super::registry::Registry;
@@ -135,7 +135,7 @@ impl Registry {
         lost: Origin,
         is_selected: impl Fn(&ServiceKey) -> bool,
     ) {
-        if is_bug_enabled(Bug::LostTimeoutsIgnored) {
+        if is_bug_enabled(RegistryBug::LostTimeoutsIgnored) {
             return;
         }
         // The selection changes with the connected members, and so does `extended_ms`.
@@ -161,7 +161,7 @@ impl Registry {
     /// Adopts the records of a lost run whose clients may be reconnecting to this node. The work is incremental, so
     /// call this repeatedly until the records of the run are dropped.
     pub(crate) fn adopt_connections(&mut self, now_ms: u64, lost: LostRun) {
-        if is_bug_enabled(Bug::NothingTakenOver) {
+        if is_bug_enabled(RegistryBug::ReconnectingClientsDropped) {
             return;
         }
         let scan = (lost.origin, ScanKind::Connections);

@@ -3,7 +3,7 @@
 use crate::model::{Endpoint, ServiceKey};
 
 use super::changes::BUCKET_COUNT;
-use super::injected_bugs::{Bug, is_bug_enabled};
+use super::injected_bugs::{RegistryBug, is_bug_enabled};
 use super::operator_settings::OperatorSettings;
 use super::placeholders::EndReason;
 use super::record::{Owner, Record, RecordBody, RecordKey};
@@ -126,7 +126,7 @@ impl Registry {
     /// timeout after its last heartbeat.
     pub fn extend_heartbeat_deadlines(&mut self, now_ms: u64) {
         self.extended_ms = now_ms;
-        if is_bug_enabled(Bug::EndlessExtension) {
+        if is_bug_enabled(RegistryBug::DeadlinesAlwaysRestart) {
             self.renewed_ms = now_ms;
         }
     }
@@ -250,7 +250,7 @@ impl Registry {
             ExpiryAction::Unhealthy => {
                 let mut stamp = record.stamp;
                 let body = record.body.clone();
-                if is_bug_enabled(Bug::TimerDrawsStamp) {
+                if is_bug_enabled(RegistryBug::TimerAllocatesTimestamp) {
                     stamp = self.clocks.records.now(now_ms);
                 }
                 let RecordBody::Live {
@@ -322,7 +322,7 @@ impl Registry {
                 let is_within_lifetime = now_ms < record.last_activity_ms + TOMBSTONE_LIFETIME_MAX_MS;
                 let is_needed =
                     entry.needs_tombstone(record) || (may_be_needed_by_peer && is_within_lifetime);
-                if is_needed && !is_bug_enabled(Bug::TombstoneForgotten) {
+                if is_needed && !is_bug_enabled(RegistryBug::TombstoneForgotten) {
                     ExpiryAction::Reschedule(now_ms + TOMBSTONE_RECHECK_MS)
                 } else {
                     ExpiryAction::RemoveTombstone

@@ -3,44 +3,44 @@
 
 /// A bug that can be injected into the service registry for testing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Bug {
+pub(crate) enum RegistryBug {
     /// The timestamp of a service is the current time, even if its last timestamp was higher.
-    StampsDoNotRise,
+    TimestampsCanDecrease,
     /// A heartbeat renews this node's instance record even if a record with a higher timestamp hides it.
-    BeatStaysBelow,
+    HeartbeatRenewsHiddenRecord,
     /// A timer that marks an instance unhealthy allocates a new timestamp, which only client operations may
     /// do.
-    TimerDrawsStamp,
+    TimerAllocatesTimestamp,
     /// A deregistration removes this node's instance records but writes no tombstone.
     NoTombstone,
     /// A tombstone is dropped after two seconds, even if some members have not received it.
     TombstoneForgotten,
     /// Instance records of an unreachable node are dropped immediately, without a grace period.
-    NoGrace,
+    NoGracePeriod,
     /// Instance records of an unreachable node are never dropped.
     GraceNeverEnds,
     /// The digest still includes removed instance records.
     RemovedStaysInDigest,
     /// A restarted node does not fetch the instance records of its previous run.
-    OwnBootIgnored,
+    PreviousRunNotFetched,
     /// A starting node serves reads before it has loaded the registry.
-    NoLoad,
+    ServesBeforeLoading,
     /// When a connection ends, other connections' records of the same instances are removed too.
-    DisconnectTakesAll,
+    DisconnectRemovesOtherOwners,
     /// An unhealthy instance stays unhealthy when its heartbeats resume.
-    NoRevival,
+    UnhealthyAfterHeartbeat,
     /// When another node becomes responsible for a service, the deadlines of its instances are not extended.
-    NoFreshDeadline,
+    DeadlinesNotExtended,
     /// Instance removals are not sent to peers.
     RemovalsAreNotSent,
     /// This node does not send the timestamps of its service views to peers.
-    StampsAreKept,
+    TimestampsNotSent,
     /// A node that starts while its peers wait for their clients to reconnect does not wait with them.
-    NoCommonWait,
+    StartingNodeSkipsReconnectWait,
     /// Instance records of a failed node are dropped after the grace period even if their clients are reconnecting.
-    NothingTakenOver,
+    ReconnectingClientsDropped,
     /// Every change of the connected members restarts the heartbeat deadlines.
-    EndlessExtension,
+    DeadlinesAlwaysRestart,
     /// Grace periods continue while a node has no majority.
     TimersRunWhileIsolated,
     /// An exit or a timeout leaves no tombstone, and uncovers the placeholder that the registration had replaced.
@@ -55,62 +55,66 @@ pub(crate) enum Bug {
     LeadNeverShrinks,
 }
 
-impl Bug {
+impl RegistryBug {
     /// All bugs.
     #[cfg(test)]
-    pub(crate) const ALL: [Bug; 24] = [
-        Bug::StampsDoNotRise,
-        Bug::BeatStaysBelow,
-        Bug::TimerDrawsStamp,
-        Bug::NoTombstone,
-        Bug::TombstoneForgotten,
-        Bug::NoGrace,
-        Bug::GraceNeverEnds,
-        Bug::RemovedStaysInDigest,
-        Bug::OwnBootIgnored,
-        Bug::NoLoad,
-        Bug::DisconnectTakesAll,
-        Bug::NoRevival,
-        Bug::NoFreshDeadline,
-        Bug::RemovalsAreNotSent,
-        Bug::StampsAreKept,
-        Bug::NoCommonWait,
-        Bug::NothingTakenOver,
-        Bug::EndlessExtension,
-        Bug::TimersRunWhileIsolated,
-        Bug::PlaceholderReturns,
-        Bug::TombstoneHidesOwners,
-        Bug::LostTimeoutsIgnored,
-        Bug::RestartAddsLead,
-        Bug::LeadNeverShrinks,
+    pub(crate) const ALL: [RegistryBug; 24] = [
+        RegistryBug::TimestampsCanDecrease,
+        RegistryBug::HeartbeatRenewsHiddenRecord,
+        RegistryBug::TimerAllocatesTimestamp,
+        RegistryBug::NoTombstone,
+        RegistryBug::TombstoneForgotten,
+        RegistryBug::NoGracePeriod,
+        RegistryBug::GraceNeverEnds,
+        RegistryBug::RemovedStaysInDigest,
+        RegistryBug::PreviousRunNotFetched,
+        RegistryBug::ServesBeforeLoading,
+        RegistryBug::DisconnectRemovesOtherOwners,
+        RegistryBug::UnhealthyAfterHeartbeat,
+        RegistryBug::DeadlinesNotExtended,
+        RegistryBug::RemovalsAreNotSent,
+        RegistryBug::TimestampsNotSent,
+        RegistryBug::StartingNodeSkipsReconnectWait,
+        RegistryBug::ReconnectingClientsDropped,
+        RegistryBug::DeadlinesAlwaysRestart,
+        RegistryBug::TimersRunWhileIsolated,
+        RegistryBug::PlaceholderReturns,
+        RegistryBug::TombstoneHidesOwners,
+        RegistryBug::LostTimeoutsIgnored,
+        RegistryBug::RestartAddsLead,
+        RegistryBug::LeadNeverShrinks,
     ];
 }
 
 #[cfg(test)]
 std::thread_local! {
-    static ENABLED_BUG: std::cell::Cell<Option<Bug>> = const { std::cell::Cell::new(None) };
+    static ENABLED_BUG: std::cell::Cell<Option<RegistryBug>> = const { std::cell::Cell::new(None) };
 }
 
 /// Enables a bug in this thread; `None` disables it.
 #[cfg(test)]
-pub(crate) fn set_enabled_bug(bug: Option<Bug>) {
+pub(crate) fn set_enabled_bug(bug: Option<RegistryBug>) {
     ENABLED_BUG.set(bug);
 }
 
 /// True if a test has enabled this bug in this thread.
 #[cfg(test)]
-pub(crate) fn is_bug_enabled(bug: Bug) -> bool {
+pub(crate) fn is_bug_enabled(bug: RegistryBug) -> bool {
     ENABLED_BUG.get() == Some(bug)
 }
 
 /// Returns false unless the server was built with this injected bug.
 #[cfg(not(test))]
-pub(crate) fn is_bug_enabled(bug: Bug) -> bool {
+pub(crate) fn is_bug_enabled(bug: RegistryBug) -> bool {
     use crate::injected_bugs;
     match bug {
-        Bug::DisconnectTakesAll => injected_bugs::is_enabled(injected_bugs::Bug::OneTakesAll),
-        Bug::NoGrace => injected_bugs::is_enabled(injected_bugs::Bug::NoGrace),
-        Bug::GraceNeverEnds => injected_bugs::is_enabled(injected_bugs::Bug::DeadStay),
+        RegistryBug::DisconnectRemovesOtherOwners => {
+            injected_bugs::is_enabled(injected_bugs::ServerBug::DisconnectRemovesOtherOwners)
+        }
+        RegistryBug::NoGracePeriod => injected_bugs::is_enabled(injected_bugs::ServerBug::NoGracePeriod),
+        RegistryBug::GraceNeverEnds => {
+            injected_bugs::is_enabled(injected_bugs::ServerBug::DeadInstancesRemain)
+        }
         _ => false,
     }
 }

@@ -7,7 +7,7 @@ use crate::model::{Endpoint, ServiceKey};
 
 use super::changes::bucket_index;
 use super::expiry::TIMER_DELAY_MAX_MS;
-use super::injected_bugs::{Bug, is_bug_enabled};
+use super::injected_bugs::{RegistryBug, is_bug_enabled};
 use super::record::{Owner, Record, RecordBody, RecordKey};
 use super::registry::{Registry, Timer, ViewUpdater};
 use super::service::Service;
@@ -174,7 +174,7 @@ impl Registry {
         };
         self.tombstones -= usize::from(!record.is_live());
         let bucket = bucket_index(service);
-        if !is_bug_enabled(Bug::RemovedStaysInDigest) {
+        if !is_bug_enabled(RegistryBug::RemovedStaysInDigest) {
             self.digest
                 .toggle_record(bucket, record.digest(service, endpoint));
         }
@@ -189,7 +189,8 @@ impl Registry {
         let me = self.local_origin;
         self.update_instance_entry(now_ms, service, endpoint, Timestamp::default(), |entry| {
             entry.retain_records(|record| {
-                record.origin != me || (record.owner != *owner && !is_bug_enabled(Bug::DisconnectTakesAll))
+                record.origin != me
+                    || (record.owner != *owner && !is_bug_enabled(RegistryBug::DisconnectRemovesOtherOwners))
             });
         });
     }

@@ -19,7 +19,7 @@ use std::sync::Arc;
 use crate::model::{Endpoint, ServiceKey};
 
 use super::expiry::TOMBSTONE_LIFETIME_MAX_MS;
-use super::injected_bugs::{Bug, is_bug_enabled};
+use super::injected_bugs::{RegistryBug, is_bug_enabled};
 use super::instance::DELETE_TIMEOUT_MS;
 use super::reconnecting_clients::RECOVERY_RESYNC_MS;
 use super::record::{Origin, Owner, Record, RecordBody};
@@ -153,7 +153,7 @@ impl Registry {
         let has_own_http_client = others
             .clone()
             .any(|record| is_local(record) && record.owner == Owner::Heartbeats);
-        if has_only_own_clients || has_own_http_client || is_bug_enabled(Bug::NoTombstone) {
+        if has_only_own_clients || has_own_http_client || is_bug_enabled(RegistryBug::NoTombstone) {
             return None;
         }
 
@@ -173,7 +173,7 @@ impl Registry {
                 is_due.then_some(TombstonePosition::Newest)
             }
             (EndReason::OwnerGone, _) => {
-                let ending = ending.filter(|_| !is_bug_enabled(Bug::PlaceholderReturns))?;
+                let ending = ending.filter(|_| !is_bug_enabled(RegistryBug::PlaceholderReturns))?;
                 if ending.stamp < entry.highest_timestamp() {
                     return None;
                 }
@@ -204,7 +204,7 @@ impl Registry {
     }
 
     fn tombstone_retention_ms(&self, entry: &InstanceEntry) -> u64 {
-        if is_bug_enabled(Bug::TombstoneForgotten) {
+        if is_bug_enabled(RegistryBug::TombstoneForgotten) {
             return 2_000;
         }
         // On a single node, the tombstone only has to block heartbeats that are already in flight.
@@ -240,7 +240,7 @@ impl Registry {
             .filter(|record| !(ends_heartbeats && record.owner == Owner::Heartbeats))
             .map(|record| (record.origin, record.owner.clone()))
             .collect();
-        if exempt.is_empty() || is_bug_enabled(Bug::TombstoneHidesOwners) {
+        if exempt.is_empty() || is_bug_enabled(RegistryBug::TombstoneHidesOwners) {
             return;
         }
         self.exempt_instances.insert((service.clone(), endpoint.clone()));

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use crate::model::{Endpoint, ServiceKey};
 
 use super::adoption::{ADOPTION_BATCH_SIZE, RECONNECT_WINDOW_MS};
-use super::injected_bugs::{Bug, is_bug_enabled};
+use super::injected_bugs::{RegistryBug, is_bug_enabled};
 use super::record::{Owner, Record};
 use super::registry::Registry;
 use super::service::InstanceEntry;
@@ -108,7 +108,7 @@ impl Registry {
     fn expire_moved_instances(&mut self, now_ms: u64, elapsed_ms: u64) {
         let mut expired = Vec::new();
         for (id, moved) in &mut self.reconnecting.moved {
-            if self.is_isolated && !is_bug_enabled(Bug::TimersRunWhileIsolated) {
+            if self.is_isolated && !is_bug_enabled(RegistryBug::TimersRunWhileIsolated) {
                 moved.suspended_ms += elapsed_ms;
             }
             let is_empty = self.connections.get(id).is_none_or(|records| records.is_empty());

@@ -15,7 +15,7 @@ use crate::model::{Endpoint, ServiceKey};
 
 use super::adoption::Adoptions;
 use super::changes::{Digest, RecordChangelog};
-use super::injected_bugs::{Bug, is_bug_enabled};
+use super::injected_bugs::{RegistryBug, is_bug_enabled};
 use super::instance::{HEARTBEAT_INTERVAL_MS, Instance};
 use super::local_record_keys::{LocalRecordKeys, RecordId};
 use super::placeholders::EndReason;
@@ -385,11 +385,11 @@ impl Registry {
         };
         let effective = known.map(|known| known.overlay.effective_instance(endpoint, instance));
         let response = accepted_heartbeat_result(effective.as_deref().unwrap_or(instance));
-        let stays_below = is_bug_enabled(Bug::BeatStaysBelow)
+        let stays_below = is_bug_enabled(RegistryBug::HeartbeatRenewsHiddenRecord)
             && self.local_record(service, endpoint, &Owner::Heartbeats).is_some();
         let is_own = record.origin == self.local_origin || stays_below;
-        let is_healthy =
-            matches!(record.body, RecordBody::Live { healthy: true, .. }) || is_bug_enabled(Bug::NoRevival);
+        let is_healthy = matches!(record.body, RecordBody::Live { healthy: true, .. })
+            || is_bug_enabled(RegistryBug::UnhealthyAfterHeartbeat);
         let has_latest_settings = record.settings().is_some_and(|(_, at)| at == registered);
         if is_own && is_healthy && has_latest_settings && !record.is_exempt {
             self.record_client_activity(now_ms, service, endpoint, &Owner::Heartbeats);

@@ -9,7 +9,7 @@
 use crate::model::{Endpoint, ServiceKey};
 
 use super::changes::{BUCKET_COUNT, Digest, RecordChange, bucket_index};
-use super::injected_bugs::{Bug, is_bug_enabled};
+use super::injected_bugs::{RegistryBug, is_bug_enabled};
 use super::local_record_keys::RecordId;
 use super::record::{Origin, Owner, Record, RecordBody, RecordKey, Revision};
 use super::registry::{Registry, RegistryEvent};
@@ -123,7 +123,7 @@ impl Registry {
         let mut metadata_bytes = 0;
         for (revision, change) in self.changes.changes_since_revision(known)? {
             let delta = match change {
-                RecordChange::Removed(_) if is_bug_enabled(Bug::RemovalsAreNotSent) => continue,
+                RecordChange::Removed(_) if is_bug_enabled(RegistryBug::RemovalsAreNotSent) => continue,
                 RecordChange::Removed(key) => self.record_delta(key.clone(), revision, None),
                 RecordChange::Written(id) => match self.own.get(id) {
                     Some(key) => self.local_record_delta(key, revision),

@@ -3,7 +3,7 @@
 //! A node saves a reading of its clocks now and then. After a restart, it continues as if they had kept running. So a
 //! crash adds no lead over the wall clock, and an existing lead keeps shrinking.
 
-use super::injected_bugs::{Bug, is_bug_enabled};
+use super::injected_bugs::{RegistryBug, is_bug_enabled};
 use super::timestamp::{LogicalTimes, Timestamp, at_half_speed};
 
 /// Interval at which the clocks are saved, in milliseconds.
@@ -36,7 +36,7 @@ pub struct SavedClocks {
 impl SavedClocks {
     /// The reading to save at the wall-clock time `wall_ms`.
     pub fn new(times: LogicalTimes, wall_ms: u64) -> SavedClocks {
-        let margin_ms = if is_bug_enabled(Bug::RestartAddsLead) {
+        let margin_ms = if is_bug_enabled(RegistryBug::RestartAddsLead) {
             60_000
         } else if has_lead(times) {
             LEAD_MARGIN_MS
@@ -102,7 +102,10 @@ impl BackupClock<'_> {
         let gained_lead_in_crashes = ["0.6.", "0.7."]
             .iter()
             .any(|series| self.version.starts_with(series));
-        let lead_ms = match self.lead_ms.filter(|_| !is_bug_enabled(Bug::RestartAddsLead)) {
+        let lead_ms = match self
+            .lead_ms
+            .filter(|_| !is_bug_enabled(RegistryBug::RestartAddsLead))
+        {
             Some(lead_ms) if gained_lead_in_crashes => lead_ms.saturating_add(CRASH_MARGIN_MS),
             Some(lead_ms) => lead_ms,
             None => UNKNOWN_LEAD_MARGIN_MS,

@@ -12,7 +12,7 @@
 //!   earlier operation elsewhere, and an instance deregistered on that node would stay registered. This clock therefore
 //!   tracks the wall clock, even across restarts.
 
-use super::injected_bugs::{Bug, is_bug_enabled};
+use super::injected_bugs::{RegistryBug, is_bug_enabled};
 
 /// A logical timestamp in milliseconds. Among the timestamps of one service (`lastRefTime` in Nacos) or of
 /// one instance, the higher one is later, regardless of which nodes allocated them. Service timestamps are
@@ -118,7 +118,7 @@ impl RegistryClocks {
 
 /// How far the clock for lists advances in a period while it is ahead.
 pub(super) fn at_half_speed(elapsed_ms: u64) -> u64 {
-    if is_bug_enabled(Bug::LeadNeverShrinks) {
+    if is_bug_enabled(RegistryBug::LeadNeverShrinks) {
         return elapsed_ms;
     }
     elapsed_ms / 2

@@ -25,7 +25,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use raft::{Boot, Configuration, Incarnation, NodeId};
 
 use super::outcome::Outcome;
-use crate::injected_bugs::{self, Bug};
+use crate::injected_bugs::{self, ServerBug};
 use crate::model::OperationId;
 
 /// Maximum number of operations per deduplication session whose outcomes are retained. Part of the Raft log
@@ -185,7 +185,9 @@ impl Sessions {
             return DedupResult::Unknown;
         }
         match session.outcomes.get(&counter) {
-            Some(outcome) if !injected_bugs::is_enabled(Bug::DoubleApply) => DedupResult::Repeated(*outcome),
+            Some(outcome) if !injected_bugs::is_enabled(ServerBug::DoubleApply) => {
+                DedupResult::Repeated(*outcome)
+            }
             Some(_) | None => DedupResult::Fresh,
         }
     }
@@ -197,7 +199,7 @@ impl Sessions {
         };
         let before = session.outcomes.insert(operation.counter, outcome);
         assert!(
-            before.is_none() || injected_bugs::is_enabled(Bug::DoubleApply),
+            before.is_none() || injected_bugs::is_enabled(ServerBug::DoubleApply),
             "operation {operation:?} was applied twice"
         );
         self.changes

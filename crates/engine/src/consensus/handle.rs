@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use super::pending::{PendingOperationId, PendingOperations};
 use super::queues::{QueueGauges, QueueLengths, queued_count};
 use super::status::NodeStatus;
-use domain::injected_bugs::{self, Bug};
+use domain::injected_bugs::{self, ServerBug};
 use domain::model::OperationId;
 use domain::state::{Author, Command, Outcome};
 
@@ -212,7 +212,7 @@ impl Handle {
     /// # Errors
     /// See [`ReadError`]. Retrying is always safe.
     pub async fn read_index(&self, deadline: Instant) -> Result<(), ReadError> {
-        if injected_bugs::is_enabled(Bug::StaleRead) {
+        if injected_bugs::is_enabled(ServerBug::StaleRead) {
             return Ok(());
         }
         let mut timeout = READ_INDEX_ROUND_TIMEOUT;

@@ -13,7 +13,7 @@ use storage::RandomSeedHashBuilder;
 use tokio::sync::oneshot;
 
 use super::handle::ProposeError;
-use domain::injected_bugs::{self, Bug};
+use domain::injected_bugs::{self, ServerBug};
 use domain::state::{Command, Envelope, Outcome};
 
 /// Maximum number of operations in flight on a node. The state machine remembers the results of the last 65,536
@@ -191,7 +191,7 @@ impl PendingOperations {
         if let Some(operation) = counter.and_then(|counter| inner.operations.get_mut(&counter)) {
             operation.attempt = AttemptState::Appended { term };
         }
-        if injected_bugs::is_enabled(Bug::LostAck)
+        if injected_bugs::is_enabled(ServerBug::LostAck)
             && let Some(counter) = counter
             && let Some(operation) = inner.operations.get(&counter)
             && let Ok(envelope) = Envelope::decode(&operation.payload)

@@ -28,7 +28,7 @@ use domain::distro::{
     CLOCK_START_MS, Distro, DistroStats, GRACE_PERIOD_MS, Membership, REREGISTRATION_WAIT_MS,
     responsible_member,
 };
-use domain::injected_bugs::{self, Bug};
+use domain::injected_bugs::{self, ServerBug};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{
     BUCKET_COUNT, HEARTBEAT_TIMEOUT_MS, HeartbeatResult, Instance, InstanceKind, InstanceKindMismatch,
@@ -520,7 +520,8 @@ impl Discovery {
 
     /// Whether reads can be served. An incomplete registry must not report a service as empty.
     pub fn readiness(&self) -> Readiness {
-        if self.ready.load(Ordering::Acquire) || injected_bugs::is_enabled(Bug::EmptyAtOnce) {
+        if self.ready.load(Ordering::Acquire) || injected_bugs::is_enabled(ServerBug::EmptyListsAfterRestart)
+        {
             return Readiness::Ready;
         }
         let shared = self.lock();
@@ -664,7 +665,9 @@ impl Discovery {
         self.ticked_ms.store(now_ms, Ordering::Release);
         let this = &mut *shared;
         this.registry.set_memory_limit(self.capacity.registry_bytes_max());
-        if !self.expiry_enabled.load(Ordering::Acquire) || injected_bugs::is_enabled(Bug::DeadStay) {
+        if !self.expiry_enabled.load(Ordering::Acquire)
+            || injected_bugs::is_enabled(ServerBug::DeadInstancesRemain)
+        {
             // Instances do not expire, but tombstones and instances retained for reconnecting clients expire as usual.
             this.registry.renew_heartbeat_deadlines(now_ms);
         }

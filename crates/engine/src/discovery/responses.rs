@@ -7,11 +7,11 @@ use super::rendering::{ResponseFormat, empty_response};
 use super::response_cache::{Freshness, RenderJob, ResponseLookup};
 use crate::shared_json::SharedJson;
 use domain::distro::CLOCK_START_MS;
-use domain::injected_bugs::{self, Bug};
+use domain::injected_bugs::{self, ServerBug};
 use domain::model::ServiceKey;
 use domain::naming::{Filter, Timestamp};
 
-/// How long [`Bug::EmptyAtOnce`] returns no instances, in milliseconds. This is longer than it takes to load them from
+/// How long [`ServerBug::EmptyListsAfterRestart`] returns no instances, in milliseconds. This is longer than it takes to load them from
 /// other nodes.
 const INJECTED_EMPTY_INSTANCE_LIST_MS: u64 = 3_000;
 
@@ -32,7 +32,7 @@ impl DiscoveryState {
         form: ResponseFormat,
         freshness: Freshness,
     ) -> (Option<Timestamp>, ResponseLookup) {
-        if injected_bugs::is_enabled(Bug::EmptyAtOnce)
+        if injected_bugs::is_enabled(ServerBug::EmptyListsAfterRestart)
             && now_ms < CLOCK_START_MS + INJECTED_EMPTY_INSTANCE_LIST_MS
         {
             let json = empty_response(&self.registry, service, filter, form);
@@ -102,7 +102,7 @@ impl Discovery {
             Freshness::SincePush
         };
         if !is_first
-            && !injected_bugs::is_enabled(Bug::PushedEmpty)
+            && !injected_bugs::is_enabled(ServerBug::PushWithoutInstances)
             && let Some((state, json)) = self
                 .cached_responses
                 .find_rendered(service, filter, form, freshness)
@@ -120,7 +120,7 @@ impl Discovery {
                 // so raise the local one.
                 shared.registry.raise_timestamp(self.now_ms(), service);
             }
-            if injected_bugs::is_enabled(Bug::PushedEmpty) {
+            if injected_bugs::is_enabled(ServerBug::PushWithoutInstances) {
                 let json = empty_response(&shared.registry, service, filter, form);
                 return Some((current.unwrap_or_default(), ResponseLookup::Ready(json)));
             }

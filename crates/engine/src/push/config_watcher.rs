@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use super::dirty_set::{DirtyItems, DirtySet};
 use super::listeners::Slot;
 use domain::config::{Client, ClientConfigVersion, ClientLabels};
-use domain::injected_bugs::{self, Bug};
+use domain::injected_bugs::{self, ServerBug};
 use domain::model::Md5;
 use domain::secret::SecretReader;
 
@@ -111,7 +111,7 @@ impl ConfigWatcher {
 
     /// Marks a watch as changed.
     pub fn mark_changed(&self, slot: Slot, since: Instant) {
-        if !injected_bugs::is_enabled(Bug::NeverNotified) {
+        if !injected_bugs::is_enabled(ServerBug::NeverNotified) {
             self.marks.mark_dirty(slot, since);
         }
     }

@@ -8,7 +8,7 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use super::patterns::{FuzzyIndex, FuzzyPattern, SearchId, TooManyPatterns};
-use domain::injected_bugs::{self, Bug};
+use domain::injected_bugs::{self, ServerBug};
 use domain::model::GroupedKey;
 
 /// Maximum number of created or deleted configs or services waiting to be processed. Above it, every client
@@ -118,7 +118,7 @@ impl<K: GroupedKey> FuzzyPush<K> {
     /// Records that a config or service was created or deleted. Called on the applier's thread, in log order, after
     /// readers can see the change.
     pub(super) fn on_existence_change(&self, key: K, exists: bool) {
-        if self.watchers.load(Relaxed) == 0 || injected_bugs::is_enabled(Bug::FuzzyNeverNotified) {
+        if self.watchers.load(Relaxed) == 0 || injected_bugs::is_enabled(ServerBug::FuzzyNeverNotified) {
             return;
         }
         let mut due = self.due.lock();

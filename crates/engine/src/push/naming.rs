@@ -25,7 +25,7 @@ use crate::capacity::Capacity;
 use crate::clock;
 use crate::counted_mutex::CountedMutex;
 use crate::metrics::NamingPushMetrics as Counters;
-use domain::injected_bugs::{self, Bug};
+use domain::injected_bugs::{self, ServerBug};
 use domain::model::ServiceKey;
 use domain::naming::{Filter, RegistryEvent};
 
@@ -121,7 +121,7 @@ impl NamingPush {
             .map_or(Duration::ZERO, |_| STORM_CHANGE_DELAY);
         for event in events {
             match event {
-                RegistryEvent::Changed { .. } if injected_bugs::is_enabled(Bug::NeverNotified) => {}
+                RegistryEvent::Changed { .. } if injected_bugs::is_enabled(ServerBug::NeverNotified) => {}
                 RegistryEvent::Changed { service, .. } if shared.listeners.is_watched(&service) => {
                     shared.postponed.cancel(&service);
                     shared.pacing.record_change(service, now, delay);

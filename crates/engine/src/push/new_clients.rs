@@ -13,7 +13,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::config::ConfigPush;
-use domain::injected_bugs::{self, Bug};
+use domain::injected_bugs::{self, ServerBug};
 use domain::model::{ConfigKey, NamespaceId};
 
 /// Maximum number of remembered config changes. Above it the oldest are dropped; clients then detect them at their
@@ -98,7 +98,7 @@ impl ClientWithoutListeners {
     pub async fn wait_for_changes(&mut self) -> Vec<ConfigKey> {
         loop {
             let changes = self.take_changes();
-            if !changes.is_empty() && !injected_bugs::is_enabled(Bug::NeverNotified) {
+            if !changes.is_empty() && !injected_bugs::is_enabled(ServerBug::NeverNotified) {
                 return changes;
             }
             if self.last_change.changed().await.is_err() {

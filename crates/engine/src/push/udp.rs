@@ -16,7 +16,7 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use domain::injected_bugs::{self, Bug};
+use domain::injected_bugs::{self, ServerBug};
 use domain::model::ServiceKey;
 use domain::naming::RegistryEvent;
 
@@ -73,7 +73,7 @@ pub struct UdpPush {
 impl UdpPush {
     /// Records changed services. Called under the lock of the registry; takes a short lock.
     pub fn on_events(&self, events: &[RegistryEvent]) {
-        if self.count.load(Ordering::Acquire) == 0 || injected_bugs::is_enabled(Bug::NeverNotified) {
+        if self.count.load(Ordering::Acquire) == 0 || injected_bugs::is_enabled(ServerBug::NeverNotified) {
             return;
         }
         let mut noted = self.changed_services.lock();

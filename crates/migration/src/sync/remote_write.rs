@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use client::{Client, ClientError, Condition, GrayReleaseTarget, NewConfig, Product, WriteStatus};
 use domain::follow::{Field, Fingerprint, ItemBase, ItemWrite, PendingWrite, SyncKey, SyncSide};
-use domain::injected_bugs::{self, Bug};
+use domain::injected_bugs::{self, ServerBug};
 use tokio::time::Instant;
 
 use super::base_store::BaseStore;
@@ -72,7 +72,7 @@ impl RemoteRegistry {
             at_ms,
         };
         let base_before = comparison.decision.base.clone();
-        let pending = (!injected_bugs::is_enabled(Bug::SyncWithoutPending)).then(|| write.clone());
+        let pending = (!injected_bugs::is_enabled(ServerBug::SyncWithoutPending)).then(|| write.clone());
         let conflict = base_after.conflict.or(base_before.conflict);
         // A registration undoes only one remote deletion. The write uses it up, even if its outcome is never recorded.
         let copies_registration = base_before.is_registered && comparison.items.remote.is_none();

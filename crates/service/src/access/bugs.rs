@@ -1,13 +1,13 @@
 //! Fault injection for tests: a deliberate authentication bug. See `service/base/bugs.rs`.
 
 use super::connection_credentials::ConnectionCredentials;
-use domain::injected_bugs::{Bug, is_enabled};
+use domain::injected_bugs::{ServerBug, is_enabled};
 
 /// Clears the credentials of a connection after a request that neither requires nor carries any
-/// ([`Bug::LoginForgotten`]).
+/// ([`ServerBug::LoginForgotten`]).
 #[inline]
 pub fn inject_credential_loss(logins: &ConnectionCredentials) {
-    if is_enabled(Bug::LoginForgotten) {
+    if is_enabled(ServerBug::LoginForgotten) {
         logins.clear();
     }
 }

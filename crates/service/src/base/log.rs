@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::caller::{Caller, Identity};
 use super::readiness::Readiness;
 use super::release_options::MultiPartRelease;
-use domain::injected_bugs::{self, Bug};
+use domain::injected_bugs::{self, ServerBug};
 use domain::model::NamespaceId;
 use domain::proposal::EMERGENCY_ROLE;
 use domain::state::{Author, AuthorType, Command, Feature, Outcome, Reader};
@@ -136,7 +136,8 @@ impl ReplicatedLog {
         let Some(authorization) = &caller.authorization else {
             return Ok(None);
         };
-        if !self.state.has_feature(Feature::AccessRevisions) || injected_bugs::is_enabled(Bug::RevokedWrites)
+        if !self.state.has_feature(Feature::AccessRevisions)
+            || injected_bugs::is_enabled(ServerBug::WriteSkipsRevocationCheck)
         {
             return Ok(None);
         }

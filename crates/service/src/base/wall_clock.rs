@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use raft::{Configuration, NodeId};
 use tokio::time::Instant;
 
-use domain::injected_bugs::{self, Bug};
+use domain::injected_bugs::{self, ServerBug};
 use engine::clock;
 use engine::consensus::Handle;
 
@@ -147,7 +147,7 @@ impl WallClock {
         let status = self.consensus.status();
         let mut history = self.history.lock();
         let now = ClockReading::local();
-        if injected_bugs::is_enabled(Bug::ClockTrusted) {
+        if injected_bugs::is_enabled(ServerBug::ClockTrusted) {
             let verdict = ClockStatus::Confirmed;
             let trusted_ms = Some(now.wall_ms);
             return ClockCheck {

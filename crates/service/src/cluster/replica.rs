@@ -15,7 +15,7 @@ use crate::base::readiness::health_checkers::HealthCheckers;
 use crate::base::readiness::move_requests::may_have_majority;
 use crate::base::readiness::staleness::{PeerObservation, StalenessDetector};
 use crate::base::wall_clock::ClockStatus;
-use domain::injected_bugs::{self, Bug};
+use domain::injected_bugs::{self, ServerBug};
 use engine::clock;
 use engine::cluster::ReplicaState;
 use engine::metrics::{MetricsWriter, names};
@@ -146,13 +146,13 @@ impl Cluster {
         self.readiness.set_possibly_partitioned(
             self.readiness.impairment() == Some(Impairment::Isolated)
                 && may_have_majority(&status.raft.configuration.voters, &leaderless)
-                && !injected_bugs::is_enabled(Bug::NeverMoves),
+                && !injected_bugs::is_enabled(ServerBug::IsolatedNodeKeepsClients),
         );
     }
 
     fn update_replica_state(&self, monitor: &mut ReplicaMonitor, best_peer: Option<CurrentPeer>) {
         let best_peer = best_peer.map(|peer| (peer.id, peer.applied));
-        if injected_bugs::is_enabled(Bug::NeverLagging) {
+        if injected_bugs::is_enabled(ServerBug::NeverLagging) {
             return;
         }
         let status = self.log.consensus().status();

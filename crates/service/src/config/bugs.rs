@@ -6,49 +6,49 @@ use super::listen::{ConfigStateSource, ListenedConfig};
 use super::request::PublishRequest;
 use crate::secret_resolver::ServedMd5;
 use domain::config::ClientConfigVersion;
-use domain::injected_bugs::{Bug, is_enabled};
+use domain::injected_bugs::{ServerBug, is_enabled};
 use domain::model::{ConfigKey, NamespaceId};
 use engine::push::ConfigWatcher;
 
-/// Length to which [`Bug::ContentChanged`] truncates content, in bytes.
+/// Length to which [`ServerBug::ContentChanged`] truncates content, in bytes.
 const TRUNCATED_CONTENT_BYTES: usize = 150_000;
 
-/// Fault injection: alters a validated publish request ([`Bug::CasIgnored`], [`Bug::GrayIsFormal`],
-/// [`Bug::ContentChanged`]).
+/// Fault injection: alters a validated publish request ([`ServerBug::CasIgnored`], [`ServerBug::GrayReplacesStable`],
+/// [`ServerBug::ContentChanged`]).
 #[inline]
 pub(super) fn inject_publish_bug(new: &mut PublishRequest<'_>) {
-    if is_enabled(Bug::CasIgnored) {
+    if is_enabled(ServerBug::CasIgnored) {
         new.cas_md5 = None;
     }
-    if is_enabled(Bug::GrayIsFormal) {
+    if is_enabled(ServerBug::GrayReplacesStable) {
         new.gray = None;
         new.beta_ips = None;
         new.tag = None;
     }
-    if is_enabled(Bug::ContentChanged) {
+    if is_enabled(ServerBug::ContentChanged) {
         let mut content = new.content.take().unwrap_or_default().replace('\r', "");
         content.truncate(content.floor_char_boundary(TRUNCATED_CONTENT_BYTES));
         new.content = Some(Cow::Owned(content));
     }
 }
 
-/// Fault injection: redirects a removal to a config that does not exist ([`Bug::RemoveIgnored`]).
+/// Fault injection: redirects a removal to a config that does not exist ([`ServerBug::RemoveIgnored`]).
 #[inline]
 pub(super) fn inject_removal_bug(key: &mut ConfigKey) {
-    if is_enabled(Bug::RemoveIgnored) {
+    if is_enabled(ServerBug::RemoveIgnored) {
         *key = ConfigKey::new(&NamespaceId::default(), "no-such-group", "no-such-config");
     }
 }
 
 /// Fault injection: alters a gRPC listen request as if the client had the current versions
-/// ([`Bug::ListenBlind`]).
+/// ([`ServerBug::ListenSkipsComparison`]).
 #[inline]
 pub(super) fn inject_listen_bug(
     truth: &impl ConfigStateSource,
     watcher: &ConfigWatcher,
     entries: &mut [ListenedConfig],
 ) {
-    if !is_enabled(Bug::ListenBlind) {
+    if !is_enabled(ServerBug::ListenSkipsComparison) {
         return;
     }
     for entry in entries {

@@ -105,7 +105,7 @@ fn three_node_cluster_with_four_entries() -> Cluster {
 
 /// The leader has not changed, but must not rely on the follower's earlier acknowledgements. The follower
 /// reports possible data loss, receives the missing entries, and counts towards quorums again. See
-/// `Bug::R53`.
+/// `RaftBug::TrustsAcksBeforeRestart`.
 #[test]
 fn entries_lost_during_restart_are_replicated_again() {
     let mut cluster = three_node_cluster_with_four_entries();
@@ -131,7 +131,7 @@ fn entries_lost_during_restart_are_replicated_again() {
 }
 
 /// An entry acknowledged before a restart does not count towards the commit quorum until it is acknowledged again. See
-/// `Bug::R53`.
+/// `RaftBug::TrustsAcksBeforeRestart`.
 #[test]
 fn match_index_is_reconfirmed_after_each_restart() {
     let mut node = NodeUnderTest::new_leader();
@@ -174,7 +174,7 @@ fn match_index_is_reconfirmed_after_each_restart() {
     assert_eq!(node.status().committed, Index(2));
 }
 
-/// A follower detects that it has lost acknowledged entries, regardless of message order. See `Bug::R53`.
+/// A follower detects that it has lost acknowledged entries, regardless of message order. See `RaftBug::TrustsAcksBeforeRestart`.
 #[test]
 fn follower_missing_acknowledged_entry_reports_data_loss() {
     let heartbeat = |incarnation: u64, entry: EntryId| {
@@ -209,7 +209,7 @@ fn follower_missing_acknowledged_entry_reports_data_loss() {
 
 /// Boot numbers (restart counters) are reset in each incarnation. This node learns from a snapshot that a
 /// member was replaced, and accepts messages from the new member although the old one had a higher boot
-/// number. See `Bug::R30`.
+/// number. See `RaftBug::IncarnationIgnored`.
 #[test]
 fn restart_counter_of_replaced_member_is_reset() {
     let mut node = NodeUnderTest::new();
@@ -312,7 +312,7 @@ fn noop_for_suspect_waits_for_disk_space() {
     assert_eq!(node.status().last, Index(2));
 }
 
-/// A delayed request must not complete an election with a vote that its voter has forgotten. See `Bug::R57`.
+/// A delayed request must not complete an election with a vote that its voter has forgotten. See `RaftBug::SuspectClearedAfterHeartbeats`.
 #[test]
 fn forgotten_vote_elects_no_leader_after_the_voter_is_cleared() {
     let mut cluster = Cluster::new(&[1, 2, 3, 4, 5], config_with_small_limits());

@@ -23,7 +23,7 @@ fn leader_steps_down_on_higher_term() {
 }
 
 /// Raft paper §5.1: requests from an older term are rejected, and the response carries the current term. Otherwise a
-/// node with a higher term could never rejoin a leader with a lower term (see `Bug::R7`).
+/// node with a higher term could never rejoin a leader with a lower term (see `RaftBug::IgnoresLowerTermLeader`).
 #[test]
 fn stale_leader_receives_current_term() {
     let mut node = NodeUnderTest::new();
@@ -70,7 +70,7 @@ fn election_timeouts_are_randomized() {
     assert!(seen.len() >= 6, "only {seen:?}");
 }
 
-/// A candidate sends vote requests, and counts its own vote, only after that vote is durable. See `Bug::R1`.
+/// A candidate sends vote requests, and counts its own vote, only after that vote is durable. See `RaftBug::VoteBeforeSync`.
 #[test]
 fn vote_requests_wait_for_durable_self_vote() {
     let mut node = NodeUnderTest::new();
@@ -136,7 +136,7 @@ fn candidate_with_slow_disk_does_not_restart_election() {
     );
 }
 
-/// A vote response is sent only after the write that contains the vote is durable. See `Bug::R1`.
+/// A vote response is sent only after the write that contains the vote is durable. See `RaftBug::VoteBeforeSync`.
 #[test]
 fn vote_is_sent_only_after_sync() {
     let mut node = NodeUnderTest::new();

@@ -14,7 +14,7 @@ fn heartbeat_reply(round: u64) -> Body {
 }
 
 /// A write completion for an entry that has since been overwritten is ignored, even if the log contains an
-/// entry with the same index and term again. See `Bug::R13`.
+/// entry with the same index and term again. See `RaftBug::ReplacedEntryMarkedDurable`.
 #[test]
 fn late_completion_does_not_confirm_overwritten_entry() {
     let mut node = NodeUnderTest::new();
@@ -34,7 +34,7 @@ fn late_completion_does_not_confirm_overwritten_entry() {
 }
 
 /// A wiped node returns with the same ID. None of its messages count as messages from the member. See
-/// `Bug::R30`.
+/// `RaftBug::IncarnationIgnored`.
 #[test]
 fn wiped_node_with_same_id_does_not_count_as_member() {
     let mut node = NodeUnderTest::new_leader();
@@ -64,7 +64,7 @@ fn wiped_node_with_same_id_does_not_count_as_member() {
 
 /// A voter that has missed the removal and re-addition of a node knows only its earlier incarnation. It must still
 /// judge that node's candidacy by its log. Otherwise, with the third voter down, neither could ever be elected: the
-/// rejoined node would be rejected as a non-member, and the voter for its shorter log. See `Bug::R30`.
+/// rejoined node would be rejected as a non-member, and the voter for its shorter log. See `RaftBug::IncarnationIgnored`.
 #[test]
 fn rejoined_candidate_gets_vote_if_its_log_is_current() {
     let mut node = NodeUnderTest::new();
@@ -263,7 +263,7 @@ fn replies_from_before_restart_are_ignored() {
 }
 
 /// A suspect member (one with possible data loss) does not count towards a quorum, and its match index is
-/// reset. It counts again only after it has a new entry that was committed without it (see `Bug::R43`, `Bug::R56`).
+/// reset. It counts again only after it has a new entry that was committed without it (see `RaftBug::DataLossClearedAtFirstAck`, `RaftBug::SuspectClearedOnCatchUp`).
 #[test]
 fn member_with_data_loss_counts_toward_quorum_only_after_new_commit() {
     let mut node = NodeUnderTest::new_leader();
@@ -313,7 +313,7 @@ fn member_with_data_loss_counts_toward_quorum_only_after_new_commit() {
 }
 
 /// A suspect member (one with possible data loss) neither votes nor campaigns, even after a restart (see
-/// `Bug::R51`).
+/// `RaftBug::DataLossIgnoredAtStart`).
 #[test]
 fn member_with_data_loss_neither_votes_nor_campaigns() {
     let mut node = NodeUnderTest::new();
@@ -379,7 +379,7 @@ fn data_loss_flag_clears_only_on_matching_message_and_after_sync() {
     );
 }
 
-/// After a restart, applying resumes at the state machine's applied index. See `Bug::R16`.
+/// After a restart, applying resumes at the state machine's applied index. See `RaftBug::ReappliesAfterRestart`.
 #[test]
 fn applying_resumes_at_applied_index() {
     let mut cluster = Cluster::new(&[1], config_with_small_limits());
@@ -544,7 +544,7 @@ fn byte_limits_must_fit_two_maximum_size_entries() {
 }
 
 /// If a quorum responds to heartbeats but its disks accept no writes, the leader keeps its role but never commits its
-/// no-op, so it cannot return a read index (see `Bug::R4`). Reads must then time out instead of filling up the queue.
+/// no-op, so it cannot return a read index (see `RaftBug::ServesBeforeNoOp`). Reads must then time out instead of filling up the queue.
 #[test]
 fn reads_fail_when_no_op_cannot_commit() {
     let mut node = NodeUnderTest::new();
@@ -580,7 +580,7 @@ fn reads_fail_when_no_op_cannot_commit() {
 
 /// A snapshot that arrives corrupted is discarded before its last chunk counts as durable. The log is not
 /// reset to it, and the response to the leader's next chunk reports no progress, so that the transfer
-/// restarts. See `Bug::R15`.
+/// restarts. See `RaftBug::LogResetAtFirstChunk`.
 #[test]
 fn corrupt_snapshot_is_transferred_again() {
     let mut node = NodeUnderTest::new();

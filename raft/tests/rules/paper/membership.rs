@@ -22,7 +22,7 @@ fn take_rejection(node: &mut NodeUnderTest) -> Option<String> {
         .find_map(|line| line.split_once("refused: ").map(|parts| parts.1.to_owned()))
 }
 
-/// No membership change is accepted before the no-op of the term is committed. See `Bug::R4`.
+/// No membership change is accepted before the no-op of the term is committed. See `RaftBug::ServesBeforeNoOp`.
 #[test]
 fn change_is_rejected_before_no_op_commits() {
     let mut node = NodeUnderTest::new();
@@ -36,7 +36,7 @@ fn change_is_rejected_before_no_op_commits() {
 }
 
 /// Only one membership change runs at a time. A change is complete when its last configuration is committed. See
-/// `Bug::R5`.
+/// `RaftBug::OverlappingMembershipChanges`.
 #[test]
 fn changes_do_not_overlap() {
     let mut node = NodeUnderTest::new_leader();
@@ -64,7 +64,7 @@ fn changes_do_not_overlap() {
 }
 
 /// Raft thesis §4.1: a configuration takes effect as soon as it is appended, also on followers, and is reverted if its
-/// entry is truncated (see `Bug::R5`).
+/// entry is truncated (see `RaftBug::OverlappingMembershipChanges`).
 #[test]
 fn membership_is_rolled_back_on_truncation() {
     let mut node = NodeUnderTest::new();
@@ -174,7 +174,7 @@ fn slow_learner_is_not_promoted() {
 }
 
 /// A learner must be able to vote for a candidate that counts it as a voter, because the learner's log may
-/// not contain its promotion yet. See `Bug::R6`.
+/// not contain its promotion yet. See `RaftBug::LearnerRefusesVote`.
 #[test]
 fn learner_votes_when_candidate_counts_it_as_voter() {
     let mut cluster = Cluster::new(&[2, 3], config_with_small_limits());

@@ -87,7 +87,7 @@ fn conflicting_entries_are_replaced() {
     assert_eq!((terms, node.status().committed), (vec![1, 1, 2], Index(2)));
 }
 
-/// A delayed or duplicated AppendEntries request removes no entries. See `Bug::R12`.
+/// A delayed or duplicated AppendEntries request removes no entries. See `RaftBug::DuplicateAppendTruncates`.
 #[test]
 fn stale_append_does_not_truncate() {
     let mut node = NodeUnderTest::new();
@@ -103,7 +103,7 @@ fn stale_append_does_not_truncate() {
 }
 
 /// An AppendEntries request sent before a compaction has no effect, and triggers no request for compacted entries. See
-/// `Bug::R12`.
+/// `RaftBug::DuplicateAppendTruncates`.
 #[test]
 fn append_before_compaction_point_is_harmless() {
     let mut node = NodeUnderTest::new();
@@ -120,7 +120,7 @@ fn append_before_compaction_point_is_harmless() {
     assert_eq!((node.status().base, node.status().last), (Index(3), Index(5)));
 }
 
-/// Appended entries are acknowledged only after the write that contains them is synced. See `Bug::R2`.
+/// Appended entries are acknowledged only after the write that contains them is synced. See `RaftBug::AckBeforeSync`.
 #[test]
 fn follower_acks_only_after_sync() {
     let mut node = NodeUnderTest::new();
@@ -149,7 +149,7 @@ fn follower_acks_only_after_sync() {
 }
 
 /// Raft thesis §10.2.1: the leader replicates in parallel with its own disk write, and counts itself only after its
-/// sync. See `Bug::R2`.
+/// sync. See `RaftBug::AckBeforeSync`.
 #[test]
 fn leader_counts_itself_only_after_sync() {
     let mut node = NodeUnderTest::new_leader();
@@ -186,7 +186,7 @@ fn followers_commit_without_leader_sync() {
 }
 
 /// Raft paper §5.4.2, figure 8: an entry of an older term is not committed by counting replicas, but only by committing
-/// a later entry of the current term. See `Bug::R3`.
+/// a later entry of the current term. See `RaftBug::CommitsOlderTermByCount`.
 #[test]
 fn older_terms_commit_only_with_current_term_entry() {
     let mut node = NodeUnderTest::new();
@@ -207,7 +207,7 @@ fn older_terms_commit_only_with_current_term_entry() {
 }
 
 /// Raft thesis §10.2.2: AppendEntries requests are pipelined up to the window size, and resume when the window has
-/// space again (see `Bug::R14`).
+/// space again (see `RaftBug::LostAppendNotResent`).
 #[test]
 fn appends_are_pipelined_within_window() {
     let mut node = NodeUnderTest::new_leader();
@@ -236,7 +236,7 @@ fn appends_are_pipelined_within_window() {
 }
 
 /// The last pipelined AppendEntries requests are lost silently. The response to a later heartbeat reveals the loss. See
-/// `Bug::R14`.
+/// `RaftBug::LostAppendNotResent`.
 #[test]
 fn lost_append_is_detected_by_next_heartbeat() {
     let mut node = NodeUnderTest::new_leader();
@@ -300,7 +300,7 @@ fn commit_announcement_is_not_acknowledged() {
 }
 
 /// Raft thesis §6.4: a read waits for the no-op of the term, and for a heartbeat round that started after the read
-/// arrived (see `Bug::R4`, `Bug::R9`).
+/// arrived (see `RaftBug::ServesBeforeNoOp`, `RaftBug::ReadWithoutQuorum`).
 #[test]
 fn read_waits_for_no_op_and_later_heartbeat_round() {
     let mut node = NodeUnderTest::new();

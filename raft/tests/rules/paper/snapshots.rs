@@ -14,7 +14,7 @@ fn force_compaction(cluster: &mut Cluster, index: u64) {
 
 /// Writes and compactions continue while a snapshot is being created. The log must not be compacted beyond
 /// the snapshot. Otherwise this snapshot, and every later one, would be outdated on completion. See
-/// `Bug::R15`.
+/// `RaftBug::LogResetAtFirstChunk`.
 #[test]
 fn compaction_waits_for_pending_snapshot() {
     let mut cluster = Cluster::new(&[1, 2, 3], config_with_small_limits());
@@ -47,7 +47,7 @@ fn compaction_waits_for_pending_snapshot() {
 }
 
 /// The log is reset only after the complete file is durable. Then the state machine loads the snapshot, and
-/// finally the leader is notified. See `Bug::R15`.
+/// finally the leader is notified. See `RaftBug::LogResetAtFirstChunk`.
 #[test]
 fn snapshot_install_steps_are_ordered() {
     let mut node = NodeUnderTest::new();

@@ -1,6 +1,6 @@
 //! Memberships change one at a time, and so that old and new majorities overlap (Raft thesis §4.3). A change takes
-//! effect when it is appended and is reverted on truncation (see `Bug::R5`). A leader makes no change before it has
-//! committed an entry of its term (the single-server change bug, raft-dev 2015; see `Bug::R4`).
+//! effect when it is appended and is reverted on truncation (see `RaftBug::OverlappingMembershipChanges`). A leader makes no change before it has
+//! committed an entry of its term (the single-server change bug, raft-dev 2015; see `RaftBug::ServesBeforeNoOp`).
 
 use std::sync::Arc;
 

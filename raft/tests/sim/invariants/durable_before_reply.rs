@@ -1,5 +1,5 @@
 //! No message acknowledges state that a power cut could lose (Raft paper, figure 2 "updated on stable storage
-//! before responding"; see `Bug::R1`, `Bug::R2`). Each outgoing message is checked against stable storage,
+//! before responding"; see `RaftBug::VoteBeforeSync`, `RaftBug::AckBeforeSync`). Each outgoing message is checked against stable storage,
 //! not against the core's view.
 
 use raft::{AppendReply, Body, EntryId, Index, Message, NodeId};

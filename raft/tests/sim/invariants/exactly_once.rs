@@ -1,4 +1,4 @@
-//! An operation takes effect at most once, however often it was sent (see `Bug::R16`), and an acknowledged operation
+//! An operation takes effect at most once, however often it was sent (see `RaftBug::ReappliesAfterRestart`), and an acknowledged operation
 //! has taken effect (Raft thesis §6.3).
 
 use raft::Index;

@@ -1,6 +1,6 @@
 //! Leader Completeness (Raft paper, figure 3; §5.4): an entry committed in a term is in the log of every
 //! leader of a later term. Also checks that a leader's first commit is an entry of its own term (paper,
-//! figure 8; see `Bug::R3`).
+//! figure 8; see `RaftBug::CommitsOlderTermByCount`).
 
 use raft::{Index, LogPosition, Term};
 

@@ -1,5 +1,5 @@
 //! A read observes every write that was acknowledged, and every write that another read observed, before it started
-//! (Herlihy and Wing 1990; Raft thesis §6.4; see `Bug::R9`). With a single log and reads that wait for an index,
+//! (Herlihy and Wing 1990; Raft thesis §6.4; see `RaftBug::ReadWithoutQuorum`). With a single log and reads that wait for an index,
 //! comparing key versions is enough; no search is needed.
 
 use raft::Index;

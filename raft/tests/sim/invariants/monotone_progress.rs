@@ -1,5 +1,5 @@
 //! Terms, write tokens and commit indices never decrease (Raft paper, figure 2: "increases monotonically"),
-//! and a node applies only committed entries that are durable on its own disk (see `Bug::R46`).
+//! and a node applies only committed entries that are durable on its own disk (see `RaftBug::AppliesBeforeSync`).
 
 use raft::{Entry, Index, Term, Token};
 

@@ -1,4 +1,4 @@
-//! A node suspects data loss only if its disk was corrupted (see `Bug::R44`). A legal truncation, a crash
+//! A node suspects data loss only if its disk was corrupted (see `RaftBug::SuspectKeepsMatchIndex`). A legal truncation, a crash
 //! between syncing the log and recording the fsync position, or a torn write must not make a healthy majority
 //! unavailable.
 

@@ -1,6 +1,6 @@
 //! A suspect node (one that may have lost acknowledged entries) never votes, campaigns or leads, and declares
-//! this state in every message (see `Bug::R43`, `Bug::R51`). A leader is elected only by non-suspect members
-//! of the correct incarnation (see `Bug::R30`).
+//! this state in every message (see `RaftBug::DataLossClearedAtFirstAck`, `RaftBug::DataLossIgnoredAtStart`). A leader is elected only by non-suspect members
+//! of the correct incarnation (see `RaftBug::IncarnationIgnored`).
 
 use raft::{Body, Configuration, Index, Message, NodeId, Term};
 
@@ -28,7 +28,7 @@ pub(crate) fn check_outgoing_message(message: &Message, disk: &Disk) -> CheckRes
 }
 
 /// Checks a node whose data loss flag was cleared: its disk must again contain all entries that were committed
-/// when the corruption was detected (see `Bug::R43`, `Bug::R44`).
+/// when the corruption was detected (see `RaftBug::DataLossClearedAtFirstAck`, `RaftBug::SuspectKeepsMatchIndex`).
 pub(crate) fn check_lost_entries_restored(
     id: NodeId,
     disk: &Disk,

@@ -1,5 +1,5 @@
 //! A committed entry is durable on a majority of non-suspect voters (Raft paper §5.4; thesis §10.2.1: the
-//! leader counts itself only after its own sync; see `Bug::R2`).
+//! leader counts itself only after its own sync; see `RaftBug::AckBeforeSync`).
 
 use raft::{Configuration, EntryId};
 

@@ -1,5 +1,5 @@
 //! State Machine Safety (Raft paper, figure 3; §5.4.3): no two nodes apply different entries at an index.
-//! Also checks determinism (see `Bug::R16`): state machines that have applied the same entries are identical.
+//! Also checks determinism (see `RaftBug::ReappliesAfterRestart`): state machines that have applied the same entries are identical.
 
 use raft::{Entry, EntryId, Index, LogPosition, Term};
 

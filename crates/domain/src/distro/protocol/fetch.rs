@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::naming::injected_bugs::{Bug, is_bug_enabled};
+use crate::naming::injected_bugs::{RegistryBug, is_bug_enabled};
 use crate::naming::{BucketPage, Origin, RecordKey, Registry, Revision};
 
 use super::{Distro, VERIFY_INTERVAL_MS};
@@ -41,7 +41,8 @@ impl Distro {
         // and the node does not adopt them as its own.
         let own = self.local_origin;
         let others = heard.into_iter().filter(|heard| {
-            heard.origin.node != me || (heard.origin != own && !is_bug_enabled(Bug::OwnBootIgnored))
+            heard.origin.node != me
+                || (heard.origin != own && !is_bug_enabled(RegistryBug::PreviousRunNotFetched))
         });
         let others: Vec<OriginDigest> = others.collect();
         self.record_reachability(now_ms, from, &others, &living);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::model::ServiceKey;
-use crate::naming::injected_bugs::{Bug, is_bug_enabled};
+use crate::naming::injected_bugs::{RegistryBug, is_bug_enabled};
 use crate::naming::{LostRun, Origin, Registry, ReplicaRemovalProgress};
 
 use super::{Distro, GRACE_PERIOD_MS, VERIFY_INTERVAL_MS};
@@ -44,7 +44,7 @@ impl Distro {
         if self.live_members().count() < self.membership.count() {
             registry.missed_member_ms = Some(now_ms);
         }
-        if registry.is_isolated && !is_bug_enabled(Bug::TimersRunWhileIsolated) {
+        if registry.is_isolated && !is_bug_enabled(RegistryBug::TimersRunWhileIsolated) {
             for since_ms in self.absent.values_mut().chain(self.last_contact_ms.values_mut()) {
                 *since_ms = now_ms.min(*since_ms + elapsed_ms);
             }
@@ -82,12 +82,12 @@ impl Distro {
             if may_drop {
                 self.adopt_records(now_ms, registry, origin, since);
             }
-            let grace_ms = if is_bug_enabled(Bug::NoGrace) {
+            let grace_ms = if is_bug_enabled(RegistryBug::NoGracePeriod) {
                 0
             } else {
                 GRACE_PERIOD_MS
             };
-            if now_ms >= since + grace_ms && may_drop && !is_bug_enabled(Bug::GraceNeverEnds) {
+            if now_ms >= since + grace_ms && may_drop && !is_bug_enabled(RegistryBug::GraceNeverEnds) {
                 self.remember_dropped_run(origin);
                 match registry.drop_records_of_origin(now_ms, origin) {
                     ReplicaRemovalProgress::All => drop(self.absent.remove(&origin)),

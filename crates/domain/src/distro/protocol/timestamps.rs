@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::model::ServiceKey;
-use crate::naming::injected_bugs::{Bug, is_bug_enabled};
+use crate::naming::injected_bugs::{RegistryBug, is_bug_enabled};
 use crate::naming::{Registry, Timestamp};
 
 use super::{Distro, PEER_TIMEOUT_MS};
@@ -56,7 +56,9 @@ impl ServiceTimestampOutbox {
         registry: &mut Registry,
         all_hear: bool,
     ) -> Vec<(ServiceKey, Timestamp)> {
-        if now_ms < self.since_ms + TIMESTAMP_SEND_INTERVAL_MS || is_bug_enabled(Bug::StampsAreKept) {
+        if now_ms < self.since_ms + TIMESTAMP_SEND_INTERVAL_MS
+            || is_bug_enabled(RegistryBug::TimestampsNotSent)
+        {
             return Vec::new();
         }
         self.since_ms = now_ms;

@@ -19,7 +19,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
 use crate::model::{Endpoint, NamespaceId, ServiceKey};
-use crate::naming::injected_bugs::{Bug, set_enabled_bug};
+use crate::naming::injected_bugs::{RegistryBug, set_enabled_bug};
 use crate::naming::{
     Batch, Digest, Filter, HeartbeatResult, Instance, Origin, Owner, Registry, RegistryClocks, RegistryEvent,
     Revision, SavedClocks, Timestamp,
@@ -880,17 +880,22 @@ fn number_from_environment(name: &str) -> Option<u64> {
 }
 
 /// A seed that has found the bug. It is tried first, because a search takes minutes.
-fn triggering_seed(bug: Bug) -> u64 {
+fn triggering_seed(bug: RegistryBug) -> u64 {
     match bug {
-        Bug::OwnBootIgnored | Bug::TombstoneHidesOwners | Bug::LostTimeoutsIgnored | Bug::RestartAddsLead => {
-            0
-        }
-        Bug::LeadNeverShrinks => 1,
-        Bug::NothingTakenOver | Bug::EndlessExtension | Bug::GraceNeverEnds => 7,
-        Bug::RemovalsAreNotSent => 8,
-        Bug::StampsAreKept => 17,
-        Bug::NoGrace | Bug::NoRevival | Bug::TimersRunWhileIsolated => 14,
-        Bug::NoLoad | Bug::NoCommonWait => 19,
+        RegistryBug::PreviousRunNotFetched
+        | RegistryBug::TombstoneHidesOwners
+        | RegistryBug::LostTimeoutsIgnored
+        | RegistryBug::RestartAddsLead => 0,
+        RegistryBug::LeadNeverShrinks => 1,
+        RegistryBug::ReconnectingClientsDropped
+        | RegistryBug::DeadlinesAlwaysRestart
+        | RegistryBug::GraceNeverEnds => 7,
+        RegistryBug::RemovalsAreNotSent => 8,
+        RegistryBug::TimestampsNotSent => 17,
+        RegistryBug::NoGracePeriod
+        | RegistryBug::UnhealthyAfterHeartbeat
+        | RegistryBug::TimersRunWhileIsolated => 14,
+        RegistryBug::ServesBeforeLoading | RegistryBug::StartingNodeSkipsReconnectWait => 19,
         _ => 251,
     }
 }
@@ -898,7 +903,7 @@ fn triggering_seed(bug: Bug) -> u64 {
 #[test]
 fn injected_bugs_are_detected() {
     const SEEDS: u64 = 300;
-    let missed: Vec<Bug> = Bug::ALL
+    let missed: Vec<RegistryBug> = RegistryBug::ALL
         .into_iter()
         .filter(|bug| {
             let found = [triggering_seed(*bug)].into_iter().chain(0..SEEDS).find(|seed| {

@@ -2,7 +2,7 @@
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::super::injected_bugs::{Bug, is_bug_enabled};
+use super::super::injected_bugs::{RegistryBug, is_bug_enabled};
 use super::super::operator_settings::OperatorSettings;
 use super::super::record::{Owner, Record};
 use super::super::service::{InstanceEntry, Service};
@@ -203,7 +203,7 @@ fn bump_timestamp(
     restamped: Option<&mut Vec<ServiceKey>>,
 ) -> RegistryEvent {
     clocks.observe_list_timestamp(now_ms, at_least);
-    service.stamp = if is_bug_enabled(Bug::StampsDoNotRise) {
+    service.stamp = if is_bug_enabled(RegistryBug::TimestampsCanDecrease) {
         clocks.list_time(now_ms)
     } else {
         // The timestamp must also exceed `at_least`, because another node may serve different content under

@@ -7,7 +7,7 @@ use crate::follow::{
     ANY_REVISION, Fingerprint, ItemBase, ItemBases, KnownRegistry, RegistryId, SyncGuard, SyncKey,
     SyncRecord, SyncTask, diff_as_patches,
 };
-use crate::injected_bugs::{self, Bug};
+use crate::injected_bugs::{self, ServerBug};
 use crate::naming::OverridePatch;
 use crate::state::Feature;
 use crate::state::outcome::Outcome;
@@ -29,7 +29,7 @@ impl State {
             .find(|(id, _)| *id == guard.registry)
             .map_or(0, |(_, base)| base.revision);
         let is_changed = self.fingerprint(pending, &guard.key)? != guard.expected
-            && !injected_bugs::is_enabled(Bug::SyncUnconditional);
+            && !injected_bugs::is_enabled(ServerBug::SyncUnconditional);
         // Only a replica deletes gray versions along with a config.
         let has_grays = |key| {
             !self
@@ -123,7 +123,7 @@ impl State {
             return Ok(());
         };
         if !Feature::SyncSafeguards.is_enabled_at_level(self.level)
-            || injected_bugs::is_enabled(Bug::RegistrationIgnored)
+            || injected_bugs::is_enabled(ServerBug::RegistrationIgnored)
         {
             return Ok(());
         }

@@ -6,7 +6,7 @@ use domain::follow::{
     Decision, Fingerprint, MAPPING_GROUP, Sides, SyncGuard, SyncKey, is_application_list,
     merge_application_lists,
 };
-use domain::injected_bugs::{self, Bug};
+use domain::injected_bugs::{self, ServerBug};
 use migration::item::Item;
 use migration::sync::Comparison;
 
@@ -30,7 +30,7 @@ impl SyncWorker {
             return false;
         }
         let is_changed_locally =
-            local.md5 != base.local.md5 || injected_bugs::is_enabled(Bug::MappingAlwaysMerged);
+            local.md5 != base.local.md5 || injected_bugs::is_enabled(ServerBug::MappingAlwaysMerged);
         let is_changed_remotely = remote.md5 != base.remote.md5;
         let stored = self.dependencies.configs.state.get(key);
         is_changed_locally

@@ -15,7 +15,7 @@ use domain::follow::{
     CONFLICT_MESSAGE_PREFIX, Field, Fingerprint, ItemWrite, SYNCED_CONFIG_MESSAGE_PREFIX, SyncGuard,
     diff_as_patches,
 };
-use domain::injected_bugs::{self, Bug};
+use domain::injected_bugs::{self, ServerBug};
 use domain::model::reserved_names::CONFLICT_GRAY_NAME;
 use domain::model::{self, ConfigKey, Md5};
 use engine::error::Error;
@@ -185,9 +185,9 @@ impl SyncWorker {
         }
         let mut guard = comparison.guard(self.bases.registry().id, &new_version);
         if injected_bugs::is_enabled(if matches!(comparison.key, SyncKey::Config(_)) {
-            Bug::ConfigWithoutBase
+            ServerBug::ConfigWithoutBase
         } else {
-            Bug::InstanceWithoutBase
+            ServerBug::InstanceWithoutBase
         }) {
             guard.base = comparison.stored.clone();
         }

@@ -9,7 +9,7 @@ use domain::follow::{
     ALIASES_MAX, ANY_REVISION, ItemBase, ItemBases, KnownBases, KnownRegistry, REGISTRIES_MAX, RegistryId,
     SyncKeyRange,
 };
-use domain::injected_bugs::{self, Bug};
+use domain::injected_bugs::{self, ServerBug};
 use domain::model::without_credentials;
 use domain::state::Reader;
 use engine::error::{Error, Result};
@@ -62,7 +62,7 @@ impl BaseSelection {
             .filter_map(|id| registries.iter().find(|stored| stored.id == *id));
         let guessed = resembling
             .clone()
-            .filter(|_| injected_bugs::is_enabled(Bug::BaseByContent))
+            .filter(|_| injected_bugs::is_enabled(ServerBug::BaseByContent))
             .map(|stored| stored.id);
         let ids = Vec::from_iter(address.ids.iter().copied().chain(address.same_as).chain(guessed));
         let known = Vec::from_iter(

@@ -13,7 +13,7 @@ use crate::follow::marker::{MarkerOwner, acquire_sync_ownership};
 use crate::follow::pool::RemoteClientPool;
 use crate::follow::{SyncPhase, site_replication};
 use client::Client;
-use domain::injected_bugs::{self, Bug};
+use domain::injected_bugs::{self, ServerBug};
 
 /// Interval at which a paused sync reads the marker.
 const PAUSED_CHECK_INTERVAL: Duration = Duration::from_secs(5);
@@ -30,7 +30,7 @@ impl SyncWorker {
             return self.verify_remote_cluster_id(id).await;
         }
         match self.check_marker(client).await? {
-            MarkerOwner::Missing if injected_bugs::is_enabled(Bug::MarkerRewritten) => {
+            MarkerOwner::Missing if injected_bugs::is_enabled(ServerBug::MarkerRewritten) => {
                 acquire_sync_ownership(client, self.cluster_id()).await
             }
             // Without a marker, ephemeral instances are still synced, because applications depend on them.

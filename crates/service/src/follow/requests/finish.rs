@@ -24,7 +24,7 @@ use crate::follow::{
 };
 use client::{Client, FullInstance};
 use domain::follow::{LastSyncedMd5Pair, ServiceSyncSnapshot, SyncEditRejection, WriteTarget};
-use domain::injected_bugs::{self, Bug};
+use domain::injected_bugs::{self, ServerBug};
 use domain::model::address;
 use domain::model::{NamespaceId, ServiceKey};
 use domain::naming::LocalInstances;
@@ -92,7 +92,8 @@ impl RegistrySync {
             // During a live migration, report each item that failed to sync as a difference, even if no
             // consistency check has detected it yet.
             let is_migration = !task.is_read_only
-                && (report.halt_reason.is_empty() || !injected_bugs::is_enabled(Bug::DisplacedFinish));
+                && (report.halt_reason.is_empty()
+                    || !injected_bugs::is_enabled(ServerBug::DisplacedFinishSkipsComparison));
             let paused = (is_migration && task.phase == SyncPhase::Paused).then(|| {
                 if report.halt_reason.is_empty() {
                     PAUSED_MESSAGE.to_owned()
@@ -104,12 +105,13 @@ impl RegistrySync {
                 .failures
                 .iter()
                 .filter(|line| is_migration && (line.starts_with("service ") || line.starts_with("config ")));
-            let final_differences =
-                if task.phase == SyncPhase::Running && !injected_bugs::is_enabled(Bug::FinishUnchecked) {
-                    Box::pin(final_comparison::differences(dependencies, &task)).await?
-                } else {
-                    Vec::new()
-                };
+            let final_differences = if task.phase == SyncPhase::Running
+                && !injected_bugs::is_enabled(ServerBug::FinishUnchecked)
+            {
+                Box::pin(final_comparison::differences(dependencies, &task)).await?
+            } else {
+                Vec::new()
+            };
             let undecided = self.undecided_items(Some(task.base_id())).await?.into_iter();
             let undecided = Vec::from_iter(undecided.map(|undecided_item| {
                 format!(
