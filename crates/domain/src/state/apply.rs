@@ -3,7 +3,10 @@
 mod access;
 mod audit_target;
 mod batch;
+mod commit;
+mod config;
 mod follow;
+mod history;
 mod lock;
 mod namespace;
 mod naming;
@@ -16,6 +19,7 @@ mod trim;
 use std::collections::HashMap;
 use std::sync::Arc;
 
+pub(super) use history::{day_end_ms, epoch_day};
 use proposal::{
     ApprovalRequirement, NEW_ADMINISTRATOR_REASON, add_proposal_to_audit_row, creates_administrator,
     emergency_reason,
@@ -30,17 +34,13 @@ use super::dedup::DedupResult;
 use super::digest::Digest;
 use super::digest_history::DigestAtIndex;
 use super::event::Event;
-use super::history_ranges::{self, HistoryRangeChange};
+use super::history_ranges::HistoryRangeChange;
 use super::outcome::{InvalidCommand, Outcome};
-use super::row_codec::{self, HistoryRowRange, RowError};
-use super::{HISTORY_TRIM_PER_PUBLISH_MAX, OpenError, State};
+use super::row_codec::{self, RowError};
+use super::{OpenError, State};
 use crate::access::Directory;
-use crate::config::batch::StoredConfigVersions;
-use crate::config::change::{self, ConfigAndHistoryIds, VersionsAfterChange, VersionsBeforeChange};
-use crate::config::{
-    Authorship, ConfigChangeResult, ConfigHistoryRow, ConfigId, ConfigVersionMd5s, Entry, GrayVersions,
-    HistoryId, Operation, Publish, Removal,
-};
+use crate::config::change::ConfigAndHistoryIds;
+use crate::config::{ConfigId, Entry, GrayVersions, HistoryId};
 use crate::follow::SyncTask;
 use crate::injected_bugs;
 use crate::kinds::document::Documents;
@@ -485,131 +485,6 @@ impl State {
         }
     }
 
-    fn publish_config(
-        &mut self,
-        pending: &mut PendingChanges,
-        publish: &Publish,
-        index: Index,
-    ) -> Result<Outcome, ApplyError> {
-        let StoredConfigVersions { stable, grays } = self.current_config_versions(pending, &publish.key);
-        let before = VersionsBeforeChange {
-            stable: stable.as_deref(),
-            grays: &grays,
-            stores_all_attributes: Feature::FullAttributes.is_enabled_at_level(self.level),
-            secrets: &self.secrets,
-        };
-        let mut edit = match change::publish(before, publish, allocate_ids(index, 0)) {
-            Ok(edit) => edit,
-            Err(change::PublishRejection::CasMismatch) => return Ok(Outcome::CasMismatch),
-            Err(change::PublishRejection::Gray(error)) => return Ok(Outcome::GrayRefused(error)),
-            Err(change::PublishRejection::Secret(error)) => return Ok(Outcome::SecretRefused(error)),
-        };
-        self.release_secret_versions(pending, &publish.key, &publish.secrets)?;
-        let id = edit.history.config_id;
-        let outcome = match edit.history.operation {
-            Operation::Insert => Outcome::ConfigInserted(id),
-            _ => Outcome::ConfigUpdated(id),
-        };
-        if !publish.imported_history.is_empty()
-            && matches!((&edit.after, &stable), (VersionsAfterChange::Stable(_), None))
-        {
-            // History IDs must ascend, so this change gets an ID after those of the imported rows.
-            edit.history.id = allocate_ids(index, publish.imported_history.len() as u64).history;
-            self.store_imported_history(pending, publish, index)?;
-        }
-        self.store_config_change(
-            pending,
-            StoredConfigVersions { stable, grays },
-            edit,
-            &publish.authorship,
-            index,
-        )?;
-        Ok(outcome)
-    }
-
-    /// Seeds the history of a new config with the changes imported from another registry, unless a history already
-    /// exists. The rows get the same retention as new ones, regardless of their age.
-    fn store_imported_history(
-        &mut self,
-        pending: &mut PendingChanges,
-        publish: &Publish,
-        index: Index,
-    ) -> Result<(), ApplyError> {
-        let mut head = self.history_row_range(pending, &publish.key, None)?;
-        if !head.now.is_empty() {
-            return Ok(());
-        }
-        for (position, change) in publish.imported_history.iter().enumerate() {
-            let row = change.to_history_row(&publish.key, allocate_ids(index, position as u64));
-            let day = append_history(
-                &mut pending.batch,
-                &mut head.now,
-                &row,
-                false,
-                &publish.authorship,
-            );
-            self.trim_from.rewind_to_day(day);
-        }
-        pending.heads.insert(publish.key.clone(), head);
-        Ok(())
-    }
-
-    /// Removes a config version. Returns whether it existed.
-    fn remove_config(
-        &mut self,
-        pending: &mut PendingChanges,
-        removal: &Removal,
-        index: Index,
-        position: u64,
-    ) -> Result<bool, ApplyError> {
-        let StoredConfigVersions { stable, grays } = self.current_config_versions(pending, &removal.key);
-        let before = VersionsBeforeChange {
-            stable: stable.as_deref(),
-            grays: &grays,
-            stores_all_attributes: Feature::FullAttributes.is_enabled_at_level(self.level),
-            secrets: &self.secrets,
-        };
-        let Some(edit) = change::remove(before, removal, allocate_ids(index, position)) else {
-            return Ok(false);
-        };
-        self.store_config_change(
-            pending,
-            StoredConfigVersions { stable, grays },
-            edit,
-            &removal.authorship,
-            index,
-        )?;
-        Ok(true)
-    }
-
-    fn remove_config_batch(
-        &mut self,
-        pending: &mut PendingChanges,
-        configs: Vec<(ConfigKey, ConfigId)>,
-        authorship: &Authorship,
-        index: Index,
-    ) -> Result<Outcome, ApplyError> {
-        let selected = configs.into_iter().enumerate().filter(|(_, (key, id))| {
-            self.current_config_versions(pending, key)
-                .stable
-                .is_some_and(|it| it.id == *id)
-        });
-        let removal = |key| Removal {
-            key,
-            gray_name: None,
-            authorship: authorship.clone(),
-        };
-        let removals = Vec::from_iter(selected.map(|(position, (key, _))| (position, removal(key))));
-        if Feature::GrayRemoval.is_enabled_at_level(self.level) {
-            return self.remove_with_gray_versions(pending, removals.into_iter().map(|it| it.1), index);
-        }
-        let mut count = 0;
-        for (position, removal) in removals {
-            count += u32::from(self.remove_config(pending, &removal, index, position as u64)?);
-        }
-        Ok(Outcome::ConfigsRemoved(count))
-    }
-
     /// Appends a row to the audit log, adding the identity source of its user.
     fn append_audit_row(&mut self, pending: &mut PendingChanges, mut record: audit::Record) {
         let source = match &pending.access {
@@ -619,115 +494,6 @@ impl State {
         record.source = source.map_or_else(String::new, |source| source.to_string());
         record.release = pending.release;
         self.audit.append(&mut pending.batch, record);
-    }
-
-    /// Returns the current stable and gray versions of a config, including changes made by the log entries being
-    /// applied.
-    fn current_config_versions(&self, pending: &PendingChanges, key: &ConfigKey) -> StoredConfigVersions {
-        let stable = pending
-            .configs
-            .get(key)
-            .cloned()
-            .unwrap_or_else(|| self.reader.get(key));
-        let grays = pending
-            .grays
-            .get(key)
-            .cloned()
-            .unwrap_or_else(|| self.reader.gray_versions(key));
-        StoredConfigVersions { stable, grays }
-    }
-
-    /// Writes the new state of a config and the history row of the change.
-    fn store_config_change(
-        &mut self,
-        pending: &mut PendingChanges,
-        StoredConfigVersions { stable, grays }: StoredConfigVersions,
-        mut edit: ConfigChangeResult,
-        authorship: &Authorship,
-        index: Index,
-    ) -> Result<(), ApplyError> {
-        edit.history.release = pending.release;
-        let key = edit.history.key.clone();
-        let mut head = self.history_row_range(pending, &key, stable.as_deref())?;
-        let day = append_history(&mut pending.batch, &mut head.now, &edit.history, true, authorship);
-        self.trim_from.rewind_to_day(day);
-        if audit::is_config_change_audited(&edit, stable.as_deref(), &grays, self.level) {
-            let md5s = md5s_before_and_after(&edit.after, stable.as_deref(), &grays);
-            let record = audit::config_change_record(&edit.history, md5s, self.level);
-            self.append_audit_row(pending, record);
-        }
-        pending.heads.insert(key.clone(), head);
-        pending.digest -= replaced_version_digest(&edit.after, stable.as_deref(), &grays);
-        let stable = stable.map(|entry| entry.content_id());
-        let before = ConfigVersionMd5s { stable, grays };
-        let mut after = before.clone();
-        match edit.after {
-            VersionsAfterChange::Stable(detail) => {
-                after.stable = Some(detail.entry.content_id());
-                pending.digest += Digest::of_config(&detail.entry);
-                let row = row_codec::encode_config(&detail);
-                row_codec::put(&mut pending.batch, row_codec::CONFIGS, key.as_bytes(), &row);
-                pending.configs.insert(key.clone(), Some(Arc::new(detail.entry)));
-            }
-            VersionsAfterChange::NoStable => {
-                after.stable = None;
-                pending.batch.delete(row_codec::CONFIGS, key.as_bytes());
-                pending.configs.insert(key.clone(), None);
-            }
-            VersionsAfterChange::Gray(version, all) => {
-                pending.digest += Digest::of_gray_version(&version);
-                pending.batch.put(
-                    row_codec::GRAY_VERSIONS,
-                    &row_codec::gray_key(&key, &version.name),
-                    row_codec::encode_gray_version(&version),
-                );
-                after.grays = all.clone();
-                pending.grays.insert(key.clone(), all);
-            }
-            VersionsAfterChange::NoGray(name, all) => {
-                pending
-                    .batch
-                    .delete(row_codec::GRAY_VERSIONS, &row_codec::gray_key(&key, &name));
-                after.grays = all.clone();
-                pending.grays.insert(key.clone(), all);
-            }
-        }
-        if edit.affects_clients {
-            pending.done.events.push(Event::ConfigChanged {
-                key,
-                index,
-                before,
-                after,
-            });
-        }
-        Ok(())
-    }
-
-    /// Returns the row range of a config's history, including changes made by the log entries being applied.
-    /// `stable` is the current stable version of the config.
-    fn history_row_range(
-        &self,
-        pending: &PendingChanges,
-        key: &ConfigKey,
-        stable: Option<&Entry>,
-    ) -> Result<HistoryRangeChange, ApplyError> {
-        if let Some(head) = pending.heads.get(key) {
-            return Ok(*head);
-        }
-        let kept = match stable {
-            Some(entry) => history_ranges::unpack(entry.history),
-            None if self.orphans.may_contain(key) => None,
-            None => Some(HistoryRowRange::default()),
-        };
-        let head = match kept {
-            Some(head) => head,
-            None => history_ranges::look_up_history_range(
-                &self.tables,
-                key,
-                super::has_single_voter(self.membership.as_ref()),
-            )?,
-        };
-        Ok(HistoryRangeChange::new(head, stable.is_some()))
     }
 
     fn raise_feature_level(
@@ -768,192 +534,6 @@ impl State {
         }
         Ok(Outcome::FeatureLevel(self.level))
     }
-
-    /// Writes the pending changes, then makes them visible to readers.
-    fn commit(&mut self, pending: PendingChanges, done: &mut AppliedEntries) -> Result<(), ApplyError> {
-        let PendingChanges {
-            tables: _,
-            mut batch,
-            point,
-            mut configs,
-            grays,
-            heads,
-            namespaces,
-            access,
-            sync_task,
-            documents,
-            naming: _,
-            digest,
-            proposals_changed,
-            secrets_changed,
-            release: _,
-            points,
-            done: part,
-        } = pending;
-        let Some(point) = point else { return Ok(()) };
-        for (key, HistoryRangeChange { now, .. }) in &heads {
-            if now.is_empty() {
-                batch.delete(row_codec::HISTORY_RANGES, key.as_bytes());
-            } else {
-                row_codec::put(
-                    &mut batch,
-                    row_codec::HISTORY_RANGES,
-                    key.as_bytes(),
-                    &row_codec::encode_history_row_range(*now),
-                );
-            }
-        }
-        self.write_sessions(&mut batch);
-        self.audit.store_row_range(&mut batch);
-        batch.commit(point)?;
-        self.applied = point;
-        self.update_cached_history_ranges(&heads, &mut configs);
-        self.digest = digest;
-        self.reader.record_digests(points);
-        if let Some(sync_task) = sync_task {
-            self.reader.set_sync_task(sync_task);
-        }
-        if let Some(documents) = documents {
-            self.reader.set_documents(documents);
-        }
-        if secrets_changed {
-            self.reader.set_secrets(Arc::clone(&self.secrets));
-        }
-        if proposals_changed {
-            self.reader.set_rules_and_proposals(&self.rules, &self.proposals);
-        }
-        self.reader
-            .publish_changes(configs, grays, namespaces, access, point.id.index, self.level);
-        done.applied.extend(part.applied);
-        done.events.extend(part.events);
-        if proposals_changed {
-            let index = point.id.index;
-            done.events.push(Event::ProposalsChanged { index });
-        }
-        Ok(())
-    }
-
-    /// Updates the cached row ranges of changed config histories. A range is cached with the stable version
-    /// of its config, if there is one.
-    fn update_cached_history_ranges(
-        &mut self,
-        heads: &HashMap<ConfigKey, HistoryRangeChange, RandomSeedHashBuilder>,
-        configs: &mut HashMap<ConfigKey, Option<Arc<Entry>>, RandomSeedHashBuilder>,
-    ) {
-        for (key, change) in heads {
-            let mark = history_ranges::pack(change.now);
-            let stable = if let Some(changed) = configs.get_mut(key) {
-                changed.as_mut()
-            } else if let Some(entry) = self.reader.get(key) {
-                // A gray version changed or the history was trimmed. Only the history row range cached with the stable
-                // version needs an update.
-                configs.entry(key.clone()).or_insert(Some(entry)).as_mut()
-            } else {
-                None
-            };
-            self.orphans.update_for_change(key, change, stable.is_some());
-            if let Some(entry) = stable {
-                Arc::make_mut(entry).history = mark;
-            }
-        }
-    }
-
-    fn write_sessions(&mut self, batch: &mut TablesBatch) {
-        let changes = self.sessions.take_dirty_rows();
-        for node in changes.sessions {
-            if let Some(session) = self.sessions.get(node) {
-                batch.put(
-                    row_codec::SESSIONS,
-                    &row_codec::session_key(node),
-                    row_codec::encode_session(session),
-                );
-            }
-        }
-        for (node, block) in changes.blocks {
-            let outcomes = self
-                .sessions
-                .get(node)
-                .and_then(|session| row_codec::encode_outcome_block(session.outcomes_in_block(block)));
-            match outcomes {
-                Some(row) => row_codec::put(
-                    batch,
-                    row_codec::OPERATION_OUTCOMES,
-                    &row_codec::outcome_block_key(node, block),
-                    &row,
-                ),
-                None => batch.delete(
-                    row_codec::OPERATION_OUTCOMES,
-                    &row_codec::outcome_block_key(node, block),
-                ),
-            }
-        }
-    }
-}
-
-impl HistoryRowRange {
-    pub(super) fn len(self) -> u64 {
-        self.next - self.oldest
-    }
-
-    pub(super) fn is_empty(self) -> bool {
-        self.oldest == self.next
-    }
-
-    /// Resets the row range of an empty config history, so that its numbering restarts. An empty range is not stored,
-    /// so the cached range must be reset immediately. Otherwise the next sequence number would depend on batch
-    /// boundaries, and nodes would diverge.
-    fn reset_if_empty(self) -> HistoryRowRange {
-        if self.is_empty() {
-            HistoryRowRange::default()
-        } else {
-            self
-        }
-    }
-}
-
-/// Appends a row to a history and removes the oldest rows beyond the config's history limit. `is_own` is false for a
-/// change imported from another registry. Returns the day of the row.
-fn append_history(
-    batch: &mut TablesBatch,
-    head: &mut HistoryRowRange,
-    row: &ConfigHistoryRow,
-    is_own: bool,
-    authorship: &Authorship,
-) -> u64 {
-    let key = &row.key;
-    let written_ms = if is_own { row.at_ms } else { authorship.now_ms };
-    // The days of the rows never decrease within a config's history, regardless of the proposers' clocks. So a trim
-    // only ever removes rows from the start of a history.
-    let day = if head.is_empty() {
-        epoch_day(written_ms)
-    } else {
-        epoch_day(written_ms).max(head.day)
-    };
-    let history_key = row_codec::history_key(key, head.next);
-    row_codec::put(
-        batch,
-        row_codec::HISTORY,
-        &history_key,
-        &row_codec::encode_history_row(row, day, is_own),
-    );
-    if day != head.day || head.is_empty() {
-        batch.put(
-            row_codec::HISTORY_DAY_INDEX,
-            &row_codec::history_day_key(day, key),
-            [],
-        );
-    }
-    head.day = day;
-    head.next += 1;
-    for _ in 0..HISTORY_TRIM_PER_PUBLISH_MAX {
-        if head.len() <= u64::from(authorship.history_max) {
-            break;
-        }
-        batch.delete(row_codec::HISTORY, &row_codec::history_key(key, head.oldest));
-        head.oldest += 1;
-    }
-    *head = head.reset_if_empty();
-    day
 }
 
 /// Returns the lowest config or history ID that the log entry at `index` can allocate.
@@ -975,47 +555,4 @@ pub(super) fn allocate_ids(index: Index, position: u64) -> ConfigAndHistoryIds {
         config: ConfigId(number),
         history: HistoryId(number),
     }
-}
-
-/// Returns the MD5s of the affected config version before and after a change.
-fn md5s_before_and_after(
-    after: &VersionsAfterChange,
-    stable: Option<&Entry>,
-    grays: &GrayVersions,
-) -> audit::Md5Change {
-    let gray = |name| grays.by_name(name).map(|gray| gray.md5);
-    let stable = stable.map(|entry| entry.md5);
-    let (old, new) = match after {
-        VersionsAfterChange::Stable(detail) => (stable, Some(detail.entry.md5)),
-        VersionsAfterChange::NoStable => (stable, None),
-        VersionsAfterChange::Gray(version, _) => (gray(&version.name), Some(version.md5)),
-        VersionsAfterChange::NoGray(name, _) => (gray(name), None),
-    };
-    audit::Md5Change { old, new }
-}
-
-/// Digest of the config version that a change replaces or removes; zero if there was none.
-fn replaced_version_digest(
-    after: &VersionsAfterChange,
-    stable: Option<&Entry>,
-    grays: &GrayVersions,
-) -> Digest {
-    let gray = |name| grays.by_name(name).map(|gray| Digest::of_gray_version(gray));
-    let before = match after {
-        VersionsAfterChange::Stable(_) | VersionsAfterChange::NoStable => stable.map(Digest::of_config),
-        VersionsAfterChange::Gray(version, _) => gray(&version.name),
-        VersionsAfterChange::NoGray(name, _) => gray(name),
-    };
-    before.unwrap_or_default()
-}
-
-/// Converts a time to days since the Unix epoch, in UTC. Earlier times map to day 0.
-pub(super) fn epoch_day(ms: i64) -> u64 {
-    ms.div_euclid(DAY_MS).try_into().unwrap_or(0)
-}
-
-/// First millisecond after a day; `i64::MAX` for days beyond the range of the clock.
-pub(super) fn day_end_ms(day: u64) -> i64 {
-    let next = i64::try_from(day).unwrap_or(i64::MAX).saturating_add(1);
-    next.saturating_mul(DAY_MS)
 }

@@ -1,0 +1,116 @@
+//! Appends changes to the history of a config, and keeps track of its row range.
+
+use storage::TablesBatch;
+
+use super::{ApplyError, DAY_MS, PendingChanges};
+use crate::config::{Authorship, ConfigHistoryRow, Entry};
+use crate::model::ConfigKey;
+use crate::state::State;
+use crate::state::history_ranges::{self, HistoryRangeChange};
+use crate::state::row_codec::{self, HistoryRowRange};
+
+impl State {
+    /// Returns the row range of a config's history, including changes made by the log entries being applied.
+    /// `stable` is the current stable version of the config.
+    pub(super) fn history_row_range(
+        &self,
+        pending: &PendingChanges,
+        key: &ConfigKey,
+        stable: Option<&Entry>,
+    ) -> Result<HistoryRangeChange, ApplyError> {
+        if let Some(head) = pending.heads.get(key) {
+            return Ok(*head);
+        }
+        let kept = match stable {
+            Some(entry) => history_ranges::unpack(entry.history),
+            None if self.orphans.may_contain(key) => None,
+            None => Some(HistoryRowRange::default()),
+        };
+        let head = match kept {
+            Some(head) => head,
+            None => history_ranges::look_up_history_range(
+                &self.tables,
+                key,
+                crate::state::has_single_voter(self.membership.as_ref()),
+            )?,
+        };
+        Ok(HistoryRangeChange::new(head, stable.is_some()))
+    }
+}
+
+impl HistoryRowRange {
+    pub(in crate::state) fn len(self) -> u64 {
+        self.next - self.oldest
+    }
+
+    pub(in crate::state) fn is_empty(self) -> bool {
+        self.oldest == self.next
+    }
+
+    /// Resets the row range of an empty config history, so that its numbering restarts. An empty range is not stored,
+    /// so the cached range must be reset immediately. Otherwise the next sequence number would depend on batch
+    /// boundaries, and nodes would diverge.
+    fn reset_if_empty(self) -> HistoryRowRange {
+        if self.is_empty() {
+            HistoryRowRange::default()
+        } else {
+            self
+        }
+    }
+}
+
+/// Appends a row to a history and removes the oldest rows beyond the config's history limit. `is_own` is false for a
+/// change imported from another registry. Returns the day of the row.
+pub(super) fn append_history(
+    batch: &mut TablesBatch,
+    head: &mut HistoryRowRange,
+    row: &ConfigHistoryRow,
+    is_own: bool,
+    authorship: &Authorship,
+) -> u64 {
+    let key = &row.key;
+    let written_ms = if is_own { row.at_ms } else { authorship.now_ms };
+    // The days of the rows never decrease within a config's history, regardless of the proposers' clocks. So a trim
+    // only ever removes rows from the start of a history.
+    let day = if head.is_empty() {
+        epoch_day(written_ms)
+    } else {
+        epoch_day(written_ms).max(head.day)
+    };
+    let history_key = row_codec::history_key(key, head.next);
+    row_codec::put(
+        batch,
+        row_codec::HISTORY,
+        &history_key,
+        &row_codec::encode_history_row(row, day, is_own),
+    );
+    if day != head.day || head.is_empty() {
+        batch.put(
+            row_codec::HISTORY_DAY_INDEX,
+            &row_codec::history_day_key(day, key),
+            [],
+        );
+    }
+    head.day = day;
+    head.next += 1;
+    for _ in 0..HISTORY_TRIM_PER_PUBLISH_MAX {
+        if head.len() <= u64::from(authorship.history_max) {
+            break;
+        }
+        batch.delete(row_codec::HISTORY, &row_codec::history_key(key, head.oldest));
+        head.oldest += 1;
+    }
+    *head = head.reset_if_empty();
+    day
+}
+
+/// Converts a time to days since the Unix epoch, in UTC. Earlier times map to day 0.
+pub(in crate::state) fn epoch_day(ms: i64) -> u64 {
+    ms.div_euclid(DAY_MS).try_into().unwrap_or(0)
+}
+
+/// First millisecond after a day; `i64::MAX` for days beyond the range of the clock.
+pub(in crate::state) fn day_end_ms(day: u64) -> i64 {
+    let next = i64::try_from(day).unwrap_or(i64::MAX).saturating_add(1);
+    next.saturating_mul(DAY_MS)
+}
