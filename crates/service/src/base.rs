@@ -1,5 +1,6 @@
 //! The infrastructure that all use cases share: the caller, the Raft log, and the state of this node.
 
+pub(crate) mod blocking;
 pub(super) mod bugs;
 pub mod caller;
 pub(super) mod dependencies;

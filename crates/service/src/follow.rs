@@ -71,7 +71,7 @@ const MARKER_READ_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 pub struct RegistrySync {
     log: ReplicatedLog,
-    state: Arc<Reader>,
+    pub(crate) state: Arc<Reader>,
     node: Arc<ThisNode>,
     /// Wakes the registry sync loops.
     changes: Arc<LocalChanges>,

@@ -26,6 +26,7 @@ use parking_lot::Mutex;
 use super::base::read_index::ReadPoint;
 use super::config::listen::ConfigStateSource as _;
 use super::services::Services;
+use crate::base::blocking::run_blocking;
 use domain::access::VisibilityFilter;
 use domain::model::GroupedKey;
 use engine::clock;
@@ -195,8 +196,7 @@ impl Services {
         };
         let services = Arc::clone(self);
         let pattern = pattern.clone();
-        let found = tokio::task::spawn_blocking(move || K::find_matches(&services, &pattern));
-        let found = found.await.map_err(|panic| Error::Internal(panic.to_string()))?;
+        let found = run_blocking(move || K::find_matches(&services, &pattern)).await?;
         K::watch_registry(self).finish_search(text, started, found);
         Ok(())
     }

@@ -16,10 +16,11 @@ use super::access::secrets::SecretAccess;
 use super::access::{Access, AccessRequirement, ApiArea, Identity};
 use super::base::caller::Caller;
 use super::base::dependencies::SharedDependencies;
-use super::base::error_mapping::{table_read_error, unexpected_outcome_error};
+use super::base::error_mapping::unexpected_outcome_error;
 use super::base::log::ReplicatedLog;
 use super::secret_resolver::SecretResolver;
 use super::syntax::SyntaxChecker;
+use crate::base::blocking::read_storage;
 use domain::access::Action;
 use domain::config::batch::{BatchStepError, BatchStepOperation, BatchStepPrecondition};
 use domain::model::NamespaceId;
@@ -27,7 +28,7 @@ use domain::proposal::{
     Edit, Proposal, ProposalError, ProposedChange, ProposedRules, RULES_MAX, ScheduledTime,
 };
 use domain::secret::{PinnedVersion, SecretId};
-use domain::state::{BATCH_STEPS_MAX, Command, Feature, Outcome, ProposalEdit, ReadError, Reader};
+use domain::state::{BATCH_STEPS_MAX, Command, Feature, Outcome, ProposalEdit, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 
@@ -123,8 +124,7 @@ impl Proposals {
     pub async fn dry_run_edit(&self, caller: &Caller, mut edit: ProposalEdit) -> Result<Vec<String>> {
         self.prepare_edit(caller, &mut edit).await?;
         let author = caller.author();
-        self.read_storage(move |state| state.preview_warnings(edit, &author))
-            .await
+        read_storage(&self.state, move |state| state.preview_warnings(edit, &author)).await
     }
 
     /// Validates and authorizes an edit, and fills in the fields that the server determines, such as preconditions.
@@ -335,12 +335,12 @@ self.check_predecessors_approved(existing.clone()).await?;
         let changes = proposed_changes.clone();
         let at_ms = time.at_ms;
         let find_outdated = move |state: &Reader| state.outdated_predecessor(id, &changes, at_ms);
-        if let Some(outdated) = self.read_storage(find_outdated).await? {
+        if let Some(outdated) = read_storage(&self.state, find_outdated).await? {
             return Err(Error::Invalid(format!(
                 "proposal {outdated} is outdated, and this release would fail with it: withdraw it first"
             )));
         }
-        let scheduled = self.read_storage(Reader::scheduled_proposals).await?;
+        let scheduled = read_storage(&self.state, Reader::scheduled_proposals).await?;
         match scheduled
             .iter()
             .find(|other| other.id != id && other.has_common_target(&proposed_changes))
@@ -393,7 +393,7 @@ self.check_predecessors_approved(existing.clone()).await?;
             };
             state.schedule_conflicting_with_undo(id, &steps, at_ms)
         };
-        match self.read_storage(find_conflict).await? {
+        match read_storage(&self.state, find_conflict).await? {
             None => Ok(()),
             Some(other) => Err(Error::Invalid(format!(
                 "proposal {other} is scheduled for the same gray release, and an undo behind a gray step cannot lower \
@@ -405,7 +405,7 @@ self.check_predecessors_approved(existing.clone()).await?;
     /// A scheduled proposal is approved as the successor of the one before it, so its approvals do not cover that one.
     async fn check_predecessors_approved(&self, proposal: Proposal) -> Result<()> {
         let find = move |state: &Reader| state.unapproved_predecessor(&proposal, clock::wall_ms());
-        match self.read_storage(find).await? {
+        match read_storage(&self.state, find).await? {
             None => Ok(()),
             Some(id) => Err(Error::Conflict(format!(
                 "this proposal builds on proposal {id}, which is not approved yet"
@@ -423,14 +423,13 @@ self.check_predecessors_approved(existing.clone()).await?;
         let id = proposal.id;
         let fallback_proposal = proposal.clone();
         // Read the proposal again: publishing another proposal that was due at the same time may have rebased it.
-        if self
-            .read_storage(move |state| {
-                state.is_rotation_outdated(
-                    &state.proposal(id)?.unwrap_or(fallback_proposal),
-                    clock::wall_ms(),
-                )
-            })
-            .await?
+        if read_storage(&self.state, move |state| {
+            state.is_rotation_outdated(
+                &state.proposal(id)?.unwrap_or(fallback_proposal),
+                clock::wall_ms(),
+            )
+        })
+        .await?
         {
             return Err(rejection_error(ProposalError::RotationOutdated));
         }
@@ -441,10 +440,7 @@ self.check_predecessors_approved(existing.clone()).await?;
                 .await
                 .map(|()| false);
         }
-        for step in self
-            .read_storage(move |state| state.proposal_contents(id))
-            .await?
-        {
+        for step in read_storage(&self.state, move |state| state.proposal_contents(id)).await? {
             if let BatchStepOperation::Publish(mut publish) = step.change {
                 for request in publish
                     .secrets
@@ -522,20 +518,8 @@ self.check_predecessors_approved(existing.clone()).await?;
     }
 
     async fn require_proposal(&self, id: u64) -> Result<Proposal> {
-        let proposal = self.read_storage(move |state| state.proposal(id)).await?;
+        let proposal = read_storage(&self.state, move |state| state.proposal(id)).await?;
         proposal.ok_or_else(|| rejection_error(ProposalError::Missing))
-    }
-
-    /// Reads from storage on a blocking thread.
-    async fn read_storage<T: Send + 'static>(
-        &self,
-        read: impl FnOnce(&Reader) -> std::result::Result<T, ReadError> + Send + 'static,
-    ) -> Result<T> {
-        let state = Arc::clone(&self.state);
-        let task_result = tokio::task::spawn_blocking(move || read(&state)).await;
-        task_result
-            .map_err(|error| Error::Internal(error.to_string()))?
-            .map_err(table_read_error)
     }
 }
 

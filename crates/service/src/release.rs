@@ -30,12 +30,13 @@ pub use self::model::{Release, ValidatedPublish};
 use super::access::{Access, AccessRequirement};
 use super::base::caller::Caller;
 use super::base::dependencies::SharedDependencies;
-use super::base::error_mapping::{table_read_error, unexpected_outcome_error};
+use super::base::error_mapping::unexpected_outcome_error;
 use super::base::log::ReplicatedLog;
 use super::base::release_options::ProposalOptions;
 use super::proposals::Proposals;
 use super::secret_resolver::SecretResolver;
 use super::syntax::SyntaxChecker;
+use crate::base::blocking::read_storage;
 use domain::access::{Action, Resource};
 use domain::config::GrayError;
 use domain::config::batch::{BatchStepError, BatchStepOperation};
@@ -58,7 +59,7 @@ pub struct Releases {
     /// Memory that this node may use; 0 if it is not known.
     memory_bytes: usize,
     log: ReplicatedLog,
-    state: Arc<Reader>,
+    pub(crate) state: Arc<Reader>,
     pub(crate) access: Arc<Access>,
     proposals: Arc<Proposals>,
     /// Resolves references to secrets.
@@ -382,9 +383,8 @@ impl Releases {
     /// entire release and needs the permissions for all of it.
     async fn check_release_author(&self, caller: &Caller, id: u64) -> Result<()> {
         self.log.catch_up().await?;
-        let state = Arc::clone(&self.state);
         let user = caller.user().to_owned();
-        let audit_search = tokio::task::spawn_blocking(move || {
+        let audit_search = read_storage(&self.state, move |state| {
             let mut is_author = false;
             let mut scanned_rows = 0;
             let scan_result = state.for_each_audit_row(None, |_, record| {
@@ -398,10 +398,7 @@ impl Releases {
             });
             scan_result.map(|()| is_author && id != 0)
         });
-        let audit_search = audit_search
-            .await
-            .map_err(|error| Error::Internal(error.to_string()))?;
-        if audit_search.map_err(table_read_error)? {
+        if audit_search.await? {
             Ok(())
         } else {
             Err(Error::Invalid(

@@ -9,9 +9,9 @@ use zeroize::Zeroizing;
 use super::base::caller::Caller;
 use super::base::dependencies::SharedDependencies;
 use super::base::documents::SettingsDocumentStore;
-use super::base::error_mapping::table_read_error;
 use super::base::log::ReplicatedLog;
 use super::namespace::Namespaces;
+use crate::base::blocking::{read_storage, run_blocking};
 use domain::config::{Publish, VersionSelector};
 use domain::model::{Attributes, NamespaceId, validate};
 use domain::secret::reference;
@@ -166,13 +166,9 @@ impl SyntaxChecker {
     /// The attributes that the config had when it last had the published content; `None` if its history does not have
     /// it.
     pub(super) async fn attributes_in_history(&self, publish: &Publish) -> Result<Option<Arc<Attributes>>> {
-        let state = Arc::clone(&self.state);
         let key = publish.key.clone();
         let md5 = publish.md5;
-        let found = tokio::task::spawn_blocking(move || state.history_attributes(&key, md5)).await;
-        found
-            .map_err(|error| Error::Internal(error.to_string()))?
-            .map_err(table_read_error)
+        read_storage(&self.state, move |state| state.history_attributes(&key, md5)).await
     }
 }
 
@@ -186,9 +182,9 @@ async fn find_syntax_error(format: Format, content: Bytes) -> Result<Option<Stri
 /// Parses content on a blocking thread.
 pub(super) async fn run_parser<T: Send + 'static>(parse: impl FnOnce() -> T + Send + 'static) -> Result<T> {
     let permit = CHECK_PERMITS.acquire().await;
-    let parsed = tokio::task::spawn_blocking(move || {
+    run_blocking(move || {
         let _permit = permit;
         parse()
-    });
-    parsed.await.map_err(|error| Error::Internal(error.to_string()))
+    })
+    .await
 }

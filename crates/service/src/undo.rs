@@ -9,10 +9,11 @@ use super::base::caller::Caller;
 use super::config::undo::{ConfigUndoPlan, UndoItem};
 use super::release::{Release, ReleaseResult};
 use super::services::Services;
+use crate::base::blocking::run_blocking;
 use domain::config::Rotation;
 use domain::model::NamespaceId;
 use domain::state::Feature;
-use engine::error::{Error, Result};
+use engine::error::Result;
 
 /// The releases to revert.
 #[derive(Clone, Debug)]
@@ -65,16 +66,13 @@ impl Services {
         self.configs.log.catch_up().await?;
         let services = Arc::clone(self);
         let planning_caller = caller.clone();
-        let planning_task = tokio::task::spawn_blocking(move || {
-            services.plan_undo(&planning_caller, namespace.as_ref(), target)
-        });
+        let planning_task =
+            run_blocking(move || services.plan_undo(&planning_caller, namespace.as_ref(), target));
         let UndoPlan {
             release_parts,
             rotations,
             mut result,
-        } = planning_task
-            .await
-            .map_err(|error| Error::Internal(error.to_string()))??;
+        } = planning_task.await??;
         let Some(oldest_id) = result.undoes.first().filter(|_| !result.changes.is_empty()) else {
             return Ok(None);
         };

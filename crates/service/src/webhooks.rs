@@ -53,6 +53,7 @@ use super::base::error_mapping::table_read_error;
 use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;
 use super::peer_queries::PeerQuerier;
+use crate::base::blocking::read_storage;
 use domain::kinds::StoredKind;
 use domain::kinds::document::DocumentSnapshot;
 pub use domain::kinds::document::WEBHOOKS_MAX as HOOKS_MAX;
@@ -302,10 +303,8 @@ impl Webhooks {
 
     /// The audit log row ID that the next change will have.
     async fn next_audit_row_id(&self) -> Result<u64> {
-        let state = Arc::clone(&self.state);
-        let end = tokio::task::spawn_blocking(move || state.audit_rows_from_id(u64::MAX, 0)).await;
-        let end = end.map_err(|error| Error::Internal(error.to_string()))?;
-        Ok(end.map_err(table_read_error)?.next)
+        let end = read_storage(&self.state, |state| state.audit_rows_from_id(u64::MAX, 0)).await?;
+        Ok(end.next)
     }
 
     /// Changes a webhook.

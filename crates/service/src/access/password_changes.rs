@@ -3,6 +3,7 @@
 use super::Identity;
 use super::accounts::{AccessChange, Accounts};
 use super::users::local_password_hash;
+use crate::base::blocking::run_blocking;
 use crate::base::caller::Caller;
 use crate::base::error_mapping::table_read_error;
 use domain::access::{Directory, DirectoryEdit, PasswordHash};
@@ -94,13 +95,11 @@ impl Accounts {
                 .map_err(|error| Error::Invalid(error.to_string()))?;
         }
         let password = password.to_owned();
-        let hashing = tokio::task::spawn_blocking(move || match current {
+        let hashing = run_blocking(move || match current {
             Some(current) if current.verify(&password) => Ok(current),
             _ => PasswordHash::from_password(&password),
         });
-        let hash = hashing
-            .await
-            .map_err(|error| Error::Internal(error.to_string()))?;
+        let hash = hashing.await?;
         hash.map_err(|error| Error::Invalid(error.to_string()))
     }
 }

@@ -8,8 +8,8 @@ use std::fmt::Display;
 use std::sync::Arc;
 
 use super::accounts::{AccessChange, Accounts, ChangeEffect, RolePermission};
+use crate::base::blocking::read_storage;
 use crate::base::caller::Caller;
-use crate::base::error_mapping::table_read_error;
 use domain::access::{
     ADMINISTRATOR_ROLE, Actions, Directory, DirectoryEdit, is_secret_pattern, normalize_pattern,
     patterns_overlap, token_name_of,
@@ -231,12 +231,10 @@ impl Accounts {
 
     /// Names the scheduled proposals that would have been published with the users and permissions in `before`.
     async fn failing_schedules_warning(&self, before: Arc<Directory>) -> Option<String> {
-        let state = Arc::clone(&self.state);
-        let read = tokio::task::spawn_blocking(move || {
-            let failing = state.schedules_failing_since(&before, clock::wall_ms());
-            failing.map_err(table_read_error)
+        let read = read_storage(&self.state, move |state| {
+            state.schedules_failing_since(&before, clock::wall_ms())
         });
-        match read.await.unwrap_or_else(|error| Err(Error::Internal(error.to_string()))) {
+        match read.await {
             Ok(ids) => name_list(ids).map(|ids| {
                 format!("these scheduled proposals will now fail, unless they are scheduled and approved again: {ids}")
             }),

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::mcp::McpServers;
-use super::resources::run_blocking;
 use super::store::referenced_service_key;
+use crate::base::blocking::run_blocking;
 use crate::base::caller::Caller;
 use crate::base::failure_log::FailureLog;
 use crate::naming::NewInstance;

@@ -8,6 +8,7 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::Semaphore;
 
 use super::store::{AiStore, retry_on_conflict};
+use crate::base::blocking::run_blocking;
 use crate::base::caller::Caller;
 use crate::base::error_mapping::table_read_error;
 use crate::release::{Release, ReleaseResult};
@@ -167,12 +168,6 @@ pub fn check_text_length(name: &str, text: &str) -> Result<()> {
         )));
     }
     Ok(())
-}
-
-/// Runs long work on the blocking thread pool.
-pub(super) async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T> {
-    let done = tokio::task::spawn_blocking(work).await;
-    done.map_err(|error| Error::Internal(error.to_string()))
 }
 
 /// Maximum number of uploads that are unpacked concurrently. Each uses up to 150 MiB. Additional uploads are rejected,

@@ -6,8 +6,9 @@ use bytes::Bytes;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use super::resources::{AiResources, check_text_length, rejection_error, run_blocking};
+use super::resources::{AiResources, check_text_length, rejection_error};
 use super::store::retry_on_conflict;
+use crate::base::blocking::run_blocking;
 use crate::base::caller::Caller;
 use crate::release::ReleaseResult;
 use domain::ai::copy::ExportedAiVersion;

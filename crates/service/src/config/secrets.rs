@@ -9,6 +9,7 @@ use serde::Serialize;
 use super::Configs;
 use crate::access::CallerPermissions;
 use crate::access::secrets::SecretAccess;
+use crate::base::blocking::read_storage;
 use crate::base::caller::Caller;
 use crate::base::error_mapping::{table_read_error, unexpected_outcome_error};
 use crate::clients::ClientMetricsRequest;
@@ -288,13 +289,8 @@ impl SecretStore<'_> {
         if !caller.release_options.is_dry_run {
             return self.propose(caller, id, SecretEdit::Remove).await.map(drop);
         }
-        let state = Arc::clone(&self.0.state);
         let secret = id.clone();
-        let is_in_use = tokio::task::spawn_blocking(move || state.is_secret_in_use(&secret)).await;
-        if is_in_use
-            .map_err(|error| Error::Internal(error.to_string()))?
-            .map_err(table_read_error)?
-        {
+        if read_storage(&self.0.state, move |state| state.is_secret_in_use(&secret)).await? {
             Err(rejection_error(id, SecretError::InUse))
         } else {
             Ok(())

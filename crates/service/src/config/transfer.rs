@@ -13,6 +13,7 @@ use serde::Serialize;
 
 use super::Configs;
 use super::{PublishRequest, RawConfigName};
+use crate::base::blocking::run_blocking;
 use crate::base::caller::Caller;
 use crate::release::{Release, ReleaseResult, ValidatedPublish};
 use domain::access::{Action, Resource, VisibilityFilter};
@@ -192,11 +193,11 @@ impl Configs {
             let places = begin..end.min(begin + WRITE_CONCURRENCY);
             let Some(mut opened) = archive.take() else { break };
             // Contents are unpacked on a blocking thread.
-            let read = tokio::task::spawn_blocking(move || {
+            let read = run_blocking(move || {
                 let read: Vec<_> = places.map(|place| opened.read_config(place, bytes_max)).collect();
                 (opened, read)
             });
-            let (opened, read) = read.await.map_err(|error| Error::Internal(error.to_string()))?;
+            let (opened, read) = read.await?;
             archive = Some(opened);
             let some = names.iter().skip(begin).zip(read);
             let some: Vec<_> = some.map(|(about, item)| (*about, item)).collect();

@@ -1,7 +1,6 @@
 //! Imports users, roles and permissions.
 
 use std::collections::HashSet;
-use std::sync::Arc;
 
 use migration::item::{Permission, Role, User};
 use migration::report::PUBLIC_PASSWORD_REASON;
@@ -12,7 +11,7 @@ use super::revocations::Revocations;
 use super::{ImportOptions, ImportStep, ItemImportResult, Outcome};
 use crate::access::Access;
 use crate::access::accounts::check_name;
-use crate::base::error_mapping::table_read_error;
+use crate::base::blocking::{read_storage, run_blocking};
 use domain::access::{Actions, DirectoryEdit, DirectoryError, PasswordHash};
 use domain::kinds::Action as AuditAction;
 use engine::error::{Error, Result};
@@ -86,10 +85,7 @@ impl Access {
             return Ok(ItemImportResult::new(Outcome::Equal, REVOKED_REASON));
         }
         let name = it.user.clone();
-        let checking = tokio::task::spawn_blocking(move || hash.is_publicly_known(&name));
-        let is_public = checking
-            .await
-            .map_err(|error| Error::Internal(error.to_string()))?;
+        let is_public = run_blocking(move || hash.is_publicly_known(&name)).await?;
         if is_public && outcome != Outcome::Created {
             return Ok(ItemImportResult::new(
                 Outcome::Equal,
@@ -115,12 +111,7 @@ impl Access {
         if options.ignores_base {
             return Ok(false);
         }
-        let state = Arc::clone(&self.state);
-        let read = || async move {
-            let scan = tokio::task::spawn_blocking(move || Revocations::read(&state)).await;
-            scan.map_err(|error| Error::Internal(error.to_string()))?
-                .map_err(table_read_error)
-        };
+        let read = || read_storage(&self.state, Revocations::read);
         let revocations = options.accounts.revocations.get_or_try_init(read).await?;
         Ok(entries
             .iter()

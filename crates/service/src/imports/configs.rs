@@ -1,7 +1,6 @@
 //! Imports configs, with their history and gray versions.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use client::Attributes;
 use migration::item::{
@@ -9,13 +8,13 @@ use migration::item::{
 };
 
 use super::{ImportOptions, ImportStep, ItemImportResult, Outcome};
-use crate::base::error_mapping::table_read_error;
+use crate::base::blocking::read_storage;
 use crate::config::{Configs, NewGrayVersion, PublishRequest, RawConfigName};
 use domain::config::gray_base::{BaseUpdate, UNKNOWN_BASE};
 use domain::config::{self, ImportedChange, RuleKind};
 use domain::model::{ConfigKey, Md5, NamespaceId, PageRequest};
 use domain::state::{Feature, IMPORTED_HISTORY_MAX};
-use engine::error::{Error, Result};
+use engine::error::Result;
 
 /// A `casMd5` value that matches no content, so the config is written only if it does not exist.
 const CREATE_ONLY_MD5: &str = "0";
@@ -67,16 +66,12 @@ impl Configs {
 
     /// Whether the beta version of a config was last published by an import.
     pub(super) async fn is_imported_beta(&self, key: &ConfigKey) -> Result<bool> {
-        let state = Arc::clone(&self.state);
         let key = key.clone();
         let page = PageRequest {
             number: 1,
             size: SCANNED_CHANGES_MAX,
         };
-        let changes = tokio::task::spawn_blocking(move || state.history(&key, page)).await;
-        let changes = changes
-            .map_err(|error| Error::Internal(error.to_string()))?
-            .map_err(table_read_error)?;
+        let changes = read_storage(&self.state, move |state| state.history(&key, page)).await?;
         let is_beta = |selector: &config::VersionSelector| matches!(selector, config::VersionSelector::Gray { name, .. } if &**name == "beta");
         let newest = changes.items.into_iter().find(|change| is_beta(&change.version));
         Ok(newest.is_some_and(|change| is_import_message(&change.message)))

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::{ImportJobs, ImportOptions, ImportSource, Outcome};
+use crate::base::blocking::run_blocking;
 use crate::base::caller::{Caller, Identity};
 use crate::follow::RegistryAddress;
 use domain::access::{ADMINISTRATOR_ROLE, DirectoryEdit, PasswordHash};
@@ -90,9 +91,7 @@ impl ImportJobs {
                         "RNACOS_INIT_ADMIN_PASSWORD replaces the imported password of {user}: applications that log in as this user need the new one"
                     );
                 }
-                let hash =
-                    tokio::task::spawn_blocking(move || PasswordHash::from_password(password.expose())).await;
-                let hash = hash.map_err(|error| Error::Internal(error.to_string()))?;
+                let hash = run_blocking(move || PasswordHash::from_password(password.expose())).await?;
                 (
                     user.into(),
                     hash.map_err(|error| Error::Invalid(error.to_string()))?,

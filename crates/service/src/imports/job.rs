@@ -18,6 +18,7 @@ use tokio::time::sleep;
 
 use super::source::ImportSource;
 use super::{ImportOptions, Importer, ItemImportResult};
+use crate::base::blocking::read_storage;
 use crate::base::dependencies::SharedDependencies;
 use crate::base::node::ThisNode;
 use crate::peer_queries::{PeerQuerier, PeerQuery};
@@ -396,7 +397,7 @@ impl ImportJob {
 
     async fn report_local_only_instances(&self, importer: &Importer) -> Result<()> {
         let namespaces = self.progress.lock().batcher.report.namespaces.clone();
-        let labels = importer.sync.follow.read_tables(move |state| {
+        let labels = read_storage(&importer.sync.follow.state, move |state| {
             let mut labels = Vec::new();
             state.for_each_naming_item(|item| {
                 if let ReplicatedNamingValue::Instance {

@@ -8,6 +8,7 @@ use migration::sync::{CHANGED_CONCURRENTLY, Comparison, Snapshot, sync_key};
 use parking_lot::Mutex;
 
 use super::{ImportOptions, Importer, ItemImportResult, Outcome};
+use crate::base::blocking::read_storage;
 use crate::follow::{BasesByItem, RegistryBaseStore};
 use domain::config::VersionSelector;
 use domain::follow::{
@@ -150,10 +151,10 @@ impl Importer {
             Item::Service(it) => {
                 let service = it.name.service_key();
                 revision = Some(
-                    self.sync
-                        .follow
-                        .read_tables(move |state| state.naming_service(&service))
-                        .await?,
+                    read_storage(&self.sync.follow.state, move |state| {
+                        state.naming_service(&service)
+                    })
+                    .await?,
                 );
                 (local, notes) = self.sync.registry.comparable_service(it)?;
                 // The settings of a service expire when it has had no instance for a minute.

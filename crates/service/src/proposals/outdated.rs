@@ -11,6 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Proposals;
+use crate::base::blocking::read_storage;
 use crate::base::caller::Caller;
 use domain::config::batch::BatchStep;
 use domain::model::format_date_time;
@@ -46,16 +47,14 @@ impl Proposals {
 
     /// The warnings for a dry run of these steps.
     pub(crate) async fn predict_lapsed_schedules(&self, steps: Vec<BatchStep>) -> Result<Vec<String>> {
-        let outdated = self
-            .read_storage(move |state| state.schedules_outdated_by(&steps))
-            .await?;
+        let outdated = read_storage(&self.state, move |state| state.schedules_outdated_by(&steps)).await?;
         Ok(outdated.iter().map(lapse_warning).collect())
     }
 
     /// The warnings for a dry run that changes a prompt or skill, which outdates all its proposals.
     pub(crate) async fn predict_lapse_of(&self, ids: Vec<u64>) -> Result<Vec<String>> {
         let read = move |state: &Reader| ids.iter().map(|id| state.proposal(*id)).collect();
-        let proposals: Vec<_> = self.read_storage(read).await?;
+        let proposals: Vec<_> = read_storage(&self.state, read).await?;
         Ok(proposals.iter().flatten().map(lapse_warning).collect())
     }
 
@@ -63,7 +62,7 @@ impl Proposals {
         let mut lapsed = self.cancel_outdated_schedules(caller.user()).await?;
         // The leader or a concurrent request may have been faster.
         for &id in watched {
-            let proposal = self.read_storage(move |state| state.proposal(id)).await?;
+            let proposal = read_storage(&self.state, move |state| state.proposal(id)).await?;
             let has_failed =
                 |proposal: &Proposal| proposal.phase == ProposalStatus::Open && !proposal.error.is_empty();
             if let Some(proposal) = proposal.filter(has_failed) {
@@ -79,7 +78,7 @@ impl Proposals {
         let find_outdated = |state: &Reader| state.outdated_schedules(clock::wall_ms());
         let mut warnings = BTreeMap::new();
         if !self.state.has_feature(Feature::OutdatedSchedules) {
-            for proposal in self.read_storage(find_outdated).await? {
+            for proposal in read_storage(&self.state, find_outdated).await? {
                 let schedule = describe_schedule(&proposal);
                 warnings.insert(
                     proposal.id,
@@ -92,7 +91,7 @@ impl Proposals {
         // A cancellation rebases the later proposals of a chain, which can outdate them or make them valid again.
         let mut tried = BTreeSet::new();
         loop {
-            let outdated = self.read_storage(find_outdated).await?;
+            let outdated = read_storage(&self.state, find_outdated).await?;
             let Some(proposal) = outdated.into_iter().find(|proposal| tried.insert(proposal.id)) else {
                 return Ok(warnings);
             };

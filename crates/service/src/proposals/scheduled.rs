@@ -10,6 +10,7 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 use super::Proposals;
+use crate::base::blocking::read_storage;
 use crate::base::caller::Caller;
 use crate::base::failure_log::FailureLog;
 use crate::base::wall_clock::WallClock;
@@ -190,10 +191,7 @@ impl Proposals {
     }
 
     async fn clean_up_old_proposals(&self, now_ms: i64) -> Result<()> {
-        for edit in self
-            .read_storage(move |state| state.proposal_cleanup_edits(now_ms))
-            .await?
-        {
+        for edit in read_storage(&self.state, move |state| state.proposal_cleanup_edits(now_ms)).await? {
             self.edit_unless_changed(edit).await?;
         }
         Ok(())

@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use super::{Proposals, check_change_permissions, check_proposal_permission};
 use crate::access::{Access, AccessRequirement, Identity};
+use crate::base::blocking::read_storage;
 use crate::base::caller::Caller;
 use domain::access::Action;
 use domain::model::{ConfigKey, NamespaceId};
@@ -60,7 +61,7 @@ impl Proposals {
     pub async fn list(&self, caller: &Caller, id: Option<u64>) -> Result<Vec<ListedProposal>> {
         let access = Arc::clone(&self.access);
         let caller = caller.clone();
-        self.read_storage(move |state| {
+        read_storage(&self.state, move |state| {
             let mut proposals = match id {
                 Some(id) => Vec::from_iter(state.proposal(id)?),
                 None => state.proposals()?,
@@ -101,7 +102,7 @@ impl Proposals {
     /// Problems that would block a proposal that was just opened or changed. If they cannot be determined, a warning
     /// says so.
     pub async fn warnings(&self, id: u64) -> Vec<String> {
-        let warnings = self.read_storage(move |state| {
+        let warnings = read_storage(&self.state, move |state| {
             let now_ms = clock::wall_ms();
             let view = state.proposal_views(Vec::from_iter(state.proposal(id)?), now_ms)?;
             let Some(view) = view.first() else {
@@ -121,7 +122,7 @@ impl Proposals {
         let proposal = self.require_proposal(id).await?;
         check_proposal_permission(&self.state, &self.access, caller, &proposal, Action::Read)?;
         let proposal = with_visible_configs(&self.state, &self.access, caller, proposal);
-        self.read_storage(move |state| {
+        read_storage(&self.state, move |state| {
             let _permit = permit;
             state.contents_for_review(&proposal)
         })
@@ -160,7 +161,7 @@ impl Proposals {
                 .map(|rule| rule.to_stored_form(has_proposal_checks))
                 .collect();
         }
-        self.read_storage(move |state| {
+        read_storage(&self.state, move |state| {
             Ok(ApprovalRulesView {
                 rules,
                 programs: automated_writers(state, &namespace)?,

@@ -6,13 +6,13 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::Releases;
-use crate::base::error_mapping::table_read_error;
+use crate::base::blocking::read_storage;
 use domain::config::gray_base::{UNKNOWN_BASE, stable_md5};
 use domain::config::{ConfigHistoryRow, GrayVersion, HistoryId, Operation, VersionSelector};
 use domain::model::{ConfigKey, Md5, PageRequest};
 use domain::proposal::{Proposal, ProposalStatus, ProposedChange};
 use domain::state::{ReadError, Reader};
-use engine::error::{Error, Result};
+use engine::error::Result;
 
 /// The base of a running gray version.
 #[derive(Debug, Serialize)]
@@ -41,8 +41,7 @@ impl Releases {
         } else if base == stable_md5(None) {
             Some(bytes::Bytes::new())
         } else {
-            self.read_storage(move |state| state.history_content(&key, base))
-                .await?
+            read_storage(&self.state, move |state| state.history_content(&key, base)).await?
         };
         Ok(GrayBase {
             md5: (base != UNKNOWN_BASE).then(|| base.to_string()),
@@ -57,20 +56,10 @@ impl Releases {
             return Ok(base);
         }
         let gray = Arc::clone(gray);
-        self.read_storage(move |state| derive_base(state, &gray.key, &gray.name, HistoryId(u64::MAX)))
-            .await
-    }
-
-    /// Reads from storage on a blocking thread.
-    pub(crate) async fn read_storage<T: Send + 'static>(
-        &self,
-        read: impl FnOnce(&Reader) -> std::result::Result<T, ReadError> + Send + 'static,
-    ) -> Result<T> {
-        let state = Arc::clone(&self.state);
-        let task_result = tokio::task::spawn_blocking(move || read(&state)).await;
-        task_result
-            .map_err(|error| Error::Internal(error.to_string()))?
-            .map_err(table_read_error)
+        read_storage(&self.state, move |state| {
+            derive_base(state, &gray.key, &gray.name, HistoryId(u64::MAX))
+        })
+        .await
     }
 }
 

@@ -8,6 +8,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use super::{Release, ReleaseEntryKind, Releases, config_display_name};
+use crate::base::blocking::read_storage;
 use crate::base::caller::{Caller, Identity};
 use domain::config::batch::{BatchStep, BatchStepOperation, BatchStepPrecondition};
 use domain::config::gray_base::{BaseUpdate, UNKNOWN_BASE, stable_md5};
@@ -183,8 +184,7 @@ impl Releases {
         };
         let key = &gray.publish.key;
         let stored = self.state.all_versions(key);
-        let proposal = self
-            .read_storage(move |state| state.proposal(revised_proposal.id))
+        let proposal = read_storage(&self.state, move |state| state.proposal(revised_proposal.id))
             .await?
             .unwrap_or_default();
         let mut changes = proposal.configs.iter().filter(|change| change.key() == *key);

@@ -7,8 +7,8 @@ use memchr::memmem;
 
 use super::{References, Release, Releases, config_display_name};
 use crate::access::secrets::SecretAccess;
+use crate::base::blocking::read_storage;
 use crate::base::caller::{Caller, Identity};
-use crate::base::error_mapping::table_read_error;
 use crate::peer_queries::SecretListenerPermissionQuery;
 use crate::secret_resolver::check_resolved_size;
 use domain::config::batch::{BatchStepOperation, StoredConfigVersions};
@@ -163,17 +163,13 @@ impl Releases {
         publish: &Publish,
         request: &PinRequest,
     ) -> Result<bool> {
-        let state = std::sync::Arc::clone(&self.state);
         let key = publish.key.clone();
         // One release writes at most a row for the stable version and for each of ten gray versions.
-        let page = tokio::task::spawn_blocking(move || {
+        let page = read_storage(&self.state, move |state| {
             state.history(&key, domain::model::PageRequest { number: 1, size: 11 })
         })
-        .await;
-        let rows = page
-            .map_err(|error| Error::Internal(error.to_string()))?
-            .map_err(table_read_error)?
-            .items;
+        .await?;
+        let rows = page.items;
         let newest_row = rows
             .iter()
             .find(|row| row.version.gray_name() == publish.version.gray_name());

@@ -16,6 +16,7 @@ use super::filter::WebhookFilter;
 use super::hook::{DeliveryCursor, Webhook};
 use super::message::{self, CHANGES_PER_MESSAGE_MAX};
 use super::sender::{ReceiverResponse, WebhookSender};
+use crate::base::blocking::run_blocking;
 use crate::base::caller::Caller;
 use crate::base::documents;
 use crate::base::error_mapping::table_read_error;
@@ -270,8 +271,7 @@ impl WebhookDeliveryState {
                 rows.rows = matching_audit_rows(&state, &filter, rows.rows)?;
                 Ok((rows, count, state.restore_time_ms()?))
             };
-            let rows = tokio::task::spawn_blocking(read).await;
-            let rows = rows.map_err(|error| Error::Internal(error.to_string()))?;
+            let rows = run_blocking(read).await?;
             let (rows, count, restored_ms) = rows.map_err(table_read_error)?;
             self.batch.offset = restored_ms * RESTORE_ID_OFFSET_PER_MS;
             // These audit log rows were removed by retention before they were read.

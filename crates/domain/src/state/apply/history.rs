@@ -5,9 +5,9 @@ use storage::TablesBatch;
 use super::{ApplyError, DAY_MS, PendingChanges};
 use crate::config::{Authorship, ConfigHistoryRow, Entry};
 use crate::model::ConfigKey;
-use crate::state::State;
 use crate::state::history_ranges::{self, HistoryRangeChange};
 use crate::state::row_codec::{self, HistoryRowRange};
+use crate::state::{HISTORY_TRIM_PER_PUBLISH_MAX, State};
 
 impl State {
     /// Returns the row range of a config's history, including changes made by the log entries being applied.
@@ -50,7 +50,7 @@ impl HistoryRowRange {
     /// Resets the row range of an empty config history, so that its numbering restarts. An empty range is not stored,
     /// so the cached range must be reset immediately. Otherwise the next sequence number would depend on batch
     /// boundaries, and nodes would diverge.
-    fn reset_if_empty(self) -> HistoryRowRange {
+    pub(super) fn reset_if_empty(self) -> HistoryRowRange {
         if self.is_empty() {
             HistoryRowRange::default()
         } else {

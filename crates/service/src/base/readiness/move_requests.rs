@@ -106,12 +106,17 @@ mod tests {
     }
 
     #[test]
-    fn isolated_node_waits_and_never_stops_asking() {
-        let age = |seconds| isolation_connection_age(Duration::from_secs(seconds)).map(|age| age.as_secs());
-        assert_eq!(
-            [13, 14, 39, 40, 86_400].map(age),
-            [None, Some(10), Some(10), Some(27), Some(27)]
-        );
+    fn isolated_node_waits_and_then_asks_with_decreasing_urgency() {
+        let seconds_of_a_day = (0..86_400).map(Duration::from_secs);
+        let ages: Vec<_> = seconds_of_a_day.map(isolation_connection_age).collect();
+        let waited_seconds = ages.iter().take_while(|age| age.is_none()).count();
+        // An election ends within 10 s. The majority drops the node's instances after 30 s.
+        assert!((10..30).contains(&waited_seconds), "{waited_seconds}");
+        // `None` sorts first, so this also shows that the node never stops asking.
+        assert!(ages.is_sorted());
+        // An SDK that tries the other isolated node of five next must still reach the majority within a minute.
+        let longest_age = ages.last().copied().flatten().expect("the node asks");
+        assert!(longest_age * 2 < Duration::from_secs(60), "{longest_age:?}");
     }
 
     #[test]

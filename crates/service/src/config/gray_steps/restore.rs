@@ -1,6 +1,7 @@
 //! Rolls a gray release back to an entry of its history.
 
 use super::{StepPlanner, lossy_text};
+use crate::base::blocking::read_storage;
 use crate::release::gray_base::{history_rows, recorded_base};
 use crate::release::{Release, config_display_name};
 use domain::config::batch::BatchStepPrecondition;
@@ -23,17 +24,16 @@ impl StepPlanner<'_> {
         };
 
         let key = self.key.clone();
-        let row = releases
-            .read_storage(move |state| find_row_to_restore(state, &key, HistoryId(id)))
-            .await?;
+        let row = read_storage(&releases.state, move |state| {
+            find_row_to_restore(state, &key, HistoryId(id))
+        })
+        .await?;
         let row = row.ok_or_else(not_found)?;
         let VersionSelector::Gray { name, rule } = &row.version else {
             return Err(not_found());
         };
         let row_copy = row.clone();
-        let base = releases
-            .read_storage(move |state| recorded_base(state, &row_copy))
-            .await?;
+        let base = read_storage(&releases.state, move |state| recorded_base(state, &row_copy)).await?;
 
         let running = self.stored.grays.by_name(name);
         let stable_md5 = self.stored.stable_md5();

@@ -6,13 +6,14 @@ use std::sync::Arc;
 use parking_lot::{Mutex, MutexGuard};
 
 use super::registries::{BaseSelection, RegistryAddress};
+use crate::base::blocking::read_storage;
 use crate::base::caller::Caller;
-use crate::base::error_mapping::{table_read_error, unexpected_outcome_error};
+use crate::base::error_mapping::unexpected_outcome_error;
 use crate::follow::{RegistrySync, SyncEdit, SyncKey, SyncTask};
 use domain::follow::ANY_REVISION;
 use domain::follow::{ItemBase, ItemBases, KnownBases, KnownRegistry, RegistryId, SyncGuard, SyncKeyRange};
-use domain::state::{Command, Feature, NAMING_BATCH_MAX, Outcome, ReadError, Reader};
-use engine::error::{Error, Result};
+use domain::state::{Command, Feature, NAMING_BATCH_MAX, Outcome, ReadError};
+use engine::error::Result;
 use migration::sync::Comparison;
 
 pub(crate) type BasesByItem = BTreeMap<SyncKey, KnownBases>;
@@ -128,13 +129,12 @@ impl RegistryBaseStore {
     pub(crate) async fn load(self: &Arc<Self>, ranges: Vec<SyncKeyRange>) -> Result<BasesByItem> {
         let bases = Arc::clone(self);
         let mut loaded = BTreeMap::new();
-        self.follow
-            .read_tables(move |_| {
-                bases
-                    .for_each(&ranges, |key, known| loaded.extend([(key, known)]))
-                    .map(|()| loaded)
-            })
-            .await
+        read_storage(&self.follow.state, move |_| {
+            bases
+                .for_each(&ranges, |key, known| loaded.extend([(key, known)]))
+                .map(|()| loaded)
+        })
+        .await
     }
 
     pub(crate) async fn load_one(self: &Arc<Self>, key: &SyncKey) -> Result<KnownBases> {
@@ -239,7 +239,7 @@ impl RegistryBaseStore {
             return Ok(());
         }
         let range = [SyncKeyRange::One(comparison.key.clone())];
-        let bases = self.follow.read_tables(move |state| {
+        let bases = read_storage(&self.follow.state, move |state| {
             let mut all = Vec::new();
             state.for_each_sync_base(&range, |_, bases| all.extend(bases))?;
             Ok(all)
@@ -263,18 +263,6 @@ impl RegistrySync {
     /// Whether the feature level supports storing held deletions and distrusted bases.
     pub(in crate::follow) fn has_safeguards(&self) -> bool {
         self.state.has_feature(Feature::SyncSafeguards)
-    }
-
-    /// Reads from storage on a blocking thread.
-    pub(crate) async fn read_tables<T: Send + 'static>(
-        &self,
-        read: impl FnOnce(&Reader) -> std::result::Result<T, ReadError> + Send + 'static,
-    ) -> Result<T> {
-        let state = Arc::clone(&self.state);
-        let result = tokio::task::spawn_blocking(move || read(&state)).await;
-        result
-            .map_err(|error| Error::Internal(error.to_string()))?
-            .map_err(table_read_error)
     }
 
     /// Replaces or removes bases in batches. Returns the revision of the last batch, or `None` if any update was

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use crate::base::blocking::read_storage;
 use crate::base::caller::Caller;
 use crate::follow::{RegistrySync, SyncEdit, SyncKey};
 use domain::follow::{
@@ -161,7 +162,7 @@ impl RegistrySync {
     /// # Errors
     /// The address in `same_as` has no base, or reading from storage fails.
     pub async fn select_base(&self, address: &RegistryAddress) -> Result<BaseSelection> {
-        let registries = self.read_tables(Reader::sync_registries).await?;
+        let registries = read_storage(&self.state, Reader::sync_registries).await?;
         if address
             .same_as
             .is_some_and(|id| !registries.iter().any(|registry| registry.has_address(id)))
@@ -230,7 +231,7 @@ impl RegistrySync {
     /// Removes the bases of the least recently used registries to stay within [`REGISTRIES_MAX`]. The first registry is
     /// kept, because it is usually the source of the migration.
     async fn evict_unused_bases(&self, selection: &BaseSelection) -> Result<()> {
-        let mut registries = self.read_tables(Reader::sync_registries).await?;
+        let mut registries = read_storage(&self.state, Reader::sync_registries).await?;
         let excess = (registries.len() + 1).saturating_sub(REGISTRIES_MAX);
         let in_use = [
             self.state.sync_task().map(|task| task.base_id()),
@@ -273,7 +274,7 @@ impl RegistrySync {
         &self,
         select: impl Fn(SyncKey, ItemBases) -> I + Send + 'static,
     ) -> Result<Vec<I::Item>> {
-        self.read_tables(move |state| {
+        read_storage(&self.state, move |state| {
             let mut selected = Vec::new();
             state.for_each_sync_base(&[SyncKeyRange::All], |key, item_bases| {
                 selected.extend(select(key, item_bases))

@@ -9,6 +9,7 @@ use serde::Serialize;
 use tokio::time::sleep;
 
 use super::final_comparison;
+use crate::base::blocking::read_storage;
 use crate::base::caller::Caller;
 use crate::follow::MarkerOwner;
 use crate::follow::RegistryAddress;
@@ -140,13 +141,12 @@ impl RegistrySync {
 
     /// Returns all last-synced records in the replicated state.
     async fn stored_sync_records(&self) -> Result<BTreeMap<SyncKey, SyncRecord>> {
-        let state = Arc::clone(&self.state);
-        let records = tokio::task::spawn_blocking(move || {
+        let records = read_storage(&self.state, |state| {
             let mut records = BTreeMap::new();
             let read = state.for_each_sync_record(|key, record| records.extend([(key, record)]));
             read.map(|()| records)
         });
-        Ok(records.await??)
+        Ok(records.await?)
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use crate::base::blocking::read_storage;
 use crate::follow::items::bases::RegistryBaseStore;
 use crate::follow::{RegistryAddress, RegistrySync, SyncDependencies, SyncKey, SyncRecord};
 use domain::follow::{ANY_REVISION, ItemBase, LastSyncedEntry, RegistryId, SyncKeyRange, SyncPhase};
@@ -152,7 +153,7 @@ impl RegistrySync {
             }
             let revision = self.state.applied_index().0;
             let bases = RegistryBaseStore::new(&self, address, None);
-            let items = self.read_tables(move |_| {
+            let items = read_storage(&self.state, move |_| {
                 let mut items = Vec::new();
                 bases.for_each(
                     with_items.then_some(SyncKeyRange::All).as_slice(),
@@ -212,9 +213,7 @@ impl SyncDependencies {
             let mut items: Vec<_> = items
                 .collect::<std::result::Result<_, _>>()
                 .map_err(|error| Error::Invalid(error.to_string()))?;
-            let task = self
-                .follow
-                .read_tables(Reader::sync_task_with_report)
+            let task = read_storage(&self.follow.state, Reader::sync_task_with_report)
                 .await?
                 .map(|(task, _)| task);
             if let Some(task) = task

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
+use crate::base::blocking::read_storage;
 use crate::follow::SyncDependencies;
 use crate::follow::error::SyncError;
 use crate::follow::pool::RemoteClientPool;
@@ -152,7 +153,7 @@ impl RegistrySync {
     }
 
     async fn undecided_bases(&self, address: Option<RegistryId>) -> Result<Vec<UndecidedBase>> {
-        let mut registries = self.read_tables(Reader::sync_registries).await?;
+        let mut registries = read_storage(&self.state, Reader::sync_registries).await?;
         if let Some(replica) = self.state.sync_task().filter(|task| task.is_read_only) {
             registries.push(KnownRegistry {
                 id: replica.base_id(),
