@@ -7,126 +7,57 @@ use std::fmt;
 pub const VERSION_LENGTH_MAX: usize = 64;
 
 /// A version: three numbers and an optional pre-release, such as `1.4.0-beta.2`.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Version {
-    numbers: [u64; 3],
-    /// Pre-release identifiers, without the leading `-`; empty for a release.
-    pre_release: Box<str>,
-}
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Version(semver::Version);
 
 impl Version {
     /// The default first version.
     pub fn first() -> Version {
-        Version {
-            numbers: [0, 0, 1],
-            pre_release: Box::default(),
-        }
+        Version(semver::Version::new(0, 0, 1))
     }
 
-    /// Parses a complete version.
+    /// Parses a complete version. Build metadata is not allowed, and every number must fit into 64 bits.
     pub fn parse(text: &str) -> Option<Version> {
-        Version::parse_components(text, false)
+        Version::parse_any_length(text).filter(|_| text.len() <= VERSION_LENGTH_MAX)
     }
 
     /// Like [`Version::parse`], but missing numbers default to 0, so `1.0` and `v1` are `1.0.0`.
     pub fn parse_lenient(text: &str) -> Option<Version> {
-        Version::parse_components(text.trim().trim_start_matches(['v', 'V']), true)
-    }
-
-    fn parse_components(text: &str, may_be_short: bool) -> Option<Version> {
+        let text = text.trim().trim_start_matches(['v', 'V']);
         if text.len() > VERSION_LENGTH_MAX {
             return None;
         }
-        let (numbers, pre_release) = match text.split_once('-') {
-            Some((numbers, rest)) => (numbers, Some(rest)),
-            None => (text, None),
+        let (numbers, pre_release) = text.split_at(text.find('-').unwrap_or(text.len()));
+        let missing = 2_usize.saturating_sub(numbers.matches('.').count());
+        Version::parse_any_length(&format!("{numbers}{}{pre_release}", ".0".repeat(missing)))
+    }
+
+    fn parse_any_length(text: &str) -> Option<Version> {
+        let version = semver::Version::parse(text).ok()?;
+        let overflows = |identifier: &str| {
+            let is_number = !identifier.is_empty() && identifier.bytes().all(|byte| byte.is_ascii_digit());
+            is_number && identifier.parse::<u64>().is_err()
         };
-        let mut parts = numbers.split('.');
-        let mut found = [0; 3];
-        for (at, number) in found.iter_mut().enumerate() {
-            *number = match parts.next() {
-                Some(digits) => parse_numeric_identifier(digits)?,
-                None if may_be_short && at > 0 => 0,
-                None => return None,
-            };
-        }
-        let is_correct = |part: &str| {
-            let is_number = part.bytes().all(|byte| byte.is_ascii_digit());
-            let is_text = part
-                .bytes()
-                .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
-            !part.is_empty() && is_text && (!is_number || parse_numeric_identifier(part).is_some())
-        };
-        if parts.next().is_some() || pre_release.is_some_and(|text| !text.split('.').all(is_correct)) {
-            return None;
-        }
-        Some(Version {
-            numbers: found,
-            pre_release: pre_release.unwrap_or_default().into(),
-        })
+        let is_valid = version.build.is_empty() && !version.pre.split('.').any(overflows);
+        is_valid.then_some(Version(version))
     }
 
     /// The next patch version. After a pre-release this is the release itself.
     #[must_use]
     pub fn next_patch(&self) -> Version {
-        let [major, minor, patch] = self.numbers;
-        let patch = if self.pre_release.is_empty() {
-            patch.saturating_add(1)
+        let patch = if self.0.pre.is_empty() {
+            self.0.patch.saturating_add(1)
         } else {
-            patch
+            self.0.patch
         };
-        Version {
-            numbers: [major, minor, patch],
-            pre_release: Box::default(),
-        }
+        Version(semver::Version::new(self.0.major, self.0.minor, patch))
     }
-}
-
-/// Parses a number without leading zeros.
-fn parse_numeric_identifier(digits: &str) -> Option<u64> {
-    let is_correct =
-        digits.bytes().all(|byte| byte.is_ascii_digit()) && (digits == "0" || !digits.starts_with('0'));
-    is_correct.then(|| digits.parse().ok()).flatten()
 }
 
 impl fmt::Display for Version {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [major, minor, patch] = self.numbers;
-        write!(f, "{major}.{minor}.{patch}")?;
-        if self.pre_release.is_empty() {
-            return Ok(());
-        }
-        write!(f, "-{}", self.pre_release)
+        self.0.fmt(f)
     }
-}
-
-impl Ord for Version {
-    fn cmp(&self, other: &Version) -> Ordering {
-        let by_numbers = self.numbers.cmp(&other.numbers);
-        by_numbers.then_with(|| match (&*self.pre_release, &*other.pre_release) {
-            ("", "") => Ordering::Equal,
-            // A release comes after its pre-releases.
-            ("", _) => Ordering::Greater,
-            (_, "") => Ordering::Less,
-            (mine, theirs) => pre_release_sort_keys(mine).cmp(pre_release_sort_keys(theirs)),
-        })
-    }
-}
-
-impl PartialOrd for Version {
-    fn partial_cmp(&self, other: &Version) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-/// The identifiers of a pre-release as sort keys: numeric ones sort before alphanumeric ones.
-fn pre_release_sort_keys(pre_release: &str) -> impl Iterator<Item = (bool, u64, &str)> {
-    pre_release
-        .split('.')
-        .map(|part| match parse_numeric_identifier(part) {
-            Some(number) => (false, number, ""),
-            None => (true, 0, part),
-        })
 }
 
 /// Compares two strings as versions. Invalid versions sort before valid ones.
@@ -177,6 +108,7 @@ mod tests {
             "1.0.0-a..b",
             "1.0.0-01",
             "1.0.0+build",
+            "1.0.0-99999999999999999999",
             "-1.0.0",
             "99999999999999999999.0.0",
             &long,
