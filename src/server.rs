@@ -7,6 +7,7 @@ mod membership;
 
 mod tasks;
 
+#[cfg(any(debug_assertions, feature = "simulation"))]
 #[doc(hidden)]
 pub mod simulation;
 

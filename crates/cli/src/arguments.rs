@@ -351,6 +351,7 @@ fn without_nacos_start_script(mut arguments: Vec<OsString>) -> Vec<OsString> {
 }
 
 /// Parses a command without loading any settings.
+#[cfg(any(debug_assertions, feature = "simulation"))]
 pub(crate) fn parse_command(words: &[&str]) -> Result<Command, clap::Error> {
     thread_local! {
         static GRAMMAR: std::cell::RefCell<clap::Command> = build_cli().into();

@@ -43,7 +43,6 @@ mod watch;
 mod webhook;
 
 use std::path::Path;
-use std::pin::Pin;
 use std::process::ExitCode;
 
 use self::arguments::secret::SecretCommand;
@@ -100,7 +99,11 @@ pub fn start() -> StartupAction {
 
 /// Runs a command that has `--url` on the current runtime, for simulators. Returns whether it succeeded, and its output
 /// or error.
-pub fn run_in_process(words: &[&str], settings: Settings) -> Pin<Box<dyn Future<Output = (bool, String)>>> {
+#[cfg(any(debug_assertions, feature = "simulation"))]
+pub fn run_in_process(
+    words: &[&str],
+    settings: Settings,
+) -> std::pin::Pin<Box<dyn Future<Output = (bool, String)>>> {
     let parsed = arguments::parse_command(words);
     Box::pin(async move {
         let result = match parsed {

@@ -5,6 +5,7 @@
 mod body;
 mod connect;
 mod happy_eyeballs;
+#[cfg(any(debug_assertions, feature = "simulation"))]
 pub mod simulation;
 mod tls;
 mod trust;
@@ -291,6 +292,7 @@ impl HttpClient {
 
     fn send(&mut self, request: Request<Bytes>) -> BoxFuture<'_, Result<Response<Body>>> {
         Box::pin(async move {
+            #[cfg(any(debug_assertions, feature = "simulation"))]
             if let Some(network) = simulation::NETWORK.get() {
                 let response = network(&self.route.url.host, request).await?;
                 return Ok(response.map(|body| Body::new(Either::Right(Full::new(body)), self.route.limits)));

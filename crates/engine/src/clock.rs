@@ -3,7 +3,6 @@
 
 mod validity;
 
-use std::sync::OnceLock;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use tokio::time::Instant;
@@ -11,7 +10,8 @@ use tokio::time::Instant;
 pub use self::validity::Validity;
 
 /// Replaces the wall clock in a simulator.
-pub static SIMULATED_WALL_MS: OnceLock<fn() -> i64> = OnceLock::new();
+#[cfg(any(debug_assertions, feature = "simulation"))]
+pub static SIMULATED_WALL_MS: std::sync::OnceLock<fn() -> i64> = std::sync::OnceLock::new();
 
 /// Monotonic time for deadlines and durations. It follows tokio's clock, which tests can pause and advance.
 pub fn now() -> Instant {
@@ -21,6 +21,7 @@ pub fn now() -> Instant {
 /// Wall-clock time as Unix time in milliseconds. It can jump forwards and backwards, so it is only used for display and
 /// as data in commands, never for decisions.
 pub fn wall_ms() -> i64 {
+    #[cfg(any(debug_assertions, feature = "simulation"))]
     if let Some(simulated) = SIMULATED_WALL_MS.get() {
         return simulated();
     }

@@ -13,6 +13,7 @@ mod loader;
 mod node;
 mod pending;
 mod queues;
+#[cfg(any(debug_assertions, feature = "simulation"))]
 pub mod simulation;
 mod status;
 #[cfg(test)]

@@ -44,15 +44,10 @@ pub(crate) async fn open_http2_stream(
             secured.map_err(|reason| unreachable_error(url, reason))?,
         ))
     };
-    if let Some(simulated) = super::simulation::GRPC_NETWORK
-        .get()
-        .and_then(|connect| connect(&route.url.host))
-    {
-        return Ok(Either::Left(simulated));
-    }
-    with_connect_timeout(route, Box::pin(opening))
-        .await
-        .map(Either::Right)
+    let opening = with_connect_timeout(route, Box::pin(opening));
+    #[cfg(any(debug_assertions, feature = "simulation"))]
+    let opening = super::simulation::connect_grpc_or(&route.url.host, opening);
+    opening.await
 }
 
 async fn with_connect_timeout<T>(route: &Route, connecting: impl Future<Output = Result<T>>) -> Result<T> {
@@ -99,6 +94,7 @@ async fn connect_without_timeout(route: &Route) -> Result<HttpRequestSender> {
 
 /// Connects to the first allowed address of the server that responds.
 async fn open_tcp_stream(route: &Route) -> Result<TcpStream> {
+    #[cfg(any(debug_assertions, feature = "simulation"))]
     if super::simulation::NETWORK.get().is_some() {
         return Err(unreachable_error(
             &route.url,

@@ -16,3 +16,17 @@ pub static NETWORK: OnceLock<fn(&str, Request<Bytes>) -> Exchange> = OnceLock::n
 
 /// Once set, this function opens the gRPC connections to a host. It returns `None` to refuse one.
 pub static GRPC_NETWORK: OnceLock<fn(&str) -> Option<tokio::io::DuplexStream>> = OnceLock::new();
+
+/// Opens a simulated gRPC connection to the host if the simulator provides one, and the `real` one otherwise.
+#[cfg(feature = "grpc")]
+pub(super) async fn connect_grpc_or<T>(
+    host: &str,
+    real: impl Future<Output = Result<T>>,
+) -> Result<tokio_util::either::Either<tokio::io::DuplexStream, T>> {
+    use tokio_util::either::Either;
+
+    match GRPC_NETWORK.get().and_then(|connect| connect(host)) {
+        Some(simulated) => Ok(Either::Left(simulated)),
+        None => real.await.map(Either::Right),
+    }
+}
