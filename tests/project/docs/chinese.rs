@@ -16,7 +16,14 @@ use super::pages::{
 /// Returns each Chinese page with its source. The index, the tutorial, and all guides and operations pages
 /// must be translated.
 fn translations() -> Vec<(String, String)> {
-    let sources = ["docs/README.md", "docs/getting-started.md"].map(str::to_owned);
+    let sources = [
+        "docs/README.md",
+        "docs/getting-started.md",
+        "docs/reference/known-issues.md",
+        "docs/reference/migration-differences.md",
+        "docs/reference/nacos-properties.md",
+    ]
+    .map(str::to_owned);
     let sources = sources.into_iter().chain(guide_and_operations_pages());
     let mut all = vec![("README.zh.md".to_owned(), "README.md".to_owned())];
     all.extend(sources.map(|source| (source.replacen("docs/", "docs/zh/", 1), source)));

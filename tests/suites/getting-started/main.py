@@ -1,5 +1,7 @@
 """Runs every example of docs/getting-started.md as written, except that free ports replace 8848 to 8850.
 
+It then creates the administrator, as the page says, and runs the first example of each next step in the same shell.
+
 Each program gets a new directory with only the files of the page, and the printed commands install its packages.
 Python uses the virtual environment of `tests/suites/sdk/run`, and Rust its target directory.
 All servers listen on loopback.
@@ -17,6 +19,7 @@ from testkit import blocks, check
 
 # Includes downloads, and the compilation of the Rust SDK.
 TIMEOUT_SECONDS = 600
+NEXT_STEPS_MIN = 4
 
 # For each language, its heading on the page and the SDK of tests/suites/sdk whose version it must use.
 LANGUAGES = {
@@ -37,9 +40,27 @@ def free_ports() -> dict[str, str]:
     return ports
 
 
-def start(text: str, server: Path, folder: Path) -> testkit.Process:
-    """Runs the shell examples in one shell. The caller must kill it with its children, which are the servers."""
+def next_steps(text: str) -> list[str]:
+    """The first shell example of each page under "Next steps" that has one."""
+    links = re.findall(r"\]\(([\w/-]+)\.md", text.split("\n## Next steps\n")[1])
+    examples = [example for name in links for example in blocks(testkit.page(name), "sh")[:1]]
+    check(len(examples) >= NEXT_STEPS_MIN, f"only {len(examples)} next steps have an example")
+    return examples
+
+
+def create_administrator(folder: Path) -> None:
+    """Sends the request that the console sends when the reader follows the setup link."""
+    [(url, code)] = set(re.findall(r"setup link: (http://[^/]+)/#/\?code=(\w+)", (folder / "node1.log").read_text()))
+    testkit.Api(url).request("POST", "/nacos/v3/auth/user/admin", setupCode=code, password="only-for-tests")
+
+
+def start(text: str, later: str, server: Path, folder: Path) -> testkit.Process:
+    """Runs the shell examples in one shell, and `later` once the file `continue` exists.
+
+    The caller must kill the shell with its children, which are the servers.
+    """
     (folder / "bin").mkdir()
+    (folder / ".curlrc").write_text("fail\n")
     (folder / "bin/rnacos").symlink_to(server)
     environment = {name: value for name, value in os.environ.items() if not name.startswith("RNACOS_")}
     environment |= {
@@ -50,6 +71,7 @@ def start(text: str, server: Path, folder: Path) -> testkit.Process:
     }
     # The shell stays after a failure, so that its servers can still be found.
     script = "trap 'echo end of the examples: $?; wait' EXIT; set -e\n" + "".join(blocks(text, "sh"))
+    script += "echo end of the examples: 0; until [ -e continue ]; do sleep 0.1; done\n" + later
     return testkit.Process(["bash", "-c", script], folder / "shell.log", environment, folder, is_piped=True)
 
 
@@ -76,7 +98,8 @@ class Example:
         self.section = text.split(f"\n### {heading}\n")[1].split("\n##")[0]
         [commands] = blocks(self.section, "shell")
         self.commands = commands.splitlines()
-        [self.expected] = blocks(text, "text")
+        introduction = text.split("\n## An application\n")[1].split("\n##")[0]
+        [self.expected] = blocks(introduction, "text")
         self.build = build
         self.folder = folder
 
@@ -119,20 +142,30 @@ def main() -> None:
     parser.add_argument("--prepare", action="store_true", help="only fill the caches of the package managers")
     options = parser.parse_args()
     ports = free_ports()
-    text = re.sub("|".join(ports), lambda found: ports[found[0]], testkit.page("getting-started"))
+
+    def with_free_ports(text: str) -> str:
+        return re.sub("|".join(ports), lambda found: ports[found[0]], text)
+
+    text = with_free_ports(testkit.page("getting-started"))
+    later = with_free_ports("".join(next_steps(text)))
     with testkit.Suite("getting-started") as suite, ThreadPoolExecutor() as pool, ExitStack() as cleanup:
         examples = [Example(it, text, options.build.resolve(), suite.folder / it) for it in options.only]
         # Packages are installed while the cluster starts.
         installations = {example: pool.submit(example.install) for example in examples}
         if not options.prepare:
-            shell = start(text, options.server, suite.folder)
+            shell = start(text, later, options.server, suite.folder)
             cleanup.callback(shell.kill_family)
             follow(shell)
+            create_administrator(suite.folder)
         for example, installation in installations.items():
             with suite.case(example.language):
                 installation.result()
                 if not options.prepare:
                     example.run()
+        if not options.prepare:
+            with suite.case("next steps"):
+                (suite.folder / "continue").touch()
+                follow(shell)
 
 
 if __name__ == "__main__":
