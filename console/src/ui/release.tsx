@@ -16,10 +16,12 @@ import {
   type Change,
   type Released,
   type ReleaseOptions,
+  PartialReleaseError,
   asGray,
   deniesListeners,
   inBatches,
   isConflict,
+  isContentSelfContained,
   needsApproval,
   releasedIn,
   sendChanges,
@@ -227,7 +229,11 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
             </p>
           ))}
         {parts > 1 && (
-          <p className="warn">{t('This release is large and is published in {{parts}} batches.', { parts })}</p>
+          <p className="warn">
+            {way === 'propose'
+              ? t('This release is large and is submitted as {{parts}} separate proposals.', { parts })
+              : t('This release is large and is published in {{parts}} batches.', { parts })}
+          </p>
         )}
         {step && (
           <label className="pick">
@@ -350,7 +356,8 @@ function usePlan<Answer>({
     only?.before &&
     only.after &&
     !only.grayName &&
-    only.before.content !== only.after.content;
+    only.before.content !== only.after.content &&
+    isContentSelfContained(only);
   const first = useFirstStep(canStartGray ? only : undefined);
   const step = first && first.reached < first.listening && !first.exceedsShare ? first : null;
   const startsGray = wantsGray && step !== null;
@@ -434,6 +441,11 @@ function useMaking<Answer>(
 
   /** Returns the error message for a rejected release. */
   const explain = async (error: unknown, typed: Typed): Promise<string> => {
+    if (error instanceof PartialReleaseError) {
+      await refresh();
+      lookAgain();
+      return error.message;
+    }
     const isAboutRights = needsApproval(error) || (error instanceof ApiError && error.isForbidden);
     if (isConflict(error)) await (onConflict ? onConflict(typed) : refresh());
     if (isAboutRights || isConflict(error) || deniesListeners(error)) lookAgain();

@@ -396,7 +396,7 @@ test('the list and the conversion fit a desktop and a phone in both languages', 
       await row(page, 'inventory-database-password').waitFor();
       await inspect('list');
       await go(page, configPage('look.yaml'));
-      await page.getByRole('button', { name: /Convert to secret…|转换为密钥…/ }).click();
+      await page.getByRole('button', { name: /Convert to secret…|转换为凭据…/ }).click();
       await inspect('conversion');
       assert.deepEqual(wrong, []);
     }

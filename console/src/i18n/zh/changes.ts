@@ -134,7 +134,7 @@ export const changes: Record<string, string> = {
   'Propose instead': '改为提交审批',
   'Nothing was published because another user changed this in the meantime. Review the diff again.':
     '期间已有人修改，本次操作未执行。请重新检查。',
-  'Encrypted data key': '解密密钥',
+  'Encrypted data key': '数据密钥',
   'Gray release type': '灰度类型',
   Priority: '优先级',
   '(none)': '（无）',
@@ -262,4 +262,12 @@ export const changes: Record<string, string> = {
   'Can approve: {{names}}': '可审批的用户：{{names}}',
   'This also publishes the changes of the earlier scheduled proposal that it builds on.':
     '这会同时发布它所基于的、定时更早的变更申请中的修改。',
+  'This release is large and is submitted as {{parts}} separate proposals.':
+    '此次发布较大，将拆分为 {{parts}} 个变更申请提交。',
+  'Only {{accepted}} of {{total}} changes were accepted: {{reason}}':
+    '{{total}} 项变更中只有 {{accepted}} 项被接受：{{reason}}',
+  'These configs were deleted in the meantime, and would be created again: {{names}}':
+    '以下配置在此期间已被删除，将被重新创建：{{names}}',
+  'Keep the published values of the attributes that differ: {{names}}': '对以下不一致的属性保留已发布的值：{{names}}',
+  'Only the first {{count}} configs can be edited here.': '此处只能编辑前 {{count}} 个配置。',
 };

@@ -309,7 +309,7 @@ export const configs: Record<string, string> = {
   'That publish changed nothing, so there is nothing to roll back': '那次发布没有改动任何内容，无需回滚',
   'That change belongs to a gray release that has been stopped': '该变更属于一个已停止的灰度发布',
   'A secret was rotated after that change. The rollback keeps its new value.':
-    '该变更之后有密钥被轮换。回滚会保留其新值。',
+    '该变更之后有凭据被轮换。回滚会保留其新值。',
   'The config was deleted and created again, so this restores the content from before the deletion.':
     '该配置曾被删除后重新创建，因此将恢复删除前的内容。',
   'The newest change belongs to a gray release. A rollback reverts an older change of the stable version.':

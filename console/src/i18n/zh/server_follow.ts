@@ -66,7 +66,7 @@ export const syncMessages: Record<string, string> = {
   'only this cluster has it': '只有本集群有此项',
   'a change has not been copied yet': '有变更尚未同步',
   'this cluster cannot decrypt its secrets; copy the key file of the primary site':
-    '本集群无法解密它的密钥；请复制主站点的密钥文件',
+    '本集群无法解密它的凭据；请复制主站点的主密钥文件',
   'this cluster was restored, and the sync still belongs to the original cluster':
     '本集群是从备份恢复的，同步仍属于原集群',
   'cluster {} has taken over the sync': '集群 {1} 已接管同步',

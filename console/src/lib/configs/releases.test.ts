@@ -4,7 +4,7 @@ import { formatSchedule, sentence } from '../common/numberAndTimeFormat';
 import { type Listener, portOf, deliveryStatusOf, grayKeyFor } from './publishedVersions';
 import { readableSpecification } from '../ai/specificationText';
 import { partsOfReason } from '../audit/reasons';
-import { asGray, changeOf, changedAttributes, inBatches, inverse, stepOf } from './releases';
+import { asGray, changeOf, changedAttributes, inBatches, inverse, isContentSelfContained, stepOf } from './releases';
 
 vi.hoisted(() => Object.assign(globalThis, { location: new URL('http://localhost/nacos/') }));
 
@@ -125,4 +125,10 @@ test('clients at one address differ by the port of their connection', () => {
     portOf({ id, ip: '10.0.0.1', md5: '', variant: '', isCurrent: true }),
   );
   expect(ports).toEqual(['38206', '59114']);
+});
+
+test('content that needs another data key or the secrets of its source cannot start as a gray release', () => {
+  expect(isContentSelfContained(changeOf(name, config, 'new'))).toBe(true);
+  expect(isContentSelfContained(changeOf(name, config, 'cipher', { encryptedDataKey: 'other' }))).toBe(false);
+  expect(isContentSelfContained(changeOf(name, config, '${rnacos.secret.db}', { secretVersions: 'db=1' }))).toBe(false);
 });

@@ -3,6 +3,7 @@
 import i18next from 'i18next';
 import type { Attributes, Config, ConfigName, GrayVersion } from '../../api/configTypes';
 import { type Params, ApiError, post, postJson, remove } from '../../api/requests';
+import { messageOf } from '../common/numberAndTimeFormat';
 import { attributesOf } from './attributes';
 import { type GrayKey, nameOf, fetchNewestVersion, ruleOf } from './publishedVersions';
 
@@ -130,6 +131,13 @@ export function grayKeyOf({
     : undefined;
 }
 
+/** The start of a gray release sends only the content. So the content must not need a new data key, or secrets of its source. */
+export function isContentSelfContained({ before, after }: Change): boolean {
+  const dataKeyOf = (version: Version | null): unknown => version?.attributes['encryptedDataKey'] ?? '';
+  const bringsSecrets = Boolean(after?.attributes['secretVersions']) && !before?.attributes['secretVersions'];
+  return dataKeyOf(before) === dataKeyOf(after) && !bringsSecrets;
+}
+
 /** Converts a change to a gray release. Description, tags and application belong to the config and are not changed. */
 export function asGray(change: Change, gray: GrayKey, allowSharedAddresses = false): Change {
   const { content, attributes } = change.after!;
@@ -226,16 +234,29 @@ export function inBatches(steps: readonly Step[]): Step[][] {
 const isBelowLevel3 = (error: unknown): boolean =>
   error instanceof ApiError && error.said.includes('together need feature level 3');
 
+/** A batch of a large release failed after earlier ones had been accepted. */
+export class PartialReleaseError extends Error {
+  constructor(accepted: number, total: number, cause: unknown) {
+    const reason = messageOf(cause);
+    const values = { accepted, total, reason };
+    super(i18next.t('Only {{accepted}} of {{total}} changes were accepted: {{reason}}', values), { cause });
+  }
+}
+
 /** The parts of a large release share one id. As proposals, each has its own number, and the first is returned. */
 export async function sendSteps(steps: readonly Step[], route: ReleaseOptions): Promise<Released> {
   const all: Released = {};
+  let accepted = 0;
   for (const changes of inBatches(steps)) {
-    const told = await postJson<Released>(RELEASES, {}, { ...route, changes, partOf: all.release ?? undefined }).catch(
-      (error: unknown) => {
+    const told = await postJson<Released>(RELEASES, {}, { ...route, changes, partOf: all.release ?? undefined })
+      .catch((error: unknown) => {
         if (route.propose || !isBelowLevel3(error)) throw error;
         return sendOneByOne(changes, route);
-      },
-    );
+      })
+      .catch((error: unknown) => {
+        throw accepted > 0 ? new PartialReleaseError(accepted, steps.length, error) : error;
+      });
+    if (!route.dryRun) accepted += changes.length;
     all.release ??= told.release;
     all.proposal ??= told.proposal;
     all.warnings = [...(all.warnings ?? []), ...(told.warnings ?? [])];

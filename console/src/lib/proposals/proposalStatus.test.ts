@@ -84,6 +84,21 @@ test('an outdated proposal is rebased on the published version', () => {
   ]);
   expect(changesOf([config], [{ ...text, content: null }], ['']).map(stepOf)).toEqual([name]);
   expect(changesOf([config], [{ ...text, content: null, live: null }], [''])).toEqual([]);
+
+  const stepFor = (proposed: ProposedText, edited: string, keepsPublished = false) =>
+    changesOf([config], [proposed], [edited], keepsPublished).map(stepOf)[0];
+  expect(stepFor({ ...text, content: 'unix\n' }, 'unix\n')).toMatchObject({ content: 'unix\n' });
+  const described = { ...text, changedAttributes: [{ name: 'desc', live: 'theirs', proposed: 'x' }] };
+  expect(stepFor(described, 'a', true)).toMatchObject({ desc: 'theirs' });
+  const encrypted = {
+    ...text,
+    content: 'my cipher',
+    live: 'their cipher',
+    attributes: { encryptedDataKey: 'my key' },
+    changedAttributes: [{ name: 'encryptedDataKey', live: 'their key', proposed: 'my key' }],
+  };
+  expect(stepFor(encrypted, 'their cipher')).toMatchObject({ encryptedDataKey: 'their key' });
+  expect(stepFor(encrypted, 'my cipher', true)).toMatchObject({ encryptedDataKey: 'my key' });
 });
 
 test('a rejected proposal is followed by the next one for its configs', () => {

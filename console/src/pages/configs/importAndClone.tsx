@@ -21,6 +21,7 @@ import {
   isApprovalText,
   isDeniedListenersText,
 } from '../../lib/configs/releases';
+import { ReviewedOverwrites } from '../../lib/configs/reviewedOverwrites';
 import { inNamespace } from '../../lib/navigation/paths';
 import { useNamespaces, useRights, useSession } from '../../session';
 import { Loaded } from '../../ui/queryStates';
@@ -136,16 +137,18 @@ const LISTED_MAX = 200;
 interface Incoming {
   namespaceId: string;
   read: (item: Item) => Promise<Version>;
+  reviewed?: ReviewedOverwrites;
 }
 
 /** Reads both versions only when the user asks for the diff. */
-function Overwritten({ item, incoming: { namespaceId, read } }: { item: Item; incoming: Incoming }) {
+function Overwritten({ item, incoming: { namespaceId, read, reviewed } }: { item: Item; incoming: Incoming }) {
   const { t } = useTranslation();
   const id = useId();
   const [shows, setShows] = useState(false);
   const name = { namespaceId, groupName: item.group, dataId: item.dataId };
   const queryFn = async () => {
     const [now, { content, attributes }] = await Promise.all([fetchNewestVersion(name), read(item)]);
+    reviewed?.recordDiff(name, now?.md5 ?? '');
     return [changeOf(name, now, content, attributes)];
   };
   const query = useQuery({
@@ -239,6 +242,19 @@ function Transfer({ send, incoming, nextPath, onClose, ...rest }: TransferProps)
   const { t } = useTranslation();
   const [left, setLeft] = useState<Transferred | null>(null);
   const failed = useRef<Transferred | null>(null);
+  const [reviewed] = useState(() => new ReviewedOverwrites());
+  /** Closes the outdated diffs after a conflict. */
+  const [conflicts, setConflicts] = useState(0);
+  const sendIfCurrent: typeof send = async route => {
+    if (!route.dryRun) {
+      if (incoming) await reviewed.assertCurrent();
+      return send(route);
+    }
+    const dryRun = send(route);
+    const planOf = (result: Transferred): Item[] => result.plannedData ?? [];
+    reviewed.recordPlan(dryRun.then(planOf), () => send(route).then(planOf));
+    return dryRun;
+  };
   const go = useNavigate();
   const goOn = async (): Promise<void> => {
     if (nextPath) await go(nextPath);
@@ -259,8 +275,9 @@ function Transfer({ send, incoming, nextPath, onClose, ...rest }: TransferProps)
   return (
     <Release
       {...rest}
-      send={route => send(route).then(unlessRuled)}
-      preview={dry => <Outcome done={dry} planned incoming={incoming} />}
+      send={route => sendIfCurrent(route).then(unlessRuled)}
+      onConflict={() => setConflicts(conflicts + 1)}
+      preview={dry => <Outcome key={conflicts} done={dry} planned incoming={incoming && { ...incoming, reviewed }} />}
       hasDeniedListeners={dry => Boolean(dry.failData?.some(one => isDeniedListenersText(one.message ?? '')))}
       onDone={async ({ answer, isProposed }) => {
         if (isProposed) return;

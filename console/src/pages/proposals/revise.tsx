@@ -12,7 +12,8 @@ import {
   closingComment,
 } from '../../lib/proposals/proposalStatus';
 import { type Change, revise } from '../../lib/configs/releases';
-import { changesOf, rebasedContent } from '../../lib/proposals/rebaseProposal';
+import { joinList } from '../../lib/common/punctuation';
+import { changesOf, disputedAttributes, rebasedContent } from '../../lib/proposals/rebaseProposal';
 import type { Read } from '../../ui/editor';
 import { FormDialog, STAY } from '../../ui/dialogs';
 import { Release } from '../../ui/release';
@@ -28,6 +29,9 @@ const setsSecretValue = ({ changedAttributes = [] }: ProposedText): boolean =>
     ({ name, live, proposed }) =>
       name === 'secretVersions' && proposed.split(',').some(pin => pin.includes('=') && !live.split(',').includes(pin)),
   );
+
+const isDeletedSince = ({ isOutdated, live, content }: ProposedText): boolean =>
+  isOutdated && live === null && content !== null;
 
 /** `onRevised`: called when the page must reload the proposal. */
 export function Revise({
@@ -59,6 +63,9 @@ export function Revise({
   const shown = drafts
     .map((_, at) => at)
     .filter(at => texts[at]!.content !== null && (!isOutdated || !isOpen || texts[at]!.isOutdated));
+  const [keepsPublishedAttributes, setKeepsPublishedAttributes] = useState(false);
+  const disputed = [...new Set(texts.flatMap(disputedAttributes).map(one => one.name))];
+  const deleted = proposal.configs.filter((_, at) => isDeletedSince(texts[at]!)).map(one => one.dataId);
   const take = (whose: 'mine' | 'theirs'): void => {
     setDrafts(now().map(one => resolveConflicts(one, whose)));
     reads.clear();
@@ -98,7 +105,7 @@ export function Revise({
       onDo={async () => {
         const next = now();
         if (next.some(hasConflictMarkers)) throw new Error(t('Resolve all conflicts first.'));
-        const all = changesOf(proposal.configs, texts, next);
+        const all = changesOf(proposal.configs, texts, next, keepsPublishedAttributes);
         if (all.length === 0) throw new Error(t('No changes.'));
         setDrafts(next);
         reads.clear();
@@ -122,6 +129,26 @@ export function Revise({
             </button>
           ))}
         </div>
+      )}
+      {deleted.length > 0 && (
+        <p className="warn">
+          {t('These configs were deleted in the meantime, and would be created again: {{names}}', {
+            names: joinList(deleted),
+          })}
+        </p>
+      )}
+      {disputed.length > 0 && (
+        <label className="pick">
+          <input
+            type="checkbox"
+            checked={keepsPublishedAttributes}
+            onChange={event => setKeepsPublishedAttributes(event.target.checked)}
+          />
+          {t('Keep the published values of the attributes that differ: {{names}}', { names: joinList(disputed) })}
+        </label>
+      )}
+      {shown.length > EDITED_MAX && (
+        <p className="warn">{t('Only the first {{count}} configs can be edited here.', { count: EDITED_MAX })}</p>
       )}
       {shown.slice(0, EDITED_MAX).map(at => (
         <section key={at} className="stack">

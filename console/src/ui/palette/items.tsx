@@ -204,37 +204,31 @@ export function useGroups({ verb, text, finds, here }: Wanted): Group[] {
     { name: t('Configs'), items: configs.slice(0, SHOWN) },
     {
       name: t('Services'),
-      items: finds.services
-        .slice(0, SHOWN)
-        .map(one => ({
-          id: `service ${one.namespaceId} ${one.groupName} ${one.name}`,
-          title: one.name,
-          hint: where(one.namespaceId, one.groupName),
-          to: servicePath(one.namespaceId, one.groupName, one.name),
-        })),
+      items: finds.services.slice(0, SHOWN).map(one => ({
+        id: `service ${one.namespaceId} ${one.groupName} ${one.name}`,
+        title: one.name,
+        hint: where(one.namespaceId, one.groupName),
+        to: servicePath(one.namespaceId, one.groupName, one.name),
+      })),
     },
     {
       name: 'AI',
-      items: finds.ai
-        .slice(0, SHOWN)
-        .map(({ kind, namespaceId, name }) => ({
-          id: `${kind} ${namespaceId} ${name}`,
-          title: name,
-          hint: where(namespaceId, aiKindName(t, kind)),
-          to: aiPath(kind, namespaceId, name),
-        })),
+      items: finds.ai.slice(0, SHOWN).map(({ kind, namespaceId, name }) => ({
+        id: `${kind} ${namespaceId} ${name}`,
+        title: name,
+        hint: where(namespaceId, aiKindName(t, kind)),
+        to: aiPath(kind, namespaceId, name),
+      })),
     },
     { name: t('Pages'), items: matching.slice(0, SHOWN).map(ofPage) },
     {
       name: t('Namespaces'),
-      items: namespaces
-        .slice(0, SHOWN)
-        .map(one => ({
-          id: `namespace ${one.namespace}`,
-          title: one.namespaceShowName,
-          hint: one.namespace,
-          to: namespacePath(one.namespace),
-        })),
+      items: namespaces.slice(0, SHOWN).map(one => ({
+        id: `namespace ${one.namespace}`,
+        title: one.namespaceShowName,
+        hint: one.namespace,
+        to: namespacePath(one.namespace),
+      })),
     },
     { name: t('Proposals'), items: proposals },
     {
@@ -248,14 +242,12 @@ export function useGroups({ verb, text, finds, here }: Wanted): Group[] {
     },
     {
       name: t('Users'),
-      items: finds.users
-        .slice(0, SHOWN)
-        .map(one => ({
-          id: `user ${one}`,
-          title: one,
-          hint: '',
-          to: `/access/effective?user=${encodeURIComponent(one)}`,
-        })),
+      items: finds.users.slice(0, SHOWN).map(one => ({
+        id: `user ${one}`,
+        title: one,
+        hint: '',
+        to: `/access/effective?user=${encodeURIComponent(one)}`,
+      })),
     },
     { name: t('Actions'), items: isLikeAddress(text) ? [] : finds.configs.slice(0, ACTIONS).flatMap(actions.back) },
     {

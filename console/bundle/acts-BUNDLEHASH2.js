@@ -1,1 +1,0 @@
-import{Events as e}from"./events-BUNDLEHASH.js";import{require_jsx_runtime as t}from"./index-BUNDLEHASH.js";var n=t(),r=({rows:t,caption:r})=>n.jsx(e,{all:t.map(e=>({atMs:e.atMs,act:e})),caption:r});export{r as AuditRows};

@@ -1,0 +1,1 @@
+import{get as e,useQuery as t}from"./index-BUNDLEHASH.js";var n=(n=!0)=>t({queryKey:[`backups`],enabled:n,queryFn:()=>e(`v3/console/rnacos/backups`),refetchInterval:1e4});export{n as useBackups};

@@ -1,1 +1,0 @@
-import{inList as e,require_jsx_runtime as t,useTranslation as n}from"./index-BUNDLEHASH.js";var r=t();function i({ids:t}){let{t:i}=n();return t.length===0?null:r.jsx(`div`,{className:`note warn`,role:`status`,children:r.jsx(`p`,{children:i(`Clients of nodes {{nodes}} are not listed because the nodes did not respond.`,{count:t.length,nodes:e(t)})})})}export{i as UnreachableNodes};

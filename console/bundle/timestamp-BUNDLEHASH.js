@@ -1,0 +1,1 @@
+import{formatTime as e,formatTimeWithSeconds as t,fullTimestamp as n,require_jsx_runtime as r,useTranslation as i}from"./index-BUNDLEHASH.js";var a=r();function o({ms:r,isExact:o=!1}){let{i18n:s}=i();return a.jsx(`time`,{dateTime:r?new Date(r).toISOString():``,title:n(r),className:`nowrap`,children:(o?t:e)(r,s.language)})}export{o as Time};

@@ -1,1 +1,0 @@
-var e=(e,t,n)=>t===e?n:t;function t(t,n,r){let i=[...new Set([...Object.keys(r),...Object.keys(n)])].map(i=>[i,e(t[i],n[i],r[i])]);return Object.fromEntries(i.filter(e=>e[1]!==void 0))}export{e as field,t as metadata};
