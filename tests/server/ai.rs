@@ -616,7 +616,7 @@ async fn endpoint_can_deregister_after_latest_version_changes() {
 
 /// An MCP router reads an MCP server, changes its tools and sends the entire definition back.
 #[tokio::test(flavor = "multi_thread")]
-async fn mcp_server_round_trips_unchanged() {
+async fn update_of_mcp_tools_keeps_the_rest_of_the_server() {
     let test_server = TestServer::start_ready(&[]).await;
     let mut client = test_server.client().await;
     release_mcp_server(&mut client, "1.0.0", &tool_spec(2)).await;
@@ -637,7 +637,12 @@ async fn mcp_server_round_trips_unchanged() {
     let response = test_server.get(&format!("{MCP_PATH}?mcpName=weather")).await.body;
     assert_eq!(response.matches("\"toolSpec\"").count(), 1, "{response}");
     let found = get(&test_server, MCP_PATH, &[("mcpName", "weather")]).await;
-    assert_eq!(found["toolSpec"], tool_spec(1));
+    let mut expected = read;
+    expected["toolSpec"] = tool_spec(1);
+    // Every update sets the release date.
+    expected["versionDetail"]["release_date"] = found["versionDetail"]["release_date"].clone();
+    expected["allVersions"][0]["release_date"] = found["allVersions"][0]["release_date"].clone();
+    assert_eq!(found, expected);
     test_server.close().await;
 }
 

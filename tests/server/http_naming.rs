@@ -495,9 +495,9 @@ async fn instance_ids_use_requested_generator() {
     server.close().await;
 }
 
-/// A request that specifies the wrong kind of instance (ephemeral or persistent) changes nothing.
+/// The kind of the service (ephemeral or persistent) counts, even if a request specifies the other kind.
 #[tokio::test(flavor = "multi_thread")]
-async fn ephemeral_and_persistent_instances_are_not_confused() {
+async fn update_with_the_wrong_kind_applies_to_the_existing_instance() {
     let server = TestServer::start_ready(&[]).await;
     for form in [
         "serviceName=e&ip=a&port=1",

@@ -275,7 +275,7 @@ async fn administrator_cannot_be_locked_out_by_own_limit() {
 }
 
 #[tokio::test]
-async fn limit_supports_observe_mode_and_expires() {
+async fn observed_limit_counts_requests_without_rejecting_them() {
     let server = TestServer::start_open().await;
     server
         .post(LIMITS_PATH, "address=127.0.0.2&requests=0&observe=true")
@@ -289,6 +289,14 @@ async fn limit_supports_observe_mode_and_expires() {
     );
     assert_eq!(delayed_request_count(&server, "observed").await, 1);
     assert_eq!(delay_reason(&server, "127.0.0.2").await, "limit 1 (observed)");
+    server.close().await;
+}
+
+#[tokio::test]
+async fn temporary_limit_expires_and_frees_its_number() {
+    let server = TestServer::start_open().await;
+    let permanent = "address=127.0.0.2&requests=5";
+    assert_eq!(server.post(LIMITS_PATH, permanent).await.data()["number"], 1);
     let short = "address=127.0.0.3&connections=0&seconds=1";
     assert_eq!(server.post(LIMITS_PATH, short).await.data()["number"], 2);
     wait_until("the limit ends", async || {

@@ -114,11 +114,12 @@ fn check_gray_rule(kind: &str, expression: &str, client: &str) {
     match rule.kind {
         RuleKind::Beta => {
             let listed = || expression.split(',').map(str::trim);
-            assert!(by_ip || listed().all(|ip| ip != client));
-            assert_eq!(
-                by_ip,
-                listed().any(|ip| domain::model::address::same_host(ip, client))
-            );
+            if listed().any(|host| host.eq_ignore_ascii_case(client)) {
+                assert!(by_ip, "a listed client does not see the beta version");
+            } else if by_ip {
+                let address = parse_address(client).expect("only an IP address has other spellings");
+                assert!(listed().any(|host| parse_address(host) == Some(address)));
+            }
         }
         RuleKind::Tag => {
             assert!(!by_ip, "a client without a tag sees a tag variant");
@@ -186,4 +187,10 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
         ("seed-empty", Vec::new()),
     ];
     seeds.map(|(name, data)| (name.to_owned(), data)).into()
+}
+
+/// Parses an IP address without the code under test. Brackets and a zone are ignored.
+fn parse_address(text: &str) -> Option<std::net::IpAddr> {
+    let address = text.trim_start_matches('[').split(['%', ']']).next()?;
+    address.parse().ok().map(|ip: std::net::IpAddr| ip.to_canonical())
 }

@@ -194,6 +194,7 @@ fn edit_of_a_remote_instance_does_not_override_its_other_metadata() {
     let plan = compute_plan(&mut ServiceSyncState::default(), &there, &here);
     let operations = Vec::from_iter(plan.writes.iter().map(|write| write.operation));
     assert_eq!(operations, [WriteOperation::EditTraffic, WriteOperation::Label]);
-    let labels = Vec::from_iter(plan.writes[1].registered.instance.metadata.iter());
-    assert_eq!(labels, [("label", "x")]);
+    let mut expected = registered_instance(true, &[("label", "x")]);
+    Arc::make_mut(&mut expected.instance).enabled = false;
+    assert_eq!(plan.writes[1].registered, expected);
 }

@@ -229,22 +229,36 @@ mod tests {
     }
 
     #[test]
-    fn malformed_heartbeats_are_rejected() {
-        for beat in [
-            "{nope",
-            "[]",
-            "1",
-            r#"{"port":80}"#,
-            r#"{"ip":"a","port":70000}"#,
-            r#"{"ip":"a","port":-1}"#,
-            r#"{"ip":"a","port":[]}"#,
-            r#"{"ip":"a","weight":{}}"#,
-            r#"{"ip":"a","weight":20000}"#,
-            r#"{"ip":"a","metadata":[]}"#,
-            r#"{"ip":"a b"}"#,
-            r#"{"ip":"a","cluster":"x,y"}"#,
+    fn heartbeat_must_be_a_json_object() {
+        for beat in ["{nope", "[]", "1"] {
+            let error = parse_heartbeat_query(&format!("ip=a&port=80&beat={beat}")).expect_err(beat);
+            assert!(error.to_string().contains("beat"), "{beat}: {error}");
+        }
+    }
+
+    #[test]
+    fn one_invalid_field_rejects_a_heartbeat() {
+        use serde_json::json;
+
+        let valid = json!({"ip": "a", "port": 80, "weight": 2, "metadata": {}, "cluster": "c"});
+        let (endpoint, _) = parse_heartbeat_query(&format!("beat={valid}")).unwrap();
+        assert_eq!(endpoint, Endpoint::new("a", 80, "c"));
+        let unreadable = "beat must be a JSON object";
+        for (field, value, expected_error) in [
+            ("ip", json!(null), "ip"),
+            ("ip", json!("a b"), "ip"),
+            ("port", json!(70_000), unreadable),
+            ("port", json!(-1), unreadable),
+            ("port", json!([]), unreadable),
+            ("weight", json!({}), unreadable),
+            ("weight", json!(20_000), "weight"),
+            ("metadata", json!([]), unreadable),
+            ("cluster", json!("x,y"), "cluster"),
         ] {
-            assert!(parse_heartbeat_query(&format!("beat={beat}")).is_err(), "{beat}");
+            let mut beat = valid.clone();
+            beat[field] = value;
+            let error = parse_heartbeat_query(&format!("beat={beat}")).expect_err(field);
+            assert!(error.to_string().contains(expected_error), "{beat}: {error}");
         }
     }
 }

@@ -343,32 +343,48 @@ fn instance_listed_past_removal_deadline_is_violation() {
     deregistered.assert_fails("stale instance");
 }
 
+/// Two lists of one service that were read one after the other, each with its timestamp and the version of its only
+/// instance.
+fn consecutive_lists(timestamps: [i64; 2], instance_versions: [u32; 2]) -> RunRecordBuilder {
+    let mut run = RunRecordBuilder::new();
+    for (position, (stamp, version)) in (0..).zip(timestamps.into_iter().zip(instance_versions)) {
+        run.0.seen.push(ObservedList {
+            node: 0,
+            service: 0,
+            via: ListSource::List,
+            asked: position * 10 * MS,
+            answered: (position * 10 + 5) * MS,
+            stamp,
+            hosts: vec![(9, version, true)],
+        });
+    }
+    run
+}
+
+const SAME_INSTANCES: [u32; 2] = [1, 1];
+const CHANGED_INSTANCES: [u32; 2] = [1, 2];
+
 #[test]
-fn timestamps_are_monotonic_and_increase_on_change() {
-    let with = |stamps: [i64; 2], keepers: [u32; 2]| {
-        let mut created = RunRecordBuilder::new();
-        for (at, (stamp, keeper)) in (0..).zip(stamps.into_iter().zip(keepers)) {
-            created.0.seen.push(ObservedList {
-                node: 0,
-                service: 0,
-                via: ListSource::List,
-                asked: at * 10 * MS,
-                answered: (at * 10 + 5) * MS,
-                stamp,
-                hosts: vec![(9, keeper, true)],
-            });
-        }
-        created
-    };
-    with([5, 5], [1, 1]).assert_passes();
-    with([5, 6], [1, 2]).assert_passes();
-    with([6, 5], [1, 1]).assert_fails("bad timestamp");
-    assert!(!with([5, 5], [1, 2]).violations().is_empty());
-    assert!(!with([6, 5], [1, 2]).violations().is_empty());
-    // The two requests overlapped, so either response may be the newer one.
-    let mut beside = with([6, 5], [1, 1]);
-    beside.0.seen[1].asked = 2 * MS;
-    beside.assert_passes();
+fn timestamp_of_a_list_must_not_decrease() {
+    consecutive_lists([5, 5], SAME_INSTANCES).assert_passes();
+    consecutive_lists([6, 5], SAME_INSTANCES).assert_fails("bad timestamp");
+}
+
+#[test]
+fn changed_list_needs_a_higher_timestamp() {
+    consecutive_lists([5, 6], CHANGED_INSTANCES).assert_passes();
+    for timestamps in [[5, 5], [6, 5]] {
+        let violations = consecutive_lists(timestamps, CHANGED_INSTANCES).violations();
+        assert!(!violations.is_empty(), "{timestamps:?}");
+    }
+}
+
+#[test]
+fn overlapping_reads_may_see_timestamps_in_either_order() {
+    let mut run = consecutive_lists([6, 5], SAME_INSTANCES);
+    let second_read = &mut run.0.seen[1];
+    second_read.asked = 2 * MS;
+    run.assert_passes();
 }
 
 #[test]

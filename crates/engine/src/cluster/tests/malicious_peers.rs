@@ -182,7 +182,9 @@ async fn unknown_message_kinds_are_ignored_and_counted() {
         ..Default::default()
     }
     .encode_to_vec();
-    head.extend_from_slice(&[0x9a, 0x06, 0x01, 0x00]);
+    // The kind of a message is the protobuf field that holds its body. No version uses this field number.
+    let unknown_kind = 99;
+    prost::encoding::bytes::encode(unknown_kind, &vec![0_u8], &mut head);
     let mut bytes = BytesMut::new();
     bytes.extend_from_slice(&(head.len() as u32 + 4).to_be_bytes());
     bytes.extend_from_slice(&(head.len() as u32).to_be_bytes());
