@@ -22,7 +22,7 @@ use storage::{OpenedStorage, Verifier, WriterMetrics};
 use tokio::sync::watch;
 
 use self::membership::peer_connections::PeerConnections;
-use self::membership::removal::Removal;
+use self::membership::removal_detection::Removal;
 use self::start::external_auth::create_authenticator;
 use self::start::observers::Observers;
 use self::start::ports::Ports;
@@ -182,7 +182,7 @@ impl Server {
         tasks::local_commands::store_listen_addresses(&settings, &ports).await;
         ports.serve(&services, &clients);
         tracing::info!(http = %http_address, grpc = %grpc_address, node = identity.id.0, boot = identity.boot.0, "serving");
-        start::service_manager::notify_ready();
+        start::systemd_notify::notify_ready();
         Ok(Server {
             http_address,
             grpc_address,
@@ -339,7 +339,7 @@ impl Server {
     ///
     /// The service manager is notified, and kills the process if it does not exit by itself.
     pub async fn stop(self) -> bool {
-        start::service_manager::notify_stopping();
+        start::systemd_notify::notify_stopping();
         self.shut_down_components().await
     }
 

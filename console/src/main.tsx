@@ -7,7 +7,7 @@ import { App } from './app';
 import { initLanguage } from './i18n';
 import { keepClicksOnTarget } from './lib/browser/clickRetargeting';
 import { ignoreRepeatedGestures } from './lib/browser/repeatedGestures';
-import './lib/browser/theme';
+import './lib/browser/themeAndDensity';
 import './styles/index.css';
 
 const client = new QueryClient({

@@ -15,7 +15,7 @@ const load = async path => (await runnerImport(new URL(path, import.meta.url).pa
 const { DIFF_CONFIG, diffTexts } = await load('../src/ui/editor/diff.ts');
 const { merge } = await load('../src/lib/text/threeWayMerge.ts');
 const { restoreLineEndings } = await load('../src/lib/text/lineEndings.ts');
-const { randomConfig, randomEdits, seededRandom } = await load('./editedConfigs.ts');
+const { randomConfig, randomEdits, seededRandom } = await load('./configEditGenerator.ts');
 
 const SETS = Number(process.argv[2] ?? 200);
 const SIZES = [5_000, 20_000, 100_000, 500_000];

@@ -14,7 +14,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use loadtest::process::ScratchDir;
+use loadtest::child_process::ScratchDir;
 use tokio::time::Instant;
 
 use crate::node::NodeSpec;

@@ -28,8 +28,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use clap::ValueEnum as _;
-use loadtest::content::SeededRng;
-use loadtest::process::ScratchDir;
+use loadtest::child_process::ScratchDir;
+use loadtest::config_generator::SeededRng;
 use tokio::time::Instant;
 
 pub use self::condition::DegradedCondition;

@@ -119,7 +119,7 @@ impl Drop for DiskProbe {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use loadtest::process::ScratchDir;
+    use loadtest::child_process::ScratchDir;
 
     #[test]
     fn slowest_sync_in_interval_is_reported() {

@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context as _;
+use loadtest::child_process::{ScratchDir, describe_exit_status, last_log_lines};
 use loadtest::ports;
-use loadtest::process::{ScratchDir, describe_exit_status, last_log_lines};
 use tokio::time::{Instant, sleep};
 
 use crate::api::{Outcome, Reply};

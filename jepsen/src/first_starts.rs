@@ -6,13 +6,13 @@
 use std::path::Path;
 use std::time::Duration;
 
-use loadtest::process::ScratchDir;
+use loadtest::child_process::ScratchDir;
 use loadtest::procfs;
 use tokio::time::Instant;
 
 use crate::api::{Client, Outcome};
 use crate::cluster::START_TIMEOUT;
-use crate::load::BackgroundLoad;
+use crate::cpu_load::BackgroundLoad;
 use crate::node::{Node, NodeSpec};
 use crate::verdict::{DurationSamples, Report, log_progress};
 

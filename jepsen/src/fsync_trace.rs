@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::Context as _;
-use loadtest::process::ScratchDir;
+use loadtest::child_process::ScratchDir;
 use loadtest::run::{LoadPlan, VerificationLevel, Workload};
 use tokio::time::sleep;
 

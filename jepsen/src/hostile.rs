@@ -10,8 +10,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use loadtest::content::SeededRng;
-use loadtest::process::ScratchDir;
+use loadtest::child_process::ScratchDir;
+use loadtest::config_generator::SeededRng;
 use loadtest::procfs;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};

@@ -23,17 +23,17 @@ use crate::node::{NodeSpec, POLL_INTERVAL};
 use crate::verdict::{DurationSamples, Report, log_progress};
 use checker::{EXPIRY_SLACK, Findings, LOST_NODE_GRACE_PERIOD, QUIET_PERIOD};
 use clients::{REQUEST_TIMEOUT, SERVICES, SharedClientState};
-use observers::SubscriberLists;
-use record::{
+use history::{
     EndReason, FaultPeriods, ListSource, ListedInstance, Micros, RequestKind, RunRecord, SECOND,
     SharedRunRecord,
 };
+use observers::SubscriberLists;
 
 pub mod checker;
 pub mod clients;
 mod grpc_client;
+pub mod history;
 pub mod observers;
-pub mod record;
 pub mod three_node_example;
 
 /// Number of clients, each with one instance.

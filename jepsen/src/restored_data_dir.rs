@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use loadtest::process::ScratchDir;
+use loadtest::child_process::ScratchDir;
 use tokio::time::{Instant, sleep};
 
 use crate::api::Outcome;

@@ -4,9 +4,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use anyhow::Context as _;
+use loadtest::child_process::Program;
 use loadtest::grpc::SdkClient;
 use loadtest::http::encode_form;
-use loadtest::process::Program;
 use loadtest::run::CONFIGS_PATH;
 use proto::nacos::lock::LockOperationRequest;
 use proto::nacos::{Message, request_frame};

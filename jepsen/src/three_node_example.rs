@@ -6,7 +6,7 @@ use crate::api::{Client, Outcome, Reply};
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
 use crate::node::NodeSpec;
 use crate::verdict::Report;
-use loadtest::process::ScratchDir;
+use loadtest::child_process::ScratchDir;
 use loadtest::run::CONFIGS_PATH;
 
 /// HTTP ports used in r-nacos' three-node example.

@@ -14,8 +14,8 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::Context as _;
-use loadtest::content::ContentGenerator;
-use loadtest::process::{ScratchDir, last_log_lines};
+use loadtest::child_process::{ScratchDir, last_log_lines};
+use loadtest::config_generator::ContentGenerator;
 use loadtest::procfs;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};

@@ -17,7 +17,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use self::application::SimulatedApplications;
-use crate::content::SeededRng;
+use crate::config_generator::SeededRng;
 use crate::grpc::wait_for_grpc_ports;
 use crate::metrics::fetch_metric;
 use crate::procfs::{self, Usage};

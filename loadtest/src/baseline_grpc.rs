@@ -207,7 +207,7 @@ async fn build_response(message: Bytes, responses: &EncodedResponses, outlet: &A
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::content::ContentGenerator;
+    use crate::config_generator::ContentGenerator;
     use crate::grpc::{SdkClient, grpc_address};
     use crate::grpc_workload::{ExpectedResponse, GrpcConnection};
     use crate::run::{VerificationLevel, Workload};

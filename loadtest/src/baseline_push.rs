@@ -111,7 +111,7 @@ mod tests {
     #[tokio::test]
     async fn simulated_applications_get_correct_instance_lists() {
         let port = crate::ports::free_port_pairs(1).expect("a free port")[0];
-        let dir = crate::process::ScratchDir::new(None, "floor").expect("a folder");
+        let dir = crate::child_process::ScratchDir::new(None, "floor").expect("a folder");
         let plan = SimulationPlan {
             name: "floor".to_owned(),
             addresses: vec![format!("127.0.0.1:{port}")],

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use anyhow::Context as _;
 use clap::Args;
 use loadtest::capacity::{self, CapacityCase, CapacityPlan};
-use loadtest::process::ScratchDir;
+use loadtest::child_process::ScratchDir;
 
 use crate::{print_figures, single_node};
 

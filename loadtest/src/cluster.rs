@@ -10,12 +10,12 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use serde::Serialize;
 
+use crate::child_process::Child;
+use crate::compared_servers::start_serving;
 use crate::cpu_quota::CpuQuota;
 use crate::delay_proxy::DelayProxy;
 use crate::metrics::{metric_sum, metrics_text};
 use crate::node::NodeSpec;
-use crate::peers::start_serving;
-use crate::process::Child;
 use crate::procfs;
 use crate::run::{FSYNC_COUNT_METRIC, LoadPlan, VerificationLevel, Workload, run};
 use crate::statistics::upper_median;

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use loadtest::child_process::ScratchDir;
 use loadtest::cluster::{ClusterComparison, ClusterPlan, compare};
-use loadtest::process::ScratchDir;
 use loadtest::workload::Workload;
 
 use crate::print_line;

@@ -13,8 +13,8 @@ use std::time::Duration;
 use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
 
-use crate::peers::{RunningServer, ServerSpec};
-use crate::process::ScratchDir;
+use crate::child_process::ScratchDir;
+use crate::compared_servers::{RunningServer, ServerSpec};
 use crate::results::RunResults;
 use crate::run::{LoadPlan, Workload, run};
 use crate::statistics::{Summary, median};

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use anyhow::{Context as _, bail};
 
-use crate::process::Program;
+use crate::child_process::Program;
 
 /// Period over which the kernel enforces the quota, in µs. With the default of 100 ms, a node with a quota of 0.4 would
 /// be throttled for 60 ms at a time, unlike a real small machine.

@@ -7,10 +7,10 @@ use anyhow::Context as _;
 use clap::Args;
 use clap::builder::RangedU64ValueParser;
 use hdrhistogram::Histogram;
+use loadtest::child_process::{Child, Program, ScratchDir};
 use loadtest::dns::{self, DnsLoadClient, DnsMeasurement};
 use loadtest::grpc::SdkClient;
 use loadtest::ports;
-use loadtest::process::{Child, Program, ScratchDir};
 use loadtest::statistics::upper_median;
 use tokio::time::sleep;
 

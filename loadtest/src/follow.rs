@@ -17,10 +17,10 @@ use tokio::time::{Instant, sleep, timeout};
 
 use self::servers::RegistryClient;
 pub use self::servers::ServerBinary;
-use crate::content::SeededRng;
+use crate::child_process::ScratchDir;
+use crate::config_generator::SeededRng;
 use crate::grpc::{SdkClient, grpc_address, ignore_pushes};
 use crate::naming::fanout::register;
-use crate::process::ScratchDir;
 use crate::procfs;
 use crate::stored_configs::join_all;
 

@@ -13,7 +13,7 @@ use std::time::Duration;
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
-use crate::content::ContentGenerator;
+use crate::config_generator::ContentGenerator;
 use crate::procfs;
 use crate::run::{LoadPlan, resolve_addresses};
 use crate::stored_configs::{publish_all, read_back};
@@ -196,7 +196,7 @@ fn bytes_to_mib(bytes: u64) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::process::ScratchDir;
+    use crate::child_process::ScratchDir;
 
     #[test]
     fn disk_usage_counts_blocks_but_not_holes() {

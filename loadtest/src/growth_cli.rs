@@ -5,11 +5,11 @@ use std::process::Command;
 
 use anyhow::Context as _;
 use clap::Args;
+use loadtest::child_process::{Child, ScratchDir};
 use loadtest::growth::{
     GrowingServer, GrowthStep, MEASURED_STEPS, compare_restored_node, excessive_growth, grow_and_compare,
 };
 use loadtest::node::NodeSpec;
-use loadtest::process::{Child, ScratchDir};
 use loadtest::run::LoadPlan;
 
 use crate::{print_figures, print_line, single_node};

@@ -8,7 +8,7 @@ use proto::nacos::config::{
 };
 use proto::nacos::remote::{HealthCheckRequest, HealthCheckResponse};
 
-use crate::content::ContentGenerator;
+use crate::config_generator::ContentGenerator;
 use crate::grpc::{CallError, ClientOptions, SdkClient, ignore_pushes, parse_success};
 use crate::run::{GROUP, OperationError, VerificationLevel, Workload, classify_call_error};
 

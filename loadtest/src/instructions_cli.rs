@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::Args;
-use loadtest::content::ContentGenerator;
+use loadtest::child_process::ScratchDir;
+use loadtest::config_generator::ContentGenerator;
 use loadtest::node::NodeSpec;
-use loadtest::process::ScratchDir;
 use loadtest::run::{LoadPlan, VerificationLevel, Workload};
 use loadtest::stored_configs;
 

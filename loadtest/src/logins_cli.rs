@@ -6,9 +6,9 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 use clap::Args;
+use loadtest::child_process::ScratchDir;
 use loadtest::login_storm::{Accounts, LoginStormPlan, run_login_storms};
 use loadtest::logins::{AuthBenchmarkPlan, ServerUnderTest, enforce_authentication, measure_logins};
-use loadtest::process::ScratchDir;
 
 use crate::{print_figures, single_node};
 

@@ -9,13 +9,13 @@ use anyhow::Context as _;
 use clap::{Args, Parser, Subcommand};
 
 use loadtest::baseline_server;
+use loadtest::child_process::{Child, ScratchDir};
 use loadtest::compare::Comparison;
 use loadtest::fanout::{FanoutPlan, config as fanout};
 use loadtest::footprint::{self, Footprint};
 use loadtest::idle_connections::{IdlePlan, hold_idle_connections};
 use loadtest::mcp_polling::{McpPollingPlan, measure_mcp_polling};
 use loadtest::node::NodeSpec;
-use loadtest::process::{Child, ScratchDir};
 use loadtest::run::{FSYNC_COUNT_METRIC, LoadPlan, VerificationLevel, Workload, run};
 
 mod capacity_cli;

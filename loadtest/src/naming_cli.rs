@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use clap::Args;
 use loadtest::app_simulation::{self, SimulationPlan};
+use loadtest::child_process::ScratchDir;
 use loadtest::compare::Comparison;
+use loadtest::compared_servers::RunningServer;
 use loadtest::fanout::FanoutPlan;
 use loadtest::naming::bulk_registration::{BulkRegistrationPlan, RegistrationProtocol};
 use loadtest::naming::propagation::PropagationPlan;
@@ -14,8 +16,6 @@ use loadtest::naming::rolling_restart::RollingRestartPlan;
 use loadtest::naming::{
     bulk_registration as filling, fanout, propagation as spreading, rolling_restart as storming,
 };
-use loadtest::peers::RunningServer;
-use loadtest::process::ScratchDir;
 use loadtest::run::VerificationLevel;
 
 use crate::print_figures;

@@ -5,8 +5,8 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
-use crate::peers::start_serving;
-use crate::process::{Child, Program};
+use crate::child_process::{Child, Program};
+use crate::compared_servers::start_serving;
 use crate::run::VerificationLevel;
 
 /// Parameters of a node. They are the same on every start, as in a real deployment.

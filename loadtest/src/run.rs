@@ -9,7 +9,7 @@ use anyhow::Context as _;
 use hdrhistogram::Histogram;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use crate::content::{ContentGenerator, SeededRng};
+use crate::config_generator::{ContentGenerator, SeededRng};
 use crate::grpc::{self, CallError};
 use crate::grpc_workload::{ExpectedResponse, GrpcConnection};
 use crate::http::{Connection, ExchangeError, append_form_field, encode_form, write_form, write_request};

@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use hdrhistogram::Histogram;
+use loadtest::child_process::ScratchDir;
 use loadtest::grpc::{SdkClient, grpc_address, ignore_pushes, parse_success};
 use loadtest::http::{Connection, encode_form, write_form};
-use loadtest::process::ScratchDir;
 use proto::nacos::naming::{ServiceListRequest, ServiceListResponse};
 use tokio::time::sleep;
 

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use anyhow::Context as _;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::content::ContentGenerator;
+use crate::config_generator::ContentGenerator;
 use crate::http::Connection;
 use crate::results::ErrorCounts;
 use crate::run::{

@@ -5,7 +5,7 @@ mod common;
 
 mod rules {
     mod cluster;
+    mod golden_transcripts;
     mod paper;
-    mod props;
-    mod scenarios;
+    mod property_tests;
 }

@@ -9,5 +9,5 @@ pub(super) mod formation;
 pub(super) mod peer_connections;
 pub(super) mod peers;
 mod precedence;
-pub(super) mod removal;
+pub(super) mod removal_detection;
 pub(super) mod repair;

@@ -10,6 +10,6 @@ pub(super) mod initial_data;
 mod lost_data;
 pub(super) mod observers;
 pub(super) mod ports;
-pub(super) mod service_manager;
+pub(super) mod systemd_notify;
 pub(super) mod tuning;
 pub(super) mod wiring;

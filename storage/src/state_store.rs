@@ -42,7 +42,7 @@ use bytes::Bytes;
 use fjall::Snapshot;
 use raft::{Index, LogPosition};
 
-use crate::changes::RowChanges;
+use crate::commit_rows::RowChanges;
 use crate::compaction::{BlockedCompaction, GARBAGE_BYTES_MIN, LiveRowsSize};
 use crate::database;
 use crate::error::StorageError;

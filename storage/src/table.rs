@@ -15,8 +15,8 @@ use fjall::config::{BlockSizePolicy, PartitioningPolicy};
 use fjall::{KeyspaceCreateOptions, Readable};
 use raft::LogPosition;
 
-use crate::changes::RowChanges;
 use crate::codec::FieldReader;
+use crate::commit_rows::RowChanges;
 use crate::error::StorageError;
 use crate::fault::Faults;
 use crate::fjall_internals::LsmTree;

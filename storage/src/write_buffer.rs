@@ -19,7 +19,7 @@ use bytes::Bytes;
 use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
 
-use crate::changes::{RowChanges, RowRanges};
+use crate::commit_rows::{RowChanges, RowRanges};
 use crate::seeded_hash::RandomSeedHashBuilder;
 
 /// Approximate memory for a row besides its key and value.

@@ -1,5 +1,6 @@
 //! Commands for configs and backups, run against real servers.
 
+mod access_removal;
 mod ai;
 mod ai_files;
 mod auth_server;
@@ -9,16 +10,15 @@ mod copied_attributes;
 pub(crate) mod database;
 mod directory;
 mod doc_examples;
-mod drop_in;
 mod gray;
 mod instances;
 mod last_synced_state;
 mod limits;
 mod migration;
 mod mistyped_targets;
+mod nacos_replacement;
 mod outdated_changes;
 mod pipes;
-mod removals;
 mod results;
 mod rollback;
 mod run;

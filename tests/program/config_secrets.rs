@@ -3,7 +3,7 @@
 mod copies;
 mod leaks;
 mod rotations;
-mod site;
+mod test_server;
 
 use std::fs;
 
@@ -13,7 +13,7 @@ use support::process::{rnacos_command, run_and_capture_output};
 use support::wait::wait_until_blocking;
 use tempfile::TempDir;
 
-use self::site::{SDK_ROUTE, STORED, Site, VALUE, resolved};
+use self::test_server::{SDK_ROUTE, STORED, Site, VALUE, resolved};
 
 fn md5(content: &str) -> String {
     Md5::of(content.as_bytes()).to_string()

@@ -2,7 +2,7 @@
 //! doc comment at the top of each file, and the features and versions of packages.
 
 mod cycles;
-mod sizes;
+mod public_method_limits;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

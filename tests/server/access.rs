@@ -1,8 +1,8 @@
 //! Users, roles and permissions over HTTP.
 
+mod authentication_switch;
 mod initial_setup;
 mod renewal;
-mod switch;
 
 use std::fmt::Write as _;
 

@@ -1,5 +1,5 @@
 import { configs } from './en/configs';
-import { pages } from './en/pages';
+import { pages } from './en/paletteAndSummaries';
 
 /** English strings are their own keys. This file and `en/` have the singular forms. */
 export const en: Record<string, string> = Object.fromEntries(

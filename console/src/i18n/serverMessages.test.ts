@@ -4,7 +4,7 @@ import { beforeAll, expect, test } from 'vitest';
 import { findSyntaxIssue } from '../lib/syntax/syntaxCheck';
 import { localizeMessage, loadChineseMessages } from './serverMessages';
 import { zh } from './zh';
-import { server } from './zh/server';
+import { server } from './zh/serverMessages';
 
 /** Where messages that a page can show are written. */
 const SHOWN = [

@@ -31,7 +31,7 @@ const WORDS: [RegExp, string][] = [
 let chinese: [RegExp, string][] = [];
 
 export async function loadChineseMessages(): Promise<void> {
-  const [{ server }, { syntax }] = await Promise.all([import('./zh/server'), import('./zh/syntax')]);
+  const [{ server }, { syntax }] = await Promise.all([import('./zh/serverMessages'), import('./zh/syntaxErrors')]);
   const literal = (text: string) => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
   const all = Object.entries({ ...server, ...syntax }).sort(([one], [other]) => other.length - one.length);
   chinese = all.map(([said, text]) => [new RegExp(`^${said.split('{}').map(literal).join('(.*?)')}$`, 's'), text]);

@@ -1,13 +1,13 @@
 import { access } from './zh/access.ts';
 import { activity } from './zh/activity.ts';
 import { ai } from './zh/ai.ts';
-import { changes } from './zh/changes.ts';
-import { cluster } from './zh/cluster.ts';
+import { changes } from './zh/releasesAndWebhooks.ts';
+import { cluster } from './zh/administration.ts';
 import { company } from './zh/externalLogin.ts';
 import { configs } from './zh/configs.ts';
 import { migration } from './zh/migration.ts';
 import { namespaces } from './zh/namespaces.ts';
-import { pages } from './zh/pages.ts';
+import { pages } from './zh/paletteAndSummaries.ts';
 import { secrets } from './zh/secrets.ts';
 import { services } from './zh/services.ts';
 import { shared } from './zh/shared.ts';

@@ -20,7 +20,7 @@ import { PageHeader } from '../ui/pageHeader';
 import { Pager } from '../ui/pager';
 import { SearchField, filterNow, useFilters } from '../ui/urlFilters';
 import { Promote } from './compareNamespaces/promoteDialog';
-import { KeysOfBrowser } from './compareNamespaces/keyToggle';
+import { KeysOfBrowser } from './compareNamespaces/environmentKeyToggle';
 import { Table } from './compareNamespaces/table';
 import { ListLink } from '../ui/listLink';
 

@@ -13,7 +13,7 @@ import { NamespaceName, UnknownNamespace, useNamespaceName } from '../ui/namespa
 import { PageHeader, Tabs } from '../ui/pageHeader';
 import { Time } from '../ui/timestamp';
 import { Release } from '../ui/release';
-import { Content } from './config/content';
+import { Content } from './config/contentEditor';
 import { History } from './config/history';
 import { OpenProposals } from './config/openProposals';
 import { useFollowsChanges, usePublished } from './config/publishedState';

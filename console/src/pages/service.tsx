@@ -31,7 +31,7 @@ import { StatusFilter } from '../ui/statusFilter';
 import { OfflineDurationField, secondsOf } from '../ui/offlineDuration';
 import { AffectedCallers, ServiceDependencies } from './service/dependencies';
 import { FailureCause, failingSince } from './service/failureCause';
-import { Changes } from './service/changes';
+import { Changes } from './service/auditLog';
 import { DnsName } from './service/dns';
 import { WhenLost } from './service/lostService';
 import { MetadataField, ServiceSettings, metadataOf } from './service/settings';

@@ -4,7 +4,7 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { login, put } from '../api/requests';
 import { type Language, setLanguage } from '../i18n';
-import { setAppearance, isCompact } from '../lib/browser/theme';
+import { setAppearance, isCompact } from '../lib/browser/themeAndDensity';
 import { useRefresh, useSession } from '../session';
 import { FormDialog } from '../ui/dialogs';
 import { Field } from '../ui/formField';

@@ -11,7 +11,7 @@ import { actionLabelOf, targetOf } from '../lib/audit/rowFormat';
 import { punct } from '../lib/common/punctuation';
 import { PAGE_SIZE, initialVersionOf, fetchVersion } from '../lib/configs/historyVersions';
 import { lazyComponent } from '../lib/browser/lazyImport';
-import { reasonInWords } from '../lib/audit/reasons';
+import { reasonInWords } from '../lib/audit/changeReasons';
 import { changedPins } from '../lib/secrets/references';
 import type { AttributeChange } from '../lib/configs/releases';
 import { RollBackDialog } from './rollbackDialog';

@@ -3,7 +3,7 @@ import uPlot from 'uplot';
 import 'uplot/dist/uPlot.min.css';
 import { formatClockTime, formatCount } from '../lib/common/numberAndTimeFormat';
 import { punct } from '../lib/common/punctuation';
-import { useShownTheme } from '../lib/browser/theme';
+import { useShownTheme } from '../lib/browser/themeAndDensity';
 
 export interface Series {
   name: string;

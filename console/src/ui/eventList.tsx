@@ -12,7 +12,7 @@ import { actionLabelOf, targetOf } from '../lib/audit/rowFormat';
 import type { ActivityEvent, Login, Loss } from '../lib/audit/activityEvents';
 import { configPath, servicePath } from '../lib/navigation/paths';
 import { punct } from '../lib/common/punctuation';
-import { reasonInWords } from '../lib/audit/reasons';
+import { reasonInWords } from '../lib/audit/changeReasons';
 import { PAGE_SIZE } from '../lib/configs/historyVersions';
 import { useSession } from '../session';
 import { EmergencyMark, Listed, TargetName, WhenCell, WhoCell, useTargetDetails, useWho } from './auditCells';

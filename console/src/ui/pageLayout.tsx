@@ -8,7 +8,7 @@ import { useFocusFallback } from '../lib/browser/focusFallback';
 import { lazyComponent } from '../lib/browser/lazyImport';
 import { noteOpened } from '../lib/navigation/recentItems';
 import { hasNamespaces, useWithSelection } from '../lib/navigation/selectedNamespace';
-import { setAppearance, useTheme } from '../lib/browser/theme';
+import { setAppearance, useTheme } from '../lib/browser/themeAndDensity';
 import { useWaiting } from '../lib/proposals/pendingProposals';
 import { NoPermissions } from '../pages/noPermissions';
 import { clusterOf, useSession, useSessionQuery } from '../session';

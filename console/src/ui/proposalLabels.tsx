@@ -3,7 +3,7 @@
 import { useTranslation } from 'react-i18next';
 import { type Proposal, isEmergencyPublished, namesOf } from '../lib/proposals/proposalStatus';
 import { joinList } from '../lib/common/punctuation';
-import { reasonInWords } from '../lib/audit/reasons';
+import { reasonInWords } from '../lib/audit/changeReasons';
 import '../styles/release.css';
 
 const NAMED_MAX = 3;

@@ -8,7 +8,7 @@ import { matchesRollback, prepareRollback } from '../lib/configs/rollback';
 import { formatTimeWithSeconds } from '../lib/common/numberAndTimeFormat';
 import { configPath } from '../lib/navigation/paths';
 import { punct } from '../lib/common/punctuation';
-import { reasonInWords } from '../lib/audit/reasons';
+import { reasonInWords } from '../lib/audit/changeReasons';
 import { Empty, Loaded } from './queryStates';
 import { useNamespaceName } from './namespaceLabels';
 import { Dialog } from './dialogs';

@@ -1,11 +1,11 @@
 //! `rnacos mcp …`, `rnacos agent …`, `rnacos prompt …` and `rnacos skill …`
 
-mod directory;
 mod mcp_and_agents;
 mod mcp_file;
 pub(crate) mod promotion;
 mod publishing;
 pub(crate) mod server_promotion;
+mod skill_directory;
 mod skills;
 
 use std::path::Path;
@@ -19,7 +19,7 @@ use crate::arguments::ai::{
 };
 use crate::config::text_file::read_text;
 use crate::output::{field_or_empty, format_count};
-use crate::{CommandResult, Context, Failure, Output, release};
+use crate::{CommandResult, Context, Failure, Output, release_report};
 use client::{ClientError, ReleaseOptions};
 use domain::ai::version::{self, Version};
 use engine::settings::Settings;
@@ -266,7 +266,7 @@ async fn remove_entry(
             kind.display_name()
         );
     }
-    Ok(release::release_output(
+    Ok(release_report::release_output(
         &context,
         outcome_message(["delete", "deleted"], &what, &released, &route),
         &released,
@@ -397,7 +397,7 @@ async fn put_prompt(
             .filter(is_greater)
             .map(|before| not_latest_version_hint(&before)),
     );
-    Ok(release::release_output(
+    Ok(release_report::release_output(
         &context,
         created.message,
         &created.released,

@@ -3,6 +3,7 @@
 mod compare;
 mod delivery;
 mod directory;
+mod directory_scan;
 mod dubbo;
 mod edit;
 mod gray;
@@ -11,7 +12,6 @@ mod promote;
 pub(crate) mod proposals;
 mod rollback;
 pub(crate) mod text_file;
-mod tree;
 mod undo;
 mod write;
 

@@ -2,11 +2,11 @@
 
 mod accounts;
 mod backup_items;
-mod base;
 mod prompts_and_skills;
 mod r_nacos_file;
 mod remote_only;
 mod secrets;
+mod sync_bases;
 mod synced;
 mod target;
 
@@ -16,9 +16,9 @@ use std::path::Path;
 
 use tokio::sync::mpsc::{self, Receiver};
 
-use self::base::ExportBase;
 use self::remote_only::{LocalItems, Pruning, RemoteOnlyScan};
 use self::secrets::SecretFilter;
+use self::sync_bases::ExportBase;
 use self::synced::{Clients, SyncedExport};
 use self::target::TargetRegistry;
 use crate::arguments::import::{

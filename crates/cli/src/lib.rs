@@ -10,11 +10,12 @@ mod arguments;
 mod backup;
 mod callers;
 mod changes;
+mod client_setup;
 mod clients;
 pub mod cluster;
+mod completions_and_man;
 mod config;
 mod confirm;
-mod context;
 mod dev;
 mod error_hints;
 mod exit;
@@ -26,13 +27,12 @@ pub mod invocation;
 mod last_synced;
 mod limit;
 mod machine;
-mod manual;
 mod namespace;
 mod output;
 mod profile;
 mod progress;
 mod recover;
-mod release;
+mod release_report;
 mod secret;
 mod server_selection;
 mod service;
@@ -48,7 +48,7 @@ use std::process::ExitCode;
 use self::arguments::secret::SecretCommand;
 pub use self::arguments::summary::commands_markdown;
 use self::arguments::{Action, ArgumentsError, Command};
-use self::context::Context;
+use self::client_setup::Context;
 pub use self::dev::{DevServer, ShutdownTriggers};
 use self::exit::fail;
 pub use self::exit::{Exit, exit_codes_markdown, report_failure};
@@ -259,10 +259,10 @@ async fn execute(command: Command, settings: &Settings, selection: &ServerSelect
         Command::Permission(command) => Box::pin(users::run_permission_command(command, settings)).await,
         Command::Cluster(command) => cluster::run(&command, settings).await,
         Command::Recover(local) => recover::run(local.command, &settings.storage.dir, local.json),
-        Command::Completions { shell } => Ok(manual::completions(shell)),
+        Command::Completions { shell } => Ok(completions_and_man::completions(shell)),
         Command::Dev(_) => unreachable!("`rnacos dev` is dispatched before the other commands"),
-        Command::Man => manual::man_page(),
-        Command::Version { json } => Ok(manual::version(json)),
+        Command::Man => completions_and_man::man_page(),
+        Command::Version { json } => Ok(completions_and_man::version(json)),
     }
 }
 

@@ -9,7 +9,7 @@ use serde_json::json;
 use crate::arguments::secret::{SecretChange, SecretCommand};
 use crate::config::text_file::read_text;
 use crate::output::{format_count, result_json, warn};
-use crate::release::proposal_message_suffix;
+use crate::release_report::proposal_message_suffix;
 use crate::{CommandResult, Context, Failure, Output};
 use client::SecretRelease;
 use domain::secret::listing::ListedSecret;

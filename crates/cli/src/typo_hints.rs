@@ -55,7 +55,7 @@ async fn check_namespace_id(client: &mut Client, id: &str, is_created: bool) -> 
 
 async fn namespace_has_data(client: &mut Client, id: &str) -> bool {
     // Prompts and skills are not included in the config and service counts, so check them separately.
-    for kind in domain::ai::resource::Kind::ALL {
+    for kind in domain::ai::prompts_and_skills::Kind::ALL {
         if client
             .resource_names(kind, id)
             .await

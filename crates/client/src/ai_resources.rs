@@ -10,7 +10,7 @@ use super::transport::ApiRequest;
 use super::{Client, ClientError, Result, first_field_as_string};
 use domain::ai::copy::{AiResourceSettings, ExportedAiVersion};
 use domain::ai::prompt::Prompt;
-use domain::ai::resource::{Kind, LATEST_LABEL, State, parse_tags};
+use domain::ai::prompts_and_skills::{Kind, LATEST_LABEL, State, parse_tags};
 use domain::ai::{skill, version};
 use domain::model::{Md5, NamespaceId};
 

@@ -6,29 +6,29 @@
 //! all permissions.
 
 mod api_token;
-mod comparison;
-mod denied;
+mod auth_errors;
+mod constant_time;
 mod external;
 mod jwt;
 mod login;
 mod password;
 mod renewal;
 mod resource;
-mod secrets;
+mod signing_secrets;
 mod token;
 mod user_store;
 mod visibility;
 
 pub use api_token::{ApiToken, TokenHash, new_token, token_name_from_user_name as token_name_of};
-pub use comparison::constant_time_eq;
-pub use denied::AccessDenied;
+pub use auth_errors::AccessDenied;
+pub use constant_time::constant_time_eq;
 pub use external::{Account, ExternalLogin, ExternalUser, LDAP_LOGIN_SOURCE, MAPPED_ROLES_MAX};
 pub use jwt::{Jwt, JwtHeader};
 pub use login::{Login, LoginStatus};
 pub use password::{PasswordError, PasswordHash};
 pub use renewal::{ConsoleSessionClaims, RevokedSessions};
 pub use resource::{Action, Actions, Kind, Resource, is_secret_pattern, normalize_pattern, patterns_overlap};
-pub use secrets::{
+pub use signing_secrets::{
     CONFIGURED_SIGNING_SECRETS_MAX, RetiredSecret, SECRET_LENGTH_MAX, SigningSecretsChange, TokenSecrets,
 };
 pub use token::{Claims, KeyError, TokenError, TokenKeys, encode_base64};

@@ -11,12 +11,12 @@
 
 pub mod agent;
 pub mod change;
+pub mod config_ownership;
 pub mod copy;
 pub mod mcp;
-pub mod owner;
 pub mod promotion;
 pub mod prompt;
-pub mod resource;
+pub mod prompts_and_skills;
 pub mod skill;
 mod summary;
 pub mod version;

@@ -15,31 +15,31 @@
 pub mod batch;
 pub mod change;
 mod client_version;
-mod entry;
 pub mod gray;
 pub mod gray_base;
 mod history;
 mod index;
 pub mod label_expression;
+mod md5_snapshot;
 pub mod percent_rule;
 pub mod rollback;
 mod rotation;
 mod search;
+mod stable_version;
 mod store;
-mod versions;
 
 pub use change::{
     Authorship, ConfigChangeResult, ImportedChange, Publish, PublishPrecondition, Removal, VersionSelector,
 };
 pub use client_version::ClientConfigVersion;
-pub use entry::{ConfigId, Entry, EntryWithAuthor, PackedHistoryRange};
 pub use gray::{
     Client, ClientLabels, GrayError, GrayRule, GrayVersion, GrayVersions, LABEL_PRIORITY, RULE_VERSION,
     RuleKind,
 };
 pub(crate) use history::CHANGE_POSITION_BITS;
 pub use history::{ConfigHistoryRow, HistoryId, Operation, message_contains_reason};
+pub use md5_snapshot::ConfigVersionMd5s;
 pub use rotation::Rotation;
 pub use search::{Pattern, Query, has_searchable_content};
+pub use stable_version::{ConfigId, Entry, EntryWithAuthor, PackedHistoryRange};
 pub use store::{SelectedVersion, Store};
-pub use versions::ConfigVersionMd5s;

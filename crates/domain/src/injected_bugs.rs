@@ -4,7 +4,7 @@
 //! them. `bash tests/suites/sdk/run --broken` does the same for bugs that SDKs can detect. Without the feature no bug
 //! can be enabled: every check below is a constant `false`, and the variable `SEEDED_BUG` has no effect.
 //!
-//! `crates/service/src/base/bugs.rs` implements the bugs that only corrupt a request or a response. The others are checked
+//! `crates/service/src/base/injected_bugs.rs` implements the bugs that only corrupt a request or a response. The others are checked
 //! where they take effect.
 
 /// A bug that can be injected for testing. Each description begins with the value for `SEEDED_BUG`.

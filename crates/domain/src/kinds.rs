@@ -19,7 +19,7 @@ pub use copy_policy::{CopyOperation, CopyPolicy, ObjectReferences};
 pub use markdown_tables::{limits_markdown, object_kinds_markdown};
 
 use crate::access;
-use crate::ai::{agent, mcp, resource};
+use crate::ai::{agent, mcp, prompts_and_skills};
 
 /// Declares the enum and the list of its values together, so that the list is always complete.
 macro_rules! kinds {
@@ -434,12 +434,12 @@ impl StoredKind {
                 "delete one",
             ),
             Prompt => count(
-                resource::VERSIONS_MAX,
+                prompts_and_skills::VERSIONS_MAX,
                 "versions per prompt",
                 "`rnacos prompt rm NAME --keep N`",
             ),
             Skill => count(
-                resource::VERSIONS_MAX,
+                prompts_and_skills::VERSIONS_MAX,
                 "versions per skill",
                 "`rnacos skill rm NAME --keep N`",
             ),
@@ -511,11 +511,11 @@ impl StoredKind {
     }
 }
 
-impl From<resource::Kind> for StoredKind {
-    fn from(kind: resource::Kind) -> StoredKind {
+impl From<prompts_and_skills::Kind> for StoredKind {
+    fn from(kind: prompts_and_skills::Kind) -> StoredKind {
         match kind {
-            resource::Kind::Prompt => Prompt,
-            resource::Kind::Skill => Skill,
+            prompts_and_skills::Kind::Prompt => Prompt,
+            prompts_and_skills::Kind::Skill => Skill,
         }
     }
 }

@@ -5,20 +5,20 @@
 //! invalid name finds nothing instead of failing.
 
 pub mod address;
-mod ascii;
 mod attributes;
 mod config_key;
 mod config_type;
 pub mod dns;
 mod endpoint;
 mod error_chain;
+mod error_reason;
 pub mod gray_step;
 mod grouped_name;
+mod header_value;
 mod md5;
 mod namespace_id;
 mod operation_id;
 mod page;
-mod reason;
 pub mod reserved_names;
 mod secret_pins;
 mod service_key;
@@ -29,18 +29,18 @@ mod url_credentials;
 pub mod validate;
 pub mod wildcard;
 
-pub use ascii::{HttpDate, Md5Hex};
 pub use attributes::Attributes;
 pub use config_key::ConfigKey;
 pub use config_type::ConfigType;
 pub use endpoint::Endpoint;
 pub use error_chain::with_causes;
+pub use error_reason::{REASON_HEADER, Reason};
 pub use grouped_name::GroupedKey;
+pub use header_value::{HttpDate, Md5Hex};
 pub use md5::Md5;
 pub use namespace_id::NamespaceId;
 pub use operation_id::OperationId;
 pub use page::{Page, PageRequest};
-pub use reason::{REASON_HEADER, Reason};
 pub use secret_pins::SecretPins;
 pub use service_key::ServiceKey;
 pub use subnet::{InvalidSubnet, Subnet};

@@ -19,14 +19,14 @@
 //! test can simulate many nodes in one loop.
 
 mod adoption;
-mod bucket;
-mod changes;
-mod checker;
+mod bucket_transfer;
+mod changelog;
 mod cross_cluster;
 mod dns;
 mod expiry;
 mod grpc_deregister;
 mod health;
+mod health_check_settings;
 pub(crate) mod injected_bugs;
 mod instance;
 mod local_record_keys;
@@ -49,13 +49,13 @@ mod timestamp;
 mod view;
 
 pub(crate) use adoption::LostRun;
-pub use bucket::{BucketPage, PAGE_RECORDS_MAX};
-pub use changes::{BUCKET_COUNT, Digest, bucket_index};
-pub use checker::{Checker, HttpCheck, InvalidChecker};
+pub use bucket_transfer::{BucketPage, PAGE_RECORDS_MAX};
+pub use changelog::{BUCKET_COUNT, Digest, bucket_index};
 pub use dns::{
     DnsLookupResult, DnsNameError, DnsService, Host, RingItem, SrvTarget, Targets, ring_indexes_for_client,
 };
 pub use health::HealthDetails;
+pub use health_check_settings::{Checker, HttpCheck, InvalidChecker};
 pub use instance::{
     DELETE_TIMEOUT_MS, HEARTBEAT_INTERVAL_MS, HEARTBEAT_TIMEOUT_MS, Instance, Metadata, preserved,
 };

@@ -13,7 +13,7 @@ mod changes;
 mod gray_steps;
 mod index;
 mod newer_secrets;
-pub mod resource;
+pub mod prompt_or_skill_view;
 pub mod review;
 mod rules;
 

@@ -353,7 +353,7 @@ impl LoadedState {
         digest += Digest::of_membership(membership.as_ref());
         digest += Digest::of_feature_level(level);
         digest += LoadedState::naming_digest(tables)?;
-        digest += LoadedState::table_digest(row_codec::resource::AI_RESOURCES, tables)?;
+        digest += LoadedState::table_digest(row_codec::prompts_and_skills::AI_RESOURCES, tables)?;
         let mut rules = Rules::default();
         let mut proposals = ProposalIndex::default();
         for table in row_codec::proposal::TABLES {

@@ -1,7 +1,7 @@
 //! Backup files: reading the manifest, verifying a file, listing its contents, and restoring it into a data directory.
 //! `storage::backup` defines the file format.
 
-mod partial;
+mod atomic_write;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use storage::backup::{BackupFile, NewNode};
 use storage::{ClusterId, OpenError};
 
-pub use self::partial::{PartialBackup, VerifiedBackup};
+pub use self::atomic_write::{PartialBackup, VerifiedBackup};
 use crate::clock;
 use domain::access::DirectoryChange;
 pub use domain::config::{

@@ -1,13 +1,13 @@
 //! Access to the clocks. No other module may read the time (clippy.toml bans it), so that tests can control it and the
 //! replicated state cannot depend on it.
 
-mod validity;
+mod expiry_warning;
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use tokio::time::Instant;
 
-pub use self::validity::Validity;
+pub use self::expiry_warning::Validity;
 
 /// Replaces the wall clock in a simulator.
 #[cfg(any(debug_assertions, feature = "simulation"))]

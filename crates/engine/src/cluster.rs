@@ -34,6 +34,7 @@ mod clone_detection;
 mod dial;
 mod dial_hints;
 mod divergence;
+mod flow_control;
 mod handshake;
 mod identity;
 mod lane;
@@ -41,14 +42,13 @@ mod limits;
 mod link;
 mod log_limiter;
 mod peer;
+mod peer_handler;
 mod peer_stream;
 mod queue;
 mod rejection;
 mod replica_state;
 mod resolver;
 mod server;
-mod service;
-mod stream;
 mod token;
 mod transport;
 mod wire;
@@ -73,13 +73,13 @@ pub use link::{
 };
 pub use log_limiter::FailureLogLimiter;
 pub use peer::{LaneStatus, PeerConnectionStatus};
+pub use peer_handler::{BoxFuture, PeerService};
 pub use rejection::HandshakeRejection;
 pub use replica_state::ReplicaState;
 pub use server::{
     InboundConnection, LocalAddressCheck, PeerAuthState, PeerRequestExchange, PeerServer, PeerServerCounters,
     is_loopback,
 };
-pub use service::{BoxFuture, PeerService};
 pub use token::ClusterToken;
 pub use transport::Transport;
 pub use wire::{DecodeError, EncodeError, decode, encode, estimated_size_bytes};

@@ -8,9 +8,9 @@
 
 mod applier;
 mod batching;
+mod disk_reader;
+mod event_loop;
 mod handle;
-mod loader;
-mod node;
 mod pending;
 mod queues;
 #[cfg(any(debug_assertions, feature = "simulation"))]
@@ -21,8 +21,8 @@ mod tests;
 mod ticks;
 mod transport;
 
+pub use event_loop::{Node, NodeParams};
 pub use handle::{Handle, ProposeError, ReadError};
-pub use node::{Node, NodeParams};
 pub use queues::{Inbox, QueueLengths};
 pub use status::{Counts, NodeStatus};
 pub use transport::Transport;

@@ -24,12 +24,12 @@
 //! among several records of an instance (`naming`).
 
 pub mod forward;
-mod naming_loader;
 mod network;
 mod node;
 mod oversized_services;
 mod record_file;
 mod rendering;
+mod replicated_state_loader;
 mod response_cache;
 mod responses;
 mod watermark;

@@ -5,19 +5,19 @@
 //! [`read_file`] use the real environment and file system.
 
 mod access;
+mod definitions;
 mod dns;
 mod env_file;
 mod external_auth;
 mod initial_data;
 mod nacos;
+mod persistent_volume_check;
 mod proxy;
 mod quoted_values;
 mod reading;
 mod service_links;
 mod sources;
-mod table;
-mod value;
-mod volume;
+mod value_parsers;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -28,6 +28,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 pub use self::access::{Access, ClientAuthentication, Guarded};
+pub use self::definitions::{
+    SETTINGS, Setting, UNSUPPORTED_VARIABLES, UnsupportedVariable, find, settings_markdown,
+    unsupported_variables_markdown,
+};
 pub use self::dns::Dns;
 pub use self::env_file::{
     EnvFile, MalformedLine, parse as parse_env_file, strip_quotes, without_foreign_errors,
@@ -37,14 +41,10 @@ pub use self::external_auth::{
 };
 pub use self::initial_data::{DataLocation, InitialData};
 pub use self::nacos::nacos_variables_markdown;
+use self::persistent_volume_check::VolumeProblem;
 pub use self::proxy::{NoProxyHosts, Proxy};
 pub use self::sources::{CLI_VARIABLES, Mistake, Mistakes, Sources, ValueSource};
-pub use self::table::{
-    SETTINGS, Setting, UNSUPPORTED_VARIABLES, UnsupportedVariable, find, settings_markdown,
-    unsupported_variables_markdown,
-};
-pub use self::value::{Secret, parse_boolean, parse_host_port, parse_interval};
-use self::volume::VolumeProblem;
+pub use self::value_parsers::{Secret, parse_boolean, parse_host_port, parse_interval};
 use crate::tls::peer::PeerTls;
 use domain::model::Subnet;
 
@@ -402,7 +402,8 @@ pub fn read(
             .initial_data
             .as_ref()
             .is_some_and(|data| data.location != DataLocation::Nowhere);
-        match volume::find_problem(&settings.storage.dir, &String::from_utf8_lossy(&mounts)) {
+        match persistent_volume_check::find_problem(&settings.storage.dir, &String::from_utf8_lossy(&mounts))
+        {
             Some(VolumeProblem::Missing(message)) => reasons.push(message),
             // Each replacement of the node would silently return to the initial data.
             Some(VolumeProblem::Temporary(message)) if is_new && is_single && imports => {
@@ -421,7 +422,7 @@ pub fn read(
         sources.warn_once(nacos::compat::EMPTY_START_WARNING.to_owned());
     }
     let program = ProgramSettings {
-        console_url: sources.read_optional("RNACOS_CONSOLE_URL", value::parse_console_url),
+        console_url: sources.read_optional("RNACOS_CONSOLE_URL", value_parsers::parse_console_url),
     };
     let warnings = sources.warnings();
     let mut printed = sources.render_effective_settings();

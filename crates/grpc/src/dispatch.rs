@@ -19,7 +19,7 @@ use super::admission;
 use super::connection::{Client, Connections};
 use super::frame::Frame;
 use super::gateway::Gateway;
-use super::permissions::ClientPermissions;
+use super::push_permissions::ClientPermissions;
 use domain::access::{Kind, VisibilityFilter};
 use domain::model::NamespaceId;
 use engine::clock;

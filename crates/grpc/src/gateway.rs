@@ -92,7 +92,7 @@ impl Gateway {
         let watched = gateway.clone();
         gateway
             .stopping
-            .spawn_until_shutdown(super::permissions::monitor_permissions(watched));
+            .spawn_until_shutdown(super::push_permissions::monitor_permissions(watched));
         if gateway.services.is_some() {
             let redirect = super::evacuation::evacuate_clients(gateway.clone());
             gateway.stopping.spawn_until_shutdown(redirect);

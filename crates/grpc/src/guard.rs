@@ -23,7 +23,7 @@ use super::dispatch::{Call, Failure};
 use domain::access::{Action, Kind, Resource};
 use domain::model::NamespaceId;
 use engine::settings::Guarded;
-use rnacos_service::access::bugs;
+use rnacos_service::access::injected_bugs;
 use rnacos_service::access::unauthorized_requests::UnauthorizedRequest;
 use rnacos_service::access::{Access, AccessDenied, AccessRequirement, ApiArea, Credentials, Identity};
 use rnacos_service::config::RawConfigName;
@@ -99,7 +99,7 @@ async fn authenticate_and_authorize<R: RequiresPermissions>(
             // for the client's subscriptions.
             let _ = authenticate(call, access, &credentials).await;
         } else {
-            bugs::inject_credential_loss(&call.client.credentials);
+            injected_bugs::inject_credential_loss(&call.client.credentials);
         }
         return Ok((Identity::Anonymous, false));
     }

@@ -2,8 +2,8 @@
 
 mod ai;
 mod config;
+mod connection_requests;
 mod fuzzy;
-mod internal;
 mod lock;
 mod naming;
 
@@ -19,13 +19,13 @@ use super::connection::Client;
 use super::dispatch::HandlerEntry;
 use super::gateway::Gateway;
 use super::guard::PermissionCheck;
-use super::permissions::ClientPermissions;
+use super::push_permissions::ClientPermissions;
 use domain::model::ServiceKey;
 use rnacos_service::access::permission_recheck::PermissionRecheckCounts;
 
 /// All entries of the handler table.
 pub(super) fn handler_entries() -> impl Iterator<Item = &'static HandlerEntry> {
-    let named = internal::HANDLERS.iter().chain(fuzzy::HANDLERS);
+    let named = connection_requests::HANDLERS.iter().chain(fuzzy::HANDLERS);
     let named = named.chain(lock::HANDLERS).chain(ai::HANDLERS);
     named
         .chain(config::handler_entries())

@@ -43,13 +43,13 @@ mod guard;
 mod handlers;
 mod liveness;
 mod message_queue;
-mod permissions;
 pub mod push;
+mod push_permissions;
 mod redirect;
 mod redo;
 mod session;
 mod stream;
-mod unsupported;
+mod unsupported_ai_requests;
 
 pub use connection::{Client, ClientSetup, Connections};
 pub use gateway::{Gateway, new_metrics};

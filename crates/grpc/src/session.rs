@@ -22,7 +22,7 @@ use super::dispatch::{self, Call, EncodedResponse, is_config_request, is_inter_n
 use super::frame::Frame;
 use super::gateway::Gateway;
 use super::message_queue::MessageQueue;
-use super::{admission, redo, stream, unsupported};
+use super::{admission, redo, stream, unsupported_ai_requests};
 use engine::clock;
 use engine::cluster::{BoxFuture, PeerRequestExchange};
 use engine::listener::ConnectionHandle;
@@ -234,7 +234,7 @@ impl GrpcSession {
             return self.handle_server_check(&payload);
         }
         let Some(row) = row else {
-            if let Some(rejection) = unsupported::reject_unsupported(&payload) {
+            if let Some(rejection) = unsupported_ai_requests::reject_unsupported(&payload) {
                 return rejection;
             }
             return EncodedResponse::error(

@@ -23,7 +23,7 @@ use domain::model::Reason;
 use domain::model::{Page, PageRequest};
 use engine::error::{Error, Result};
 use rnacos_service::access::accounts::{AccessChange, AccessFilter, ChangeEffect, RolePermission};
-use rnacos_service::access::users::LoginGrant;
+use rnacos_service::access::password_login::LoginGrant;
 use rnacos_service::access::{Access, AccessDenied, AccessRequirement, ApiArea, Identity};
 use rnacos_service::{Caller, Services};
 

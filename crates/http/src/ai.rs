@@ -8,7 +8,7 @@ mod lifecycle;
 mod mcp;
 mod mcp_versions;
 mod prompt;
-mod registry;
+mod registry_protocols;
 mod request;
 mod skills;
 
@@ -23,6 +23,6 @@ pub(super) static ROUTE_TABLE: &[&[Route]] = &[
     mcp::CLIENT_ROUTE_TABLE,
     mcp_versions::ROUTE_TABLE,
     prompt::ROUTE_TABLE,
-    registry::ROUTE_TABLE,
+    registry_protocols::ROUTE_TABLE,
     skills::ROUTE_TABLE,
 ];

@@ -1,7 +1,7 @@
 //! Nodes, their health, and administrative operations on them.
 
+mod client_rebalancing;
 mod health;
-mod loader;
 mod maintenance;
 pub(super) mod monitoring;
 mod nodes;
@@ -12,7 +12,7 @@ use super::routes::Route;
 /// Routes of this module.
 pub(super) static ROUTE_TABLE: &[&[Route]] = &[
     health::ROUTE_TABLE,
-    loader::ROUTE_TABLE,
+    client_rebalancing::ROUTE_TABLE,
     nodes::ROUTE_TABLE,
     monitoring::ROUTE_TABLE,
     server_list::ROUTE_TABLE,

@@ -6,11 +6,10 @@ mod cluster;
 mod dependencies;
 mod dns;
 mod environments;
-pub(super) mod files;
 mod imports;
 mod limits;
-mod maintenance;
 mod namespaces;
+mod offline_instances;
 pub(super) mod openapi;
 mod preview;
 mod registry_sync;
@@ -19,6 +18,7 @@ mod search;
 mod service_outages;
 mod service_stats;
 mod session;
+pub(super) mod static_files;
 mod webhooks;
 
 use super::routes::Route;
@@ -28,14 +28,14 @@ pub(super) static ROUTE_TABLE: &[&[Route]] = &[
     backup::ROUTE_TABLE,
     cluster::ROUTE_TABLE,
     dns::ROUTE_TABLE,
-    files::ROUTE_TABLE,
+    static_files::ROUTE_TABLE,
     search::ROUTE_TABLE,
     registry_sync::ROUTE_TABLE,
     preview::ROUTE_TABLE,
     imports::ROUTE_TABLE,
     limits::ROUTE_TABLE,
     service_outages::ROUTE_TABLE,
-    maintenance::ROUTE_TABLE,
+    offline_instances::ROUTE_TABLE,
     namespaces::ROUTE_TABLE,
     dependencies::ROUTE_TABLE,
     service_stats::ROUTE_TABLE,

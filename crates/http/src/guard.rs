@@ -13,7 +13,7 @@ use super::form::Params;
 use super::reply::{self, JSON, JSON_UTF8, Reply, with_result_code};
 use super::request::Request;
 use super::routes::{Api, Call, Policy, Route, RouteAccess, Verb};
-use super::server::proxying::ProxyInfo;
+use super::server::request_origin::ProxyInfo;
 use super::{cookie, request_names};
 use domain::access::{Action, Kind, Resource, VisibilityFilter};
 use domain::model::NamespaceId;

@@ -12,7 +12,6 @@ mod cookie;
 mod cross_site;
 mod dialect;
 mod expensive_reads;
-mod file;
 mod form;
 mod guard;
 mod handler_output;
@@ -29,17 +28,18 @@ pub mod route_table;
 mod router;
 pub mod routes;
 mod server;
+mod uploaded_file;
 
 mod access;
 mod ai;
 mod cluster;
 mod config;
-mod consistency;
 mod console;
 mod namespace;
 mod naming;
+mod read_consistency;
 
-pub use console::files::Assets;
+pub use console::static_files::Assets;
 pub use server::{HttpAcceptor, Port, StartupState, connect_in_memory, serve};
 
 /// Creates the request metrics for all HTTP routes.

@@ -6,10 +6,10 @@ use bytes::Bytes;
 use http::header::{CONTENT_TYPE, HeaderValue};
 use http::{HeaderMap, Method, Uri};
 
-use super::file::Upload;
 use super::form::{self, Params};
 use super::multipart::MultipartFields;
-use super::server::proxying::ProxyInfo;
+use super::server::request_origin::ProxyInfo;
+use super::uploaded_file::Upload;
 use engine::error::{Error, Result};
 
 /// A request whose body has been read.

@@ -10,7 +10,7 @@ mod body;
 mod connection;
 mod limits;
 mod listener;
-pub(super) mod proxying;
+pub(super) mod request_origin;
 mod upload;
 mod wire;
 

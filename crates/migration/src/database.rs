@@ -182,7 +182,7 @@ impl<T: Tables> DatabaseReader<'_, T> {
             let [kind, namespace, name] =
                 ["type", "namespace_id", "name"].map(|column| string_column(&row, column));
             let what = format!("{kind} {}/{name}", namespace_or_public(&namespace));
-            let reason = match domain::ai::resource::Kind::parse(&kind) {
+            let reason = match domain::ai::prompts_and_skills::Kind::parse(&kind) {
                 Some(_) => {
                     "Nacos does not store the content of prompts and skills in its database; import them with \
                     `rnacos import nacos URL`"

@@ -12,7 +12,7 @@ use crate::notice::Topic;
 use crate::skipped_data;
 use crate::source::{Result, SourceError};
 use client::{AuthListKind, Client, ClientError, ServerInfo};
-use domain::ai::resource;
+use domain::ai::prompts_and_skills;
 use domain::kinds::CopyOperation;
 
 const UNLISTED_GRAY_VERSIONS_LABEL: &str = "tag gray versions, and beta versions without a stable version";
@@ -168,7 +168,7 @@ impl ServerReader<'_> {
         if self.kind == SourceProduct::RNacos {
             return Ok(());
         }
-        for kind in resource::Kind::ALL {
+        for kind in prompts_and_skills::Kind::ALL {
             let noun = kind.as_str();
             let id = item::namespace_or_public(namespace);
             let names = match self.client.resource_names(kind, namespace).await {
@@ -199,10 +199,15 @@ impl ServerReader<'_> {
         Ok(())
     }
 
-    async fn read_ai_resource(&mut self, kind: resource::Kind, namespace: &str, name: &str) -> Result<()> {
+    async fn read_ai_resource(
+        &mut self,
+        kind: prompts_and_skills::Kind,
+        namespace: &str,
+        name: &str,
+    ) -> Result<()> {
         let mut versions = self.client.resource_versions(kind, namespace, name).await?;
         // Emit the draft last: in Nacos, each version starts as a draft, and only one draft can exist at a time.
-        versions.sort_by_key(|copy| copy.state == resource::State::Draft);
+        versions.sort_by_key(|copy| copy.state == prompts_and_skills::State::Draft);
         for mut copy in versions {
             copy.content = self.client.resource_content(&copy).await?;
             self.emit(Item::Resource(Box::new(copy))).await?;

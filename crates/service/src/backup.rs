@@ -8,9 +8,9 @@ use parking_lot::Mutex;
 use serde::Serialize;
 
 use super::base::dependencies::SharedDependencies;
-use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;
 use super::base::readiness::Readiness;
+use super::base::replicated_log::ReplicatedLog;
 use super::secret_resolver::SecretResolver;
 use domain::access::constant_time_eq;
 use domain::state::Reader;

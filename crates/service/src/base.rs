@@ -1,15 +1,15 @@
 //! The infrastructure that all use cases share: the caller, the Raft log, and the state of this node.
 
 pub(crate) mod blocking;
-pub(super) mod bugs;
 pub mod caller;
 pub(super) mod dependencies;
 pub(super) mod documents;
 pub(super) mod error_mapping;
 pub mod failure_log;
-pub mod log;
+pub(super) mod injected_bugs;
 pub mod node;
 pub(crate) mod read_index;
 pub mod readiness;
 pub mod release_options;
+pub mod replicated_log;
 pub mod wall_clock;

@@ -24,10 +24,10 @@ use self::limits::ClientRateLimits;
 use self::processes::ClientProcess;
 use self::recent_disconnects::RecentDisconnects;
 use self::request_stats::ClientRequestStats;
-use super::base::bugs;
 use super::base::dependencies::SharedDependencies;
-use super::base::log::ReplicatedLog;
+use super::base::injected_bugs;
 use super::base::node::ThisNode;
+use super::base::replicated_log::ReplicatedLog;
 use super::metrics::Metrics;
 pub use super::peer_queries::ClientMetricsRequest;
 use super::peer_queries::{PeerQuerier, PeerQuery};
@@ -252,7 +252,7 @@ impl Clients {
             return BTreeMap::new();
         };
         let mut found = clients.metrics(asked).await;
-        bugs::inject_client_metrics_bug(&mut found);
+        injected_bugs::inject_client_metrics_bug(&mut found);
         found
     }
 

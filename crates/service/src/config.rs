@@ -1,21 +1,21 @@
 //! Publishes, reads and removes configs.
 
-mod bugs;
 pub mod delivery_status;
 pub mod environments;
 pub mod find;
 pub mod gray_releases;
 pub mod gray_steps;
 mod history;
+pub mod import_export;
+mod injected_bugs;
 pub mod listen;
 mod listeners;
 pub mod preview;
+mod publish_request;
 pub mod rejected_polls;
-mod request;
 mod rollback;
 pub mod secrets;
 mod selection;
-pub mod transfer;
 pub mod undo;
 pub mod watch;
 
@@ -26,13 +26,13 @@ use bytes::Bytes;
 
 pub use self::history::ConfigHistoryReader;
 pub use self::listeners::ConfigListenerReports;
-use self::request::to_request_error;
-pub use self::request::{NewGrayVersion, PublishRequest, RawConfigName};
+use self::publish_request::to_request_error;
+pub use self::publish_request::{NewGrayVersion, PublishRequest, RawConfigName};
 use super::base::caller::{Caller, Identity};
 use super::base::dependencies::SharedDependencies;
 use super::base::error_mapping::table_read_error;
-use super::base::log::ReplicatedLog;
 use super::base::read_index::ReadIndexBatcher;
+use super::base::replicated_log::ReplicatedLog;
 use super::metrics::Metrics;
 use super::namespace::Namespaces;
 use super::namespace::quota::Quotas;
@@ -184,7 +184,7 @@ impl Configs {
     /// The request is invalid; nothing was done.
     pub fn prepare_publish(&self, mut new: PublishRequest<'_>, caller: &Caller) -> Result<ValidatedPublish> {
         let key = self.validated_key(&new)?;
-        bugs::inject_publish_bug(&mut new);
+        injected_bugs::inject_publish_bug(&mut new);
         Ok(self.build_publication(key, new, caller))
     }
 
@@ -458,7 +458,7 @@ impl Configs {
         selector: VersionSelector,
         caller: &Caller,
     ) -> Result<Vec<String>> {
-        bugs::inject_removal_bug(&mut key);
+        injected_bugs::inject_removal_bug(&mut key);
         let removal = self.removal_step(key, &selector, caller);
         Ok(self.releases.execute(caller, removal.into()).await?.warnings)
     }

@@ -28,7 +28,7 @@
 
 mod error;
 mod items;
-mod keys;
+mod key_format;
 pub mod loops;
 mod marker;
 mod mirrors;
@@ -53,8 +53,8 @@ pub(crate) use self::site_replication::is_same_cluster;
 use super::base::dependencies::SharedDependencies;
 use super::base::error_mapping::{table_read_error, unexpected_outcome_error};
 use super::base::failure_log::FailureLog;
-use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;
+use super::base::replicated_log::ReplicatedLog;
 use crate::base::caller::Caller;
 use domain::follow::{ItemBase, SyncEdit, SyncEditRejection, SyncKey, SyncKeyRange, SyncRecord};
 pub use domain::follow::{SyncPhase, SyncSide, SyncTask};
@@ -297,7 +297,7 @@ impl RegistrySync {
                     md5: md5.to_string(),
                 }),
                 (SyncKey::Persistent(service, endpoint), Some(_)) => {
-                    instance_conflicts.push(format!("{endpoint} of {}", keys::service_path(&service)))
+                    instance_conflicts.push(format!("{endpoint} of {}", key_format::service_path(&service)))
                 }
                 _ => {}
             }

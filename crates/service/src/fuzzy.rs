@@ -25,7 +25,7 @@ use parking_lot::Mutex;
 
 use super::base::read_index::ReadPoint;
 use super::config::listen::ConfigStateSource as _;
-use super::services::Services;
+use super::service_layer::Services;
 use crate::base::blocking::run_blocking;
 use domain::access::VisibilityFilter;
 use domain::model::GroupedKey;

@@ -5,11 +5,11 @@ mod accounts;
 mod configs;
 mod initial;
 mod job;
-mod resources;
+mod prompts_and_skills;
 mod revocations;
 mod services;
 mod source;
-mod tracked;
+mod synced_items;
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ use migration::sync::CHANGED_CONCURRENTLY;
 pub use self::accounts::AccountImportState;
 pub use self::job::{ImportJobs, JobStatus};
 pub use self::source::ImportSource;
-use self::tracked::Tracking;
+use self::synced_items::Tracking;
 use super::access::{Access, ApiArea};
 use super::base::caller::Caller;
 use super::follow::{RegistryAddress, SyncDependencies};

@@ -31,10 +31,10 @@ pub mod peer_queries;
 pub mod proposals;
 pub mod relayed_reads;
 pub mod release;
-pub mod search;
+pub mod search_pattern;
 pub mod secret_resolver;
 pub mod service_graph;
-mod services;
+mod service_layer;
 pub mod status;
 pub mod syntax;
 pub mod undo;
@@ -42,7 +42,7 @@ pub mod webhooks;
 
 pub use self::base::caller::Caller;
 pub use self::base::dependencies::SharedDependencies;
-pub use self::services::{MigrationServices, NamingServices, OperationalServices, Services};
+pub use self::service_layer::{MigrationServices, NamingServices, OperationalServices, Services};
 
 #[cfg(test)]
 use watchdog as _;

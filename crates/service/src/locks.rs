@@ -17,7 +17,7 @@ use tokio::time::Instant;
 
 use super::base::dependencies::SharedDependencies;
 use super::base::error_mapping::unexpected_outcome_error;
-use super::base::log::ReplicatedLog;
+use super::base::replicated_log::ReplicatedLog;
 use crate::base::caller::Caller;
 use domain::lock::{Lock, LockEdit, LockKey, LockOutcome, Waiter};
 use domain::state::{Command, Event, Feature, Outcome, Reader};

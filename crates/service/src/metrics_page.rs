@@ -3,7 +3,7 @@
 mod cluster;
 mod nacos;
 
-use super::services::Services;
+use super::service_layer::Services;
 use engine::clock;
 use engine::metrics::{DnsMetrics, HistogramSnapshot, MetricsWriter, names, process};
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::base::dependencies::SharedDependencies;
 use super::base::error_mapping::{table_read_error, unexpected_outcome_error};
-use super::base::log::ReplicatedLog;
+use super::base::replicated_log::ReplicatedLog;
 use crate::base::caller::Caller;
 use domain::kinds::StoredKind;
 use domain::model::{NamespaceId, validate};

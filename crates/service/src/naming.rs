@@ -21,10 +21,10 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use self::switches::SwitchStore;
-use super::base::bugs;
 use super::base::dependencies::SharedDependencies;
-use super::base::log::ReplicatedLog;
+use super::base::injected_bugs;
 use super::base::readiness::Readiness as LogReadiness;
+use super::base::replicated_log::ReplicatedLog;
 use crate::base::caller::Caller;
 use domain::model::{Endpoint, NamespaceId, ServiceKey, validate};
 use domain::naming::{Filter, HEARTBEAT_INTERVAL_MS, Instance, InstanceKind, Metadata, Registry};
@@ -60,8 +60,8 @@ impl ServiceName<'_> {
         }
         let namespace = self.namespace.unwrap_or_default().trim();
         validate::namespace_id(namespace).map_err(illegal_name_error)?;
-        let namespace = NamespaceId::new(bugs::inject_namespace_bug(namespace));
-        let group = bugs::inject_group_bug(self.group.unwrap_or_default());
+        let namespace = NamespaceId::new(injected_bugs::inject_namespace_bug(namespace));
+        let group = injected_bugs::inject_group_bug(self.group.unwrap_or_default());
         let key = ServiceKey::from_client(&namespace, group, service);
         validate::group(key.group()).map_err(illegal_name_error)?;
         validate::service_name(key.name()).map_err(illegal_name_error)?;
@@ -141,7 +141,7 @@ impl NewInstance<'_> {
             metadata: self.metadata,
             id: None,
         };
-        bugs::inject_instance_bug(&mut instance);
+        injected_bugs::inject_instance_bug(&mut instance);
         check_metadata(&instance.metadata, metadata_max)?;
         let interval_ms = instance.heartbeat_interval_ms().unwrap_or(HEARTBEAT_INTERVAL_MS);
         if instance.heartbeat_timeout_ms() < interval_ms || instance.delete_timeout_ms() < interval_ms {
@@ -227,7 +227,7 @@ pub fn parse_cluster_filter(clusters: &str, healthy_only: bool) -> Result<Filter
         healthy_only,
         with_disabled: false,
     };
-    bugs::inject_filter_bug(&mut filter);
+    injected_bugs::inject_filter_bug(&mut filter);
     Ok(filter)
 }
 
@@ -286,7 +286,7 @@ impl ServiceRegistry {
         mut instance: Instance,
         healthy: bool,
     ) -> Result<()> {
-        if bugs::inject_registration_bug(&self.discovery, &service, &endpoint, &mut instance) {
+        if injected_bugs::inject_registration_bug(&self.discovery, &service, &endpoint, &mut instance) {
             return Ok(());
         }
         let what = OperationKind::Register {
@@ -309,7 +309,7 @@ impl ServiceRegistry {
         caller: &Caller,
     ) -> Result<()> {
         let Deregistration { mut endpoint, kind } = leaving;
-        bugs::inject_deregistration_bug(&mut endpoint);
+        injected_bugs::inject_deregistration_bug(&mut endpoint);
         let kind = match kind.or_else(|| self.known_instance_kind(&service, &endpoint)) {
             Some(kind) => kind,
             None => self.instance_kind_after_catch_up(&service, &endpoint).await,
@@ -371,7 +371,7 @@ impl ServiceRegistry {
         endpoint: Endpoint,
         full: Option<Instance>,
     ) -> Result<Option<u64>> {
-        if bugs::ignores_heartbeats() {
+        if injected_bugs::ignores_heartbeats() {
             return Ok(Some(HEARTBEAT_INTERVAL_MS));
         }
         let full = full.map(Arc::new);

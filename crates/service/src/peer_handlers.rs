@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::clients::LISTED_CLIENTS_PER_NODE_MAX;
 use super::peer_queries::{PeerQuery, QueriedService, encode_json};
-use super::services::Services;
+use super::service_layer::Services;
 use super::webhooks::local_alerts;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};
 use engine::cluster::BoxFuture;

@@ -84,7 +84,7 @@ pub struct RelayedCaller {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum PeerQuery {
-    /// The load of the node. Returns a [`NodeLoad`](super::cluster::nodes::NodeLoad).
+    /// The load of the node. Returns a [`NodeLoad`](super::cluster::member_load::NodeLoad).
     Load {},
     /// The addresses among which a gray release by percent selects.
     GrayCandidates {
@@ -534,7 +534,7 @@ pub(super) async fn connect_to_member(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::nodes::NodeLoad;
+    use crate::cluster::member_load::NodeLoad;
 
     #[test]
     fn queries_round_trip_and_unknown_ones_are_rejected() {

@@ -12,12 +12,12 @@ use tokio::sync::Semaphore;
 
 pub use self::scheduled::{ScheduleWaker, run_proposal_cleanup, run_scheduled_publisher};
 pub use self::views::{ApprovalRulesView, ListedProposal};
-use super::access::secrets::SecretAccess;
+use super::access::secret_permissions::SecretAccess;
 use super::access::{Access, AccessRequirement, ApiArea, Identity};
 use super::base::caller::Caller;
 use super::base::dependencies::SharedDependencies;
 use super::base::error_mapping::unexpected_outcome_error;
-use super::base::log::ReplicatedLog;
+use super::base::replicated_log::ReplicatedLog;
 use super::secret_resolver::SecretResolver;
 use super::syntax::SyntaxChecker;
 use crate::base::blocking::read_storage;

@@ -11,7 +11,7 @@ use crate::config::ServedVersion;
 use crate::naming::ResponseFormat;
 use crate::peer_queries::{PeerQuery, QueriedService};
 pub use crate::peer_queries::{RelayedCaller, RelayedConfigRead};
-use crate::services::Services;
+use crate::service_layer::Services;
 use domain::access::{Action, Resource, TokenError};
 use domain::config::{Client, RuleKind};
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};

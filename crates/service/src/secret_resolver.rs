@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use zeroize::Zeroizing;
 
 pub use self::listeners::ServedMd5;
-use super::access::secrets::SecretAccess;
+use super::access::secret_permissions::SecretAccess;
 use super::access::{Access, AccessDenied, Credentials, Identity};
 use super::base::dependencies::SharedDependencies;
 use super::peer_queries::PeerQuerier;

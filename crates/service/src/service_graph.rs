@@ -12,7 +12,7 @@ use super::clients::ConnectedClient;
 use super::clients::processes::{ClientProcess, group_into_processes};
 use super::naming::subscribers::Subscriber;
 use super::peer_queries::{DependencyQuery, PeerQuery};
-use super::services::Services;
+use super::service_layer::Services;
 use domain::access::{Resource, VisibilityFilter};
 use domain::model::address;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};

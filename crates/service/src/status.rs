@@ -3,7 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use super::access::ApiArea;
-use super::services::Services;
+use super::service_layer::Services;
 use engine::discovery;
 
 /// The kind of a readiness probe.

@@ -9,7 +9,7 @@ use zeroize::Zeroizing;
 use super::base::caller::Caller;
 use super::base::dependencies::SharedDependencies;
 use super::base::documents::SettingsDocumentStore;
-use super::base::log::ReplicatedLog;
+use super::base::replicated_log::ReplicatedLog;
 use super::namespace::Namespaces;
 use crate::base::blocking::{read_storage, run_blocking};
 use domain::config::{Publish, VersionSelector};

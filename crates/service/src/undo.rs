@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::base::caller::Caller;
 use super::config::undo::{ConfigUndoPlan, UndoItem};
 use super::release::{Release, ReleaseResult};
-use super::services::Services;
+use super::service_layer::Services;
 use crate::base::blocking::run_blocking;
 use domain::config::Rotation;
 use domain::model::NamespaceId;

@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use domain::ai::resource::{AiResourceError, Content, Resource, State, VersionContentChanges};
+use domain::ai::prompts_and_skills::{AiResourceError, Content, Resource, State, VersionContentChanges};
 use domain::ai::version::{Version, compare};
 use domain::ai::{JsonObject, agent, mcp};
 use domain::model::Md5;

@@ -15,7 +15,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
-use loadtest::process::{Child, Program};
+use loadtest::child_process::{Child, Program};
 
 use super::partition_proxy::PartitionProxy;
 use crate::disk::run_to_completion;

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use loadtest::content::SeededRng;
+use loadtest::config_generator::SeededRng;
 use loadtest::frames::encode_message;
 use loadtest::grpc::{CallError, SdkClient, grpc_address, parse_success};
 use proto::nacos::naming::{

@@ -11,9 +11,9 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use futures_util::future::join_all;
+use loadtest::child_process::{Program, ScratchDir};
 use loadtest::cpu_quota::CpuQuota;
 use loadtest::grpc::{SdkClient, grpc_address, ignore_pushes};
-use loadtest::process::{Program, ScratchDir};
 use loadtest::{ports, procfs};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;

@@ -32,7 +32,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::record::{
+use super::history::{
     ClientProtocol, EndReason, FaultPeriods, IndeterminateRequest, ListSource, ListedInstance, Micros,
     ObservedList, RecordedRequest, Registration, RequestKind, RunRecord, SECOND,
 };

@@ -9,13 +9,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use loadtest::content::SeededRng;
+use loadtest::config_generator::SeededRng;
 use loadtest::naming::Registration;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
 use super::grpc_client::GrpcClient;
-use super::record::{
+use super::history::{
     ClientProtocol, EndReason, IndeterminateRequest, Micros, RecordedRequest, RegistrationEnd, RequestKind,
     SECOND, SharedRunRecord,
 };

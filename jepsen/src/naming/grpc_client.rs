@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use loadtest::content::SeededRng;
+use loadtest::config_generator::SeededRng;
 use loadtest::grpc::{CallError, SdkClient, grpc_address, ignore_pushes, parse_success};
 use loadtest::naming::{DEREGISTER_REQUEST_TYPE, REGISTER_REQUEST_TYPE, Registration};
 use proto::nacos::naming::InstanceResponse;
@@ -15,7 +15,7 @@ use super::clients::{
     ClientAction, ClientKind, REGISTRATION_ID_KEY, REQUEST_TIMEOUT, SERVICES, SharedClientState,
     heartbeat_interval, mark_client_finished, random_heartbeat_count, service_name, stay_unregistered,
 };
-use super::record::{ClientProtocol, EndReason, Micros, RegistrationEnd, RequestKind, SECOND};
+use super::history::{ClientProtocol, EndReason, Micros, RegistrationEnd, RequestKind, SECOND};
 
 /// Pause before the next node is tried.
 const FAILOVER_DELAY: Duration = Duration::from_millis(100);

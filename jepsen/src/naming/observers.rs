@@ -15,7 +15,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
 use super::clients::{REGISTRATION_ID_KEY, REQUEST_TIMEOUT, SERVICES, SharedClientState, service_name};
-use super::record::{ClientProtocol, ListSource, ListedInstance, Micros, ObservedList, RequestKind};
+use super::history::{ClientProtocol, ListSource, ListedInstance, Micros, ObservedList, RequestKind};
 use crate::api::{Client, Outcome, Reply};
 
 /// Delay between two list queries to one node.

@@ -47,7 +47,7 @@ fn search(directory: &Path) -> anyhow::Result<bool> {
 
 #[cfg(test)]
 mod tests {
-    use loadtest::process::ScratchDir;
+    use loadtest::child_process::ScratchDir;
 
     use super::*;
 

@@ -17,7 +17,7 @@ use jepsen::node::{Node, NodeSpec};
 use jepsen::verdict::{Report, Verdict};
 use jepsen::{chaos, first_starts, kill_all, leader_kill, pause_leader, three_node_example, upgrade};
 use libtest_mimic::{Arguments, Trial};
-use loadtest::process::ScratchDir;
+use loadtest::child_process::ScratchDir;
 use loadtest::run::{LoadPlan, Workload};
 
 mod server;

@@ -15,7 +15,7 @@ use super::{
     CapacityPlan, LabelledResults, REQUEST_TIMEOUT, bytes_to_mib, for_each_client, register, send_request,
     subscribe_request,
 };
-use crate::content::SeededRng;
+use crate::config_generator::SeededRng;
 use crate::grpc::{ClientOptions, PushHandler, SdkClient, parse_success};
 use crate::naming::GROUP;
 

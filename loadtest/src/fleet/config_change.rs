@@ -14,7 +14,7 @@ use tokio::sync::{Notify, Semaphore, mpsc};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::content::ContentGenerator;
+use crate::config_generator::ContentGenerator;
 use crate::grpc::{ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success};
 use crate::procfs;
 use crate::run::GROUP;

@@ -22,12 +22,12 @@ pub use super::liveness::ListStats;
 use super::liveness::{LivenessTracker, RegistrySide};
 use super::servers::{GROUP, RegistryClient, ServerBinary};
 use super::service_name;
+use crate::child_process::ScratchDir;
+use crate::compared_servers::RunningServer;
 use crate::grpc::{PushHandler, SdkClient, grpc_address, parse_success};
 use crate::metrics::metrics_text;
 use crate::naming::InstanceList;
 use crate::naming::fanout::register;
-use crate::peers::RunningServer;
-use crate::process::ScratchDir;
 
 /// Number of instances of each service.
 const MIGRATED_INSTANCES_PER_SERVICE: u32 = 2;

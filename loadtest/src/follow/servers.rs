@@ -9,9 +9,9 @@ use anyhow::Context as _;
 use serde_json::Value;
 use tokio::time::timeout;
 
+use crate::compared_servers::{ProcessSpec, RunningServer, ServerSpec};
 use crate::http::{Connection, encode_form, write_form, write_request};
 use crate::naming::{InstanceList, list_request};
-use crate::peers::{ProcessSpec, RunningServer, ServerSpec};
 use crate::run::{CONFIGS_PATH, VerificationLevel};
 
 /// The API route for sync operations.

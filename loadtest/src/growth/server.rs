@@ -9,7 +9,7 @@ use futures_util::future::try_join_all;
 use serde_json::Value;
 use tokio::time::timeout;
 
-use crate::content::{ContentGenerator, SeededRng};
+use crate::config_generator::{ContentGenerator, SeededRng};
 use crate::http::{Connection, encode_form, write_request};
 use crate::procfs;
 use crate::run::{CONFIGS_PATH, GROUP, LoadPlan, REQUEST_TIMEOUT, data_id, resolve_addresses};

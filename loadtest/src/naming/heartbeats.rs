@@ -15,7 +15,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::{Registration, heartbeat_response_code};
-use crate::content::SeededRng;
+use crate::config_generator::SeededRng;
 use crate::http::Connection;
 use crate::results::{latency_histogram, record_latency};
 

@@ -578,7 +578,7 @@ mod tests {
     /// The baseline server handles every workload, but stores no instances that could be checked.
     #[tokio::test]
     async fn baseline_server_serves_all_workloads_and_foreign_instances_are_detected() {
-        let scratch = crate::process::ScratchDir::new(None, "loadtest-naming").expect("scratch");
+        let scratch = crate::child_process::ScratchDir::new(None, "loadtest-naming").expect("scratch");
         let port = crate::ports::free_port_pairs(1).expect("free ports")[0];
         let dir = scratch.path().to_path_buf();
         let floor =

@@ -5,7 +5,7 @@ use super::servers::{Servers, Topology};
 use super::tables::with_thousands_separators;
 use super::{ReportOptions, progress};
 use crate::app_simulation::{self, PhaseResults, SimulationPlan, SimulationResults};
-use crate::peers::RunningServer;
+use crate::compared_servers::RunningServer;
 
 pub(super) const STARTUP_TIME_LABEL: &str = "startup: time until every list is correct";
 pub(super) const IDLE_MEMORY_LABEL: &str = "idle: memory";

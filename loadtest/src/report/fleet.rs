@@ -6,10 +6,10 @@ use super::results::{Sample, SectionResults};
 use super::servers::{Servers, Topology};
 use super::tables::with_thousands_separators;
 use super::{ReportOptions, progress};
+use crate::compared_servers::RunningServer;
 use crate::fleet::config_change;
 use crate::fleet::redeployment::{self, RedeploymentPlan, RedeploymentResults};
 use crate::grpc::wait_for_grpc_ports;
-use crate::peers::RunningServer;
 use crate::run::resolve_addresses;
 
 const INSTANCES_PER_SUBSCRIBER: usize = 10;

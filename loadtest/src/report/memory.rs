@@ -12,8 +12,8 @@ use super::servers::{Servers, Topology};
 use super::tables::with_thousands_separators;
 use super::{ReportOptions, operations, progress};
 use crate::capacity::{self, CapacityCase, CapacityPlan};
+use crate::compared_servers::RunningServer;
 use crate::naming::bulk_registration::{BulkRegistrationPlan, RegistrationProtocol, register_and_measure};
-use crate::peers::RunningServer;
 use crate::run::{LoadPlan, Workload};
 use crate::{footprint, procfs};
 

@@ -6,7 +6,7 @@ use super::results::{SectionResults, Server};
 use super::servers::{Servers, Topology};
 use super::tables::with_thousands_separators;
 use super::{ReportOptions, progress};
-use crate::peers::RunningServer;
+use crate::compared_servers::RunningServer;
 use crate::procfs::wait_until_idle;
 use crate::run::{LoadPlan, Workload, run};
 use crate::statistics::is_steady;

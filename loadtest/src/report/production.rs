@@ -5,9 +5,9 @@ use std::net::{Ipv4Addr, SocketAddr};
 use tokio::net::TcpSocket;
 
 use super::results::Server;
+use crate::compared_servers::RunningServer;
 use crate::http::{Connection, write_request};
 use crate::logins::{USERS, create_user_tokens, enforce_authentication, post, wait_for_administrator};
-use crate::peers::RunningServer;
 use crate::run::CONFIGS_PATH;
 use crate::stored_configs::join_all;
 

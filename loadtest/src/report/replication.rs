@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use super::ReportOptions;
 use super::results::{SectionResults, Server};
+use crate::child_process::ScratchDir;
 use crate::cluster::{ClusterPlan, compare};
-use crate::process::ScratchDir;
 use crate::run::Workload;
 
 pub(super) const RATE_LABELS: [&str; 2] = [

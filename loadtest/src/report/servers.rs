@@ -13,10 +13,10 @@ use tokio::time::timeout;
 
 use super::results::Server;
 use super::{ReportOptions, production};
+use crate::child_process::ScratchDir;
 use crate::compare::Comparison;
+use crate::compared_servers::{RunningServer, ServerSpec};
 use crate::http::{Connection, write_request};
-use crate::peers::{RunningServer, ServerSpec};
-use crate::process::ScratchDir;
 use crate::procfs::wait_until_idle;
 use crate::run::REQUEST_TIMEOUT;
 use crate::statistics::alternating_order;

@@ -682,7 +682,7 @@ pub struct UserLock {
     #[prost(bool, tag = "2")]
     pub locked: bool,
 }
-/// The secrets that sign login tokens; crates/domain/src/access/secrets.rs has the rules.
+/// The secrets that sign login tokens; crates/domain/src/access/signing_secrets.rs has the rules.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TokenSecrets {
     /// Name of the cluster: the first eight digits of its id.
@@ -1010,7 +1010,7 @@ pub mod config_step {
         Remove(::prost::alloc::boxed::Box<super::ConfigRemove>),
     }
 }
-/// Changes a prompt or a skill; crates/domain/src/ai/resource.rs has the rules.
+/// Changes a prompt or a skill; crates/domain/src/ai/prompts_and_skills.rs has the rules.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ResourcePut {
     /// `prompt` or `skill`.

@@ -2,7 +2,7 @@
 //! an existing cluster lists this node, which must then not bootstrap another one. This detection has no effect once
 //! the node is part of a cluster.
 
-mod description;
+mod cluster_check_inputs;
 mod membership;
 mod warnings;
 

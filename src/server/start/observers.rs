@@ -11,7 +11,7 @@ use crate::server::run_blocking;
 use crate::server::tasks::health_checks::HealthCheckRunner;
 use crate::server::tasks::{lock_expiry, naming_cleanup};
 use crate::service::ai::index::McpIndex;
-use crate::service::ai::resources::AiResourceIndex;
+use crate::service::ai::prompts_and_skills::AiResourceIndex;
 use crate::service::follow::loops::pending_changes::LocalChanges;
 use crate::service::locks::AppliedLocks;
 use crate::service::naming::lost_services::UnavailableServices;

@@ -7,7 +7,7 @@ use tokio::sync::watch;
 
 use super::log_compaction;
 use crate::server::membership::peer_connections::PeerConnections;
-use crate::server::membership::removal::{self, Removal};
+use crate::server::membership::removal_detection::{self, Removal};
 use crate::server::membership::{address_change, feature_level};
 use domain::state::Reader;
 use engine::consensus::Handle;
@@ -25,7 +25,7 @@ pub(crate) fn start(
 ) -> watch::Receiver<Option<Removal>> {
     let (removal, removed) = watch::channel(None);
     node.spawn_until_shutdown(connections.persist_boot_numbers());
-    node.spawn_until_shutdown(removal::watch_for_removal(
+    node.spawn_until_shutdown(removal_detection::watch_for_removal(
         handle.clone(),
         connections.transport.clone(),
         removal,

@@ -9,13 +9,13 @@ use bytes::Bytes;
 use raft::{Configuration, Incarnation, LogPosition, Member, NodeId};
 
 use super::{BackupFile, Row};
+use crate::cluster_mismatch_files::SplitFiles;
 use crate::data_dir::{DataDir, InitStage, InitialContents};
 use crate::error::{OpenError, StorageError};
 use crate::fault::Faults;
 use crate::hard_state::CompactionRecord;
 use crate::layout::{self, DataDirLock, Paths};
 use crate::space::{DiskBudget, statvfs};
-use crate::split_files::SplitFiles;
 use crate::{ClusterId, Table, Watermark, WatermarkFile};
 
 /// The node that will own the new data directory.

@@ -5,7 +5,7 @@ use std::fs;
 use support::wait::wait_until_blocking;
 use tempfile::TempDir;
 
-use super::site::{SDK_ROUTE, STORED, Site, VALUE, resolved};
+use super::test_server::{SDK_ROUTE, STORED, Site, VALUE, resolved};
 
 const MISSING: &str = "secret db does not exist in namespace test";
 

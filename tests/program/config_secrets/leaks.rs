@@ -10,7 +10,7 @@ use storage::backup::BackupFile;
 use tempfile::TempDir;
 
 use super::md5;
-use super::site::{SDK_ROUTE, STORED, Site, VALUE, resolved};
+use super::test_server::{SDK_ROUTE, STORED, Site, VALUE, resolved};
 
 const SECOND_SECRET_VALUE: &str = "second-marked-value-Wk27";
 

@@ -4,7 +4,7 @@ use std::fs;
 
 use support::wait::wait_until_blocking;
 
-use super::site::{STORED, Site, resolved};
+use super::test_server::{STORED, Site, resolved};
 
 const LATER: &str = "--at 2099-01-01T00:00:00Z";
 

@@ -3,7 +3,7 @@ import type { Config, GrayVersion } from '../../api/configTypes';
 import { formatSchedule, sentence } from '../common/numberAndTimeFormat';
 import { type Listener, portOf, deliveryStatusOf, grayKeyFor } from './publishedVersions';
 import { readableSpecification } from '../ai/specificationText';
-import { partsOfReason } from '../audit/reasons';
+import { partsOfReason } from '../audit/changeReasons';
 import { asGray, changeOf, changedAttributes, inBatches, inverse, isContentSelfContained, stepOf } from './releases';
 
 vi.hoisted(() => Object.assign(globalThis, { location: new URL('http://localhost/nacos/') }));

@@ -1,6 +1,6 @@
 import { diffArrays } from 'diff';
 import { expect, test } from 'vitest';
-import { randomConfig, randomEdits, seededRandom } from '../../../tests/editedConfigs';
+import { randomConfig, randomEdits, seededRandom } from '../../../tests/configEditGenerator';
 import { type Hunk, diffLines } from './lineDiff';
 import { merge } from './threeWayMerge';
 

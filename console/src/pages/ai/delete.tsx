@@ -13,7 +13,7 @@ import { Diffs } from './diffs';
 import { type Content, type Entry, isResource, newestOf, routeOf, useContent } from './entryLoading';
 import { Labels } from './labels';
 import { labelsOf } from './sharedComponents';
-import { DefaultVersionPreview, latestWithout } from './stateDialogs';
+import { DefaultVersionPreview, latestWithout } from './availabilityDialogs';
 import { changesBetween, textsOfContent } from './comparableTexts';
 
 interface Props {

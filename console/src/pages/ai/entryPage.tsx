@@ -17,7 +17,7 @@ import { Labels } from './labels';
 import { useKindsName } from './sharedComponents';
 import { PromptPage } from './prompt';
 import { OpenProposals } from './openProposals';
-import { Switch } from './stateDialogs';
+import { Switch } from './availabilityDialogs';
 import { Upload } from './uploadSkill';
 import { Versions } from './versions';
 

@@ -142,7 +142,7 @@ function Nothing({
   );
 }
 
-/** The most bytes of a name (crates/domain/src/ai/resource.rs). */
+/** The most bytes of a name (crates/domain/src/ai/prompts_and_skills.rs). */
 const NAME_BYTES_MAX = 128;
 
 /** Asks for the name. The text is written on the page of the prompt. */

@@ -5,7 +5,7 @@ import { type AiName, PROMPT_DRAFTS } from '../../lib/ai/entries';
 import { type DraftName, saveDraft, loadDraft } from '../../lib/configs/drafts';
 import { normalizeLineEndings, restoreLineEndings } from '../../lib/text/lineEndings';
 import { useSession } from '../../session';
-import { type Base, useDraftState } from '../config/draft';
+import { type Base, useDraftState } from '../config/editorState';
 import { type Entry, type Prompt, entryOf, mainVersion, promptOf } from './entryLoading';
 import { type About, aboutOf } from './rollback';
 import { type Edit, declared, variablesOf } from './promptVariables';

@@ -15,7 +15,7 @@ import { type Entry, type Version, isResource, mainVersion } from './entryLoadin
 import { compare } from './versionNumbers';
 import { Marks } from './sharedComponents';
 import { RollBack } from './rollback';
-import { ChangeVersionState } from './stateDialogs';
+import { ChangeVersionState } from './availabilityDialogs';
 
 const SIZE = 50;
 

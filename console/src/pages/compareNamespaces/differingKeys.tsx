@@ -8,7 +8,7 @@ import { masked, maskedValue } from '../../lib/secrets/passwordMasking';
 import type { Row } from '../../lib/environments/comparison';
 import { MaskBar } from '../../ui/maskedText';
 import { NamespaceName, useNamespaceName } from '../../ui/namespaceLabels';
-import { EnvironmentKeyToggle } from './keyToggle';
+import { EnvironmentKeyToggle } from './environmentKeyToggle';
 
 /** Maximum number of keys that are listed. */
 const KEYS_MAX = 200;

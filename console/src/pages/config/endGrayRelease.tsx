@@ -11,7 +11,7 @@ import { Release } from '../../ui/release';
 import { useGrayScope } from '../../ui/grayAudience';
 import type { Published } from '../config';
 import { MissingChange, grayStateOf } from './mergeStableIntoGray';
-import { joined, grayReasonOf } from './grayReasons';
+import { joined, grayReasonOf } from './grayChangeMessages';
 
 interface Props {
   name: ConfigName;

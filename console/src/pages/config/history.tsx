@@ -13,7 +13,7 @@ import { replaced, earlierVersionWithSameContent } from '../../lib/configs/histo
 import { PAGE_SIZE, initialVersion, initialVersionOf, fetchVersion } from '../../lib/configs/historyVersions';
 import { lazyComponent } from '../../lib/browser/lazyImport';
 import type { GrayKey } from '../../lib/configs/publishedVersions';
-import { reasonInWords } from '../../lib/audit/reasons';
+import { reasonInWords } from '../../lib/audit/changeReasons';
 import { changedPins } from '../../lib/secrets/references';
 import { changeOf } from '../../lib/configs/releases';
 import { Empty, Loaded } from '../../ui/queryStates';

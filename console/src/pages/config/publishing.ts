@@ -22,7 +22,7 @@ import { useRefresh } from '../../session';
 import { useNotify } from '../../ui/actionNotice';
 import type { Outcome, ReleaseProps, Typed } from '../../ui/release';
 import type { Sent } from './deliveryStatus';
-import type { DraftState } from './draft';
+import type { DraftState } from './editorState';
 
 /** A version published concurrently by another user. */
 interface Theirs {

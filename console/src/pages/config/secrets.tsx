@@ -17,7 +17,7 @@ import { Field } from '../../ui/formField';
 import { ForceField, Release } from '../../ui/release';
 import { createSecret, useSecrets } from '../secrets/api';
 import { NameField } from '../secrets/dialogs';
-import type { DraftState } from './draft';
+import type { DraftState } from './editorState';
 
 /** Stores a password as a secret, and replaces it in the draft. `line` has the cursor. */
 export function ConvertToSecret({

@@ -4,7 +4,7 @@ import { useTranslation } from 'react-i18next';
 import type { HistoryRow } from '../../api/configTypes';
 import type { Page } from '../../api/requests';
 import { formatTimeWithSeconds } from '../../lib/common/numberAndTimeFormat';
-import { reasonInWords } from '../../lib/audit/reasons';
+import { reasonInWords } from '../../lib/audit/changeReasons';
 import { PAGE_SIZE } from '../../lib/configs/historyVersions';
 import { Columns } from '../../ui/tableColumns';
 import { Pager } from '../../ui/pager';

@@ -4,7 +4,7 @@ import type { Namespace } from '../../api/configTypes';
 import { ApprovalsDialog } from './approvalRulesDialog';
 import { Delete } from './delete';
 import { EditNames } from './createAndRename';
-import { SyntaxDialog } from './syntax';
+import { SyntaxDialog } from './syntaxCheckSettings';
 
 /** `no rules`: the dialog of the rules, with all of them removed. `with AI`: with one for the AI registry added. */
 export type Asked = 'names' | 'approvals' | 'no rules' | 'with AI' | 'syntax' | 'delete';

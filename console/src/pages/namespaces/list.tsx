@@ -14,7 +14,7 @@ import { PageHeader } from '../../ui/pageHeader';
 import { type Asked, Dialogs } from './dialogs';
 import { NewNamespace } from './createAndRename';
 import { useRulesInShort } from './approvalRulesSummary';
-import { useSyntaxInShort } from './syntax';
+import { useSyntaxInShort } from './syntaxCheckSettings';
 import { inNamespace } from '../../lib/navigation/paths';
 
 export function List() {

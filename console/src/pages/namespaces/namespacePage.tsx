@@ -30,7 +30,7 @@ import { TooFewApproversHelp } from './approvalRulesDialog';
 import { type Asked, Dialogs } from './dialogs';
 import { ResourceCounts } from './resourceCounts';
 import { Approvers, Consequences, RuleList, canSkipApprovalIn, useRulesPreview } from './approvalRulesSummary';
-import { useModes } from './syntax';
+import { useModes } from './syntaxCheckSettings';
 
 export function NamespacePage() {
   const { t } = useTranslation();

@@ -24,7 +24,7 @@ import { PageHeader } from '../../ui/pageHeader';
 import { ProposalState, useTitleOf } from '../../ui/proposalLabels';
 import { SHOWN_MAX } from '../../ui/release/preview';
 import { Change, Named, Title, entryOf } from './configChange';
-import { EmergencyPublish, EmergencyRules } from './emergency';
+import { EmergencyPublish, EmergencyRules } from './emergencyPublish';
 import { Notes } from './notices';
 import { Revise } from './revise';
 import { Rules } from './approvalRulesChange';

@@ -15,7 +15,7 @@ import type { ServiceName } from '../../lib/services/instanceOverrides';
 import { useDependencies } from '../../lib/services/dependencies';
 import { configPath } from '../../lib/navigation/paths';
 import { punct } from '../../lib/common/punctuation';
-import { reasonInWords } from '../../lib/audit/reasons';
+import { reasonInWords } from '../../lib/audit/changeReasons';
 import { useRights } from '../../session';
 import { EmergencyMark } from '../../ui/auditCells';
 import { ChangeDialog, RollBackDialog, useCanRollBack } from '../../ui/lazyChangeDialogs';

@@ -16,7 +16,7 @@ import { useReadable, useRights, useSession } from '../../session';
 import { NamespaceName, useNamespaceName } from '../namespaceLabels';
 import { ProposalState, useTitleOf } from '../proposalLabels';
 import type { SearchResults } from './serverSearches';
-import { type KnownPage, usePages, wordsOf } from './pages';
+import { type KnownPage, usePages, wordsOf } from './searchablePages';
 
 /** An action asks first, in a dialog of its own. */
 export type Act = { what: 'back'; name: ConfigName } | { what: 'out'; working: MachineInstance[] };

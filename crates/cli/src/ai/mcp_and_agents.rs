@@ -13,7 +13,7 @@ use super::{
 use crate::arguments::ai::{ChangeFlags, NamespaceTarget};
 use crate::config::text_file::read_text;
 use crate::output::warn;
-use crate::{CommandResult, Failure, release};
+use crate::{CommandResult, Failure, release_report};
 use client::{ReleaseOptions, ReleaseResult};
 use domain::ai::version::{VERSION_LENGTH_MAX, Version};
 use domain::ai::{JsonObject, mcp, string_field};
@@ -194,7 +194,7 @@ pub(super) async fn put(
     };
     let mut output = outcome_message(["release", "released"], &what, &released, &route);
     output.push_str(&latest_version_message(&document, before.as_deref(), is_latest));
-    Ok(release::release_output(&context, output, &released))
+    Ok(release_report::release_output(&context, output, &released))
 }
 
 /// Describes which version is the latest after `document` was released. Warns if `previous` remains the

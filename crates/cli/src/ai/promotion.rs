@@ -6,7 +6,7 @@ use crate::{Context, Failure};
 use client::{Client, ClientError, ReleaseOptions};
 use domain::ai::copy::ExportedAiVersion;
 use domain::ai::prompt::Prompt;
-use domain::ai::resource::{Kind, State};
+use domain::ai::prompts_and_skills::{Kind, State};
 use domain::ai::skill::Skill;
 use domain::ai::version::{self, Version};
 use domain::config::Pattern;

@@ -3,7 +3,7 @@
 use http::Method;
 use serde_json::Value;
 
-use crate::release::{proposal_message_suffix, unsupported_release_mode_error};
+use crate::release_report::{proposal_message_suffix, unsupported_release_mode_error};
 use crate::{Context, Failure};
 use client::{ReleaseOptions, ReleaseResult};
 

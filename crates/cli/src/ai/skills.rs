@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use super::{directory, publish_version};
+use super::{publish_version, skill_directory};
 use crate::arguments::ai::{NamespaceTarget, SkillPushCommand};
 use crate::output::format_count;
-use crate::{CommandResult, Context, Failure, Output, release};
+use crate::{CommandResult, Context, Failure, Output, release_report};
 use client::ReleaseResult;
 use domain::ai::skill::{self, Files, InvalidSkill, Skill};
 use domain::ai::version::Version;
@@ -15,7 +15,7 @@ use engine::terminal::print_error;
 
 /// Publishes the skill in a directory, or all skills below it. A failed skill does not stop the others.
 pub(super) async fn push(pushed: &SkillPushCommand, settings: &Settings) -> CommandResult {
-    let (dirs, others) = directory::find_skill_dirs(&pushed.dir)?;
+    let (dirs, others) = skill_directory::find_skill_dirs(&pushed.dir)?;
     let mut context = pushed.place.write_context(settings).await?;
     let mut lines = Vec::new();
     let mut all = ReleaseResult::default();
@@ -53,7 +53,7 @@ pub(super) async fn push(pushed: &SkillPushCommand, settings: &Settings) -> Comm
         ));
         return Err(Failure::Failed(lines.join("\n")));
     }
-    Ok(release::release_output(&context, lines.join("\n"), &all))
+    Ok(release_report::release_output(&context, lines.join("\n"), &all))
 }
 
 /// Publishes one skill. `names` contains the skills processed so far.
@@ -64,7 +64,7 @@ async fn push_skill(
     names: &mut BTreeSet<String>,
 ) -> Result<(String, ReleaseResult), Failure> {
     let refused = |error: InvalidSkill| Failure::Failed(format!("{}: {error}", dir.display()));
-    let (files, left_out) = directory::read_skill_files(dir, pushed.all)?;
+    let (files, left_out) = skill_directory::read_skill_files(dir, pushed.all)?;
     let found = Skill::from_files(files).map_err(refused)?;
     if !names.insert(found.name.clone()) {
         return Err(refused(InvalidSkill::DuplicateName(found.name)));
@@ -129,7 +129,7 @@ pub(super) async fn get(
         .into_iter()
         .map(|(path, file)| (inside(path), file))
         .collect();
-    let others = directory::write_skill_files(&dir, &files)?;
+    let others = skill_directory::write_skill_files(&dir, &files)?;
     let mut output = format!("wrote {} to {}", format_count(files.len(), "file"), dir.display());
     if !others.is_empty() {
         output.push_str(&format!(

@@ -10,11 +10,11 @@ use std::path::{Path, PathBuf};
 use self::metadata::MetadataFile;
 use crate::arguments::config::{DirectoryOptions, ExcludePatterns};
 use crate::arguments::server::ConnectionArgs;
-use crate::config::plan::{DesiredConfig, PlanOptions, namespace_exists, publish_with_notes};
-use crate::config::text_file::read_config;
-use crate::config::tree::{
+use crate::config::directory_scan::{
     CaseInsensitiveNames, ConfigDirListing, ConfigFile, is_valid_file_name, write_file,
 };
+use crate::config::plan::{DesiredConfig, PlanOptions, namespace_exists, publish_with_notes};
+use crate::config::text_file::read_config;
 use crate::confirm::{ConfirmationSource, confirm};
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Exit, Failure, Output};

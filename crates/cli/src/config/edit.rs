@@ -8,7 +8,7 @@ use crate::arguments::config::ConfigName;
 use crate::config::text_file::read_config;
 use crate::config::write::{ChangeOptions, ConfigOperation};
 use crate::config::{config_key, full_name, unified_diff};
-use crate::{CommandResult, Context, Failure, profile, release};
+use crate::{CommandResult, Context, Failure, profile, release_report};
 use client::{ClientError, Condition, Config, NewConfig, ReleaseResult};
 use domain::archive::infer_config_type_name;
 use engine::platform;
@@ -64,7 +64,7 @@ pub(super) async fn edit(
         match outcome {
             Ok(EditPublishOutcome::Finished { message, result }) => {
                 file.remove();
-                return Ok(release::release_output(&context, message, &result));
+                return Ok(release_report::release_output(&context, message, &result));
             }
             Ok(EditPublishOutcome::MergeConflict(conflict_text)) => {
                 text = conflict_text;

@@ -8,7 +8,7 @@ use super::{config_key, full_name, get_existing_config, unified_diff};
 use crate::arguments::config::PutCommand;
 use crate::arguments::gray::{GrayCommand, GrayStepArgs};
 use crate::output::warn;
-use crate::release::{release_summary, unsupported_release_mode_error};
+use crate::release_report::{release_summary, unsupported_release_mode_error};
 use crate::{CommandResult, Context, Failure, Output};
 use client::{ClientError, ConfigChange, GrayStepResult, ReleaseOptions, RunningGrayRelease};
 use domain::model::format_date_time;

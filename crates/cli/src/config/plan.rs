@@ -10,10 +10,10 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 pub(crate) use self::copies::publish_copies;
 use crate::arguments::config::ExcludePatterns;
+use crate::config::directory_scan::is_valid_file_name;
 use crate::config::dubbo;
-use crate::config::tree::is_valid_file_name;
 use crate::progress::{Progress, Unit};
-use crate::release::{local_dry_run_result, release_summary, unsupported_release_mode_error};
+use crate::release_report::{local_dry_run_result, release_summary, unsupported_release_mode_error};
 use crate::{CommandResult, Context, Failure};
 use client::{
     Attributes, ClientError, Condition, Config, DATA_KEYS_UNSUPPORTED_REASON, ListedConfig, NewConfig,

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use super::plan::{DesiredConfig, PlanOptions, RevertPlan, revert_release};
 use crate::arguments::config::UndoCommand;
-use crate::release::release_summary;
+use crate::release_report::release_summary;
 use crate::{CommandResult, Context, Failure};
 use client::{ListedConfig, UndoResult, UndoTarget, Version};
 use domain::config::message_contains_reason;

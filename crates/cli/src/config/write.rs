@@ -6,7 +6,9 @@ use super::proposals::escape_lines;
 use super::text_file::read_config;
 use super::{config_key, delivery, full_name, get_existing_config, unified_diff};
 use crate::arguments::config::{ConfigName, PutCommand};
-use crate::release::{self, local_dry_run_result, proposal_message_suffix, unsupported_release_mode_error};
+use crate::release_report::{
+    self, local_dry_run_result, proposal_message_suffix, unsupported_release_mode_error,
+};
 use crate::{CommandResult, Context, Failure, Output};
 use client::{
     Attributes, ClientError, Condition, Config, ConfigChange, NewConfig, ReleaseOptions, ReleaseResult,
@@ -207,7 +209,7 @@ pub(super) async fn remove(
             .map(|()| ReleaseResult::default())?,
         None => return Err(unsupported_release_mode_error()),
     };
-    Ok(release::release_output(
+    Ok(release_report::release_output(
         &context,
         options.outcome_message(name, ConfigOperation::Delete, &released),
         &released,
@@ -312,7 +314,7 @@ pub(super) async fn try_put(
     if options.release_options.is_dry_run {
         message.push_str(diff.trim_end());
     }
-    Ok(release::release_output(context, message, &released))
+    Ok(release_report::release_output(context, message, &released))
 }
 
 /// Checks whether republishing the current content is a no-op. If so, returns a suffix for the result message; `None`

@@ -6,7 +6,7 @@ use http::Method;
 
 use client::{Client, ClientError, Result};
 use domain::ai::copy::{AiResourceSettings, ExportedAiVersion};
-use domain::ai::resource::{Kind, State};
+use domain::ai::prompts_and_skills::{Kind, State};
 use domain::ai::version;
 use migration::report::{ItemImportResult, Outcome};
 

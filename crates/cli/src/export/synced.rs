@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use super::base::{BaseRecorder, ExportBase};
 use super::remote_only::newest_change;
+use super::sync_bases::{BaseRecorder, ExportBase};
 use client::{Address, Client, ClientError, GrayReleaseTarget, Product, Result, ServerInfo};
 use domain::follow::{
     Field, Hold, IN_FLIGHT_MS, ItemWrite, KnownBases, MergeMode, MergeRules, Sides, SyncKey, SyncSide,

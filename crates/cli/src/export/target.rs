@@ -6,7 +6,7 @@ use super::accounts::Accounts;
 use super::synced::{Clients, SyncedExport};
 use crate::Failure;
 use client::{ClientError, Product, ServerInfo};
-use domain::ai::resource;
+use domain::ai::prompts_and_skills;
 use domain::follow::SyncKey;
 use migration::item::Item;
 use migration::live_server::SourceProduct;
@@ -41,7 +41,7 @@ impl TargetRegistry {
             accounts = Accounts::read(client, info.clone()).await;
         }
         let supports_ai_resources = kind == SourceProduct::Nacos
-            && match client.resource_names(resource::Kind::Prompt, "").await {
+            && match client.resource_names(prompts_and_skills::Kind::Prompt, "").await {
                 Ok(names) => names.is_some(),
                 Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
                 // Assume that the target supports prompts and skills; the first write reports any error.

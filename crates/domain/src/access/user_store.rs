@@ -9,7 +9,7 @@ use super::api_token::{ApiToken, TokenHash, token_name_from_user_name, token_use
 use super::external::{Account, ExternalLogin, ExternalUser};
 use super::password::PasswordHash;
 use super::resource::{Action, Actions, Kind, Resource, normalize_pattern};
-use super::secrets::{SigningSecretsChange, TokenSecrets};
+use super::signing_secrets::{SigningSecretsChange, TokenSecrets};
 use super::visibility::VisibilityFilter;
 use crate::model::wildcard::matches;
 use name_map::NameMap;

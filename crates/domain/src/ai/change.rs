@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::resource::{Resource, State};
+use super::prompts_and_skills::{Resource, State};
 
 /// State label of a deleted version.
 const DELETED_STATE_LABEL: &str = "deleted";
@@ -70,7 +70,7 @@ impl fmt::Display for VersionChange {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ai::resource::StoredVersion;
+    use crate::ai::prompts_and_skills::StoredVersion;
     use crate::model::Md5;
 
     fn resource(versions: &[(&str, State)]) -> Resource {

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::prompt::{Prompt, TEMPLATE_BYTES_MAX};
-use super::resource::{
+use super::prompts_and_skills::{
     AiResourceError, DESCRIPTION_CHARS_MAX, Kind, Resource, State, StoredVersion, VersionContentChanges,
     check_tags,
 };

@@ -589,7 +589,7 @@ mod tests {
         summary.0.insert(ENABLED_FIELD.to_owned(), false.into());
         summary.release_version("7", &server("2"), true, 0);
         for version in ["1", "2"] {
-            summary.hide_version(version, crate::ai::resource::State::Offline, 0);
+            summary.hide_version(version, crate::ai::prompts_and_skills::State::Offline, 0);
         }
         summary.release_version("7", &server("3"), true, 0);
         assert_eq!(summary.0[ENABLED_FIELD], false);

@@ -5,7 +5,7 @@
 
 use serde_json::Value;
 
-use super::resource::State;
+use super::prompts_and_skills::State;
 use super::summary::{self, VERSION_DETAILS_FIELD};
 use super::version::Version;
 use super::{JsonObject, agent, array_field, mcp};

@@ -72,7 +72,7 @@ pub struct GrayVersion {
 impl GrayVersion {
     /// Like [`Entry::content_id`](super::Entry::content_id).
     pub fn content_id(&self) -> Md5 {
-        super::entry::content_id(self.md5, &self.attributes)
+        super::stable_version::content_id(self.md5, &self.attributes)
     }
 
     /// The MD5 of the content and the rule of a version by percent. Unlike `md5`, it changes when the release expands.

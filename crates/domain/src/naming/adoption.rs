@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::changes::BUCKET_COUNT;
+use super::changelog::BUCKET_COUNT;
 use super::injected_bugs::{RegistryBug, is_bug_enabled};
 use super::reconnecting_clients::RECOVERY_RESYNC_MS;
 use super::record::{Origin, Owner, Record, RecordBody};

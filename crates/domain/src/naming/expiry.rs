@@ -2,7 +2,7 @@
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::changes::BUCKET_COUNT;
+use super::changelog::BUCKET_COUNT;
 use super::injected_bugs::{RegistryBug, is_bug_enabled};
 use super::operator_settings::OperatorSettings;
 use super::placeholders::EndReason;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::changes::bucket_index;
+use super::changelog::bucket_index;
 use super::expiry::TIMER_DELAY_MAX_MS;
 use super::injected_bugs::{RegistryBug, is_bug_enabled};
 use super::record::{Owner, Record, RecordBody, RecordKey};

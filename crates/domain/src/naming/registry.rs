@@ -14,7 +14,7 @@ use storage::RandomSeedHashBuilder;
 use crate::model::{Endpoint, ServiceKey};
 
 use super::adoption::Adoptions;
-use super::changes::{Digest, RecordChangelog};
+use super::changelog::{Digest, RecordChangelog};
 use super::injected_bugs::{RegistryBug, is_bug_enabled};
 use super::instance::{HEARTBEAT_INTERVAL_MS, Instance};
 use super::local_record_keys::{LocalRecordKeys, RecordId};

@@ -8,7 +8,7 @@
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::changes::{BUCKET_COUNT, Digest, RecordChange, bucket_index};
+use super::changelog::{BUCKET_COUNT, Digest, RecordChange, bucket_index};
 use super::injected_bugs::{RegistryBug, is_bug_enabled};
 use super::local_record_keys::RecordId;
 use super::record::{Origin, Owner, Record, RecordBody, RecordKey, Revision};

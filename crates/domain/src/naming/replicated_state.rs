@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::changes::{BUCKET_COUNT, bucket_index};
+use super::changelog::{BUCKET_COUNT, bucket_index};
 use super::operator_settings::{ClusterMetadata, InstanceOverride, OperatorSettings, ServiceMetadata};
 use super::registry::Registry;
 use super::service::StoredInstance;

@@ -10,7 +10,7 @@ use storage::RandomSeedHashBuilder;
 
 use crate::model::ServiceKey;
 
-use super::changes::{BUCKET_COUNT, bucket_index};
+use super::changelog::{BUCKET_COUNT, bucket_index};
 use super::service::Service;
 
 #[derive(Debug)]

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::attributes::{self, AttributeValues};
 use super::{Proposal, Rules, is_default};
 use crate::access::Resource;
-use crate::ai::resource::{AiResourceWrite, Key, Kind};
+use crate::ai::prompts_and_skills::{AiResourceWrite, Key, Kind};
 use crate::config::batch::{BatchStep, BatchStepOperation, BatchStepPrecondition, StoredConfigVersions};
 use crate::model::{Attributes, ConfigKey, Md5, NamespaceId, SecretPins};
 use crate::secret::{PinRequest, SecretId};

@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::attributes::{self, AttributeChange, ProposedAttributes};
-use super::resource::ResourceView;
+use super::prompt_or_skill_view::ResourceView;
 use super::{Proposal, ProposedChange, PublishedVersion};
 use crate::config::Publish;
 use crate::syntax::{self, Format};

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::is_default;
 use crate::access::{self, ADMINISTRATOR_ROLE, Action, Directory, Resource};
-use crate::ai::resource::{Key, Kind};
+use crate::ai::prompts_and_skills::{Key, Kind};
 use crate::config::Pattern;
 use crate::model::{ConfigKey, NamespaceId};
 

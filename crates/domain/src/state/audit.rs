@@ -11,7 +11,7 @@ use super::outcome::Outcome;
 use super::row_codec;
 use crate::access::{DirectoryEdit, Kind, Resource};
 use crate::ai::change::VersionChange;
-use crate::ai::resource::AiResourceWrite;
+use crate::ai::prompts_and_skills::AiResourceWrite;
 use crate::config::change::VersionsAfterChange;
 use crate::config::{
     ConfigChangeResult as ConfigEdit, ConfigHistoryRow, Entry, GrayVersions, Operation, VersionSelector,
@@ -366,7 +366,7 @@ fn describe_instance_patch(patch: &OverridePatch) -> String {
 }
 
 fn describe_resource(put: &AiResourceWrite) -> (Action, String) {
-    use crate::ai::resource::Kind::{Prompt, Skill};
+    use crate::ai::prompts_and_skills::Kind::{Prompt, Skill};
     let action = match (put.key.kind, &put.resource) {
         (Prompt, Some(_)) => Action::PromptChange,
         (Prompt, None) => Action::PromptDelete,

@@ -6,8 +6,8 @@ mod follow;
 mod imported_history;
 mod lock;
 mod naming;
+mod prompts_and_skills;
 mod proposal;
-mod resource;
 mod secret;
 pub(super) mod sync_base;
 
@@ -24,14 +24,14 @@ pub(super) use naming::{
     cluster_from_wire, cluster_to_wire, instance_from_wire, instance_to_wire, metadata_from_wire,
     metadata_to_wire, service_from_wire, service_to_wire,
 };
-pub use proposal::ProposalEdit;
-pub(super) use resource::{
+pub(super) use prompts_and_skills::{
     from_wire as put_from_wire, resource_from_wire, resource_to_wire, to_wire as put_to_wire,
 };
+pub use proposal::ProposalEdit;
 pub use secret::{SecretEdit, decode_secret, encode_secret};
 
 use crate::access::DirectoryEdit;
-use crate::ai::resource::AiResourceWrite;
+use crate::ai::prompts_and_skills::AiResourceWrite;
 use crate::config::batch::{BatchStep, BatchStepOperation};
 use crate::config::gray_base::BaseUpdate;
 use crate::config::{
@@ -550,7 +550,7 @@ impl Command {
             Command::ConfigPut(publish) => Wire::ConfigPut(publish_to_wire(publish)),
             Command::ConfigRemove(removal) => Wire::ConfigRemove(removal_to_wire(removal)),
             Command::ConfigBatch(steps) => Wire::ConfigBatch(batch::to_wire(steps)),
-            Command::Resource(put) => Wire::ResourcePut(resource::to_wire(put)),
+            Command::Resource(put) => Wire::ResourcePut(prompts_and_skills::to_wire(put)),
             Command::Secret(edit) => Wire::SecretEdit(secret::to_wire(&edit.0, &edit.1)),
             Command::Proposal(edit) => Wire::ProposalEdit(proposal::to_wire(edit)),
             Command::ConfigRemoveBatch { configs, authorship } => {
@@ -621,7 +621,7 @@ impl Command {
             Wire::ConfigPut(put) => Command::ConfigPut(Box::new(publish_from_wire(put)?)),
             Wire::ConfigRemove(remove) => Command::ConfigRemove(removal_from_wire(remove)?),
             Wire::ConfigBatch(batch) => Command::ConfigBatch(batch::from_wire(batch)?),
-            Wire::ResourcePut(put) => Command::Resource(Box::new(resource::from_wire(put)?)),
+            Wire::ResourcePut(put) => Command::Resource(Box::new(prompts_and_skills::from_wire(put)?)),
             Wire::SecretEdit(edit) => Command::Secret(Box::new(secret::from_wire(edit)?)),
             Wire::ProposalEdit(edit) => Command::Proposal(Box::new(proposal::from_wire(edit)?)),
             Wire::ConfigRemoveBatch(batch) => {

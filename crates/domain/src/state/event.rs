@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use raft::Index;
 
-use crate::ai::resource::{Key, Resource};
+use crate::ai::prompts_and_skills::{Key, Resource};
 use crate::config::ConfigVersionMd5s;
 use crate::lock;
 use crate::model::{ConfigKey, NamespaceId};

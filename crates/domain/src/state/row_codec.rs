@@ -45,8 +45,8 @@ pub(super) mod audit;
 pub(super) mod follow;
 pub(super) mod lock;
 pub(super) mod naming;
+pub(super) mod prompts_and_skills;
 pub(super) mod proposal;
-pub(super) mod resource;
 
 use std::sync::Arc;
 

@@ -15,10 +15,10 @@ mod kinds;
 mod limits;
 mod model;
 mod naming;
+mod prompts_and_skills;
 mod proposals;
 mod proposals_at_level_4;
 mod release_compatibility;
-mod resource;
 mod support;
 mod workload;
 

@@ -8,11 +8,11 @@ use tokio::time::timeout;
 
 use super::calls::{Call, CallDecodeError, CallReply};
 use super::dial::{Credentials, DialError, PeerConnection, dial, is_peer_response, open_stream};
+use super::flow_control::{StreamError, read_all, send_all};
 use super::identity::{ExpectedPeer, PeerIdentity};
 use super::limits::CALL_REPLY_BYTES_MAX;
 use super::peer_stream::PeerStream;
 use super::server::CALL_PATH;
-use super::stream::{StreamError, read_all, send_all};
 
 /// An authenticated connection to one node, for one call at a time. It has no background task: the connection only
 /// makes progress during a call.

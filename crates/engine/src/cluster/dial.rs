@@ -17,13 +17,13 @@ use tokio_rustls::rustls;
 pub(super) use self::by_name::dial;
 use super::BoxFuture;
 use super::clone_detection::KnownBoots;
+use super::flow_control::{StreamError, next_frame, send_all};
 use super::handshake::{ClientHandshake, Frame, HandshakeError};
 use super::identity::{CallerKind, ExpectedPeer, Identity, PeerIdentity};
 use super::limits::{DIAL_TIMEOUT, HTTP2_WINDOW_BYTES, SEND_BUFFER_BYTES, UNACKED_DATA_TIMEOUT};
 use super::peer_stream::PeerStream;
 use super::rejection::HandshakeRejection;
 use super::server::{HANDSHAKE_PATH, LocalAddressCheck, is_loopback};
-use super::stream::{StreamError, next_frame, send_all};
 use super::token::ClusterToken;
 use crate::tls::peer::Connector;
 

@@ -25,6 +25,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::{debug, error, info, warn};
 
 use super::dial::{DialError, PeerConnection, dial, is_peer_response, open_stream};
+use super::flow_control::{StreamError, next_chunk, send_all, wait_for_send_capacity};
 use super::handshake::HandshakeError;
 use super::limits::{
     BACKOFF_MAX, BACKOFF_MIN, CONTROL_QUEUE_BYTES, DIAL_TIMEOUT, LOG_QUEUE_BYTES,
@@ -35,7 +36,6 @@ use super::limits::{
 use super::peer::Peer;
 use super::queue::Queue;
 use super::server::RAFT_PATH;
-use super::stream::{StreamError, next_chunk, send_all, wait_for_send_capacity};
 use super::wire;
 use crate::clock;
 

@@ -27,15 +27,15 @@ use tracing::{debug, info, warn};
 
 use super::calls::{Call, CallDecodeError, CallRejectionReason, CallReply};
 use super::clone_detection::{KnownBoots, LIVENESS_PING_TIMEOUT};
+use super::flow_control::{StreamError, next_chunk, next_frame, read_all, send_all};
 use super::handshake::{self, Frame, HandshakeResult};
 use super::identity::{CallerKind, ExpectedPeer, LocalIdentity, PeerIdentity};
 use super::limits::{CALL_BYTES_MAX, PEER_CALL_TIMEOUT, PEER_HANDSHAKE_TIMEOUT, PEER_PROTOCOL_VERSION};
 use super::link::{LinkKind, Links};
 use super::log_limiter::FailureLogLimiter;
 use super::peer::InboundSecurity;
+use super::peer_handler::{BoxFuture, PeerService};
 use super::rejection::HandshakeRejection;
-use super::service::{BoxFuture, PeerService};
-use super::stream::{StreamError, next_chunk, next_frame, read_all, send_all};
 use super::token::{ClusterToken, fresh_nonce};
 use super::transport::Transport;
 use super::wire::{self, DecodeError, MessageFrameDecoder};

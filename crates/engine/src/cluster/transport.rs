@@ -19,7 +19,7 @@ use super::identity::{ExpectedPeer, Identity, PeerIdentity};
 use super::limits::{DIAL_TIMEOUT, FORWARD_BYTES_MAX, NON_MEMBER_PEERS_MAX};
 use super::link::LinkManager;
 use super::peer::{InboundSecurity, Peer, PeerConnectionStatus, PeerParams};
-use super::service::PeerService;
+use super::peer_handler::PeerService;
 use super::wire::estimated_size_bytes;
 use crate::clock;
 use crate::shutdown::Shutdown;

@@ -11,7 +11,7 @@ use raft::{Entry, Index, SnapshotMeta};
 use storage::{Snapshots, StorageError};
 use tokio::sync::{mpsc, watch};
 
-use super::node::{NodeEvent, panic_reason, send_event};
+use super::event_loop::{NodeEvent, panic_reason, send_event};
 use domain::model::OperationId;
 use domain::state::{self, ApplyError, State};
 

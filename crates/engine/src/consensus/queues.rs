@@ -8,7 +8,7 @@ use storage::WriterMetrics;
 use tokio::sync::mpsc;
 
 use super::applier::ApplierTask;
-use super::node::NodeEvent;
+use super::event_loop::NodeEvent;
 
 /// Maximum number of queued batches of peer messages. Additional ones are dropped, and raft resends the messages.
 pub(super) const INBOX_BATCHES_MAX: usize = 4_096;

@@ -14,9 +14,9 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::forward::{InstanceOperation, OperationKind, OperationResult, Reply, Request};
-use super::naming_loader::{NamingDataLoader, NamingLoadState};
 use super::network::{FORWARD_TIMEOUT, PendingForwards, Routing};
 use super::record_file::{RecordFileWriter, SavedRecords, newest_record_timestamp};
+use super::replicated_state_loader::{NamingDataLoader, NamingLoadState};
 use super::response_cache::{CacheBuckets, ResponseCache};
 use super::watermark::{PreviousRun, RestartInfo, TimestampWatermark};
 use crate::capacity::{Capacity, LOCAL_RECORD_CAPACITY_MIN};

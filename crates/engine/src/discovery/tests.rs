@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
-use super::naming_loader::{NamingDataLoader, NamingLoadState};
+use super::replicated_state_loader::{NamingDataLoader, NamingLoadState};
 use super::*;
 use crate::error::Error;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::external_auth::{self, Company};
-use super::{Secret, Sources, value};
+use super::{Secret, Sources, value_parsers};
 use domain::access::{PasswordHash, TokenKeys};
 
 /// Default lifetime of a login token in seconds, as in Nacos.
@@ -141,13 +141,13 @@ impl Eq for Access {}
 pub(super) fn read(sources: &mut Sources, is_local: bool) -> Access {
     let administration = |text: &str| match text.to_ascii_lowercase().as_str() {
         "auto" => Ok(Guarded::FromFirstAdministrator),
-        text => value::parse_boolean(text)
+        text => value_parsers::parse_boolean(text)
             .map(auth_requirement)
             .map_err(|_| "expected auto, true or false".to_owned()),
     };
     let applications = |text: &str| match text.to_ascii_lowercase().as_str() {
         "observe" => Ok(Guarded::FromFirstAdministrator),
-        text => value::parse_boolean(text)
+        text => value_parsers::parse_boolean(text)
             .map(auth_requirement)
             .map_err(|_| "expected observe, true or false".to_owned()),
     };
@@ -161,21 +161,24 @@ pub(super) fn read(sources: &mut Sources, is_local: bool) -> Access {
             .map(Arc::new)
             .map_err(|error| error.to_string())
     };
-    let seconds = |text: &str| value::parse_integer_in_range(text, 60, 31_536_000);
+    let seconds = |text: &str| value_parsers::parse_integer_in_range(text, 60, 31_536_000);
     let strong_passwords = sources
         .read_optional("RNACOS_PASSWORD_POLICY", policy)
         .unwrap_or(true);
-    let access = sources.read_or_default("RNACOS_ENABLE_CONSOLE_AUTH", value::parse_boolean, || true);
+    let access = sources.read_or_default("RNACOS_ENABLE_CONSOLE_AUTH", value_parsers::parse_boolean, || {
+        true
+    });
     let token_ttl = sources.read_or_default("RNACOS_API_LOGIN_TIMEOUT", seconds, || TOKEN_TTL_S);
     let console_ttl = sources.read_or_default("RNACOS_CONSOLE_LOGIN_TIMEOUT", seconds, || token_ttl);
     let failures = sources.read_or_default(
         "RNACOS_LOGIN_FAILURES_PER_MINUTE",
-        value::parse_positive_integer,
+        value_parsers::parse_positive_integer,
         || 5,
     );
-    let audit_days = sources.read_or_default("RNACOS_AUDIT_DAYS", value::parse_positive_integer, || {
-        super::AUDIT_DAYS_DEFAULT.into()
-    });
+    let audit_days =
+        sources.read_or_default("RNACOS_AUDIT_DAYS", value_parsers::parse_positive_integer, || {
+            super::AUDIT_DAYS_DEFAULT.into()
+        });
     Access {
         applications: sources.read_optional("RNACOS_ENABLE_OPEN_API_AUTH", applications),
         administration: sources.read_or_default("RNACOS_ENABLE_ADMIN_AUTH", administration, || {
@@ -186,13 +189,13 @@ pub(super) fn read(sources: &mut Sources, is_local: bool) -> Access {
         open_access_refused: !access && !is_local,
         first_administrator: read_first_administrator(sources),
         token_keys: sources.read_optional("RNACOS_TOKEN_SECRET_KEY", keys),
-        secrets_key_file: sources.read_optional("RNACOS_SECRETS_KEY_FILE", value::parse_string),
+        secrets_key_file: sources.read_optional("RNACOS_SECRETS_KEY_FILE", value_parsers::parse_string),
         token_ttl_s: u32::try_from(token_ttl).unwrap_or(u32::MAX),
         console_ttl_s: u32::try_from(console_ttl).unwrap_or(u32::MAX),
         failures_per_minute: u32::try_from(failures).unwrap_or(u32::MAX),
         audit_days: u32::try_from(audit_days).unwrap_or(u32::MAX),
         strong_passwords,
-        ai_is_public: sources.read_or_default("RNACOS_AI_PUBLIC", value::parse_boolean, || false),
+        ai_is_public: sources.read_or_default("RNACOS_AI_PUBLIC", value_parsers::parse_boolean, || false),
         server_identity: read_server_identity(sources, strong_passwords),
         company: external_auth::read(sources),
     }
@@ -203,7 +206,7 @@ fn auth_requirement(always: bool) -> Guarded {
 }
 
 fn read_first_administrator(sources: &mut Sources) -> Option<(String, Secret)> {
-    let user = sources.read_optional("RNACOS_INIT_ADMIN_USERNAME", value::parse_string);
+    let user = sources.read_optional("RNACOS_INIT_ADMIN_USERNAME", value_parsers::parse_string);
     if user.is_some() && !sources.is_set(ADMIN_PASSWORD_SETTING) {
         sources.report_error(
             ADMIN_PASSWORD_SETTING,
@@ -229,7 +232,7 @@ fn read_first_administrator(sources: &mut Sources) -> Option<(String, Secret)> {
 }
 
 fn read_server_identity(sources: &mut Sources, strong_passwords: bool) -> Option<(String, Secret)> {
-    let header = sources.read_optional("RNACOS_SERVER_IDENTITY_KEY", value::parse_string);
+    let header = sources.read_optional("RNACOS_SERVER_IDENTITY_KEY", value_parsers::parse_string);
     let value = sources.read_secret("RNACOS_SERVER_IDENTITY_VALUE", |text| {
         Ok(Secret::new(text.to_owned()))
     });

@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use super::{Network, Sources, value};
+use super::{Network, Sources, value_parsers};
 use domain::model::NamespaceId;
 use domain::model::dns::{self, Namespaces};
 
@@ -25,14 +25,14 @@ pub struct Dns {
 
 /// Reads the DNS settings; `None` if there is no DNS port.
 pub(super) fn read(sources: &mut Sources, network: &Network) -> Option<Dns> {
-    let port = sources.read_or_default("RNACOS_DNS_PORT", value::parse_port, || 0);
-    let host = sources.read_or_default("RNACOS_DNS_HOST", value::parse_ip_address, || {
+    let port = sources.read_or_default("RNACOS_DNS_PORT", value_parsers::parse_port, || 0);
+    let host = sources.read_or_default("RNACOS_DNS_HOST", value_parsers::parse_ip_address, || {
         IpAddr::V4(Ipv4Addr::LOCALHOST)
     });
     let namespaces = sources.read_optional("RNACOS_DNS_NAMESPACES", parse_dns_namespaces);
     let ttl_s = sources.read_or_default(
         "RNACOS_DNS_TTL",
-        |text| value::parse_integer_in_range(text, 0, 3_600),
+        |text| value_parsers::parse_integer_in_range(text, 0, 3_600),
         || 5,
     );
     let suffix = sources.read_or_default("RNACOS_DNS_SUFFIX", parse_dns_suffix, || "nacos".to_owned());
@@ -63,7 +63,7 @@ pub(super) fn read(sources: &mut Sources, network: &Network) -> Option<Dns> {
     })
 }
 
-fn parse_dns_namespaces(text: &str) -> value::ParseResult<Namespaces> {
+fn parse_dns_namespaces(text: &str) -> value_parsers::ParseResult<Namespaces> {
     if text == "*" {
         return Ok(Namespaces::All);
     }
@@ -79,7 +79,7 @@ fn parse_dns_namespaces(text: &str) -> value::ParseResult<Namespaces> {
     ids.collect::<Result<_, _>>().map(Namespaces::Only)
 }
 
-fn parse_dns_suffix(text: &str) -> value::ParseResult<String> {
+fn parse_dns_suffix(text: &str) -> value_parsers::ParseResult<String> {
     let name = text.strip_prefix('.').unwrap_or(text);
     let name = name.strip_suffix('.').unwrap_or(name);
     if name.len() > DNS_SUFFIX_LENGTH_MAX || !dns::has_valid_labels(name) {

@@ -10,7 +10,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use super::table;
+use super::definitions;
 
 /// A line that cannot be parsed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -127,7 +127,7 @@ impl Assignment {
             name, value, plain, ..
         } = self;
         if !super::CLI_VARIABLES.contains(&name.as_str()) {
-            table::find(name)?;
+            definitions::find(name)?;
         }
         if self.is_commented_out {
             return Some(format!(

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 pub use self::ldap::{Ldap, LdapLogin, LdapUrl};
 pub use self::oidc::{CALLBACK_PATHS, Oidc, Provider};
-use super::{Secret, Sources, read_file, value};
+use super::{Secret, Sources, read_file, value_parsers};
 use domain::access::{ADMINISTRATOR_ROLE, MAPPED_ROLES_MAX, NAME_BYTES_MAX};
 
 const PASSWORD_LOGIN_SETTING: &str = "RNACOS_PASSWORD_LOGIN";
@@ -84,7 +84,8 @@ pub(super) fn read(sources: &mut Sources) -> Company {
     let company = Company {
         ldap,
         oidc: oidc.or(plain),
-        with_passwords: sources.read_or_default(PASSWORD_LOGIN_SETTING, value::parse_boolean, || true),
+        with_passwords: sources
+            .read_or_default(PASSWORD_LOGIN_SETTING, value_parsers::parse_boolean, || true),
     };
     if !company.with_passwords && !company.is_used() {
         let expected = "users would be unable to log in: also set RNACOS_OIDC_ISSUER or RNACOS_LDAP_URL (docs/guides/sso.md)";
@@ -132,7 +133,7 @@ impl GroupRoles {
 }
 
 /// Parses `ROLE=GROUP;ROLE=GROUP`. Group names may contain commas and equals signs.
-fn parse_group_roles(text: &str) -> value::ParseResult<GroupRoles> {
+fn parse_group_roles(text: &str) -> value_parsers::ParseResult<GroupRoles> {
     let expected =
         || "expected ROLE=GROUP entries separated by `;`, such as ROLE_ADMIN=ops;shop=/shop/dev".to_owned();
     let mut roles = GroupRoles::default();
@@ -153,7 +154,7 @@ fn parse_group_roles(text: &str) -> value::ParseResult<GroupRoles> {
 }
 
 /// Parses an r-nacos role name. Users imported from r-nacos get the same roles.
-fn parse_r_nacos_role(text: &str) -> value::ParseResult<Box<str>> {
+fn parse_r_nacos_role(text: &str) -> value_parsers::ParseResult<Box<str>> {
     match text.to_ascii_lowercase().as_str() {
         "manager" | "admin" | "0" => Ok(ADMINISTRATOR_ROLE.into()),
         "developer" | "1" => Ok("developer".into()),
@@ -167,7 +168,7 @@ fn parse_or_report<T>(
     sources: &mut Sources,
     name: &'static str,
     text: &str,
-    parse: impl Fn(&str) -> value::ParseResult<T>,
+    parse: impl Fn(&str) -> value_parsers::ParseResult<T>,
 ) -> Option<T> {
     let parsed = parse(text);
     parsed
@@ -210,7 +211,7 @@ impl StoredSecret {
 /// Reads a secret that is either in the setting `name` or in the file that the setting `file` names.
 fn read_stored_secret(sources: &mut Sources, name: &'static str, file: &'static str) -> Option<StoredSecret> {
     let text = sources.read_secret(name, |text| Ok(Secret::new(text.to_owned())));
-    let path = sources.read_optional(file, value::parse_string);
+    let path = sources.read_optional(file, value_parsers::parse_string);
     match (text, path) {
         (Some(text), Some(_)) => {
             sources.report_error(

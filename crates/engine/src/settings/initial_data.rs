@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use super::{Secret, Sources, value};
+use super::{Secret, Sources, value_parsers};
 use domain::model::validate;
 
 /// The data that a new cluster imports.
@@ -62,7 +62,7 @@ impl InitialData {
 
     pub(super) fn read(sources: &mut Sources) -> Option<InitialData> {
         let data = sources.read_optional("RNACOS_INIT_DATA", InitialData::parse);
-        let time_zone = sources.read_optional("RNACOS_INIT_DATA_TIMEZONE", value::parse_string);
+        let time_zone = sources.read_optional("RNACOS_INIT_DATA_TIMEZONE", value_parsers::parse_string);
         let mut data = InitialData { time_zone, ..data? };
         if data.location == DataLocation::Path("none".into()) {
             data.location = DataLocation::Nowhere;

@@ -10,7 +10,7 @@
 pub(super) mod compat;
 mod properties;
 
-use super::{Sources, value};
+use super::{Sources, value_parsers};
 
 /// How a Nacos variable is handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -261,7 +261,7 @@ pub(super) fn is_listed(name: &str) -> bool {
 /// Reports the Nacos variables that have no effect. The compatible mode expects them, and mentions them only at startup.
 pub(super) fn check_sources(sources: &mut Sources) -> NacosVariableReport {
     let report = check_nacos_variables(|name| sources.value(name));
-    if sources.read_or_default(compat::MODE_SETTING, value::parse_boolean, || false) {
+    if sources.read_or_default(compat::MODE_SETTING, value_parsers::parse_boolean, || false) {
         report
             .warnings
             .into_iter()
@@ -292,7 +292,7 @@ fn check_nacos_variables(given: impl Fn(&str) -> Option<String>) -> NacosVariabl
             let Some(text) = asks.filter(|_| !(has_service_link && name == "MYSQL_SERVICE_HOST")) else {
                 continue;
             };
-            let is_switch = value::parse_boolean(&text).is_ok();
+            let is_switch = value_parsers::parse_boolean(&text).is_ok();
             let shown = if is_switch { format!("{name}={text}") } else { name };
             // One warning for all variables with the same advice.
             match found
@@ -351,11 +351,11 @@ fn is_set(_: &str) -> bool {
 }
 
 fn is_true(text: &str) -> bool {
-    value::parse_boolean(text) == Ok(true)
+    value_parsers::parse_boolean(text) == Ok(true)
 }
 
 fn is_false(text: &str) -> bool {
-    value::parse_boolean(text) == Ok(false)
+    value_parsers::parse_boolean(text) == Ok(false)
 }
 
 fn has_multiple_entries(text: &str) -> bool {

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use super::{Secret, value};
+use super::{Secret, value_parsers};
 use domain::model::Subnet;
 
 /// The proxy for requests to identity providers and webhook receivers.
@@ -48,7 +48,7 @@ impl Proxy {
 }
 
 /// Parses names, addresses and networks, separated by commas or spaces.
-pub(super) fn parse_no_proxy(text: &str) -> value::ParseResult<NoProxyHosts> {
+pub(super) fn parse_no_proxy(text: &str) -> value_parsers::ParseResult<NoProxyHosts> {
     let entries = text.split([',', ' ']).filter(|text| !text.is_empty());
     let entries = entries.map(parse_no_proxy_entry).collect::<Option<_>>();
     let expected = "expected a comma-separated list of host names, IP addresses and CIDR ranges, such as example.com,10.0.0.0/8";

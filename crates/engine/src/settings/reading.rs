@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::{
     BACKUP_TOKEN_BYTES_MIN, Backups, CONTENT_BYTES_MAX, Cluster, Config, Consistency, DEFAULT_DATA_DIR,
     GRPC_PORT_OFFSET, HealthChecks, LogFormat, Naming, Network, Operation, Settings, Sources, Storage,
-    access, dns, nacos, value,
+    access, dns, nacos, value_parsers,
 };
 use crate::capacity;
 use crate::tls::peer::PeerTls;
@@ -57,8 +57,8 @@ impl Settings {
     }
 }
 
-fn parse_memory_size(text: &str) -> value::ParseResult<usize> {
-    match value::parse_byte_size(text)? {
+fn parse_memory_size(text: &str) -> value_parsers::ParseResult<usize> {
+    match value_parsers::parse_byte_size(text)? {
         ..MEMORY_BYTES_MIN => Err("expected a size of at least 64MiB with a unit, such as 24GiB".to_owned()),
         bytes => Ok(usize::try_from(bytes).unwrap_or(usize::MAX)),
     }
@@ -66,13 +66,15 @@ fn parse_memory_size(text: &str) -> value::ParseResult<usize> {
 
 /// Reads the HTTP port and the gRPC port.
 fn read_ports(sources: &mut Sources) -> (u16, u16) {
-    let http_port = sources.read_or_default("RNACOS_HTTP_PORT", value::parse_port, || 8848);
+    let http_port = sources.read_or_default("RNACOS_HTTP_PORT", value_parsers::parse_port, || 8848);
     let derived = if http_port == 0 {
         Some(0)
     } else {
         http_port.checked_add(GRPC_PORT_OFFSET)
     };
-    let grpc_port = sources.read_or_default("RNACOS_GRPC_PORT", value::parse_port, || derived.unwrap_or(0));
+    let grpc_port = sources.read_or_default("RNACOS_GRPC_PORT", value_parsers::parse_port, || {
+        derived.unwrap_or(0)
+    });
     if derived.is_none() && !sources.is_set("RNACOS_GRPC_PORT") {
         sources.report_error(
             "RNACOS_HTTP_PORT",
@@ -90,7 +92,7 @@ fn read_network_settings(sources: &mut Sources, memory_bytes: usize) -> Network 
     let grpc_tls = read_certificate_paths(sources, ["RNACOS_GRPC_TLS_CERT_FILE", "RNACOS_GRPC_TLS_KEY_FILE"]);
     let http_tls = read_certificate_paths(sources, ["RNACOS_HTTP_TLS_CERT_FILE", "RNACOS_HTTP_TLS_KEY_FILE"]);
     let grpc_tls_required =
-        sources.read_or_default("RNACOS_GRPC_TLS_REQUIRED", value::parse_boolean, || false);
+        sources.read_or_default("RNACOS_GRPC_TLS_REQUIRED", value_parsers::parse_boolean, || false);
     if grpc_tls_required && grpc_tls.is_none() {
         sources.report_error(
             "RNACOS_GRPC_TLS_REQUIRED",
@@ -98,14 +100,14 @@ fn read_network_settings(sources: &mut Sources, memory_bytes: usize) -> Network 
         );
     }
     let http_tls_required =
-        sources.read_or_default("RNACOS_HTTP_TLS_REQUIRED", value::parse_boolean, || false);
+        sources.read_or_default("RNACOS_HTTP_TLS_REQUIRED", value_parsers::parse_boolean, || false);
     if http_tls_required && http_tls.is_none() && grpc_tls.is_none() {
         sources.report_error(
             "RNACOS_HTTP_TLS_REQUIRED",
             "TLS requires a certificate: set RNACOS_HTTP_TLS_CERT_FILE and RNACOS_HTTP_TLS_KEY_FILE",
         );
     }
-    let authorities = sources.read_optional("RNACOS_TLS_CLIENT_CA_FILE", value::parse_string);
+    let authorities = sources.read_optional("RNACOS_TLS_CLIENT_CA_FILE", value_parsers::parse_string);
     if authorities.is_some() && grpc_tls.is_none() && http_tls.is_none() {
         sources.report_error(
             "RNACOS_TLS_CLIENT_CA_FILE",
@@ -122,28 +124,28 @@ fn read_network_settings(sources: &mut Sources, memory_bytes: usize) -> Network 
         context_path: read_context_path(sources),
         http_port,
         grpc_port,
-        workers: sources.read_or_default("RNACOS_HTTP_WORKERS", value::parse_count, cores),
+        workers: sources.read_or_default("RNACOS_HTTP_WORKERS", value_parsers::parse_count, cores),
         connections_max: sources.read_or_default(
             "RNACOS_HTTP_CONNECTIONS_MAX",
-            value::parse_count,
+            value_parsers::parse_count,
             default_connection_limit,
         ),
         grpc_connections_max: sources.read_or_default(
             "RNACOS_GRPC_CONNECTIONS_MAX",
-            value::parse_count,
+            value_parsers::parse_count,
             || capacity::connections_max_for_memory(memory_bytes),
         ),
-        compress: sources.read_or_default("RNACOS_COMPRESS", value::parse_boolean, || true),
+        compress: sources.read_or_default("RNACOS_COMPRESS", value_parsers::parse_boolean, || true),
         trusted_proxies: sources
-            .read_optional("RNACOS_TRUSTED_PROXIES", value::parse_networks)
+            .read_optional("RNACOS_TRUSTED_PROXIES", value_parsers::parse_networks)
             .unwrap_or_default(),
         allowed_origins: sources
-            .read_optional("RNACOS_HTTP_ALLOWED_ORIGINS", value::parse_origins)
+            .read_optional("RNACOS_HTTP_ALLOWED_ORIGINS", value_parsers::parse_origins)
             .unwrap_or_default(),
         allowed_hosts: sources
-            .read_optional("RNACOS_HTTP_ALLOWED_HOSTS", value::parse_host_names)
+            .read_optional("RNACOS_HTTP_ALLOWED_HOSTS", value_parsers::parse_host_names)
             .unwrap_or_default(),
-        param_check: sources.read_or_default("RNACOS_PARAM_CHECK", value::parse_boolean, || true),
+        param_check: sources.read_or_default("RNACOS_PARAM_CHECK", value_parsers::parse_boolean, || true),
         http_tls: http_tls.or_else(|| grpc_tls.clone()),
         grpc_tls,
         grpc_tls_required,
@@ -175,10 +177,11 @@ fn read_console_address(sources: &mut Sources, host: IpAddr, http_port: u16) -> 
     } else {
         http_port.checked_add(CONSOLE_PORT_OFFSET)
     };
-    let console_port = sources.read_or_default("RNACOS_HTTP_CONSOLE_PORT", value::parse_port, || {
+    let console_port = sources.read_or_default("RNACOS_HTTP_CONSOLE_PORT", value_parsers::parse_port, || {
         default.unwrap_or(0)
     });
-    let console_host = sources.read_or_default("RNACOS_CONSOLE_HOST", value::parse_ip_address, || host);
+    let console_host =
+        sources.read_or_default("RNACOS_CONSOLE_HOST", value_parsers::parse_ip_address, || host);
     (console_port != 0).then(|| SocketAddr::new(console_host, console_port))
 }
 
@@ -191,12 +194,12 @@ fn read_listen_host(sources: &mut Sources) -> IpAddr {
         Some(IpAddr::V6(_)) => Ipv6Addr::UNSPECIFIED.into(),
         _ => IpAddr::from([0, 0, 0, 0]),
     };
-    sources.read_or_default("RNACOS_SDK_HOST", value::parse_ip_address, || everywhere)
+    sources.read_or_default("RNACOS_SDK_HOST", value_parsers::parse_ip_address, || everywhere)
 }
 
 /// Reads the paths of a certificate chain and its key, which must be set together.
 fn read_certificate_paths(sources: &mut Sources, names: [&'static str; 2]) -> Option<(PathBuf, PathBuf)> {
-    let files = names.map(|name| sources.read_optional(name, value::parse_string));
+    let files = names.map(|name| sources.read_optional(name, value_parsers::parse_string));
     match files {
         [Some(certificate), Some(key)] => Some((certificate.into(), key.into())),
         [None, None] => None,
@@ -220,12 +223,12 @@ fn default_connection_limit() -> usize {
 }
 
 fn read_storage_settings(sources: &mut Sources) -> Storage {
-    let dir = sources.read_or_default("RNACOS_CONFIG_DB_DIR", value::parse_string, || {
+    let dir = sources.read_or_default("RNACOS_CONFIG_DB_DIR", value_parsers::parse_string, || {
         DEFAULT_DATA_DIR.to_owned()
     });
-    let dir = sources.read_or_default("RNACOS_DATA_DIR", value::parse_string, || dir);
+    let dir = sources.read_or_default("RNACOS_DATA_DIR", value_parsers::parse_string, || dir);
     let dir = sources.existing_data().quoted_folder.clone().unwrap_or(dir);
-    let backup_token = sources.read_secret("RNACOS_BACKUP_TOKEN", value::parse_secret);
+    let backup_token = sources.read_secret("RNACOS_BACKUP_TOKEN", value_parsers::parse_secret);
     if backup_token
         .as_ref()
         .is_some_and(|token| token.expose().len() < BACKUP_TOKEN_BYTES_MIN)
@@ -236,23 +239,27 @@ fn read_storage_settings(sources: &mut Sources) -> Storage {
     }
     Storage {
         dir: PathBuf::from(dir),
-        disk_reserve_bytes: sources.read_optional("RNACOS_DISK_RESERVE", value::parse_byte_size),
+        disk_reserve_bytes: sources.read_optional("RNACOS_DISK_RESERVE", value_parsers::parse_byte_size),
         retention_interval: Duration::from_millis(sources.read_or_default(
             "RNACOS_RETENTION_INTERVAL_MS",
-            value::parse_positive_integer,
+            value_parsers::parse_positive_integer,
             || 3_600_000,
         )),
         backups: read_backup_settings(sources),
         backup_token,
         initial_data: super::InitialData::read(sources),
-        requires_volume: sources.read_or_default("RNACOS_REQUIRE_VOLUME", value::parse_boolean, || false),
+        requires_volume: sources.read_or_default(
+            "RNACOS_REQUIRE_VOLUME",
+            value_parsers::parse_boolean,
+            || false,
+        ),
     }
 }
 
 fn read_backup_settings(sources: &mut Sources) -> Option<Backups> {
-    let dir = sources.read_optional("RNACOS_BACKUP_DIR", value::parse_string);
-    let every = sources.read_optional("RNACOS_BACKUP_EVERY", value::parse_interval);
-    let keep = sources.read_or_default("RNACOS_BACKUP_KEEP", value::parse_count, || 7);
+    let dir = sources.read_optional("RNACOS_BACKUP_DIR", value_parsers::parse_string);
+    let every = sources.read_optional("RNACOS_BACKUP_EVERY", value_parsers::parse_interval);
+    let keep = sources.read_or_default("RNACOS_BACKUP_KEEP", value_parsers::parse_count, || 7);
     dir.map(|dir| Backups {
         dir: dir.into(),
         every: every.unwrap_or(Duration::from_secs(86_400)),
@@ -262,27 +269,28 @@ fn read_backup_settings(sources: &mut Sources) -> Option<Backups> {
 
 fn read_cluster_settings(sources: &mut Sources, network: &Network) -> Cluster {
     let grpc = network.grpc_address();
-    let node_id = sources.read_or_default("RNACOS_RAFT_NODE_ID", value::parse_node_id, || 1);
-    let node_address = sources.read_or_default("RNACOS_RAFT_NODE_ADDR", value::parse_host_port, || {
-        // An unspecified address can be used for listening but not for connecting.
-        let host = if grpc.ip().is_unspecified() {
-            IpAddr::from([127, 0, 0, 1])
-        } else {
-            grpc.ip()
-        };
-        SocketAddr::new(host, grpc.port()).to_string()
-    });
+    let node_id = sources.read_or_default("RNACOS_RAFT_NODE_ID", value_parsers::parse_node_id, || 1);
+    let node_address =
+        sources.read_or_default("RNACOS_RAFT_NODE_ADDR", value_parsers::parse_host_port, || {
+            // An unspecified address can be used for listening but not for connecting.
+            let host = if grpc.ip().is_unspecified() {
+                IpAddr::from([127, 0, 0, 1])
+            } else {
+                grpc.ip()
+            };
+            SocketAddr::new(host, grpc.port()).to_string()
+        });
     let is_own = |other: &str| address::same_host_and_port(other, &node_address);
-    let join_address = sources.read_optional("RNACOS_RAFT_JOIN_ADDR", value::parse_host_port);
+    let join_address = sources.read_optional("RNACOS_RAFT_JOIN_ADDR", value_parsers::parse_host_port);
     // The r-nacos Helm chart sets the join address of every pod to the first pod, so node 1 must bootstrap the cluster
     // instead of joining itself.
     let is_founder = node_id == 1 && join_address.as_deref().is_none_or(is_own);
-    let members = sources.read_optional("RNACOS_RAFT_MEMBERS", value::parse_addresses);
+    let members = sources.read_optional("RNACOS_RAFT_MEMBERS", value_parsers::parse_addresses);
     let members = members.into_iter().flatten();
     let members: Vec<_> = members
         .map(|one| if is_own(&one) { node_address.clone() } else { one })
         .collect();
-    let auto_init = sources.read_or_default("RNACOS_RAFT_AUTO_INIT", value::parse_boolean, || {
+    let auto_init = sources.read_or_default("RNACOS_RAFT_AUTO_INIT", value_parsers::parse_boolean, || {
         is_founder && members.is_empty()
     });
     let join_address = join_address.filter(|address| !(auto_init && is_own(address)));
@@ -300,16 +308,16 @@ fn read_cluster_settings(sources: &mut Sources, network: &Network) -> Cluster {
              not both",
         );
     }
-    let token = sources.read_secret("RNACOS_CLUSTER_TOKEN", value::parse_secret);
+    let token = sources.read_secret("RNACOS_CLUSTER_TOKEN", value_parsers::parse_secret);
     let peer_tls = read_peer_tls(sources, network);
-    let level = |text: &str| value::parse_integer_in_range(text, 1, 1_000);
+    let level = |text: &str| value_parsers::parse_integer_in_range(text, 1, 1_000);
     let level_max = sources.read_optional("RNACOS_FEATURE_LEVEL_MAX", level);
     Cluster {
-        name: sources.read_optional("RNACOS_CLUSTER_NAME", value::parse_display_name),
-        colour: sources.read_optional("RNACOS_CLUSTER_COLOUR", value::parse_colour),
+        name: sources.read_optional("RNACOS_CLUSTER_NAME", value_parsers::parse_display_name),
+        colour: sources.read_optional("RNACOS_CLUSTER_COLOUR", value_parsers::parse_colour),
         node_id,
         node_address,
-        client_address: sources.read_optional("RNACOS_CLIENT_ADDR", value::parse_client_address),
+        client_address: sources.read_optional("RNACOS_CLIENT_ADDR", value_parsers::parse_client_address),
         auto_init,
         join_address,
         members,
@@ -340,7 +348,7 @@ fn read_maintenance(sources: &mut Sources, node_id: u64) -> bool {
     let includes_node = |text: &str| match text {
         "all" => Ok(true),
         _ => text.split(',').try_fold(false, |found, id| {
-            Ok(value::parse_node_id(id.trim())? == node_id || found)
+            Ok(value_parsers::parse_node_id(id.trim())? == node_id || found)
         }),
     };
     sources
@@ -350,10 +358,10 @@ fn read_maintenance(sources: &mut Sources, node_id: u64) -> bool {
 
 fn read_config_settings(sources: &mut Sources) -> Config {
     let content = |text: &str| {
-        value::parse_byte_size(text)
-            .and_then(|n| value::parse_integer_in_range(&n.to_string(), 1, CONTENT_BYTES_MAX))
+        value_parsers::parse_byte_size(text)
+            .and_then(|n| value_parsers::parse_integer_in_range(&n.to_string(), 1, CONTENT_BYTES_MAX))
     };
-    let history = |text: &str| value::parse_integer_in_range(text, 1, 10_000);
+    let history = |text: &str| value_parsers::parse_integer_in_range(text, 1, 10_000);
     let consistency = |text: &str| {
         let consistency = Consistency::parse(&text.to_ascii_lowercase());
         consistency.ok_or_else(|| "expected local or linearizable".to_owned())
@@ -381,26 +389,32 @@ fn read_naming_settings(sources: &mut Sources) -> Naming {
     };
     let keep = "RNACOS_NAMING_KEEP_EMPTY_SERVICES";
     let metadata =
-        |text: &str| value::parse_integer_in_range(text, 1, METADATA_MAX as u64).map(|n| n as usize);
+        |text: &str| value_parsers::parse_integer_in_range(text, 1, METADATA_MAX as u64).map(|n| n as usize);
     Naming {
         health_checks: sources.read_or_default("RNACOS_NAMING_HEALTH_CHECKS", checks, HealthChecks::default),
         check_networks: sources
-            .read_optional("RNACOS_NAMING_HEALTH_CHECK_NETWORKS", value::parse_networks)
+            .read_optional(
+                "RNACOS_NAMING_HEALTH_CHECK_NETWORKS",
+                value_parsers::parse_networks,
+            )
             .unwrap_or_default(),
         check_ports: sources
-            .read_optional("RNACOS_NAMING_HEALTH_CHECK_PORTS", value::parse_port_ranges)
+            .read_optional(
+                "RNACOS_NAMING_HEALTH_CHECK_PORTS",
+                value_parsers::parse_port_ranges,
+            )
             .unwrap_or_else(|| vec![1..=u16::MAX]),
         keep_lost: sources
-            .read_optional("RNACOS_NAMING_KEEP_LOST", value::parse_networks)
+            .read_optional("RNACOS_NAMING_KEEP_LOST", value_parsers::parse_networks)
             .unwrap_or_default(),
-        keep_empty_services: sources.read_or_default(keep, value::parse_boolean, || false),
+        keep_empty_services: sources.read_or_default(keep, value_parsers::parse_boolean, || false),
         metadata_max: sources.read_or_default("RNACOS_NAMING_METADATA_MAX", metadata, || METADATA_MAX),
     }
 }
 
 fn read_operational_settings(sources: &mut Sources, memory_bytes: usize) -> Operation {
-    let timeout = |text: &str| value::parse_integer_in_range(text, 100, 60_000);
-    let stop = |text: &str| value::parse_integer_in_range(text, 1, 600);
+    let timeout = |text: &str| value_parsers::parse_integer_in_range(text, 100, 60_000);
+    let stop = |text: &str| value_parsers::parse_integer_in_range(text, 1, 600);
     let format = |text: &str| match text.to_ascii_lowercase().as_str() {
         "text" => Ok(LogFormat::Text),
         "json" => Ok(LogFormat::Json),
@@ -418,13 +432,13 @@ fn read_operational_settings(sources: &mut Sources, memory_bytes: usize) -> Oper
             || 10,
         )),
         memory_bytes,
-        metrics: sources.read_or_default("RNACOS_ENABLE_METRICS", value::parse_boolean, || true),
+        metrics: sources.read_or_default("RNACOS_ENABLE_METRICS", value_parsers::parse_boolean, || true),
         webhook_networks: sources
-            .read_optional("RNACOS_WEBHOOK_NETWORKS", value::parse_networks)
+            .read_optional("RNACOS_WEBHOOK_NETWORKS", value_parsers::parse_networks)
             .unwrap_or_default(),
-        http_proxy: sources.read_secret("RNACOS_HTTP_PROXY", value::parse_proxy_url),
+        http_proxy: sources.read_secret("RNACOS_HTTP_PROXY", value_parsers::parse_proxy_url),
         no_proxy: sources.read_optional("RNACOS_NO_PROXY", super::proxy::parse_no_proxy),
-        log_filter: sources.read_or_default("RUST_LOG", value::parse_string, || "info".to_owned()),
+        log_filter: sources.read_or_default("RUST_LOG", value_parsers::parse_string, || "info".to_owned()),
         log_format: sources.read_or_default("RNACOS_LOG_FORMAT", format, LogFormat::default),
     }
 }

@@ -28,7 +28,7 @@ pub(super) fn remove_service_link_variables(environment: &mut BTreeMap<String, S
         let Some(service) = services.iter().find(|service| is_link(service)) else {
             return true;
         };
-        if super::table::find(name).is_some() {
+        if super::definitions::find(name).is_some() {
             remarks.push(format!(
                 "{name}={value} was set by Kubernetes for the Service {} and is ignored. To avoid this, set \
                  enableServiceLinks: false in the pod",

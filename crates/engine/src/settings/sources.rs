@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::{Path, PathBuf};
 
+use super::definitions::{SETTINGS, UNSUPPORTED_VARIABLES, find};
 use super::quoted_values::ExistingData;
-use super::table::{SETTINGS, UNSUPPORTED_VARIABLES, find};
-use super::{env_file, service_links, value};
+use super::{env_file, service_links, value_parsers};
 
 /// Variables of the commands in the crate `cli`. The server does not use them.
 pub const CLI_VARIABLES: [&str; 14] = [
@@ -184,7 +184,7 @@ impl Sources {
 
     pub(super) fn is_nacos_mode(&self) -> bool {
         self.value(super::nacos::compat::MODE_SETTING)
-            .is_some_and(|it| value::parse_boolean(&it) == Ok(true))
+            .is_some_and(|it| value_parsers::parse_boolean(&it) == Ok(true))
     }
 
     /// Adds a value with a lower precedence than all present ones.
@@ -210,7 +210,7 @@ impl Sources {
     pub(super) fn read_or_default<T: fmt::Display>(
         &mut self,
         name: &'static str,
-        parse: impl Fn(&str) -> value::ParseResult<T>,
+        parse: impl Fn(&str) -> value_parsers::ParseResult<T>,
         default: impl FnOnce() -> T,
     ) -> T {
         self.read_optional(name, parse).unwrap_or_else(|| {
@@ -227,7 +227,7 @@ impl Sources {
     pub(super) fn read_optional<T>(
         &mut self,
         name: &'static str,
-        parse: impl Fn(&str) -> value::ParseResult<T>,
+        parse: impl Fn(&str) -> value_parsers::ParseResult<T>,
     ) -> Option<T> {
         let setting = find(name).unwrap_or_else(|| panic!("{name} is missing from the settings table"));
         let Some((text, source)) = self.look_up(name) else {
@@ -265,8 +265,8 @@ impl Sources {
     pub(super) fn read_secret(
         &mut self,
         name: &'static str,
-        parse: impl Fn(&str) -> value::ParseResult<value::Secret>,
-    ) -> Option<value::Secret> {
+        parse: impl Fn(&str) -> value_parsers::ParseResult<value_parsers::Secret>,
+    ) -> Option<value_parsers::Secret> {
         let secret = self.read_optional(name, parse)?;
         Some(secret.with_quoted_form(self.quoted_value(name)))
     }

@@ -19,7 +19,7 @@ use super::naming::NamingClientState;
 use crate::dispatch::{Call, Failure, HandlerEntry, handler_table};
 use domain::access::Action;
 use domain::ai::agent::Endpoint as AgentEndpoint;
-use domain::ai::resource::Kind;
+use domain::ai::prompts_and_skills::Kind;
 use domain::ai::{JsonObject, mcp, string_field};
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::Instance;

@@ -19,7 +19,7 @@ use super::naming;
 use crate::connection::Client;
 use crate::dispatch::{Call, Failure, HandlerEntry, handler_table};
 use crate::guard::{self, PermissionCheck};
-use crate::permissions::ClientPermissions;
+use crate::push_permissions::ClientPermissions;
 use domain::access::VisibilityFilter;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};
 use rnacos_service::access::AccessRequirement;

@@ -11,7 +11,7 @@ use proto::nacos::lock::{
 use crate::connection::Client;
 use crate::dispatch::{Call, Failure, HandlerEntry, handler_table};
 use crate::gateway::Gateway;
-use crate::permissions::ClientPermissions;
+use crate::push_permissions::ClientPermissions;
 use domain::access::{self, Action, Resource};
 use domain::lock::{Kind, LockEdit, LockKey, LockOutcome, LockRequester, NAME_BYTES_MAX};
 use engine::shutdown::Shutdown;

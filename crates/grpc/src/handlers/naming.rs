@@ -16,7 +16,7 @@ use crate::connection::Client;
 use crate::dispatch::{Call, Failure, HandlerEntry, handler_table};
 use crate::gateway::Gateway;
 use crate::guard::PermissionCheck;
-use crate::permissions::ClientPermissions;
+use crate::push_permissions::ClientPermissions;
 use domain::access::{Action, Resource};
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{Instance, InstanceKind};

@@ -10,7 +10,7 @@ use domain::model::NamespaceId;
 use engine::error::{Error, Result};
 use rnacos_service::access::audit::AuditFilter;
 use rnacos_service::activity::ActivityFilter;
-use rnacos_service::search::SearchPattern;
+use rnacos_service::search_pattern::SearchPattern;
 
 /// Default number of audit log entries per page.
 const PAGE_SIZE: u64 = 100;

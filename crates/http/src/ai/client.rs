@@ -11,7 +11,7 @@ use super::request::{OK, non_blank_param, requested_namespace, required_param};
 use crate::handler_output::HandlerOutput;
 use crate::reply::{self, Reply};
 use crate::routes::{Call, Route, route_table};
-use domain::ai::resource::{Key, Kind, StoredVersion};
+use domain::ai::prompts_and_skills::{Key, Kind, StoredVersion};
 use engine::error::{Error, Result};
 use rnacos_service::Services;
 use rnacos_service::ai::http_clients::{self, McpEndpointRegistration};

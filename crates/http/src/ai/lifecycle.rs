@@ -7,7 +7,9 @@ use super::request::admin_and_console_routes;
 use super::request::{self, OK, non_blank_param, requested_namespace, required_param};
 use crate::handler_output::HandlerOutput;
 use crate::routes::{Call, Route};
-use domain::ai::resource::{AiResourceError, Key, Kind, Resource, VersionContentChanges, parse_tags};
+use domain::ai::prompts_and_skills::{
+    AiResourceError, Key, Kind, Resource, VersionContentChanges, parse_tags,
+};
 use engine::clock;
 use engine::error::{Error, Result};
 use rnacos_service::ai::skills::resource_key;

@@ -12,7 +12,7 @@ use crate::handler_output::HandlerOutput;
 use crate::pagination::{PageJson, parse_page_v3};
 use crate::routes::{Call, Route};
 use domain::ai::mcp::{McpServerSummary, VersionTransition, specification_version};
-use domain::ai::resource::State;
+use domain::ai::prompts_and_skills::State;
 use domain::ai::string_field;
 use engine::error::{Error, Result};
 use rnacos_service::ai::McpServerJson;

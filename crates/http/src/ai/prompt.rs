@@ -14,10 +14,10 @@ use crate::reply;
 use crate::routes::{Call, Route};
 use domain::access;
 use domain::ai::prompt::{Prompt, TEMPLATE_BYTES_MAX};
-use domain::ai::resource::{Key, Kind, Resource, StoredVersion, parse_tags};
+use domain::ai::prompts_and_skills::{Key, Kind, Resource, StoredVersion, parse_tags};
 use engine::error::{Error, Result};
 use rnacos_service::Services;
-use rnacos_service::ai::resources::check_text_length;
+use rnacos_service::ai::prompts_and_skills::check_text_length;
 use rnacos_service::ai::skills::{NewVersion, VersionContent};
 
 #[rustfmt::skip]

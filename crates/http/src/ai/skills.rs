@@ -16,7 +16,7 @@ use crate::handler_output::HandlerOutput;
 use crate::pagination::{PageJson, parse_page_v3};
 use crate::routes::{Call, Route};
 use domain::access;
-use domain::ai::resource::{Kind, Resource};
+use domain::ai::prompts_and_skills::{Kind, Resource};
 use domain::ai::skill::{self, Skill};
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};

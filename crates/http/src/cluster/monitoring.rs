@@ -3,7 +3,7 @@
 use http::StatusCode;
 use http::header::HeaderValue;
 
-use crate::console::files::Assets;
+use crate::console::static_files::Assets;
 use crate::dialect::Dialect;
 use crate::handler_output::HandlerOutput;
 use crate::reply::{self, JSON, Reply, TEXT_PLAIN_UTF8, with_result_code};

@@ -13,7 +13,7 @@ use domain::model::address;
 use engine::error::{Error, Result};
 use rnacos_service::Services;
 use rnacos_service::api_code::truncate_input;
-use rnacos_service::cluster::nodes::Node;
+use rnacos_service::cluster::member_load::Node;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {

@@ -24,7 +24,7 @@ use domain::config::{ConfigId, Pattern, Query};
 use domain::model::{NamespaceId, format_date_time};
 use engine::clock;
 use engine::error::{Error, Result};
-use rnacos_service::config::transfer::{ImportConflictPolicy, ImportTarget, TransferResult};
+use rnacos_service::config::import_export::{ImportConflictPolicy, ImportTarget, TransferResult};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {

@@ -24,7 +24,7 @@ use engine::error::{Error, Result};
 use engine::shared_json::SharedJson;
 use rnacos_service::api_code;
 use rnacos_service::config::{RawConfigName, ServedVersion};
-use rnacos_service::search::SearchPattern;
+use rnacos_service::search_pattern::SearchPattern;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {

@@ -15,7 +15,7 @@ use engine::error::{Error, Result};
 use rnacos_service::config::environments::{
     ContentComparison, ENVIRONMENTS_MAX, EnvironmentFilter, EnvironmentRow,
 };
-use rnacos_service::search::SearchPattern;
+use rnacos_service::search_pattern::SearchPattern;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {

@@ -12,7 +12,7 @@ use super::dns::ServiceDnsJson;
 use super::environments::{EnvironmentRowJson, EnvironmentsJson};
 use super::imports::ImportResultsJson;
 use super::limits::{CreatedLimitJson, NumberedLimit};
-use super::maintenance::{InstanceRefJson, UpdatedInstancesJson};
+use super::offline_instances::{InstanceRefJson, UpdatedInstancesJson};
 use super::preview::{
     ConfigDifferenceJson, ConfigPermissionsJson, DeletedConfigJson, NamespaceDiffJson, NotifiedListenersJson,
 };

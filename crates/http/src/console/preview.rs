@@ -13,7 +13,7 @@ use crate::handler_output::HandlerOutput;
 use crate::pagination::{PageJson, parse_page_v3};
 use crate::routes::{Call, Route, route_table};
 use domain::access::{Action, Kind, Resource};
-use domain::ai::owner::is_internal_ai_config;
+use domain::ai::config_ownership::is_internal_ai_config;
 use domain::config::{ConfigHistoryRow, Entry};
 use domain::model::{ConfigKey, NamespaceId};
 use engine::error::{Error, Result};

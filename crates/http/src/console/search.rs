@@ -24,7 +24,7 @@ use rnacos_service::Services;
 use rnacos_service::config::find::{ConfigSearchHit, ConfigSearchQuery, Line, SortOrder};
 use rnacos_service::naming::find::{HostFilter, HostInstance};
 use rnacos_service::naming::lists::{ListedService, ServiceFilter};
-use rnacos_service::search::SearchPattern;
+use rnacos_service::search_pattern::SearchPattern;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {

@@ -11,7 +11,7 @@ use crate::routes::{Call, Route, route_table};
 use domain::model::{format_date_time, validate};
 use engine::clock;
 use engine::error::{Error, Result};
-use rnacos_service::cluster::nodes::Node;
+use rnacos_service::cluster::member_load::Node;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use http::header::{CONNECTION, HeaderValue};
 
-use crate::consistency::is_heartbeat;
 use crate::dialect::error_reply;
 use crate::guard;
 use crate::naming::heartbeat;
+use crate::read_consistency::is_heartbeat;
 use crate::reply::Reply;
 use crate::routes::{Call, Policy, Route, RouteAccess, Verb};
 use rnacos_service::access::Identity;

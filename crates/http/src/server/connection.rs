@@ -22,21 +22,21 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use super::Port;
 use super::body::{BodyReadProgress, BodyRejection, body_rejection, declared_length, read_body};
 use super::limits::{HEADER_BYTES_MAX, HEADERS_MAX, READ_BUFFER_BYTES_MAX};
-use super::proxying::ProxyInfo;
+use super::request_origin::ProxyInfo;
 use super::wire::{HttpConnectionState, HttpSocketAdapter, LongQuery};
 use super::{admission, upload};
-use crate::consistency;
 use crate::dialect::{Dialect, error_reply};
 use crate::expensive_reads;
-use crate::file::Upload;
 use crate::form::Params;
 use crate::guard::{self, CallerPermissions};
 use crate::handler_output::HandlerOutput;
 use crate::naming::admission::naming_rejection;
+use crate::read_consistency;
 use crate::reply::{self, JSON, Reply, TEXT_PLAIN_UTF8, with_result_code};
 use crate::request::Request;
 use crate::router::{self, RouteMatch};
 use crate::routes::{Call, RequiredData, Route};
+use crate::uploaded_file::Upload;
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::listener::coalesce_wakeups;
@@ -292,7 +292,7 @@ async fn admit_and_handle(
         return error_reply(route.dialect, &not_yet);
     }
     if let Err(blocked) = services.cluster.readiness.check_not_blocked()
-        && !consistency::is_for_operators(route, request.header("user-agent"))
+        && !read_consistency::is_for_operators(route, request.header("user-agent"))
     {
         return error_reply(route.dialect, &blocked);
     }
@@ -316,7 +316,7 @@ async fn admit_and_handle(
     if let Some(rejection) = rejection {
         return *rejection;
     }
-    if let Some(precondition) = consistency::precondition(&call)
+    if let Some(precondition) = read_consistency::precondition(&call)
         && let Err(error) = precondition.await
     {
         return error_reply(route.dialect, &error);

@@ -12,10 +12,10 @@ use tokio::sync::Semaphore;
 
 use super::body::{BodyRejection, body_rejection, declared_length, next_frame};
 use super::limits::{BODY_BYTES_MAX, DISK_UPLOAD_THRESHOLD_BYTES, UPLOAD_BYTES_MAX, UPLOADS_MAX};
-use crate::file::Upload;
 use crate::multipart::FileExtractor;
 use crate::request::is_content_type;
 use crate::routes::{Policy, Route};
+use crate::uploaded_file::Upload;
 use rnacos_service::Services;
 
 /// Limits the number of files that are received at the same time in this process.

@@ -6,10 +6,10 @@ use std::io::{self, Write};
 use prost::Message;
 
 use super::export_file::MAGIC;
-use super::grants::Grants;
 use super::messages::{
     Config, ExportFileHeader, ExportFileRecord, Instance, Namespace, TableName, User, VERSIONS_MAX, Version,
 };
+use super::role_mapping::Grants;
 use crate::item::{self, Item, Operation, SkippedItem, namespace_or_public};
 use client::{Attributes, DATA_KEYS_UNSUPPORTED_REASON};
 

@@ -8,7 +8,7 @@ use super::removals::{name_list, role_tokens};
 use crate::base::caller::Caller;
 use crate::base::dependencies::SharedDependencies;
 use crate::base::error_mapping::unexpected_outcome_error;
-use crate::base::log::ReplicatedLog;
+use crate::base::replicated_log::ReplicatedLog;
 use domain::access::{
     ADMINISTRATOR_ROLE, Account, Actions, Directory, DirectoryEdit, DirectoryError, NAME_BYTES_MAX,
     PasswordHash,

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::Access;
 use crate::base::error_mapping::table_read_error;
-use crate::search::SearchPattern;
+use crate::search_pattern::SearchPattern;
 use domain::model::format_date_time;
 use domain::state::Record;
 use engine::error::Result;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::Access;
-use super::logins::{self, LoginRecord};
+use super::login_history::{self, LoginRecord};
 use super::unauthorized_requests::{UnauthorizedRequestSummary, sort_newest_and_truncate};
 use crate::peer_queries::{PeerQuerier, PeerQuery};
 
@@ -130,7 +130,7 @@ impl ClusterAccess<'_> {
                 None => silent.push(member.id.0),
             }
         }
-        logins::sort_newest_and_truncate(&mut all);
+        login_history::sort_newest_and_truncate(&mut all);
         ClusterLogins { silent, logins: all }
     }
 }

@@ -16,9 +16,9 @@ use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 
 use super::accounts::check_name;
-use super::logins::LoginResult;
+use super::login_history::LoginResult;
+use super::password_login::local_password_hash;
 use super::removed_accounts::{RemovedAccounts, RevealingLogin};
-use super::users::local_password_hash;
 use super::{Access, AccessDenied, Identity};
 use crate::base::caller::Caller;
 use domain::access::{Account, DirectoryEdit, DirectoryError, ExternalLogin, LDAP_LOGIN_SOURCE};

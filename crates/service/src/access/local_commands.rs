@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use serde_json::json;
 
 use super::accounts::{AccessChange, AccessFilter, ChangeEffect, RolePermission};
-use super::users::local_password_hash;
+use super::password_login::local_password_hash;
 use super::{Access, ApiArea, Identity};
 use crate::base::caller::Caller;
 use domain::access::{ADMINISTRATOR_ROLE, PasswordHash};

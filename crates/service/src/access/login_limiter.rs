@@ -10,7 +10,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::passwords::PasswordFingerprint;
+use super::password_verification::PasswordFingerprint;
 use engine::clock;
 
 /// Time window in which failed logins are counted.

@@ -2,7 +2,7 @@
 
 use super::Identity;
 use super::accounts::{AccessChange, Accounts};
-use super::users::local_password_hash;
+use super::password_login::local_password_hash;
 use crate::base::blocking::run_blocking;
 use crate::base::caller::Caller;
 use crate::base::error_mapping::table_read_error;

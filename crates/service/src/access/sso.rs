@@ -8,8 +8,8 @@ use identity::oidc::{AccessTokenError, LoginRedirect, OidcAuthenticator, OidcErr
 pub use identity::oidc::{CallbackParams, LOGIN_COOKIE_TTL_S};
 use serde::Serialize;
 
-use super::logins::LoginResult;
-use super::users::LoginGrant;
+use super::login_history::LoginResult;
+use super::password_login::LoginGrant;
 use super::{Access, AccessDenied, Identity};
 use crate::base::caller::OidcClient;
 use domain::access::{ADMINISTRATOR_ROLE, Account, TokenError};

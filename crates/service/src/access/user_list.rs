@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::accounts::AccessFilter;
 use super::cluster_wide::ClusterAccess;
 use super::external_accounts::UnlinkedAccount;
-use super::logins::LoginResult;
+use super::login_history::LoginResult;
 use super::{Access, Identity};
 use crate::peer_queries::PeerQuery;
 use domain::access::ExternalUser;

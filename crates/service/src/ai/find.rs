@@ -4,9 +4,9 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::AiRegistry;
-use crate::search::SearchPattern;
+use crate::search_pattern::SearchPattern;
 use domain::access::{Resource, VisibilityFilter};
-use domain::ai::resource::Kind;
+use domain::ai::prompts_and_skills::Kind;
 use domain::ai::{JsonObject, mcp, string_field};
 use domain::config::Pattern;
 use domain::kinds::StoredKind;

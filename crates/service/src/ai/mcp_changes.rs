@@ -12,7 +12,7 @@ use crate::base::caller::Caller;
 use crate::release::{Release, ReleaseResult};
 use domain::access::{Action, Resource};
 use domain::ai::mcp::{self, McpServerSummary, VersionTransition};
-use domain::ai::resource::State;
+use domain::ai::prompts_and_skills::State;
 use domain::ai::{JsonObject, string_field, version};
 use domain::config::batch::BatchStepPrecondition;
 use domain::model::{ConfigKey, NamespaceId};

@@ -6,14 +6,14 @@ use bytes::Bytes;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use super::resources::{AiResources, check_text_length, rejection_error};
+use super::prompts_and_skills::{AiResources, check_text_length, rejection_error};
 use super::store::retry_on_conflict;
 use crate::base::blocking::run_blocking;
 use crate::base::caller::Caller;
 use crate::release::ReleaseResult;
 use domain::ai::copy::ExportedAiVersion;
 use domain::ai::prompt::Prompt;
-use domain::ai::resource::{
+use domain::ai::prompts_and_skills::{
     AiResourceError, Content, Key, Kind, NAME_BYTES_MAX, Resource, State, StoredVersion,
     VersionContentChanges,
 };

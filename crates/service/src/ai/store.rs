@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use crate::base::caller::Caller;
-use crate::base::log::ReplicatedLog;
+use crate::base::replicated_log::ReplicatedLog;
 use crate::config::{Configs, PublishRequest, RawConfigName};
 use crate::naming::{ServiceName, ServiceRegistry};
 use crate::release::{Release, ReleaseResult, Releases};

@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
-use super::resources::AiResources;
+use super::prompts_and_skills::AiResources;
 use crate::base::caller::Caller;
 use crate::base::error_mapping::table_read_error;
 use crate::config::undo::{ReleaseSummary, ReleasesByLogIndex, UndoEffect, UndoItem};
 use crate::release::Release;
 use domain::ai::change::VersionChange;
-use domain::ai::resource::{AiResourceWrite, Key, Kind, Resource, State};
+use domain::ai::prompts_and_skills::{AiResourceWrite, Key, Kind, Resource, State};
 use domain::config::message_contains_reason;
 use domain::kinds::{Action, AuditSubject};
 use domain::model::NamespaceId;

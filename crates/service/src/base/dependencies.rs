@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use super::log::ReplicatedLog;
 use super::node::ThisNode;
 use super::readiness::Readiness;
+use super::replicated_log::ReplicatedLog;
 use super::wall_clock::WallClock;
 use crate::metrics::Metrics;
 use crate::peer_queries::PeerQuerier;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::caller::Caller;
 use super::error_mapping::unexpected_outcome_error;
-use super::log::ReplicatedLog;
+use super::replicated_log::ReplicatedLog;
 use domain::kinds::document::{Document, DocumentSnapshot};
 use domain::state::{Command, Feature, NAMING_SWITCH_BYTES_MAX, NamingCommand, Outcome, Reader};
 use engine::error::{Error, Result};

@@ -10,7 +10,7 @@ use super::admission::Admission;
 use crate::base::caller::Caller;
 use crate::base::dependencies::SharedDependencies;
 use crate::base::documents::{self, ATTEMPTS_MAX, SettingsDocumentStore};
-use crate::base::log::ReplicatedLog;
+use crate::base::replicated_log::ReplicatedLog;
 use domain::kinds::document;
 use domain::overload::LIMITS_MAX;
 pub use domain::overload::Limit;

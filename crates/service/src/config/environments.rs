@@ -5,9 +5,9 @@ use std::cmp::Ordering;
 use std::sync::Arc;
 
 use super::Configs;
-use crate::search::SearchPattern;
+use crate::search_pattern::SearchPattern;
 use domain::access::{Resource, VisibilityFilter};
-use domain::ai::owner::is_internal_ai_config;
+use domain::ai::config_ownership::is_internal_ai_config;
 use domain::config::{Entry, Query};
 use domain::model::{NamespaceId, Page, PageRequest};
 

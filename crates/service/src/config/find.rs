@@ -6,9 +6,9 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::Configs;
-use crate::search::SearchPattern;
+use crate::search_pattern::SearchPattern;
 use domain::access::VisibilityFilter;
-use domain::ai::owner::is_internal_ai_config;
+use domain::ai::config_ownership::is_internal_ai_config;
 use domain::config::{Entry, Query, has_searchable_content};
 use domain::model::{NamespaceId, Page, PageRequest};
 use engine::error::Result;

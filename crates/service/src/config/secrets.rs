@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::Configs;
 use crate::access::CallerPermissions;
-use crate::access::secrets::SecretAccess;
+use crate::access::secret_permissions::SecretAccess;
 use crate::base::blocking::read_storage;
 use crate::base::caller::Caller;
 use crate::base::error_mapping::{table_read_error, unexpected_outcome_error};

@@ -17,7 +17,7 @@ use crate::release::Release;
 use crate::release::ValidatedPublish;
 use crate::release::gray_base::recorded_base;
 use domain::access::{Action, Resource};
-use domain::ai::owner::ai_config_owner;
+use domain::ai::config_ownership::ai_config_owner;
 use domain::ai::{JsonObject, mcp};
 use domain::config::batch::{BatchStepError, BatchStepPrecondition};
 use domain::config::gray_base::BaseUpdate;

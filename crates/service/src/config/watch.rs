@@ -37,7 +37,7 @@ use tokio::time::Instant;
 
 use self::rust_sdk::{SpeculativeChanges, UnreportedListens, enqueue_speculative};
 use super::Configs;
-use super::bugs;
+use super::injected_bugs;
 use super::listen::{ClientNamespaceSpelling, ConfigStateSource, ListenedConfig};
 use crate::base::read_index::ReadPoint;
 use crate::secret_resolver::ServedMd5;
@@ -206,7 +206,7 @@ impl Configs {
     ) -> Result<Vec<ListenedConfig>> {
         let deadline = clock::now() + LISTEN_TIMEOUT.min(self.log.write_timeout());
         watch.watcher.set_tag(tag);
-        bugs::inject_listen_bug(self, &watch.watcher, &mut entries);
+        injected_bugs::inject_listen_bug(self, &watch.watcher, &mut entries);
         let response = listen(self, watch, entries, deadline).await;
         if let Err(Error::Overloaded(_)) = response {
             self.push.metrics.refused.fetch_add(1, Relaxed);

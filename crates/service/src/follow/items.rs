@@ -10,7 +10,7 @@ pub(super) mod item_sync;
 pub(super) mod local_items;
 pub(super) mod moved_instances;
 pub(super) mod namespaces;
-pub(super) mod persistent;
+pub(super) mod persistent_instances;
 pub(super) mod read_back;
 pub(super) mod registries;
 pub(super) mod remote_configs;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
-use super::super::services::Services;
+use super::super::service_layer::Services;
 use super::READ_INDEX_BACKOFF;
 use crate::base::read_index::ReadPoint;
 use crate::config::listen::ConfigStateSource;

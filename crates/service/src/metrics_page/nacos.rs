@@ -1,6 +1,6 @@
 //! Metrics with the names that Nacos uses, for existing dashboards (nacos-protocol.md, "Metrics").
 
-use crate::services::Services;
+use crate::service_layer::Services;
 use engine::metrics::{MetricsWriter, names};
 
 impl Services {

@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::access::{AccessRequirement, CallerPermissions};
 use crate::base::caller::Caller;
 use crate::base::documents::{self, SettingsDocumentStore};
-use crate::services::Services;
+use crate::service_layer::Services;
 use domain::access::{Action, Kind, Resource};
 use domain::model::NamespaceId;
 use domain::namespace::{Colour, ENVIRONMENT_SPECIFIC_KEYS_MAX, Settings};

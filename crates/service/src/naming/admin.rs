@@ -10,9 +10,9 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use super::{ServiceRegistry, instance_kind_mismatch_error};
-use crate::base::bugs;
 use crate::base::caller::Caller;
 use crate::base::error_mapping::unexpected_outcome_error;
+use crate::base::injected_bugs;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{
     Checker, ClusterMetadata, EnableIntent, Filter, Instance, InstanceKind, MetadataPatch, OverridePatch,
@@ -96,7 +96,7 @@ impl ServiceRegistry {
             instance: Arc::new(instance),
             healthy,
         };
-        if bugs::inject_persistent_instance_bug(&self.discovery, &service, &endpoint, &persistent) {
+        if injected_bugs::inject_persistent_instance_bug(&self.discovery, &service, &endpoint, &persistent) {
             return Ok(());
         }
         // A service has at most one instance per address (nacos-protocol.md, "Data model"). A previous instance in
@@ -133,7 +133,7 @@ impl ServiceRegistry {
         mut endpoint: Endpoint,
         caller: &Caller,
     ) -> Result<()> {
-        bugs::inject_deregistration_bug(&mut endpoint);
+        injected_bugs::inject_deregistration_bug(&mut endpoint);
         let command = Command::Naming(NamingCommand::InstanceRemove { service, endpoint });
         match self.log.propose(caller, command).await? {
             Outcome::NamingChanged(_) => Ok(()),

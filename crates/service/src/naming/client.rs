@@ -18,7 +18,7 @@ use tokio::time::Instant;
 
 use super::proxied_clients::ProxiedClients;
 use super::subscribers::Subscribers;
-use crate::base::bugs;
+use crate::base::injected_bugs;
 use domain::model::ServiceKey;
 use domain::naming::{Filter, Timestamp};
 use engine::clock;
@@ -318,7 +318,7 @@ impl NamingClient {
     /// see the instances.
     pub fn on_disconnect(&self) {
         self.end_subscriptions();
-        if self.stopping.has_begun() || bugs::keeps_dead_instances() {
+        if self.stopping.has_begun() || injected_bugs::keeps_dead_instances() {
             return;
         }
         if self.is_moving() {

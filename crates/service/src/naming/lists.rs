@@ -12,7 +12,7 @@ use std::sync::Arc;
 use regex::{Regex, RegexBuilder};
 
 use super::ServiceRegistry;
-use crate::base::bugs;
+use crate::base::injected_bugs;
 use domain::access::{Resource, VisibilityFilter};
 use domain::model::address;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
@@ -138,7 +138,7 @@ impl ServiceRegistry {
         mut window: ListRange,
         visible: &VisibilityFilter,
     ) -> (usize, Vec<ServiceKey>) {
-        bugs::inject_paging_bug(&mut window.skip);
+        injected_bugs::inject_paging_bug(&mut window.skip);
         if window.take <= SCAN_BATCH_SIZE && visible.is_unrestricted() {
             return self.discovery.with_registry(|registry, _| {
                 let Some(services) = registry.listed_services_in_group(namespace, group) else {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::base::release_options::ReleaseOptions;
-use domain::ai::resource::AiResourceWrite;
+use domain::ai::prompts_and_skills::AiResourceWrite;
 use domain::config::batch::{BatchStep, BatchStepOperation, BatchStepPrecondition};
 use domain::config::{
     Authorship, ConfigId, ImportedChange, Publish, PublishPrecondition, Removal, SelectedVersion,

@@ -3,7 +3,7 @@
 use super::{
     References, RejectionContext, Release, ReleaseResult, Releases, attach_reason, to_proposal_edit,
 };
-use crate::access::secrets::SecretAccess;
+use crate::access::secret_permissions::SecretAccess;
 use crate::base::caller::Caller;
 use domain::config::batch::{BatchStepOperation, VERSIONS_PER_ENTRY_MAX};
 use domain::config::{Authorship, Rotation};

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use memchr::memmem;
 
 use super::{References, Release, Releases, config_display_name};
-use crate::access::secrets::SecretAccess;
+use crate::access::secret_permissions::SecretAccess;
 use crate::base::blocking::read_storage;
 use crate::base::caller::{Caller, Identity};
 use crate::peer_queries::SecretListenerPermissionQuery;

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::{Releases, config_display_name};
-use crate::access::secrets::SecretAccess;
+use crate::access::secret_permissions::SecretAccess;
 use crate::base::caller::Caller;
 use domain::access::{Action, Resource};
 use domain::config::batch::StoredConfigVersions;

@@ -11,7 +11,7 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
 use super::format::Format;
-use super::hook::Webhook;
+use super::stored_webhook::Webhook;
 
 /// The rate limit window.
 const RATE_WINDOW: Duration = Duration::from_mins(1);

@@ -9,9 +9,9 @@ use http::{HeaderMap, Request, Uri};
 use serde::Serialize;
 
 use super::format::{Format, Payload, SECRET_PREFIX, decode_signing_key, hmac};
-use super::hook::Webhook;
 use super::localization::Language;
 use super::message::Message;
+use super::stored_webhook::Webhook;
 use client::http::{AddressRule, HttpClient, HttpError, Limits, Route, Url};
 use engine::clock;
 use engine::probe::AddressGuard;

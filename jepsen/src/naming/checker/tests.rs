@@ -1,6 +1,6 @@
 //! Tests the naming checker with valid histories, and with invalid ones that differ from them in a single event.
 
-use super::super::record::RegistrationEnd;
+use super::super::history::RegistrationEnd;
 use super::*;
 use crate::chaos::history::{FaultSpan, Outage};
 

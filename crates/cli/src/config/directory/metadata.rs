@@ -9,7 +9,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use crate::Failure;
-use crate::config::tree::write_file;
+use crate::config::directory_scan::write_file;
 use domain::archive::{ConfigDescriptor, MANIFEST_FILE_NAME, read_manifest, write_manifest};
 use domain::model::{Attributes, ConfigType};
 

@@ -7,7 +7,7 @@
 use serde_json::{Value, json};
 
 use super::{HIDDEN_VERSIONS_FIELD, MCP_SUMMARY_FIELDS, McpServerSummary};
-use crate::ai::resource::State;
+use crate::ai::prompts_and_skills::State;
 use crate::ai::version::Version;
 use crate::ai::{array_field, format_utc_timestamp, string_field};
 

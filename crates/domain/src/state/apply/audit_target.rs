@@ -6,7 +6,7 @@ use crate::follow::SyncEdit;
 use crate::kinds::StoredKind;
 use crate::state::audit::{Record, describe_client_limit, webhook_name};
 use crate::state::command::{Author, Command, NamingCommand};
-use crate::state::row_codec::{follow, naming, resource};
+use crate::state::row_codec::{follow, naming, prompts_and_skills};
 
 /// Looks up the audit target in the state machine if the command does not name it: a removed webhook or client limit,
 /// or the synced registry. Must be called before the command is executed, because the name of a removed object is lost
@@ -54,9 +54,12 @@ pub(super) fn add_audit_detail(
             }
         }
         Command::Resource(put) => {
-            let before = pending.read(resource::AI_RESOURCES, resource::key(&put.key))?;
+            let before = pending.read(
+                prompts_and_skills::AI_RESOURCES,
+                prompts_and_skills::key(&put.key),
+            )?;
             let before = before
-                .map(resource::read_resource)
+                .map(prompts_and_skills::read_resource)
                 .transpose()?
                 .unwrap_or_default();
             let after = put.resource.as_ref();

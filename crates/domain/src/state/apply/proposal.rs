@@ -434,7 +434,7 @@ impl State {
                     reason: proposal.reason.clone(),
                     ..Author::default()
                 };
-                let resource_write = super::resource::with_publish_time(
+                let resource_write = super::prompts_and_skills::with_publish_time(
                     pending,
                     rows::read_resource(contents)?,
                     actor.now_ms,

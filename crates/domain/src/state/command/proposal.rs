@@ -2,8 +2,8 @@
 
 use proto::command as wire;
 
-use super::{CommandError, batch, resource};
-use crate::ai::resource::AiResourceWrite;
+use super::{CommandError, batch, prompts_and_skills};
+use crate::ai::prompts_and_skills::AiResourceWrite;
 use crate::config::batch::{BatchStep, BatchStepOperation};
 use crate::proposal::{Edit, ProposedChange};
 
@@ -89,7 +89,7 @@ pub(super) fn to_wire(edit: &ProposalEdit) -> wire::ProposalEdit {
         // Serialization cannot fail, because the value contains only strings and numbers.
         edit: serde_json::to_string(&edit.edit).unwrap_or_default(),
         changes: Some(batch::to_wire(&edit.steps)),
-        resource: edit.resource.as_deref().map(resource::to_wire),
+        resource: edit.resource.as_deref().map(prompts_and_skills::to_wire),
         rotation: edit
             .rotation
             .as_ref()
@@ -102,7 +102,11 @@ pub(super) fn from_wire(edit: wire::ProposalEdit) -> Result<ProposalEdit, Comman
         edit: serde_json::from_str(&edit.edit)
             .map_err(|_cause| CommandError::Malformed("unknown proposal operation"))?,
         steps: batch::from_wire(edit.changes.unwrap_or_default())?,
-        resource: edit.resource.map(resource::from_wire).transpose()?.map(Box::new),
+        resource: edit
+            .resource
+            .map(prompts_and_skills::from_wire)
+            .transpose()?
+            .map(Box::new),
         rotation: edit
             .rotation
             .as_deref()

@@ -7,17 +7,17 @@ use bytes::Bytes;
 
 use super::{ReadError, Reader};
 use crate::access::Directory;
-use crate::ai::resource::{Key, Resource};
+use crate::ai::prompts_and_skills::{Key, Resource};
 use crate::config::Publish;
 use crate::config::batch::{BatchStep, BatchStepOperation, StoredConfigVersions};
 use crate::model::{Md5, NamespaceId};
-use crate::proposal::resource::ResourceView;
+use crate::proposal::prompt_or_skill_view::ResourceView;
 use crate::proposal::review::{EarlierScheduledChange, ProposalView, ProposedContent, Warning, lossy_text};
 use crate::proposal::{
     Actor, ApprovalContext, Approvals, Edit, PROPOSAL_RETENTION_MS, Proposal, ProposalIndex, ProposalStatus,
     ProposedChange, PublishedVersion, Rules,
 };
-use crate::state::row_codec::{proposal as rows, resource};
+use crate::state::row_codec::{prompts_and_skills, proposal as rows};
 use crate::state::{Author, AuthorType, Feature, ProposalEdit};
 
 impl Reader {
@@ -372,8 +372,10 @@ impl Reader {
     }
 
     fn current_resource(&self, key: &Key) -> Result<Option<Resource>, ReadError> {
-        let row = self.tables.get(resource::AI_RESOURCES, &resource::key(key))?;
-        self.check_not_reloading(row.map(resource::read_resource).transpose()?)
+        let row = self
+            .tables
+            .get(prompts_and_skills::AI_RESOURCES, &prompts_and_skills::key(key))?;
+        self.check_not_reloading(row.map(prompts_and_skills::read_resource).transpose()?)
     }
 
     /// Returns the contents of a proposal in the order of its configs, together with the currently published contents.

@@ -6,7 +6,7 @@ use proto::command as wire;
 use storage::Table;
 
 use super::{RowError, row_error};
-use crate::ai::resource::AiResourceWrite;
+use crate::ai::prompts_and_skills::AiResourceWrite;
 use crate::config::batch::BatchStep;
 use crate::proposal::{Proposal, Rule};
 use crate::state::command::{batch_from_wire, batch_to_wire, put_from_wire, put_to_wire};

@@ -5,7 +5,7 @@ use raft::{Entry, EntryKind};
 
 use super::support::{Log, Node, Random, authorship, key};
 use crate::access::{self, Account, Actions, PasswordHash};
-use crate::ai::resource::{AiResourceWrite, Content, Key, Kind, Resource};
+use crate::ai::prompts_and_skills::{AiResourceWrite, Content, Key, Kind, Resource};
 use crate::config::batch::{BatchStep, BatchStepPrecondition};
 use crate::config::{Publish, Removal};
 use crate::follow::{self, LastSyncedMd5Pair, Registered, SyncKey, SyncPhase, SyncRecord, SyncTask};

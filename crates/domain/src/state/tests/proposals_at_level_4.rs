@@ -9,7 +9,7 @@ use super::proposals::{
 use super::run_command;
 use super::support::{Log, Node, authorship, key};
 use crate::access::{Account, DirectoryEdit as AccessEdit, ExternalLogin, ExternalUser, PasswordHash};
-use crate::ai::resource::{AiResourceWrite, Content, Key, Kind, Resource};
+use crate::ai::prompts_and_skills::{AiResourceWrite, Content, Key, Kind, Resource};
 use crate::config::batch::{BatchStep, BatchStepPrecondition};
 use crate::config::{Publish, Removal};
 use crate::model::{Md5, NamespaceId};

@@ -13,12 +13,12 @@ use parking_lot::Mutex;
 use raft::NodeId;
 use tracing::{debug, warn};
 
+use super::super::flow_control::{StreamError, next_chunk, send_all, wait_for_send_capacity};
 use super::super::identity::PeerIdentity;
 use super::super::limits::SEND_BATCH_BYTES_MAX;
 use super::super::log_limiter::FailureLogLimiter;
 use super::super::peer::Peer;
 use super::super::server::PeerRequestExchange;
-use super::super::stream::{StreamError, next_chunk, send_all, wait_for_send_capacity};
 use super::super::transport::Transport;
 use super::frames::LinkFrameDecoder;
 use super::outbound;

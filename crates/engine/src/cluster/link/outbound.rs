@@ -8,10 +8,10 @@ use tokio::time::{sleep_until, timeout};
 use tracing::debug;
 
 use super::super::dial::{PeerConnection, dial, is_peer_response, open_stream};
+use super::super::flow_control::StreamError;
 use super::super::lane::{ReconnectSignal, backoff, dial_timeout, ping_until_timeout};
 use super::super::limits::{DIAL_TIMEOUT, DISTRO_PING_TIMEOUT, LINK_PING_INTERVAL, PING_TIMEOUT};
 use super::super::peer::Peer;
-use super::super::stream::StreamError;
 use super::LinkKind;
 use super::manager::{LinkEndReason, LinkManager};
 use crate::clock;

@@ -13,9 +13,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use super::support::*;
+use crate::cluster::flow_control::next_frame;
 use crate::cluster::handshake::{ClientHandshake, Frame};
 use crate::cluster::server::{CALL_PATH, HANDSHAKE_PATH, RAFT_PATH};
-use crate::cluster::stream::next_frame;
 use crate::cluster::*;
 
 /// For a client without the cluster token, responses on peer paths are indistinguishable from those on unknown paths.

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use super::{
     GroupRoles, StoredSecret, parse_group_roles, parse_or_report, parse_r_nacos_role, read_stored_secret,
 };
-use crate::settings::{Sources, value};
+use crate::settings::{Sources, value_parsers};
 
 const LDAP_ENABLE_SETTING: &str = "RNACOS_LDAP_ENABLE";
 const LDAP_URL_SETTING: &str = "RNACOS_LDAP_URL";
@@ -135,9 +135,9 @@ struct RawLdapSettings {
 
 impl RawLdapSettings {
     fn from_sources(sources: &mut Sources) -> RawLdapSettings {
-        let enabled = sources.read_optional(LDAP_ENABLE_SETTING, value::parse_boolean);
+        let enabled = sources.read_optional(LDAP_ENABLE_SETTING, value_parsers::parse_boolean);
         let password = read_stored_secret(sources, BIND_PASSWORD_SETTING, BIND_PASSWORD_FILE_SETTING);
-        let mut text = |name| sources.read_optional(name, value::parse_string);
+        let mut text = |name| sources.read_optional(name, value_parsers::parse_string);
         let texts = RawLdapSettings {
             is_off: enabled == Some(false),
             url: text(LDAP_URL_SETTING),
@@ -195,8 +195,8 @@ pub(super) fn read(sources: &mut Sources) -> Option<Ldap> {
     };
     let urls = parse_or_report(sources, LDAP_URL_SETTING, url, parse_ldap_urls).unwrap_or_default();
     let starttls = texts.starttls.as_deref();
-    let starttls =
-        starttls.and_then(|text| parse_or_report(sources, STARTTLS_SETTING, text, value::parse_boolean));
+    let starttls = starttls
+        .and_then(|text| parse_or_report(sources, STARTTLS_SETTING, text, value_parsers::parse_boolean));
     let starttls = starttls.unwrap_or(false);
     if starttls && urls.iter().any(|url| url.is_tls) {
         sources.report_error(
@@ -344,7 +344,7 @@ fn read_group_roles(sources: &mut Sources, texts: &RawLdapSettings) -> Option<Gr
 }
 
 /// Parses URLs separated by commas or spaces.
-fn parse_ldap_urls(text: &str) -> value::ParseResult<Vec<LdapUrl>> {
+fn parse_ldap_urls(text: &str) -> value_parsers::ParseResult<Vec<LdapUrl>> {
     let each = text.split([',', ' ']).filter(|text| !text.is_empty());
     let urls: Vec<LdapUrl> = each.map(parse_ldap_url).collect::<Result<_, _>>()?;
     if urls.is_empty() {
@@ -358,7 +358,7 @@ fn expected_url_message() -> String {
     "expected one or more comma-separated URLs such as ldaps://ldap.example.com".to_owned()
 }
 
-fn parse_ldap_url(text: &str) -> value::ParseResult<LdapUrl> {
+fn parse_ldap_url(text: &str) -> value_parsers::ParseResult<LdapUrl> {
     let (scheme, rest) = text.split_once("://").ok_or_else(expected_url_message)?;
     let is_tls = match scheme.to_ascii_lowercase().as_str() {
         "ldap" => false,
@@ -374,7 +374,7 @@ fn parse_ldap_url(text: &str) -> value::ParseResult<LdapUrl> {
         (false, true) => format!("{authority}:636"),
         (false, false) => format!("{authority}:389"),
     };
-    let with_port = value::parse_host_port(&with_port).map_err(|_| expected_url_message())?;
+    let with_port = value_parsers::parse_host_port(&with_port).map_err(|_| expected_url_message())?;
     let (host, port) = with_port.rsplit_once(':').ok_or_else(expected_url_message)?;
     if host.contains(['@', '?', '%']) {
         return Err(expected_url_message());
@@ -387,7 +387,7 @@ fn parse_ldap_url(text: &str) -> value::ParseResult<LdapUrl> {
 }
 
 /// Parses a search filter, which must contain `%s`. Otherwise it would find the same entry for every name.
-fn parse_filter_with_placeholder(text: &str) -> value::ParseResult<String> {
+fn parse_filter_with_placeholder(text: &str) -> value_parsers::ParseResult<String> {
     let opened = text.matches('(').count();
     let is_filter = text.starts_with('(') && text.ends_with(')') && opened == text.matches(')').count();
     if !is_filter || !text.contains("=%s") {

@@ -2,7 +2,7 @@
 
 use super::oidc::{Oidc, Provider, parse_callback_url, parse_provider_url};
 use super::{GroupRoles, Secret, StoredSecret, parse_or_report, parse_r_nacos_role};
-use crate::settings::{Sources, value};
+use crate::settings::{Sources, value_parsers};
 
 pub(super) const OAUTH2_ENABLE_SETTING: &str = "RNACOS_OAUTH2_ENABLE";
 const OAUTH2_CLIENT_ID_SETTING: &str = "RNACOS_OAUTH2_CLIENT_ID";
@@ -39,7 +39,7 @@ impl RawOauth2Settings {
         let client_secret = sources.read_secret(OAUTH2_CLIENT_SECRET_SETTING, |text| {
             Ok(Secret::new(text.to_owned()))
         });
-        let mut text = |name| sources.read_optional(name, value::parse_string);
+        let mut text = |name| sources.read_optional(name, value_parsers::parse_string);
         RawOauth2Settings {
             client_id: text(OAUTH2_CLIENT_ID_SETTING),
             client_secret,
@@ -79,7 +79,7 @@ impl RawOauth2Settings {
 
 /// Reads the OAuth 2 settings. `None` if OAuth 2 is disabled, or if settings are missing, which prevents startup.
 pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
-    let is_on = sources.read_or_default(OAUTH2_ENABLE_SETTING, value::parse_boolean, || false);
+    let is_on = sources.read_or_default(OAUTH2_ENABLE_SETTING, value_parsers::parse_boolean, || false);
     let texts = RawOauth2Settings::from_sources(sources);
     if !is_on {
         return None;

@@ -1,7 +1,7 @@
 //! Settings of the identity provider.
 
 use super::{GroupRoles, StoredSecret, parse_group_roles, read_stored_secret};
-use crate::settings::{Sources, value};
+use crate::settings::{Sources, value_parsers};
 
 const ISSUER_SETTING: &str = "RNACOS_OIDC_ISSUER";
 const OIDC_CLIENT_ID_SETTING: &str = "RNACOS_OIDC_CLIENT_ID";
@@ -124,7 +124,7 @@ impl RawOidcSettings {
         };
         RawOidcSettings {
             issuer: sources.read_optional(ISSUER_SETTING, parse_provider_url),
-            client_id: sources.read_optional(OIDC_CLIENT_ID_SETTING, value::parse_string),
+            client_id: sources.read_optional(OIDC_CLIENT_ID_SETTING, value_parsers::parse_string),
             client_secret: read_stored_secret(
                 sources,
                 OIDC_CLIENT_SECRET_SETTING,
@@ -132,11 +132,11 @@ impl RawOidcSettings {
             ),
             redirect_url: sources.read_optional(REDIRECT_URL_SETTING, parse_callback_url),
             scopes: sources.read_optional(OIDC_SCOPES_SETTING, scopes),
-            user_claim: sources.read_optional(USER_CLAIM_SETTING, value::parse_string),
-            groups_claim: sources.read_optional(GROUPS_CLAIM_SETTING, value::parse_string),
+            user_claim: sources.read_optional(USER_CLAIM_SETTING, value_parsers::parse_string),
+            groups_claim: sources.read_optional(GROUPS_CLAIM_SETTING, value_parsers::parse_string),
             roles: sources.read_optional(OIDC_ROLES_SETTING, parse_group_roles),
-            button: sources.read_optional(BUTTON_LABEL_SETTING, value::parse_display_name),
-            audience: sources.read_optional(AUDIENCE_SETTING, value::parse_string),
+            button: sources.read_optional(BUTTON_LABEL_SETTING, value_parsers::parse_display_name),
+            audience: sources.read_optional(AUDIENCE_SETTING, value_parsers::parse_string),
         }
     }
 }
@@ -187,7 +187,7 @@ pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
 }
 
 /// Parses an HTTP URL without credentials.
-pub(super) fn parse_provider_url(text: &str) -> value::ParseResult<String> {
+pub(super) fn parse_provider_url(text: &str) -> value_parsers::ParseResult<String> {
     let expected = || "expected a URL such as https://login.example.com".to_owned();
     let uri: http::Uri = text.parse().map_err(|_| expected())?;
     let is_http = matches!(uri.scheme_str(), Some("http" | "https"));
@@ -202,7 +202,7 @@ pub(super) fn parse_provider_url(text: &str) -> value::ParseResult<String> {
 }
 
 /// Parses a URL of this server that the provider may redirect users to.
-pub(super) fn parse_callback_url(text: &str) -> value::ParseResult<String> {
+pub(super) fn parse_callback_url(text: &str) -> value_parsers::ParseResult<String> {
     let expected = format!(
         "expected a URL of this server that ends with {}",
         CALLBACK_PATHS[0]

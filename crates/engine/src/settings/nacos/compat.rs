@@ -8,7 +8,7 @@ use std::io::ErrorKind;
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 use super::properties::{Properties, Property, ReadFile};
-use crate::settings::{GRPC_PORT_OFFSET, Sources, value};
+use crate::settings::{GRPC_PORT_OFFSET, Sources, value_parsers};
 use domain::model::address::split_host_port;
 
 /// The origin of the defaults of this mode.
@@ -182,7 +182,7 @@ fn is_standalone(sources: &Sources, nacos: &Properties) -> bool {
     sources.value("MODE").is_some_and(|mode| mode == "standalone")
         || nacos
             .get(&["nacos.standalone"])
-            .is_some_and(|it| value::parse_boolean(&it.value) == Ok(true))
+            .is_some_and(|it| value_parsers::parse_boolean(&it.value) == Ok(true))
 }
 
 fn has_explicit_topology(sources: &Sources, nacos: &Properties) -> bool {

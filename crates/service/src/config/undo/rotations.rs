@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Configs, UndoEffect, UndoItem};
-use crate::access::secrets::SecretAccess;
+use crate::access::secret_permissions::SecretAccess;
 use crate::base::caller::Caller;
 use domain::access::{Action, Resource};
 use domain::config::{ConfigHistoryRow, Operation, Rotation};

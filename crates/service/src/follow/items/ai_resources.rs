@@ -10,7 +10,7 @@ use crate::follow::loops::sync_state::FailureCategory;
 use crate::follow::loops::worker::SyncWorker;
 use client::{Client, Product};
 use domain::ai::copy::ExportedAiVersion;
-use domain::ai::resource::{Kind, State};
+use domain::ai::prompts_and_skills::{Kind, State};
 use domain::kinds::CopyOperation;
 use domain::model::NamespaceId;
 use migration::skipped_data;

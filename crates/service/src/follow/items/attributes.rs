@@ -3,7 +3,7 @@
 
 use crate::base::caller::Caller;
 use crate::follow::error::{Result, isolate_item_failure};
-use crate::follow::keys::config_name_parts;
+use crate::follow::key_format::config_name_parts;
 use crate::follow::loops::worker::SyncWorker;
 use client::{Attributes, Client};
 use domain::config::Entry;
@@ -51,7 +51,7 @@ impl SyncWorker {
                     .await?)
             };
             if let Err(error) = isolate_item_failure(published.await)? {
-                tracing::warn!(config = crate::follow::keys::config_path(key), %error, "failed to sync config attributes");
+                tracing::warn!(config = crate::follow::key_format::config_path(key), %error, "failed to sync config attributes");
             }
         }
         Ok(())

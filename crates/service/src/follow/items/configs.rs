@@ -9,7 +9,7 @@ use super::remote_configs::{CountComparison, RemoteConfigs, is_synced};
 use super::selection::ListedItem;
 use crate::follow::SyncKey;
 use crate::follow::error::Result;
-use crate::follow::keys::{config_key, config_name_parts};
+use crate::follow::key_format::{config_key, config_name_parts};
 use crate::follow::loops::full_listing::RelistDelays;
 use crate::follow::loops::pending_changes::{ChangedKeySet, LocalChanges};
 use crate::follow::loops::progress::SyncLoopKind;

@@ -4,7 +4,7 @@
 use super::item_sync::AllowedWrites;
 use crate::follow::SyncKey;
 use crate::follow::error::Result;
-use crate::follow::keys::config_path;
+use crate::follow::key_format::config_path;
 use crate::follow::loops::sync_state::FailureCategory;
 use crate::follow::loops::worker::SyncWorker;
 use crate::follow::pool::RemoteClientPool;

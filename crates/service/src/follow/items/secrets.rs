@@ -3,7 +3,7 @@
 
 use crate::follow::RegistrySync;
 use crate::follow::error::{Result, SyncError, isolate_item_failure};
-use crate::follow::keys::config_path;
+use crate::follow::key_format::config_path;
 use crate::follow::loops::worker::SyncWorker;
 use client::Client;
 use domain::model::{ConfigKey, NamespaceId, SecretPins};

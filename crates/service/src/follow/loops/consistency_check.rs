@@ -13,7 +13,7 @@ use super::sync_state::FailureCategory;
 use super::worker::SyncWorker;
 use crate::follow::error::{Result, isolate_item_failure};
 use crate::follow::items::remote_configs::is_synced;
-use crate::follow::keys::{config_name_parts, config_path, service_path};
+use crate::follow::key_format::{config_name_parts, config_path, service_path};
 use crate::follow::mirrors::services::instance_endpoint;
 use crate::follow::pool::RemoteClientPool;
 use client::{Client, Product, SdkConfigRead};

@@ -8,8 +8,8 @@ use tokio::time::Instant;
 
 use super::report::PendingRemovals;
 use crate::follow::error::SyncError;
-use crate::follow::items::persistent::PersistentLists;
-use crate::follow::keys::service_path;
+use crate::follow::items::persistent_instances::PersistentLists;
+use crate::follow::key_format::service_path;
 use domain::follow::{RemovalGuard, ServiceSyncState, Sides, SyncKey};
 use domain::model::{ConfigKey, Endpoint, Md5, NamespaceId, ServiceKey};
 use engine::clock;
@@ -75,7 +75,7 @@ impl SyncState {
     pub(in crate::follow) fn failed_configs(&self) -> impl Iterator<Item = ConfigKey> {
         self.item_failures
             .keys()
-            .filter_map(crate::follow::keys::config_key)
+            .filter_map(crate::follow::key_format::config_key)
     }
 
     pub(in crate::follow) fn has_item_failure(&self, key: &SyncKey) -> bool {

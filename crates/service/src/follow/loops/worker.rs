@@ -9,7 +9,7 @@ use tokio::sync::{Notify, RwLock};
 use super::progress::SyncProgress;
 use super::report::SyncReport;
 use super::sync_state::SyncState;
-use crate::ai::resources::AiResources;
+use crate::ai::prompts_and_skills::AiResources;
 use crate::config::Configs;
 use crate::follow::RegistrySync;
 use crate::follow::items::bases::RegistryBaseStore;

@@ -14,7 +14,7 @@ use crate::base::caller::Caller;
 use crate::follow::MarkerOwner;
 use crate::follow::RegistryAddress;
 use crate::follow::error::Result;
-use crate::follow::keys::service_path;
+use crate::follow::key_format::service_path;
 use crate::follow::loops::progress::SyncLoopKind;
 use crate::follow::loops::watch::SYNC_MARKER_SERVICE;
 use crate::follow::loops::worker::SyncWorker;

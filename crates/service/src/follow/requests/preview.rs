@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::start::SyncOptions;
 use crate::follow::error::Result;
 use crate::follow::items::bases::RegistryBaseStore;
-use crate::follow::items::persistent::PersistentLists;
+use crate::follow::items::persistent_instances::PersistentLists;
 use crate::follow::items::remote_configs::RemoteConfigs;
 use crate::follow::items::selection::ListedItem;
 use crate::follow::loops::sync_loop::{SyncContext, SyncedKind};

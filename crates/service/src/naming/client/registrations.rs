@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering::Relaxed;
 
 use super::{BATCH_INSTANCES_MAX, INSTANCES_PER_CONNECTION_MAX, NamingClient};
-use crate::base::bugs;
+use crate::base::injected_bugs;
 use crate::naming::instance_kind_mismatch_error;
 use domain::model::{Endpoint, ServiceKey, address};
 use domain::naming::{Instance, Registry};
@@ -90,7 +90,7 @@ impl NamingClient {
                 "this node or this connection has reached its instance limit".to_owned(),
             ));
         }
-        if bugs::inject_batch_registration_bug(registry, now_ms, &self.id, service, &mut instances) {
+        if injected_bugs::inject_batch_registration_bug(registry, now_ms, &self.id, service, &mut instances) {
             return Ok(Vec::new());
         }
         registry
@@ -119,7 +119,7 @@ impl NamingClient {
         self.discovery.update_registry(|registry, now_ms| {
             for mut target in registry.deregistration_targets(&self.id, service, named, accepts_other_address)
             {
-                bugs::inject_deregistration_bug(&mut target);
+                injected_bugs::inject_deregistration_bug(&mut target);
                 registry.deregister_via_grpc(now_ms, &self.id, service, &target);
             }
             let mut rules = self.address_rules.lock();

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use super::super::properties::Properties;
-use crate::settings::{Sources, value};
+use crate::settings::{Sources, value_parsers};
 
 /// A protection of Nacos, and the settings that give it to this server.
 struct Protection {
@@ -37,7 +37,7 @@ const PROTECTIONS: &[Protection] = &[
     },
     Protection {
         names: &["nacos.remote.server.rpc.tls.compatibility"],
-        is_on: |text| value::parse_boolean(text) == Ok(false),
+        is_on: |text| value_parsers::parse_boolean(text) == Ok(false),
         switch: Some(GRPC_TLS),
         effect: "rejects gRPC without TLS",
         replacements: &["RNACOS_GRPC_TLS_REQUIRED"],
@@ -112,7 +112,7 @@ const HTTP_TLS_PROTECTIONS: &[Protection] = &[
 ];
 
 fn is_true(text: &str) -> bool {
-    value::parse_boolean(text) == Ok(true)
+    value_parsers::parse_boolean(text) == Ok(true)
 }
 
 fn is_specific_address(text: &str) -> bool {

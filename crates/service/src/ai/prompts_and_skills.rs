@@ -12,7 +12,7 @@ use crate::base::blocking::run_blocking;
 use crate::base::caller::Caller;
 use crate::base::error_mapping::table_read_error;
 use crate::release::{Release, ReleaseResult};
-use domain::ai::resource::{
+use domain::ai::prompts_and_skills::{
     AiResourceError, AiResourceWrite, DESCRIPTION_CHARS_MAX, Key, Kind, Resource, StoredVersion,
     VersionContentChanges, check_tags,
 };

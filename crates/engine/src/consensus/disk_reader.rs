@@ -7,7 +7,7 @@ use raft::{LoadRequest, LoadResult, LoadTarget};
 use storage::{LogReader, ReadError, Snapshots};
 use tokio::sync::mpsc;
 
-use super::node::{NodeEvent, panic_reason};
+use super::event_loop::{NodeEvent, panic_reason};
 
 /// Maximum number of queued disk reads. The raft core requests at most a few per member, so the queue cannot fill up.
 const QUEUED_LOG_READS_MAX: usize = 4_096;

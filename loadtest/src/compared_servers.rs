@@ -10,9 +10,9 @@ use anyhow::Context as _;
 use serde::Deserialize;
 use tokio::time::{Instant, timeout};
 
+use crate::child_process::{Child, Program};
 use crate::http::{Connection, encode_form, write_form, write_request};
 use crate::ports::{self, GRPC_OFFSET};
-use crate::process::{Child, Program};
 use crate::run::{CONFIGS_PATH, VerificationLevel};
 
 /// Maximum time from a server's start until it serves an acknowledged write. Java Nacos needs up to a minute.

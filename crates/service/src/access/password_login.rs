@@ -4,8 +4,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::logins::LoginResult;
-use super::passwords::PasswordFingerprint;
+use super::login_history::LoginResult;
+use super::password_verification::PasswordFingerprint;
 use super::{Access, AccessDenied, ApiArea, Credentials, Identity};
 use domain::access::{Directory, PasswordHash, constant_time_eq};
 use engine::clock;

@@ -16,7 +16,7 @@ use crate::handler_output::HandlerOutput;
 use crate::reply::{self, JSON, Reply};
 use crate::routes::{Call, Route, route_table};
 use domain::access::VisibilityFilter;
-use domain::ai::resource::{Kind, Resource, StoredVersion};
+use domain::ai::prompts_and_skills::{Kind, Resource, StoredVersion};
 use domain::ai::{JsonObject, array_field, skill, string_field};
 use domain::config::Pattern;
 use domain::model::{NamespaceId, address, parse_rfc3339_ms};

@@ -5,15 +5,15 @@ use std::sync::Arc;
 use raft::Index;
 
 use super::{ApplyError, PendingChanges};
-use crate::ai::resource::{AiResourceWrite, Resource};
+use crate::ai::prompts_and_skills::{AiResourceWrite, Resource};
 use crate::state::State;
 use crate::state::event::Event;
 use crate::state::outcome::Outcome;
-use crate::state::row_codec::resource as rows;
+use crate::state::row_codec::prompts_and_skills as rows;
 
 impl State {
     /// Stores a prompt or skill, unless it has changed since the proposer read it. The proposer enforces the
-    /// rules for changes; see [`crate::ai::resource`].
+    /// rules for changes; see [`crate::ai::prompts_and_skills`].
     pub(super) fn put_resource(
         &self,
         pending: &mut PendingChanges,

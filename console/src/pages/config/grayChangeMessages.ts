@@ -2,7 +2,7 @@
 
 import type { ConfigName, HistoryRow, GrayVersion } from '../../api/configTypes';
 import { type Page, get } from '../../api/requests';
-import { partsOfReason } from '../../lib/audit/reasons';
+import { partsOfReason } from '../../lib/audit/changeReasons';
 
 /** Rows of the history that are searched; the server returns no more in one page. */
 const ROWS_MAX = 500;

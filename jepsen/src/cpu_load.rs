@@ -7,7 +7,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use loadtest::process::{Child, Program};
+use loadtest::child_process::{Child, Program};
 use loadtest::procfs;
 use tokio::time::{Instant, sleep};
 

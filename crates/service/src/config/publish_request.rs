@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use crate::base::bugs;
+use crate::base::injected_bugs;
 use crate::release::References;
 use domain::config::{GrayRule, RULE_VERSION, RuleKind, VersionSelector};
 use domain::model::validate::{self, ValidationError};
@@ -41,7 +41,7 @@ impl<'a> RawConfigName<'a> {
         let data_id = self.data_id.ok_or(Error::missing_parameter("dataId"))?;
         let group = self.group.ok_or(Error::missing_parameter("group"))?;
         validate::key(data_id, group).map_err(to_request_error)?;
-        let namespace = NamespaceId::from(self.namespace.map(bugs::inject_namespace_bug));
+        let namespace = NamespaceId::from(self.namespace.map(injected_bugs::inject_namespace_bug));
         Ok(ConfigKey::new(&namespace, group, data_id))
     }
 

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 
 use super::{ReadError, Reader};
-use crate::ai::resource::{Key, Resource};
-use crate::state::row_codec::resource as rows;
+use crate::ai::prompts_and_skills::{Key, Resource};
+use crate::state::row_codec::prompts_and_skills as rows;
 
 impl Reader {
     /// Calls `found` for each prompt and skill, without their contents.

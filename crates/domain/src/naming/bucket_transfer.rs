@@ -9,7 +9,7 @@ use std::ops::Bound;
 
 use crate::model::Endpoint;
 
-use super::changes::bucket_index;
+use super::changelog::bucket_index;
 use super::record::{Origin, Record, RecordKey, Revision};
 use super::registry::Registry;
 use super::replica::{BatchRejected, MESSAGE_METADATA_BYTES, RecordDelta};

@@ -3,7 +3,9 @@
 use proto::command as wire;
 
 use super::{CommandError, md5_from_wire, namespace_from_wire};
-use crate::ai::resource::{AiResourceWrite, Key, Kind, Resource, State, StoredVersion, VERSIONS_MAX};
+use crate::ai::prompts_and_skills::{
+    AiResourceWrite, Key, Kind, Resource, State, StoredVersion, VERSIONS_MAX,
+};
 
 /// Maximum length in bytes of a name or a version.
 const NAME_BYTES_MAX: usize = 1_024;

@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use super::run_command;
 use super::support::{Log, Node};
-use crate::ai::resource::{AiResourceWrite, Content, Key, Kind, Resource};
+use crate::ai::prompts_and_skills::{AiResourceWrite, Content, Key, Kind, Resource};
 use crate::model::{Md5, NamespaceId};
 use crate::state::{Command, Event, FEATURE_LEVEL_MAX, InvalidCommand, Outcome};
 

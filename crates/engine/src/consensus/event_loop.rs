@@ -27,8 +27,8 @@ use tokio::time::{Instant, sleep_until};
 
 use super::applier::{Applier, ApplierParams, ApplierTask};
 use super::batching::WriteBatcher;
+use super::disk_reader::LogLoader;
 use super::handle::{Handle, HandleState, NodeRequest, ProposeError, QUEUED_REQUESTS_MAX};
-use super::loader::LogLoader;
 use super::pending::{PendingOperations, ProposalAttempt, request_id_base};
 use super::queues::{INBOX_BATCHES_MAX, Inbox, InboxCounters, MessageBatch, QueueGauges};
 use super::status::{self, Counts, NodeStatus};

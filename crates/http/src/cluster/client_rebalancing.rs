@@ -13,7 +13,7 @@ use crate::routes::{Call, Route, route_table};
 use engine::error::{Error, Result};
 use rnacos_service::Services;
 use rnacos_service::api_code::truncate_input;
-use rnacos_service::cluster::nodes::{Node, NodeLoad};
+use rnacos_service::cluster::member_load::{Node, NodeLoad};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {

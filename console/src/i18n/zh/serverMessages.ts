@@ -1,7 +1,7 @@
-import { registry } from './registry';
-import { aiMessages } from './server_ai';
-import { syncMessages } from './server_follow';
-import { secretMessages } from './server_secrets';
+import { registry } from './serverRemoteRegistry';
+import { aiMessages } from './serverAi';
+import { syncMessages } from './serverLiveSync';
+import { secretMessages } from './serverSecrets';
 
 /**
  * Messages of the server. `{}` stands for a value; `{1}` is the first one. Values can be messages themselves.

@@ -1,5 +1,5 @@
 // Makes the pictures of docs/guides/web-console.md from a running server with data and connected applications:
-//   node console/tests/pictures.mjs http://127.0.0.1:8848 PASSWORD NAMESPACE/GROUP/CONFIG NAMESPACE/GROUP/SERVICE NAMESPACE/PROMPT [PICTURE…]
+//   node console/tests/docScreenshots.mjs http://127.0.0.1:8848 PASSWORD NAMESPACE/GROUP/CONFIG NAMESPACE/GROUP/SERVICE NAMESPACE/PROMPT [PICTURE…]
 //
 // PASSWORD is that of the user `nacos`. At least two applications must listen to the config. One of them gets a gray
 // version for a moment, so no rule may cover it. Another user's proposal must be open. With `BUILT=1`, the page that `npx vite build` has made.

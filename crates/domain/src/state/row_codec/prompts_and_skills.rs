@@ -5,7 +5,7 @@ use prost::Message;
 use proto::command as wire;
 
 use super::{RowError, row_error};
-use crate::ai::resource::{Key, Kind, Resource};
+use crate::ai::prompts_and_skills::{Key, Kind, Resource};
 use crate::model::NamespaceId;
 use crate::state::command::{resource_from_wire, resource_to_wire};
 

@@ -27,7 +27,7 @@ import type { Published } from '../config';
 import { MissingConfig } from './missingConfig';
 import { PublishedNotice } from './deliveryStatus';
 import { type Checked, useChecked } from './syntaxCheck';
-import { type DraftState, useDraftState } from './draft';
+import { type DraftState, useDraftState } from './editorState';
 import { usePublishing } from './publishing';
 import { useClientCount } from './runningGrayRelease';
 import { ConvertToSecret, LiteralReferences } from './secrets';

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use super::listen::{ConfigStateSource, ListenedConfig};
-use super::request::PublishRequest;
+use super::publish_request::PublishRequest;
 use crate::secret_resolver::ServedMd5;
 use domain::config::ClientConfigVersion;
 use domain::injected_bugs::{ServerBug, is_enabled};

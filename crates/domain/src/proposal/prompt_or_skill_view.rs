@@ -8,7 +8,7 @@ use bytes::Bytes;
 use serde::Serialize;
 
 use crate::ai::prompt::Prompt;
-use crate::ai::resource::{Kind, Resource, State, StoredVersion};
+use crate::ai::prompts_and_skills::{Kind, Resource, State, StoredVersion};
 use crate::ai::skill;
 use crate::model::Md5;
 
