@@ -12,7 +12,7 @@ const SHOWN = [
   'crates/service/src',
   ...[
     'access',
-    'ai/resource.rs',
+    'ai/prompts_and_skills.rs',
     'ai/skill.rs',
     'archive',
     'config',
@@ -47,7 +47,7 @@ const OF_OTHERS = new RegExp(
     'crates/http/src/ai/(a2a|client|lifecycle|mcp|registry)|crates/service/src/ai/(agents|http_clients|mcp|mcp_changes|mcp_services|store)[.]rs|crates/service/src/ai[.]rs',
     'crates/http/src/(cluster|form[.]rs|multipart|config/(capacity|client_metrics|history|listener|reading|v1|v2)|server/listener|naming/(admission|batch|heartbeat|catalog|health|metadata|params|prometheus))',
     'crates/service/src/(fuzzy|naming[.]rs|config/watch|naming/(client|switches)[.]rs)',
-    'crates/migration/src/(archive|directory|mysql|r_nacos/(data_dir|grants|tarball|replay|sqlite|writer)|remote_writes)',
+    'crates/migration/src/(archive|directory|mysql|r_nacos/(data_dir|role_mapping|tarball|replay|sqlite|writer)|remote_writes)',
     'crates/client/src/(gray_and_auth_lists|grpc|history|http/tls|limits|listeners|watch_connection|gray_versions)',
     'crates/domain/src/(access/token|model/subnet|naming/(registry|replica)[./])',
   ].join('|'),

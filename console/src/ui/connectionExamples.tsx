@@ -113,7 +113,7 @@ export function ConnectionExamples({ example, firstLanguage }: { example: Exampl
   return (
     <>
       <div className="bar">
-        <fieldset className="segments">
+        <fieldset className="segments languages">
           <legend className="hidden">{t('Language')}</legend>
           {LANGUAGES.map(({ name }) => (
             <label key={name}>

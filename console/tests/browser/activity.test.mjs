@@ -241,8 +241,8 @@ test('Activity respects read permissions and labels emergencies and settings cha
   await page.getByRole('row', { name: /Service created/ }).waitFor();
   await at.server.register('pay', '10.9.0.1', { namespaceId: 'prod', healthy: false });
   await go(page, '');
-  // The steps above can take long enough for the text to count minutes.
-  await page.getByText(/was changed by oncall (just|\d+ minutes?) before the failure\./).waitFor();
+  // No instance of the service listens to the changed config, so the overview names no cause.
+  await page.getByText('It is unknown whether pay uses them.').waitFor();
   assert.deepEqual([...wrong, ...refused], []);
 
   const reader = await asUser('reader', [['prod:*:*', 'r']]);

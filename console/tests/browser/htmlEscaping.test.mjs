@@ -111,6 +111,7 @@ test('markup is escaped in services, instances and machines', async () => {
     clusters: 1,
     instances: 1,
     healthy: 0,
+    out: 0,
     isProtected: true,
   };
   await isShown(

@@ -7,7 +7,7 @@ import { PASSWORD, PROGRAM, go, setUp, visit } from './server.mjs';
 // A short history also covers versions whose own row has expired.
 const at = setUp({ settings: { RNACOS_CONFIG_HISTORY_MAX: '3' } });
 
-const HISTORIES = Number(process.env.HISTORIES ?? 6);
+const HISTORIES = Number(process.env.HISTORIES ?? 14);
 const NOTHING = 'nothing';
 
 function seededRandom(seed) {

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use domain::model::NamespaceId;
+
 use super::base::node::ThisNode;
 use super::metrics::Metrics;
 use super::{
@@ -65,6 +67,15 @@ pub struct NamingServices {
     pub registry: Arc<naming::ServiceRegistry>,
     /// Naming clients and their subscriptions.
     pub subscribers: Arc<naming::subscribers::Subscribers>,
+}
+
+impl NamingServices {
+    /// The namespaces that have services or have lost some, whether or not they were created. One may occur twice.
+    pub fn namespaces_in_use(&self) -> Vec<NamespaceId> {
+        let mut namespaces = self.registry.namespaces_with_services();
+        namespaces.extend(self.subscribers.lost.namespaces());
+        namespaces
+    }
 }
 
 /// The backup, metrics and webhook services of a node.

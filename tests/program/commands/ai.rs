@@ -225,11 +225,10 @@ fn promote_publishes_latest_versions_once() {
     assert_eq!(run(dir, &["prompt", "get", "greeting", "-n", "prod"]), "two");
     assert!(run(dir, &["namespace", "ls"]).contains("prod"));
     assert!(!run(dir, &promote).contains("greeting"));
-    // The target namespace has a newer version, so the promoted version gets the next number there.
+    // The target already has the latest version of the source, so a promotion keeps the hotfix.
     push_skill(dir, "A hotfix.", &["-n", "prod"]);
-    assert!(run(dir, &promote).contains("~ skill tidy"));
-    assert!(run(dir, &["skill", "ls", "-n", "prod"]).contains("0.0.4"));
-    assert!(!run(dir, &promote).contains("tidy"));
+    assert!(!run(dir, &promote).contains("~ skill tidy"));
+    assert!(run(dir, &["skill", "ls", "-n", "prod"]).contains("0.0.3"));
 
     let server = "serverSpecification=%7B%22name%22:%22pay%22,%22version%22:%221%22%7D";
     send_request(&node, "POST", &format!("/mcp/version?namespaceId=test&{server}"));
@@ -246,7 +245,7 @@ fn promote_publishes_latest_versions_once() {
     );
 
     // An approval rule rejects the skill, so the config is not promoted either.
-    push_skill(dir, "Sort a fourth time.", &["-n", "test"]);
+    push_skill(dir, "Sort a fourth time.", &["-n", "test", "--release", "1.0.0"]);
     run(dir, &["config", "put", "b.txt", "prompt", "-n", "test"]);
     run(
         dir,

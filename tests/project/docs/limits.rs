@@ -132,6 +132,6 @@ const AI_LIMITS_TEMPLATE: &str = "\
 | tools of a version | {crates/domain/src/model/validate CONTENT_MAX} |
 | template of a prompt | {crates/domain/src/ai/prompt TEMPLATE_BYTES_MAX} |
 | skill | {crates/domain/src/ai/skill FILES_MAX} files, {crates/domain/src/ai/skill ZIP_BYTES_MAX} compressed, {crates/domain/src/ai/skill UNPACKED_BYTES_MAX} uncompressed; no links, and no paths outside its directory |
-| versions of a prompt or skill | {crates/domain/src/ai/resource VERSIONS_MAX} |
-| skill uploads extracted concurrently | {crates/service/src/ai/resources CONCURRENT_UPLOADS_MAX}; others are rejected (503) |
+| versions of a prompt or skill | {crates/domain/src/ai/prompts_and_skills VERSIONS_MAX} |
+| skill uploads extracted concurrently | {crates/service/src/ai/prompts_and_skills CONCURRENT_UPLOADS_MAX}; others are rejected (503) |
 ";

@@ -93,7 +93,7 @@ fn files_cited_in_pages_exist() {
     assert!(wrong.is_empty(), "no such files:\n{}", wrong.join("\n"));
 }
 
-/// Pages abbreviate the paths of source files, as in `consensus/node.rs`.
+/// Pages abbreviate the paths of source files, as in `consensus/applier.rs`.
 #[test]
 fn abbreviated_source_paths_in_pages_exist() {
     let short = Regex::new(r"`(\w+/[\w/]+\.rs)`").expect("a pattern");

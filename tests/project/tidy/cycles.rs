@@ -12,7 +12,7 @@ const HTTP_IMPORT_CYCLE_FILES_MAX: usize = 4;
 const SERVICE_IMPORT_CYCLE_FILES_MAX: usize = 10;
 
 /// The submodules of `crates/service/src` that all others may use, in addition to `base`.
-const SHARED_SERVICE_MODULES: &[&str] = &["metrics", "peer_queries", "search"];
+const SHARED_SERVICE_MODULES: &[&str] = &["metrics", "peer_queries", "search_pattern"];
 
 /// Source code by module name.
 type SourceByModule = BTreeMap<String, String>;

@@ -231,11 +231,7 @@ fn search_services(call: Call<'_>) -> Result<HandlerOutput> {
         ignores_case: true,
     };
     call.reply_with_list(move |services, list| {
-        let namespaces = scope.namespaces(services, || {
-            let mut in_use = services.naming.registry.namespaces_with_services();
-            in_use.extend(services.naming.subscribers.lost.namespaces());
-            Ok(in_use)
-        })?;
+        let namespaces = scope.namespaces(services, || Ok(services.naming.namespaces_in_use()))?;
         let found =
             services
                 .naming

@@ -239,7 +239,7 @@ impl ServiceRegistry {
     }
 
     /// The namespaces that have services, whether or not they were created.
-    pub fn namespaces_with_services(&self) -> Vec<NamespaceId> {
+    pub(crate) fn namespaces_with_services(&self) -> Vec<NamespaceId> {
         self.discovery
             .with_registry(|registry, _| registry.namespaces_with_services().collect())
     }
