@@ -40,10 +40,15 @@ def free_ports() -> dict[str, str]:
     return ports
 
 
-def next_steps(text: str) -> list[str]:
-    """The first shell example of each page under "Next steps" that has one."""
+def next_pages(text: str) -> list[str]:
+    """The pages that "Next steps" links to."""
     links = re.findall(r"\]\(([\w/-]+)\.md", text.split("\n## Next steps\n")[1])
-    examples = [example for name in links for example in blocks(testkit.page(name), "sh")[:1]]
+    return [testkit.page(name) for name in links]
+
+
+def first_examples(pages: list[str]) -> list[str]:
+    """The first shell example of each page that has one."""
+    examples = [example for page in pages for example in blocks(page, "sh")[:1]]
     check(len(examples) >= NEXT_STEPS_MIN, f"only {len(examples)} next steps have an example")
     return examples
 
@@ -51,7 +56,7 @@ def next_steps(text: str) -> list[str]:
 def create_administrator(folder: Path) -> None:
     """Sends the request that the console sends when the reader follows the setup link."""
     [(url, code)] = set(re.findall(r"setup link: (http://[^/]+)/#/\?code=(\w+)", (folder / "node1.log").read_text()))
-    testkit.Api(url).request("POST", "/nacos/v3/auth/user/admin", setupCode=code, password="only-for-tests")
+    testkit.Api(url).request("POST", "/v3/auth/user/admin", setupCode=code, password="only-for-tests")
 
 
 def start(text: str, later: str, server: Path, folder: Path) -> testkit.Process:
@@ -75,7 +80,7 @@ def start(text: str, later: str, server: Path, folder: Path) -> testkit.Process:
     return testkit.Process(["bash", "-c", script], folder / "shell.log", environment, folder, is_piped=True)
 
 
-def follow(shell: testkit.Process) -> None:
+def follow(shell: testkit.Process, documentation: str = "") -> None:
     """Prints the output of the shell examples. The servers keep the pipe open, so a separate line marks the end."""
     line = ""
     for line in shell.child.stdout or []:
@@ -83,9 +88,8 @@ def follow(shell: testkit.Process) -> None:
             break
         print(line, end="")
     check(line.endswith("end of the examples: 0\n"), f"a shell example failed:\n{shell.logged}")
-    check(
-        not re.search(r"^warning: ", shell.logged, re.MULTILINE), f"a shell example printed a warning:\n{shell.logged}"
-    )
+    for warning in re.findall(r"^warning: .*", shell.logged, re.MULTILINE):
+        check(warning in documentation, f"a shell example printed a warning that no page shows:\n{shell.logged}")
 
 
 class Example:
@@ -147,7 +151,8 @@ def main() -> None:
         return re.sub("|".join(ports), lambda found: ports[found[0]], text)
 
     text = with_free_ports(testkit.page("getting-started"))
-    later = with_free_ports("".join(next_steps(text)))
+    pages = next_pages(text)
+    later = with_free_ports("".join(first_examples(pages)))
     with testkit.Suite("getting-started") as suite, ThreadPoolExecutor() as pool, ExitStack() as cleanup:
         examples = [Example(it, text, options.build.resolve(), suite.folder / it) for it in options.only]
         # Packages are installed while the cluster starts.
@@ -165,7 +170,7 @@ def main() -> None:
         if not options.prepare:
             with suite.case("next steps"):
                 (suite.folder / "continue").touch()
-                follow(shell)
+                follow(shell, "".join(pages))
 
 
 if __name__ == "__main__":
