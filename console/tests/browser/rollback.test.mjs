@@ -8,6 +8,9 @@ import { PASSWORD, PROGRAM, go, setUp, visit } from './server.mjs';
 const at = setUp({ settings: { RNACOS_CONFIG_HISTORY_MAX: '3' } });
 
 const HISTORIES = Number(process.env.HISTORIES ?? 14);
+const FIRST_SEED = Number(process.env.FIRST_SEED ?? 1);
+/** After its creation, this config only has a stopped gray release. */
+const ONLY_GRAY_CHANGES_SEED = 43;
 const NOTHING = 'nothing';
 
 function seededRandom(seed) {
@@ -64,7 +67,10 @@ async function offeredInHistory(page, dataId, wasDeleted) {
   await go(page, `config/public/DEFAULT_GROUP/${dataId}/history`);
   await page.getByRole('heading', { name: dataId, level: 1 }).waitFor();
   const older = page.getByLabel(/^Older: /).getByText(/^value-\d$/);
-  await older.or(page.getByText('The versions are identical.')).first().waitFor();
+  await older
+    .or(page.getByText(/The versions are identical|This is the only (stable )?version/))
+    .first()
+    .waitFor();
   const button = page.getByRole('button', { name: wasDeleted ? /^Restore version/ : /^Roll back to / });
   const isAfterGray = (await page.getByText('The newest change belongs to a gray release.').count()) > 0;
   return (await button.count()) > 0 && !isAfterGray ? older.innerText() : NOTHING;
@@ -73,7 +79,8 @@ async function offeredInHistory(page, dataId, wasDeleted) {
 test('the command, the History tab, Activity and the palette restore the same content', async () => {
   const { page, wrong } = await visit(at, 'services');
   const outcomes = new Set();
-  for (let seed = 1; seed <= HISTORIES; seed += 1) {
+  const seeds = Array.from({ length: HISTORIES }, (_, index) => FIRST_SEED + index);
+  for (const seed of new Set([ONLY_GRAY_CHANGES_SEED, ...seeds])) {
     const dataId = `seed-${seed}-config`;
     const lastMessage = await createHistory(dataId, seededRandom(seed));
     const wasDeleted = (await at.server.read(dataId)) === undefined;

@@ -158,6 +158,7 @@ export const ai: Record<string, string> = {
   'This is a binary file. Download the skill to open it.': '此文件不是文本，请下载技能后打开。',
   'This file is binary or too large to display. Size: {{before}} → {{after}}':
     '此文件不是文本，或因过大而无法显示。大小：{{before}} → {{after}}',
+  'This is the only stable version.': '这是唯一的正式版本。',
   'This is the only version.': '这是唯一的版本。',
   'This version has no tools.': '此版本没有工具。',
   Tools: '工具',

@@ -73,7 +73,8 @@ export function History({ name, published }: { name: ConfigName; published: Publ
         const same = now && formal[earlierVersionWithSameContent(formal, published.config?.md5)];
         const { plan } = found;
         const initial = pageNo >= found.pagesAvailable ? initialVersionOf(rows) : undefined;
-        const previous = (now && (formal[1] ?? initial)) ?? rows[0];
+        // A gray version is never proposed in place of an earlier stable one.
+        const previous = now ? (formal[1] ?? initial ?? now) : rows[0];
         const planned = pageNo === 1 && plan.outcome === 'restore' ? plan.previous : null;
         const chosen = one ?? (published.config ? planned?.version : planned?.historyId) ?? previous?.id ?? '';
         const storedIn = (id: string): string | undefined => {
@@ -114,6 +115,7 @@ export function History({ name, published }: { name: ConfigName; published: Publ
                   newer={newer === now?.id ? NOW : newer}
                   isAlone={older === newer}
                   isOnly={found.totalCount === 1}
+                  isOnlyStable={older === now?.id && previous === now && found.pagesAvailable === 1}
                   plan={plan}
                   storedIn={storedIn}
                   isOfMistake={mistakes.has(older)}
@@ -172,6 +174,8 @@ interface ComparedProps {
   isAlone: boolean;
   /** The history has one row. */
   isOnly: boolean;
+  /** The current version is shown, and all other rows are gray versions. */
+  isOnlyStable: boolean;
   plan: RollbackPlan;
   /** For the version from before the oldest change: the row that stores it. */
   storedIn: (id: string) => string | undefined;
@@ -189,6 +193,7 @@ function Compared({
   newer,
   isAlone,
   isOnly,
+  isOnlyStable,
   plan,
   storedIn,
   isOfMistake,
@@ -238,7 +243,9 @@ function Compared({
       <div className="bar row between">
         <span className="second">
           {isAlone
-            ? isOnly && t('This is the only version.')
+            ? isOnly
+              ? t('This is the only version.')
+              : isOnlyStable && t('This is the only stable version.')
             : isEqual && (pins.length > 0 ? t('The content is unchanged.') : t('The versions are identical.'))}{' '}
           {isOfMistake && t('The older version was rolled back.')}{' '}
           {isAfterGray &&
