@@ -9,8 +9,8 @@ const at = setUp({ settings: { RNACOS_CONFIG_HISTORY_MAX: '3' } });
 
 const HISTORIES = Number(process.env.HISTORIES ?? 14);
 const FIRST_SEED = Number(process.env.FIRST_SEED ?? 1);
-/** After its creation, this config only has a stopped gray release. */
-const ONLY_GRAY_CHANGES_SEED = 43;
+/** Apart from its current version, the history of these configs only contains stopped gray releases. */
+const ONLY_GRAY_CHANGES_SEEDS = [43, 65];
 const NOTHING = 'nothing';
 
 function seededRandom(seed) {
@@ -66,6 +66,17 @@ async function offeredInDialog(page) {
 async function offeredInHistory(page, dataId, wasDeleted) {
   await go(page, `config/public/DEFAULT_GROUP/${dataId}/history`);
   await page.getByRole('heading', { name: dataId, level: 1 }).waitFor();
+  const name = { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId, pageNo: 1, pageSize: 10 };
+  const { pageItems } = await at.server.ask('GET', '/v3/console/cs/history/list', name);
+  if (pageItems.every(row => row.publishType === 'gray')) {
+    await page.getByText(`${pageItems.length} versions`).waitFor();
+    assert.equal(
+      await page.locator('main input[type=radio]:checked').count(),
+      1,
+      'only the current version is selected',
+    );
+    return NOTHING;
+  }
   const older = page.getByLabel(/^Older: /).getByText(/^value-\d$/);
   await older
     .or(page.getByText(/The versions are identical|This is the only (stable )?version/))
@@ -80,7 +91,7 @@ test('the command, the History tab, Activity and the palette restore the same co
   const { page, wrong } = await visit(at, 'services');
   const outcomes = new Set();
   const seeds = Array.from({ length: HISTORIES }, (_, index) => FIRST_SEED + index);
-  for (const seed of new Set([ONLY_GRAY_CHANGES_SEED, ...seeds])) {
+  for (const seed of new Set([...ONLY_GRAY_CHANGES_SEEDS, ...seeds])) {
     const dataId = `seed-${seed}-config`;
     const lastMessage = await createHistory(dataId, seededRandom(seed));
     const wasDeleted = (await at.server.read(dataId)) === undefined;

@@ -74,7 +74,7 @@ export function History({ name, published }: { name: ConfigName; published: Publ
         const { plan } = found;
         const initial = pageNo >= found.pagesAvailable ? initialVersionOf(rows) : undefined;
         // A gray version is never proposed in place of an earlier stable one.
-        const previous = now ? (formal[1] ?? initial ?? now) : rows[0];
+        const previous = now ? (formal[1] ?? initial ?? now) : formal[0];
         const planned = pageNo === 1 && plan.outcome === 'restore' ? plan.previous : null;
         const chosen = one ?? (published.config ? planned?.version : planned?.historyId) ?? previous?.id ?? '';
         const storedIn = (id: string): string | undefined => {
