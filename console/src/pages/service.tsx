@@ -108,7 +108,7 @@ export function ServicePage() {
         ]}
       />
       <UnknownNamespace id={namespaceId} pathIn={other => servicePath(other, groupName, name)} />
-      {sinceMs !== undefined && <FailureCause linksChanges service={service} sinceMs={sinceMs} />}
+      {sinceMs !== undefined && <FailureCause service={service} sinceMs={sinceMs} />}
       {instances.data?.totalCount === 0 && <WhenLost service={service} />}
       {tab === 'callers' && <ServiceDependencies service={service} instances={all} />}
       {tab === 'changes' && <Changes service={service} />}

@@ -67,14 +67,15 @@ export function History({ name, published }: { name: ConfigName; published: Publ
     >
       {found => {
         const rows = found.pageItems;
-        const formal = rows.filter(one => one.publishType !== 'gray');
-        const now = pageNo === 1 && published.config && formal[0]?.opType.trim() !== 'D' ? formal[0] : undefined;
-        const mistakes = now ? replaced(formal, published.config?.md5) : new Set<string>();
-        const same = now && formal[earlierVersionWithSameContent(formal, published.config?.md5)];
+        const stableRows = rows.filter(one => one.publishType !== 'gray');
+        const now =
+          pageNo === 1 && published.config && stableRows[0]?.opType.trim() !== 'D' ? stableRows[0] : undefined;
+        const mistakes = now ? replaced(stableRows, published.config?.md5) : new Set<string>();
+        const same = now && stableRows[earlierVersionWithSameContent(stableRows, published.config?.md5)];
         const { plan } = found;
         const initial = pageNo >= found.pagesAvailable ? initialVersionOf(rows) : undefined;
         // A gray version is never proposed in place of an earlier stable one.
-        const previous = now ? (formal[1] ?? initial ?? now) : formal[0];
+        const previous = now ? (stableRows[1] ?? initial ?? now) : stableRows[0];
         const planned = pageNo === 1 && plan.outcome === 'restore' ? plan.previous : null;
         const chosen = one ?? (published.config ? planned?.version : planned?.historyId) ?? previous?.id ?? '';
         const storedIn = (id: string): string | undefined => {
@@ -87,7 +88,7 @@ export function History({ name, published }: { name: ConfigName; published: Publ
         /** A version is compared with the published content, and that one with the version before it. */
         const choose = (id: string): void => {
           setOne(id);
-          setOther(id === now?.id ? ((formal[1] ?? initial)?.id ?? null) : null);
+          setOther(id === now?.id ? ((stableRows[1] ?? initial)?.id ?? null) : null);
         };
         // The current stable version sorts as the newest, even after later gray versions.
         const order = (id: string): bigint => (id === NOW || id === now?.id ? NEWEST : BigInt(id));

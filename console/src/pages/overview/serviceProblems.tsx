@@ -70,7 +70,7 @@ export function LostServices({ lost, count }: { lost: Lost[]; count: number }) {
             </>
           }
         >
-          {at < FEW && <FailureCause linksChanges service={nameOf(one)} sinceMs={one.atMs} read={one.configs} />}
+          {at < FEW && <FailureCause service={nameOf(one)} sinceMs={one.atMs} read={one.configs} />}
         </Problem>
       ))}
       {count > 1 && (
@@ -113,7 +113,7 @@ export function EmptiedServices({ services }: { services: Emptied[] }) {
         </>
       }
     >
-      <FailureCause linksChanges service={nameOf(one)} sinceMs={one.atMs} read={one.configs} />
+      <FailureCause service={nameOf(one)} sinceMs={one.atMs} read={one.configs} />
     </Problem>
   ));
 }
@@ -159,7 +159,7 @@ export function UnhealthyServices({ services, count }: { services: ServiceHit[];
             }
             actions={<OpenService service={one} />}
           >
-            {!!sinceMs && <FailureCause linksChanges service={nameOf(one)} sinceMs={sinceMs} />}
+            {!!sinceMs && <FailureCause service={nameOf(one)} sinceMs={sinceMs} />}
           </Problem>
         );
       })}

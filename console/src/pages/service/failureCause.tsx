@@ -33,11 +33,9 @@ interface Failing {
   sinceMs: number;
   /** The configs that its last instance has read, if it has none any more. */
   read?: ConfigName[];
-  /** Without a suspect, links to the config changes that preceded the failure. */
-  linksChanges?: boolean;
 }
 
-export function FailureCause({ service, sinceMs, read: remembered, linksChanges }: Failing) {
+export function FailureCause({ service, sinceMs, read: remembered }: Failing) {
   const { t } = useTranslation();
   const seesConfigs = useRights().any('r', 'config');
   const [asked, setAsked] = useState<'difference' | 'back' | null>(null);
@@ -67,11 +65,7 @@ export function FailureCause({ service, sinceMs, read: remembered, linksChanges 
     retry: false,
   });
   const { namespaceId } = service;
-  if (
-    linksChanges &&
-    suspect === null &&
-    changes.data?.items.some(one => targetOf(one).config?.namespaceId === namespaceId)
-  ) {
+  if (suspect === null && changes.data?.items.some(one => targetOf(one).config?.namespaceId === namespaceId)) {
     const filters = new URLSearchParams({
       kind: 'configs',
       namespaceId,

@@ -61,7 +61,7 @@ export function WhenLost({ service }: { service: ServiceName }) {
             <strong>{t('No instances since')}</strong> <EmptiedFacts one={emptied} />
           </p>
         </div>
-        <FailureCause linksChanges service={service} sinceMs={emptied.atMs} read={emptied.configs} />
+        <FailureCause service={service} sinceMs={emptied.atMs} read={emptied.configs} />
       </>
     );
   }
@@ -81,7 +81,7 @@ export function WhenLost({ service }: { service: ServiceName }) {
           <LastInstance of={last} />
         </p>
       </div>
-      <FailureCause linksChanges service={service} sinceMs={last.atMs} read={last.configs} />
+      <FailureCause service={service} sinceMs={last.atMs} read={last.configs} />
     </>
   );
 }
