@@ -18,7 +18,7 @@ use rand::{RngExt as _, SeedableRng as _};
 
 use self::registry::{Entry, PROD, Registry, Served, TEST};
 use self::subscriber::{Sdk, Subscriber};
-use crate::harness::{Verdict, pick, run_seeds};
+use crate::harness::{Verdict, in_virtual_time, pick, run_seeds};
 
 const STEPS: usize = 40;
 
@@ -30,6 +30,12 @@ fn promotion_leaves_production_alone() {
         "withdrawals",
     ];
     run_seeds(20, &required, simulate);
+}
+
+/// This seed rolls a server back, and then promotes it by name, which rewrites the withdrawn version.
+#[test]
+fn subscribers_return_to_a_withdrawn_version_that_is_promoted() {
+    assert_eq!(in_virtual_time(simulate(838)).violation, None);
 }
 
 struct Run {
@@ -192,7 +198,8 @@ impl Run {
         after: Option<&Served>,
     ) -> Result<(), String> {
         let names = |texts: [&str; 2]| {
-            let mut lines = plan.lines().filter(|line| !line.contains('/'));
+            let is_config = |line: &str| line.contains('/') && !line.starts_with("not copied");
+            let mut lines = plan.lines().filter(|line| !is_config(line));
             lines.any(|line| texts.iter().all(|text| line.contains(text)))
         };
         let version = after.map_or("", |served| &served.version);

@@ -360,8 +360,8 @@ fn parse_host_port(text: &str, default_port: u16) -> Address {
 
 /// Dates the latest version in `allVersions` of a response to the last change of the summary.
 ///
-/// An SDK compares a response with its cached one for the same version. So when a newer version is withdrawn, its
-/// listeners are called only if the response for the older version has changed meanwhile.
+/// An SDK compares a response with its cached one for the same version. So when a version becomes the latest again,
+/// listeners are called only if its response has changed meanwhile.
 pub fn date_latest_version(response: &mut JsonObject, changed_ms: i64) {
     let versions = response.get_mut("allVersions").and_then(Value::as_array_mut);
     let versions = versions.into_iter().flatten().filter_map(Value::as_object_mut);

@@ -177,7 +177,9 @@ impl McpServers {
             ),
         ];
         summary.add_response_fields(&mut server, id, namespace, version);
-        if audience == McpClientKind::Clients && self.has_changed_since_release(&known, namespace, version) {
+        let is_latest = summary.latest_version() == Some(version);
+        let has_changed = known.entry.modified_ms > known.entry.created_ms;
+        if audience == McpClientKind::Clients && is_latest && has_changed {
             mcp::date_latest_version(&mut server, known.entry.modified_ms);
         }
         if !mcp::is_local_process_server(&server) {
@@ -216,25 +218,6 @@ impl McpServers {
             }
         }
         Ok(json)
-    }
-
-    /// Whether `version` is the latest one, and the summary is newer than it.
-    fn has_changed_since_release(
-        &self,
-        known: &IndexedMcpServer,
-        namespace: &NamespaceId,
-        version: &str,
-    ) -> bool {
-        if known.summary.latest_version() != Some(version) {
-            return false;
-        }
-        let key = ConfigKey::new(
-            namespace,
-            mcp::MCP_SERVER_GROUP,
-            &mcp::version_data_id(known.id(), version),
-        );
-        let stored = self.store.configs.state.get(&key);
-        stored.is_some_and(|stored| stored.modified_ms < known.entry.modified_ms)
     }
 
     /// Returns the stored specification of an MCP server version. If it was copied verbatim from another
