@@ -257,6 +257,50 @@ fn promote_publishes_latest_versions_once() {
 }
 
 #[test]
+fn pattern_for_the_configs_of_an_application_leaves_its_mcp_server_alone() {
+    let (dir, node) = start_node_in_temp_dir();
+    let dir = dir.path();
+    let release = |namespace: &str, version: &str, description: &str| {
+        let server =
+            json!({"name": "weather", "protocol": "mcp-sse", "version": version, "description": description});
+        let service =
+            json!({"namespaceId": namespace, "groupName": "mcp-endpoints", "serviceName": "weather"});
+        let endpoint = json!({"type": "REF", "data": service});
+        let file = json!({"serverSpecification": server, "endpointSpecification": endpoint});
+        fs::write(dir.join("server"), file.to_string()).expect("a file");
+        run(dir, &["mcp", "put", "server", "-n", namespace]);
+    };
+    let promote = |pattern| run(dir, &["config", "promote", "test", "prod", pattern, "--yes"]);
+    let served = || run_json(dir, &["mcp", "get", "weather", "-n", "prod"])["version"].take();
+    run(dir, &["namespace", "add", "test"]);
+    release("test", "1.0.0", "first");
+    promote("");
+    assert!(!promote("").contains("MCP server weather"));
+    let data_id =
+        run_json(dir, &["config", "ls", "-n", "test", "-g", "mcp-server", "--json"])[0]["dataId"].take();
+    let version = [
+        data_id.as_str().expect("a Data ID"),
+        "-n",
+        "test",
+        "-g",
+        "mcp-server",
+    ];
+    let stored = run(dir, &[&["config", "get"], &version[..]].concat());
+    fs::write(dir.join("server"), stored.replace("first", "corrected")).expect("a file");
+    run(dir, &[&["config", "put"], &version[..], &["server"]].concat());
+    assert!(promote("").contains("not copied: MCP server weather"));
+
+    release("test", "1.1.0", "second");
+    run(dir, &["config", "put", "weather.json", "server", "-n", "test"]);
+    assert!(promote("weather").contains("use the pattern mcp/weather"));
+    assert_eq!(served(), "1.0.0");
+    run(dir, &["config", "get", "weather.json", "-n", "prod"]);
+    promote("mcp/weather");
+    assert_eq!(served(), "1.1.0");
+    node.stop();
+}
+
+#[test]
 fn copied_mcp_server_refers_to_services_of_target_namespace() {
     let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();

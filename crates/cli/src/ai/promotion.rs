@@ -101,7 +101,9 @@ impl Promotion {
             .all(|there| version::compare(&copy.version, &there.version).is_gt());
         let newest = there.iter().rfind(|there| there.state != State::Draft);
         if !is_higher && let Some(duplicate) = find_duplicate(client, &copy, &there).await? {
-            let (kind, to, version) = (kind.as_str(), &self.to, &duplicate.version);
+            let kind = kind.as_str();
+            let to = &self.to;
+            let version = &duplicate.version;
             let served = there.iter().rfind(|there| there.state == State::Online);
             if duplicate.state == State::Offline {
                 self.skipped.push(format!(

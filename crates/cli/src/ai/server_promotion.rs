@@ -5,7 +5,8 @@
 //! - A version that the target has changed is not replaced.
 //! - The target keeps its settings, and the state of its versions.
 //!
-//! The first two rules do not apply to an entry whose name or ID is the pattern of the command.
+//! The first two rules do not apply to an entry whose name or ID is the pattern of the command, unless that pattern also
+//! selects something else. An application often has the name of its MCP server in the Data IDs of its configs.
 
 mod entries;
 
@@ -13,6 +14,7 @@ use std::collections::BTreeSet;
 
 pub(crate) use self::entries::configs_of_matching_entries;
 use self::entries::{Entry, EntryKind, StoredSummary, TargetEntries, version_of_config};
+use crate::arguments::config::PromoteCommand;
 use crate::config::plan::DesiredConfig;
 use crate::output::sanitize_line;
 use client::{Client, Result};
@@ -26,18 +28,25 @@ pub(crate) struct ServerPromotion<'a> {
     from: &'a str,
     to: &'a str,
     pattern: &'a str,
+    /// Whether the pattern also selects ordinary configs, prompts or skills.
+    selects_others: bool,
     target_entries: TargetEntries,
     /// One line for each entry that changes, and for everything that is held back.
     notes: Vec<String>,
 }
 
 impl<'a> ServerPromotion<'a> {
-    pub(crate) fn new(client: &'a mut Client, from: &'a str, to: &'a str, pattern: &'a str) -> Self {
+    pub(crate) fn new(
+        client: &'a mut Client,
+        command: &'a PromoteCommand,
+        selects_prompts_or_skills: bool,
+    ) -> Self {
         ServerPromotion {
             client,
-            from,
-            to,
-            pattern,
+            from: &command.from,
+            to: &command.to,
+            pattern: &command.pattern,
+            selects_others: selects_prompts_or_skills,
             target_entries: TargetEntries::default(),
             notes: Vec::new(),
         }
@@ -46,6 +55,7 @@ impl<'a> ServerPromotion<'a> {
     /// Returns the configs to publish in the target, and the lines for the plan.
     pub(crate) async fn plan(mut self, configs: Vec<DesiredConfig>) -> Result<(Vec<DesiredConfig>, String)> {
         let (mut planned, entries) = entries::group_by_entry(configs);
+        self.selects_others |= !planned.is_empty();
         for (entry, configs) in entries {
             planned.extend(self.plan_entry(&entry, configs).await?);
         }
@@ -77,21 +87,27 @@ impl<'a> ServerPromotion<'a> {
 
         let is_registered =
             is_registered || target.is_registered_by_applications(self.client, self.to).await?;
-        let is_named = [&source.versions.name, &entry.id]
-            .iter()
-            .any(|name| *name == self.pattern);
-        if is_named {
+        let qualified_name = entry.kind.qualified_name(&source.versions.name);
+        let names = [source.versions.name.as_str(), &entry.id, &qualified_name];
+        if names.contains(&self.pattern) && !self.selects_others {
             for config in configs.iter_mut().filter(|_| entry.kind == EntryKind::McpServer) {
                 config.data_id = config.data_id.replacen(&entry.id, &target.entry.id, 1);
                 config.content = config.content.replace(&entry.id, &target.entry.id);
             }
         } else if is_registered || target.entry != *entry {
-            if source.versions != target.versions || target.entry != *entry {
-                self.report_entry_left_alone(&label, is_registered, &target.versions);
+            configs.retain(|config| version_of_config(config).is_some());
+            let has_other_versions = source.versions != target.versions || target.entry != *entry;
+            if has_other_versions || self.changes_target(&configs).await? {
+                self.report_entry_left_alone(&label, &qualified_name, is_registered, &target.versions);
             }
             return Ok(Vec::new());
         } else {
-            self.remove_changed_versions(&label, &mut configs).await?;
+            for version in self.remove_changed_versions(&mut configs).await? {
+                self.notes.push(format!(
+                    "not copied: {label}: version {version} has other content in {}; to replace it, use the pattern {qualified_name}",
+                    self.to
+                ));
+            }
         }
 
         let rule = if is_registered {
@@ -123,7 +139,8 @@ impl<'a> ServerPromotion<'a> {
 
     /// Rewrites an MCP server version to refer to the services of the target namespace.
     fn relocated(&self, group: &str, content: String) -> String {
-        let (source, target) = (NamespaceId::new(self.from), NamespaceId::new(self.to));
+        let source = NamespaceId::new(self.from);
+        let target = NamespaceId::new(self.to);
         mcp::relocate_config_content(group, &content, Some(&source), &target).unwrap_or(content)
     }
 
@@ -153,8 +170,12 @@ impl<'a> ServerPromotion<'a> {
         Ok(false)
     }
 
-    /// Removes the configs of the versions whose content in the target has not come from the source.
-    async fn remove_changed_versions(&mut self, label: &str, configs: &mut Vec<DesiredConfig>) -> Result<()> {
+    /// Removes the configs of the versions whose content in the target has not come from the source, and returns those
+    /// versions.
+    async fn remove_changed_versions(
+        &mut self,
+        configs: &mut Vec<DesiredConfig>,
+    ) -> Result<BTreeSet<String>> {
         let mut changed = BTreeSet::new();
         for config in configs.iter() {
             if let Some(version) = version_of_config(config)
@@ -169,13 +190,7 @@ impl<'a> ServerPromotion<'a> {
             }
         }
         configs.retain(|config| version_of_config(config).is_none_or(|version| !changed.contains(&version)));
-        for version in changed {
-            self.notes.push(format!(
-                "not copied: {label}: version {version} has other content in {}; to replace it, use its name as the pattern",
-                self.to
-            ));
-        }
-        Ok(())
+        Ok(changed)
     }
 
     async fn is_in_source_history(&mut self, config: &DesiredConfig, content: &str) -> Result<bool> {
@@ -189,21 +204,27 @@ impl<'a> ServerPromotion<'a> {
         Ok(false)
     }
 
-    fn report_entry_left_alone(&mut self, label: &str, is_registered: bool, target: &SummaryVersions) {
+    fn report_entry_left_alone(
+        &mut self,
+        label: &str,
+        qualified_name: &str,
+        is_registered: bool,
+        target: &SummaryVersions,
+    ) {
         let reason = if is_registered {
             "applications register it"
         } else {
             "it was created separately"
         };
         self.notes.push(format!(
-            "not copied: {label}: {reason} in {}, where it keeps {}; to copy it, use its name as the pattern",
+            "not copied: {label}: {reason} in {}, where it keeps {}; to copy it, use the pattern {qualified_name}",
             self.to,
             describe_latest(target)
         ));
     }
 
     fn report_kept_states(&mut self, label: &str, source: &SummaryVersions, result: &SummaryVersions) {
-        let (from, to) = (self.from, self.to);
+        let Self { from, to, .. } = *self;
         for version in result
             .offline
             .iter()

@@ -358,7 +358,8 @@ pub(crate) struct PromoteCommand {
     pub(crate) from: String,
     /// ID of the target namespace.
     pub(crate) to: String,
-    /// Promote only Data IDs that contain this string or match this `*` pattern.
+    /// Promote only configs and AI registry entries whose names contain this string or match this `*` pattern.
+    /// `mcp/NAME` and `agent/NAME` select one entry, even if applications register it.
     #[arg(default_value = "", hide_default_value = true)]
     pub(crate) pattern: String,
     /// Reason for the change, recorded in the history.

@@ -48,7 +48,7 @@ pub(super) async fn promote(mut context: Context, command: &PromoteCommand) -> C
             });
         }
     }
-    let servers = ServerPromotion::new(&mut context.client, from, &command.to, pattern);
+    let servers = ServerPromotion::new(&mut context.client, command, ai_promotion.has_matches());
     let (desired_configs, mut notes) = servers.plan(desired_configs).await?;
     notes.push_str(&ai_promotion.describe());
     let replaced_keys = environment_specific_keys(&mut context, [from, &command.to]).await?;

@@ -22,6 +22,14 @@ impl EntryKind {
         }
     }
 
+    /// The pattern that selects only the entry of this kind with that name. No Data ID contains a slash.
+    pub(super) fn qualified_name(self, name: &str) -> String {
+        match self {
+            EntryKind::McpServer => format!("mcp/{name}"),
+            EntryKind::Agent => format!("agent/{name}"),
+        }
+    }
+
     pub(super) fn summary_group(self) -> &'static str {
         match self {
             EntryKind::McpServer => mcp::MCP_SUMMARY_GROUP,
@@ -165,9 +173,11 @@ pub(crate) async fn configs_of_matching_entries(
     let mut found = Vec::new();
     for kind in [EntryKind::McpServer, EntryKind::Agent] {
         let summaries = read_summaries(client, namespace, kind).await?;
-        for StoredSummary { entry, versions, .. } in
-            summaries.iter().filter(|it| wanted.matches(&it.versions.name))
-        {
+        let matches = |summary: &&StoredSummary| {
+            let name = &summary.versions.name;
+            wanted.matches(name) || kind.qualified_name(name) == pattern
+        };
+        for StoredSummary { entry, versions, .. } in summaries.iter().filter(matches) {
             let cards = versions
                 .online
                 .iter()
