@@ -328,6 +328,32 @@ fn moved_provider_keeps_only_the_edits_of_operators() {
 }
 
 #[test]
+fn end_of_maintenance_is_not_reverted_by_its_own_copy() {
+    let ImportedCluster {
+        target,
+        source,
+        remote,
+    } = ImportedCluster::start();
+    target.run_ok(&format!("follow nacos {remote}"));
+    for port in 1..=8 {
+        instance_request(&target, "POST", &format!("port={port}"));
+    }
+    wait_until_blocking("the instances are copied", || weights(&source).len() == 8);
+    target.run_ok("machine offline 127.0.0.1:1 --yes");
+    wait_until_blocking("the maintenance is copied", || weights(&source).len() == 7);
+    instance_request(&target, "DELETE", "port=1");
+    wait_until_blocking("the deregistration is copied", || {
+        !source.run_ok("machine get 127.0.0.1").contains("127.0.0.1:1 ")
+    });
+
+    target.run_ok("machine online 127.0.0.1:1");
+    instance_request(&target, "POST", "port=1");
+    wait_until_blocking("the instance is online on both sides", || {
+        weights(&source).len() == 8 && weights(&target).len() == 8
+    });
+}
+
+#[test]
 fn prune_deletes_a_healthy_instance_only_with_yes() {
     let ImportedCluster {
         target,

@@ -29,7 +29,8 @@ const LISTING_GAP_MAX: Duration = Duration::from_millis(1_500);
 pub enum InstanceAuthor {
     /// An operator, so they are written as an override.
     Operator,
-    /// Its application, so existing overrides stay in effect, unless they would enable a disabled instance.
+    /// Its application, so existing overrides stay in effect, unless they change whether it is enabled. An operator's
+    /// decision about that has been copied before, so such an override is one that the sync wrote for a maintenance.
     Application,
     /// Either of them, so overrides are replaced only if they hide the values.
     Unknown,
@@ -146,7 +147,7 @@ impl RemoteRegistry {
             Some(new),
         ) = (&listed_state, new_version)
             && keeps_overrides
-            && (is_enabled(new) || !is_enabled(current))
+            && is_enabled(new) == is_enabled(current)
         {
             return Ok(());
         }
