@@ -353,10 +353,11 @@ async fn history(
     let rows: Vec<_> = versions
         .iter()
         .map(|version| {
-            let time = version
-                .at
-                .parse()
-                .map_or_else(|_| version.at.clone(), format_date_time);
+            let time = match version.at.parse() {
+                Ok(0) => String::new(),
+                Ok(at_ms) => format_date_time(at_ms),
+                Err(_) => version.at.clone(),
+            };
             let operation = match version.operation.as_str() {
                 "I" => "insert",
                 "U" => "update",

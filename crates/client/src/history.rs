@@ -31,7 +31,7 @@ pub struct Version {
     /// Whether the change affected a gray version, such as a beta version.
     #[serde(rename = "isVariant")]
     pub is_gray: bool,
-    /// Time of the change, as formatted by the server.
+    /// Time of the change, as formatted by the server; `0` if it has expired from the history.
     pub at: String,
     /// Author of the change.
     pub user: String,
@@ -77,6 +77,7 @@ impl Client {
             versions.push(Version {
                 id: number.to_string(),
                 operation: "U".to_owned(),
+                at: "0".to_owned(),
                 message: "the content before the oldest change in the history".to_owned(),
                 ..Version::default()
             });

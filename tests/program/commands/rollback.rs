@@ -51,6 +51,18 @@ fn rollback_after_a_gray_release_is_refused() {
 }
 
 #[test]
+fn rollback_reverts_a_promotion_through_the_api_of_nacos() {
+    let server = TestServer::start();
+    publish(&server, &["good"]);
+    server.write("gray", "bad");
+    server.run_ok("config put a gray --ips 10.0.0.1");
+    publish(&server, &["bad"]);
+    server.send_admin_request("DELETE", "/v1/cs/configs?dataId=a&group=DEFAULT_GROUP&beta=true");
+    server.run_ok("config rollback a");
+    assert_eq!(server.run_ok("config get a"), "good");
+}
+
+#[test]
 fn rollback_of_a_recreation_names_the_deletion() {
     let server = TestServer::start();
     publish(&server, &["first"]);
