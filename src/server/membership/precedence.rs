@@ -25,6 +25,9 @@ pub(super) enum Verdict<'a> {
 /// The criteria for a cluster, most important first.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
+    /// A node that has lost its disk can bootstrap an empty cluster, and be ready before the others start. Unless a
+    /// minority was restored or recovered, it must not shut out the majority.
+    is_not_outvoted: bool,
     is_ready_majority: bool,
     /// A ready node stays ready, so any other winner would be a second cluster that serves applications.
     is_ready: bool,
@@ -33,12 +36,23 @@ struct Rank {
     has_majority: bool,
 }
 
+fn is_in_majority(node: &NodeDescription, nodes: &[&NodeDescription], member_count: usize) -> bool {
+    let cluster = node.identity.cluster_id;
+    let members = nodes.iter().filter(|other| other.identity.cluster_id == cluster);
+    members.count() > member_count / 2
+}
+
 fn rank(node: &NodeDescription, nodes: &[&NodeDescription], member_count: usize) -> Rank {
     let cluster = node.identity.cluster_id;
     let members = || nodes.iter().filter(|other| other.identity.cluster_id == cluster);
-    let has_majority = members().count() > member_count / 2;
+    let has_majority = is_in_majority(node, nodes, member_count);
+    let is_majority_known = nodes
+        .iter()
+        .any(|other| is_in_majority(other, nodes, member_count));
+    let is_successor = members().any(|member| member.identity.former_cluster_id.is_some());
     let is_ready = members().any(|member| member.has_been_ready);
     Rank {
+        is_not_outvoted: has_majority || is_successor || !is_majority_known,
         is_ready_majority: is_ready && has_majority,
         is_ready,
         has_not_yielded: members().all(|member| !member.has_yielded),

@@ -21,6 +21,8 @@ enum Data {
     /// Made the only member of a new cluster after it belonged to the abandoned one.
     Recovered,
     Abandoned,
+    /// Bootstrapped by a node that had lost its disk. It stays ready beside the winner, so `all_cases` omits it.
+    Bootstrapped,
 }
 
 #[derive(Clone, Debug)]
@@ -41,6 +43,7 @@ impl Node {
             Data::Restored => (new_cluster, CURRENT),
             Data::Recovered => (new_cluster, ABANDONED),
             Data::Abandoned => (ABANDONED, None),
+            Data::Bootstrapped => (new_cluster, None),
         };
         let description = NodeDescription {
             identity: Identity {
@@ -246,4 +249,28 @@ fn restored_node_wins_only_if_the_majority_is_not_ready() {
     assert_eq!(beside.ready_cluster(), CURRENT);
     together.start(&[0, 1, 2]);
     assert_eq!(together.ready_cluster(), together.0[2].cluster());
+}
+
+#[test]
+fn majority_becomes_ready_beside_a_node_that_has_bootstrapped_a_cluster() {
+    for order in ORDERS {
+        let mut members = Members::new([Data::Bootstrapped, Data::Current, Data::Current]);
+        for started in order {
+            members.0[started].is_running = true;
+            for position in [started, 0, 1, 2] {
+                if members.0[position].is_running {
+                    members.evaluate(position);
+                }
+            }
+        }
+        let majority = &members.0[1..];
+        assert!(
+            majority.iter().all(|node| node.description.has_been_ready),
+            "{members:?}"
+        );
+
+        members.0.iter_mut().for_each(Node::stop);
+        members.start(&[1, 2, 0]);
+        assert_eq!(members.ready_cluster(), CURRENT, "{members:?}");
+    }
 }
