@@ -81,6 +81,7 @@ impl Observers {
         let dir = settings.storage.dir.clone();
         let state = Arc::clone(reader);
         let discovery = discovery::open_registry(node, dir, state, on_events, Arc::clone(capacity)).await?;
+        discovery::apply_feature_level(&discovery, reader);
         let state = Arc::clone(reader);
         let switched = Arc::clone(&discovery);
         let switches = run_blocking(move || SwitchStore::open(state, switched)).await??;
@@ -116,7 +117,7 @@ impl Observers {
         let parts = self.clone();
         Box::new(move |events| {
             parts.capacity.set_config_bytes(parts.reader.config_bytes());
-            discovery::on_change(&parts.discovery, &events);
+            discovery::on_change(&parts.discovery, &parts.reader, &events);
             parts.checks.on_change(&events);
             parts.switches.on_change(&events);
             parts.hooks.on_change(&events);

@@ -59,6 +59,11 @@ impl Registry {
         }
     }
 
+    /// Sets whether every member exempts the records that have a keeper from a tombstone.
+    pub fn set_peers_exempt_owners(&mut self, are_exempt: bool) {
+        self.peers_exempt_owners = are_exempt;
+    }
+
     /// Whether a registration is kept only because its client may return.
     pub(super) fn is_placeholder(&self, record: &Record) -> bool {
         if record.origin == self.local_origin {
@@ -157,7 +162,13 @@ impl Registry {
             return None;
         }
 
+        // Version 0.7 would hide the other owners, so it gets only the tombstones that it writes itself.
+        let hides_owner =
+            !self.peers_exempt_owners && others.clone().any(|record| !self.is_placeholder(record));
+        let has_other_http_client = others.clone().any(|record| record.owner == Owner::Heartbeats);
         match (reason, owner) {
+            (EndReason::OwnerGone, _) if hides_owner => None,
+            (EndReason::Deregistration, Owner::Heartbeats) if hides_owner && !has_other_http_client => None,
             (EndReason::Deregistration, Owner::Heartbeats) => {
                 let is_known = ending.is_some() || newest_other.is_some();
                 let is_repeated = entry.winning_record().is_some_and(Record::ends_heartbeats);

@@ -83,6 +83,7 @@ features! {
     OutdatedSchedules = 8, "A scheduled proposal loses its schedule as soon as it becomes outdated";
     InheritedOverrides = 8, "The remote registry decides whether a persistent instance that moves stays offline";
     FinalSyncPhases = 8, "A sync that is finishing cannot be paused or resumed";
+    ExemptOwners = 8, "An instance that shared its address with another does not return from a node that is lost afterwards";
 }
 
 impl Feature {
