@@ -36,12 +36,22 @@ fn maintenance_leaves_each_instance_as_it_was() {
     send(&node, "POST", "released", "enabled=false");
     send(&node, "PUT", "released", "enabled=true");
     send(&node, "POST", "standby", "enabled=false&ephemeral=false");
-    let listed = || ["plain", "released", "standby"].map(|service| is_listed(&node, service));
+    send(&node, "POST", "redeployed", "");
+    send(&node, "PUT", "redeployed", "weight=2");
+    let listed = || ["plain", "released", "standby", "redeployed"].map(|service| is_listed(&node, service));
 
     run(dir.path(), &["machine", "offline", ADDRESS, "--yes"]);
-    assert_eq!(listed(), [false; 3]);
+    assert_eq!(listed(), [false; 4]);
+    send(&node, "POST", "redeployed", "enabled=false");
     run(dir.path(), &["machine", "online", ADDRESS]);
-    assert_eq!(listed(), [true, true, false]);
+    assert_eq!(listed(), [true, true, false, false]);
+
+    run(
+        dir.path(),
+        &["machine", "offline", ADDRESS, "--yes", "--for", "1m"],
+    );
+    wait_until_blocking("the end of the maintenance", || is_listed(&node, "plain"));
+    wait_until_blocking("the earlier states", || listed() == [true, true, false, false]);
     node.stop();
 }
 

@@ -55,8 +55,8 @@ pub struct InstanceOverride {
     pub until_ms: Option<i64>,
     /// Whether the instance was taken offline for maintenance, without a time limit. Requires feature level 7.
     pub is_maintenance: bool,
-    /// Whether an override had enabled the instance before its maintenance, and does so again afterwards. Requires
-    /// feature level 8.
+    /// Whether an operator has enabled the instance, so that it is enabled again after a maintenance. Requires feature
+    /// level 8.
     pub was_enabled: bool,
     /// Whether a sync has copied these values from a remote list, which does not show whether an operator or the
     /// application has set them. Any other change clears it. Requires feature level 8.

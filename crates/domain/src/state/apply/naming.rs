@@ -363,11 +363,31 @@ impl State {
         before: &InstanceOverride,
         patch: &OverridePatch,
     ) -> Result<InstanceOverride, ApplyError> {
+        let mut after = self.patch_enabled(pending, service, endpoint, before, patch)?;
+        // An update that omits `enabled` also sets it, but is no decision about a later, disabled registration.
+        let is_explicit = patch.enabled == Some(true) && patch.intent == EnableIntent::Explicit;
+        let enables_persistent = before.enabled == Some(true)
+            && self
+                .read_persistent_instance(pending, service, endpoint)?
+                .is_some();
+        let was_enabled = before.was_enabled || is_explicit || enables_persistent;
+        let is_relevant = after.enabled == Some(true) || after.outlives_instance();
+        after.was_enabled =
+            was_enabled && is_relevant && Feature::ReversibleMaintenance.is_enabled_at_level(self.level);
+        Ok(after)
+    }
+
+    /// Applies a patch, and removes the `enabled` override if the instance is online without it.
+    fn patch_enabled(
+        &self,
+        pending: &mut PendingChanges,
+        service: &ServiceKey,
+        endpoint: &Endpoint,
+        before: &InstanceOverride,
+        patch: &OverridePatch,
+    ) -> Result<InstanceOverride, ApplyError> {
         let is_reversible = Feature::ReversibleMaintenance.is_enabled_at_level(self.level);
         let mut after = before.with_patch(patch);
-        let was_enabled = before.was_enabled || before.enabled == Some(true);
-        after.was_enabled = is_reversible && was_enabled && after.outlives_instance();
-
         let is_brought_online = before.enabled == Some(false) && after.enabled == Some(true);
         if !is_brought_online || !Feature::InstanceRelease.is_enabled_at_level(self.level) {
             return Ok(after);
