@@ -1,11 +1,14 @@
 //! Services and their instances.
 
+mod heartbeats;
+
 use std::time::Duration;
 
 use http::Method;
 use serde::Serialize;
 use serde_json::Value;
 
+use self::heartbeats::Heartbeats;
 use super::{Client, ClientError, ResourceKey, Result, first_field_as_string, parse_page};
 use domain::model::address;
 
@@ -301,10 +304,24 @@ impl Client {
     /// # Errors
     /// The server rejects the request or does not respond.
     pub async fn may_have_heartbeats(&mut self, key: ResourceKey<'_>, instance: &Instance) -> Result<bool> {
-        const PAGE_SIZE: &str = "500";
         if instance.healthy == "false" {
             return Ok(false);
         }
+        let Some(first) = self.heartbeats(key, instance).await? else {
+            return Ok(true);
+        };
+        if first.are_recent() {
+            return Ok(true);
+        }
+        // The clock of this machine may be wrong, or the node that got the heartbeats may just have stopped.
+        tokio::time::sleep(first.time_until_next()).await;
+        let second = self.heartbeats(key, instance).await?;
+        Ok(second.is_none_or(|second| second.are_newer_than(&first)))
+    }
+
+    /// What the console's list says about the heartbeats of an instance; `None` if it does not have the instance.
+    async fn heartbeats(&mut self, key: ResourceKey<'_>, instance: &Instance) -> Result<Option<Heartbeats>> {
+        const PAGE_SIZE: &str = "500";
         for page_number in 1..=u64::from(u16::MAX) {
             let page_text = page_number.to_string();
             let mut params = service_params(key);
@@ -324,7 +341,7 @@ impl Client {
                 row["ip"] == instance.ip && first_field_as_string(row, &["port"]) == instance.port
             };
             if let Some(row) = rows.find(is_wanted) {
-                return Ok(has_recent_heartbeat(row));
+                return Ok(Some(Heartbeats::parse(row)));
             }
             if page["pagesAvailable"]
                 .as_u64()
@@ -333,7 +350,7 @@ impl Client {
                 break;
             }
         }
-        Ok(true)
+        Ok(None)
     }
 
     async fn change_instance(&mut self, verb: Method, params: &[(&str, &str)]) -> Result<()> {
@@ -439,16 +456,4 @@ fn parse_instance(row: &Value) -> Instance {
         metadata: row.get("metadata").cloned().unwrap_or_default(),
         site: first_field_as_string(row, &["site"]),
     }
-}
-
-/// Whether an instance in the console's list has missed fewer than three heartbeats. Its timeout can be much longer.
-fn has_recent_heartbeat(instance: &Value) -> bool {
-    const DEFAULT_INTERVAL_MS: u64 = 5_000;
-    let Some(last_ms) = instance["lastBeatMs"].as_u64() else {
-        return false;
-    };
-    let interval_ms = instance["instanceHeartBeatInterval"].as_u64().unwrap_or_default();
-    let silence_max_ms = interval_ms.max(DEFAULT_INTERVAL_MS).saturating_mul(3);
-    let now = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
-    now.as_millis() < u128::from(last_ms.saturating_add(silence_max_ms))
 }
