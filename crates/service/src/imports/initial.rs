@@ -58,6 +58,12 @@ impl ImportJobs {
             };
             let name = source.to_string();
             let options = initial_options(&source);
+            // Version 0.6 stored no sync base. Without one, the changes in this cluster would look like newer data.
+            let database = options.registry.as_ref().map(RegistryAddress::id);
+            let bases = self.importer.sync.follow.load_last_synced_state().await?;
+            if bases.iter().all(|base| Some(base.registry) != database) {
+                return Ok(None);
+            }
             let report = self.preview_unlisted(source, options).await?;
             let is_written = |outcome| matches!(outcome, Outcome::Created | Outcome::Changed);
             let written = report
@@ -67,8 +73,8 @@ impl ImportJobs {
             let mut configs = written.filter(|(item, _)| item.starts_with("config "));
             Ok(configs.next().map(|(first, _)| {
                 format!(
-                    "{name} has changes that were never imported, such as {first}: copy them with `rnacos import mysql URL \
-                     --policy overwrite`, or set RNACOS_INIT_DATA=none to ignore the database"
+                    "{name} has changes that were never imported, such as {first}: review them with `rnacos import mysql URL \
+                     --policy overwrite --dry-run`, or set RNACOS_INIT_DATA=none to ignore the database"
                 )
             }))
         })
