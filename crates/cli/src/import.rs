@@ -15,6 +15,7 @@ use self::report::{output, print_conflicts};
 use self::sources::ImportOrigin;
 use crate::arguments::import::{ConflictPolicyArg, ImportCommand, MigrationOptions};
 use crate::last_synced::{self, NamedRegistry};
+use crate::output::warn;
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure};
 use client::{Client, ClientError};
@@ -79,9 +80,18 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
     }
     let is_whole = matches!(origin, ImportOrigin::LiveServer(..)) && report.abort_reason.is_none();
     if is_whole || !how.dry_run {
-        let here = config_md5s(&mut import.client, &report)
-            .await
-            .inspect_err(|_| print_conflicts(&report))?;
+        let here = match config_md5s(&mut import.client, &report).await {
+            // An imported administrator closes the admin API to this command.
+            Err(ClientError::NotAllowed(reason)) if !how.dry_run => {
+                warn(format_args!(
+                    "the imported configs were not compared with the source: {reason}"
+                ));
+                return Ok(
+                    output(&report, context.json, false).with_failure_exit_code(report.is_incomplete())
+                );
+            }
+            listed => listed.inspect_err(|_| print_conflicts(&report))?,
+        };
         if !how.dry_run {
             report.compare_with_target(|name| here.get(name));
         }
@@ -373,7 +383,7 @@ pub(crate) fn finish_report(read: Result<(), Failure>, mut report: Report) -> Re
 pub(crate) async fn config_md5s(
     client: &mut Client,
     report: &Report,
-) -> Result<BTreeMap<ItemName, String>, Failure> {
+) -> client::Result<BTreeMap<ItemName, String>> {
     let namespaces: BTreeSet<_> = report.md5s.keys().map(|name| &name.namespace).collect();
     let mut there = BTreeMap::new();
     for namespace in namespaces {

@@ -110,7 +110,7 @@ fn off_boarding_names_remaining_tokens_and_failing_schedules() {
     };
     let by_ann = schedule(&ann, "a.yaml");
     let by_pipeline = schedule(&pipeline, "b.yaml");
-    assert!(!server.run_ok("config proposals").contains("will fail"));
+    assert_eq!(server.run("config proposals").stderr, "");
 
     let lock = "/nacos/v3/console/rnacos/access/users/lock?username=ann&locked=true";
     let warnings = warnings_of(&server, "PUT", lock);
@@ -130,10 +130,8 @@ fn off_boarding_names_remaining_tokens_and_failing_schedules() {
 
     let warnings = warnings_of(&server, "DELETE", &format!("{TOKENS_PATH}?name=pipeline"));
     assert!(warnings.ends_with(&format!("again: {by_pipeline}")), "{warnings}");
-    let list = server
-        .run("config proposals")
-        .assert_exit(0, "no longer allowed to publish it");
-    assert_eq!(list.matches("will fail").count(), 2, "{list}");
+    let warnings = server.run("config proposals").stderr;
+    assert_eq!(warnings.matches("so it will fail").count(), 2, "{warnings}");
 }
 
 #[test]

@@ -144,11 +144,9 @@ pub(super) async fn list(mut context: Context) -> CommandResult {
             state = format!("{state}, scheduled for {} UTC", format_date_time(schedule.at_ms));
         }
         if let Some(reason) = proposal.schedule_warning {
-            state = format!("{state}, will fail");
             warn(format!("proposal {}: {reason}", proposal.id));
         }
         if let Some(reason) = proposal.error.filter(|reason| !reason.is_empty()) {
-            state = format!("{state}, schedule failed");
             warn(format!(
                 "proposal {} was not published on schedule: {reason}",
                 proposal.id
