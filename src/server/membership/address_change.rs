@@ -19,8 +19,12 @@ pub(crate) async fn announce_address(handle: Handle, transport: Transport, addre
     loop {
         let status = handle.status();
         let id = status.identity.id;
+        let members = &status.raft.configuration.members;
+        // A single node can ask nobody until it has elected itself.
+        let can_ask = status.leads() || members.len() > 1;
         // A node that is not a member yet has nothing to correct: joining sets the address.
-        if let Some(own) = status.raft.configuration.members.get(&id)
+        if let Some(own) = members.get(&id)
+            && can_ask
             && own.incarnation == status.identity.incarnation
             && own.address != address
         {
