@@ -12,7 +12,7 @@ use std::process::{Command, Output, Stdio};
 use std::sync::{Mutex, MutexGuard, mpsc};
 
 use loadtest::child_process::Child;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -264,6 +264,10 @@ impl Node {
     /// Suspends the process while `meanwhile` runs.
     pub fn suspend_during<T>(&self, meanwhile: impl FnOnce() -> T) -> T {
         self.process().signal(Signal::STOP).expect("it runs");
+        // The signal is asynchronous: on a busy machine, other threads would still read a request.
+        let id = i32::try_from(self.process().pid()).ok().and_then(Pid::from_raw);
+        let options = WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
+        waitid(WaitId::Pid(id.expect("a process ID")), options).expect("it stops");
         let result = meanwhile();
         self.process().signal(Signal::CONT).expect("it runs");
         result
