@@ -58,6 +58,23 @@ mod tests {
     use super::*;
 
     #[test]
+    fn copy_keeps_the_providers_of_the_target() {
+        let kept = |copied, existing| keep_providers(copied, existing);
+        assert_eq!(kept("pay", "shop,pay").as_deref(), Some("shop,pay"));
+        assert_eq!(kept("shop,pay", "pay").as_deref(), Some("shop,pay"));
+        assert_eq!(kept("shop", "pay").as_deref(), Some("pay,shop"));
+        assert_eq!(kept("a: 1", "pay"), None);
+        assert_eq!(kept("pay", "a: 1"), None);
+    }
+
+    #[test]
+    fn only_interfaces_in_their_group_are_mappings() {
+        assert!(is_mapping_name("mapping", "com.example.OrderService"));
+        assert!(!is_mapping_name("mapping", "routes.yaml"));
+        assert!(!is_mapping_name("DEFAULT_GROUP", "com.example.OrderService"));
+    }
+
+    #[test]
     fn merge_returns_union_without_duplicates() {
         assert_eq!(
             merge_application_lists("order,pay", "shop, order,"),

@@ -10,7 +10,8 @@
 pub(super) mod compat;
 mod properties;
 
-use super::{Sources, value_parsers};
+use super::Sources;
+use super::value_parsers::{self, is_false, is_true};
 
 /// How a Nacos variable is handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -348,14 +349,6 @@ pub fn nacos_variables_markdown() -> String {
 
 fn is_set(_: &str) -> bool {
     true
-}
-
-fn is_true(text: &str) -> bool {
-    value_parsers::parse_boolean(text) == Ok(true)
-}
-
-fn is_false(text: &str) -> bool {
-    value_parsers::parse_boolean(text) == Ok(false)
 }
 
 fn has_multiple_entries(text: &str) -> bool {

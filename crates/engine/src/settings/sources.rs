@@ -184,7 +184,7 @@ impl Sources {
 
     pub(super) fn is_nacos_mode(&self) -> bool {
         self.value(super::nacos::compat::MODE_SETTING)
-            .is_some_and(|it| value_parsers::parse_boolean(&it) == Ok(true))
+            .is_some_and(|value| value_parsers::is_true(&value))
     }
 
     /// Adds a value with a lower precedence than all present ones.

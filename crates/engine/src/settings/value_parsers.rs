@@ -147,6 +147,14 @@ pub fn parse_boolean(value: &str) -> ParseResult<bool> {
     }
 }
 
+pub(super) fn is_true(value: &str) -> bool {
+    parse_boolean(value) == Ok(true)
+}
+
+pub(super) fn is_false(value: &str) -> bool {
+    parse_boolean(value) == Ok(false)
+}
+
 pub(super) fn parse_ip_address(value: &str) -> ParseResult<IpAddr> {
     if value.eq_ignore_ascii_case("localhost") {
         return Ok(IpAddr::V4(Ipv4Addr::LOCALHOST));

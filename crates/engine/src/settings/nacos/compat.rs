@@ -182,7 +182,7 @@ fn is_standalone(sources: &Sources, nacos: &Properties) -> bool {
     sources.value("MODE").is_some_and(|mode| mode == "standalone")
         || nacos
             .get(&["nacos.standalone"])
-            .is_some_and(|it| value_parsers::parse_boolean(&it.value) == Ok(true))
+            .is_some_and(|property| value_parsers::is_true(&property.value))
 }
 
 fn has_explicit_topology(sources: &Sources, nacos: &Properties) -> bool {

@@ -3,7 +3,8 @@
 use std::net::IpAddr;
 
 use super::super::properties::Properties;
-use crate::settings::{Sources, value_parsers};
+use crate::settings::Sources;
+use crate::settings::value_parsers::{is_false, is_true};
 
 /// A protection of Nacos, and the settings that give it to this server.
 struct Protection {
@@ -37,7 +38,7 @@ const PROTECTIONS: &[Protection] = &[
     },
     Protection {
         names: &["nacos.remote.server.rpc.tls.compatibility"],
-        is_on: |text| value_parsers::parse_boolean(text) == Ok(false),
+        is_on: is_false,
         switch: Some(GRPC_TLS),
         effect: "rejects gRPC without TLS",
         replacements: &["RNACOS_GRPC_TLS_REQUIRED"],
@@ -110,10 +111,6 @@ const HTTP_TLS_PROTECTIONS: &[Protection] = &[
         replacements: &["RNACOS_TLS_CLIENT_CA_FILE"],
     },
 ];
-
-fn is_true(text: &str) -> bool {
-    value_parsers::parse_boolean(text) == Ok(true)
-}
 
 fn is_specific_address(text: &str) -> bool {
     let address = text.trim_matches(['[', ']']).parse::<IpAddr>();
