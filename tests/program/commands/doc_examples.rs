@@ -9,9 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use tempfile::TempDir;
 
-use super::run::run;
 use support::process::{Node, run_and_capture_output};
-use support::wait::wait_until_blocking;
 
 /// Guides whose examples need other software. The suites in `tests/suites` run them.
 const GUIDES_TESTED_BY_SUITES: [&str; 5] = [
@@ -82,19 +80,10 @@ fn extract_script(page: &str) -> String {
 fn run_script(script: &str, page: &Path) {
     let directory = TempDir::new().expect("a directory");
     let directory = directory.path();
-    // The examples of the admin API send no token, which works only until an administrator exists.
-    let has_administrator = !page.ends_with("http-api.md");
-    let password = if has_administrator {
-        "RNACOS_INIT_ADMIN_PASSWORD=only-for-tests\n"
-    } else {
-        ""
-    };
-    let node = Node::start_with_settings(directory, password).ready();
+    // A page must create the administrator itself if it needs one, as its readers have none either.
+    let node = Node::start_with_settings(directory, "").ready();
     let port = node.http_address().port();
     node.wait_for_feature_level();
-    wait_until_blocking("the administrator exists", || {
-        !has_administrator || run(directory, &["user", "list"]).contains("nacos")
-    });
 
     fs::write(directory.join(".curlrc"), "fail\nsilent\nshow-error\n").expect("a file");
     let settings = fs::read_to_string(directory.join("env")).expect("settings");
