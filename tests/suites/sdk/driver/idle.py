@@ -3,17 +3,20 @@
 import collections
 import concurrent.futures
 import contextlib
+import itertools
 import threading
 import time
 
 from cases_naming_faults import resubscribe_timeout
 from client import Client
-from cluster import Cluster
 from harness import Key, Run
-from idle_report import new_log_lines, report, title
-from idle_steps import SOMEBODY, require_logins
-from naming import Service, has, instance, instance_request, registry, wait_on_all_nodes
-from testkit import certificate, check, parallel
+from idle_checks import CHECKS, WATCHED
+from idle_cluster import HOSTS, Installation, enter_network
+from idle_origins import ORIGINS
+from idle_report import new_log_lines, report
+from idle_steps import QUIET, SOMEBODY, require_logins
+from naming import Service, has, instance, instance_request, listed, registry, wait_on_all_nodes
+from testkit import certificate, check, parallel, wait
 
 # The default SDKs.
 USUAL = ("java3", "go", "python3", "node", "rust")
@@ -23,14 +26,14 @@ APPLIED = 2
 # its records gives no lists, so that clients can register again.
 RETURNED = 20
 # This config and this service change after each step.
-CONFIG = Key("idle.yaml", "IDLE")
-SERVICE = Service("idle", "IDLE")
+CONFIG = Key(WATCHED["dataId"], WATCHED["group"])
+SERVICE = Service(WATCHED["serviceName"], WATCHED["group"])
 # Exceptions that indicate a failure of the server or an SDK.
 TROUBLE = (RuntimeError, OSError)
 
-# `sdk` is None if the step itself failed. `wrong` has a line for each thing that does not work, `logs` the latest lines
-# of each log.
-Failure = collections.namedtuple("Failure", "nodes sdk step wrong logs")
+# `sdk` is None for a failure of the servers. `wrong` has a line for each thing that does not work, `logs` the latest
+# lines of each log.
+Failure = collections.namedtuple("Failure", "site sdk step wrong logs")
 
 
 class Application:
@@ -119,9 +122,11 @@ class Application:
 class Site:
     """One cluster with its applications."""
 
-    def __init__(self, sdks, count, steps, scratch, options, ended):
-        self.scratch = scratch / str(count)
+    def __init__(self, sdks, origin, count, steps, scratch, options, ended):
+        self.origin = origin
         self.count = count
+        self.title = f"{origin}/{count}"
+        self.scratch = scratch / f"{origin}-{count}"
         self.options = options
         self.patience = options.patience
         self.steps = steps
@@ -134,8 +139,12 @@ class Site:
         self.failures = []
         # Lengths of the logs when the step began.
         self.logs = {}
+        # For each node, the number of log lines that `unread_lines` has returned.
+        self.lines_read = collections.Counter()
 
     def run(self):
+        if self.ended.is_set():
+            return
         with contextlib.ExitStack() as cleanup:
             try:
                 began = time.monotonic()
@@ -152,23 +161,39 @@ class Site:
         settings, self.tls, self.environment = {}, {}, {}
         self.scratch.mkdir()
         if any(name == "certificate" for name, *_ in self.steps):
-            server, client = (certificate(self.scratch, name, authority="ca") for name in ("server", "client"))
+            server = self.issue_certificate("server")
+            client = self.issue_certificate("client")
             settings["RNACOS_GRPC_TLS_CERT_FILE"], settings["RNACOS_GRPC_TLS_KEY_FILE"] = server
             self.tls = {"ca": str(self.scratch / "ca.pem"), "certificate": client[0], "key": client[1]}
             self.environment = trust(self.tls["ca"])
             # Clients that would fall back to clear text are rejected.
             settings["RNACOS_GRPC_TLS_REQUIRED"] = str(all(one.sdk.tls for one in self.applications)).lower()
-        cluster = Cluster(self.options.server, self.scratch / "servers", self.count, True, False, **settings)
-        self.cluster = cleanup.enter_context(cluster)
-        self.request = cluster.nodes[0].request
+        self.cluster = Installation(self.options.server, self.scratch / "servers", **settings)
+        cleanup.push(self.cluster)
+        ORIGINS[self.origin](self.cluster)
+        if self.count > 1:
+            self.cluster.grow()
+        self.request = self.cluster.first.request
         for application in self.applications:
             cleanup.callback(application.end)
         self.login = self.cluster.user("applications", "public:IDLE:*", "rw")
         self.cluster.user(SOMEBODY, "elsewhere:*:*", "r")
+        self.cluster.publish(*QUIET, "good")
         if not any(name == "logins" for name, *_ in self.steps):
             require_logins(self)
         self.change("begin")
+        self.start_applications()
+
+    def start_applications(self):
+        """Starts or replaces all applications. After a restore, nodes refuse new subscribers at first."""
+        unknown = Service("unknown", "IDLE")
+        wait("lists", lambda: all(listed(node, unknown) == [] for node in self.cluster.nodes))
         parallel(self.replace, self.applications)
+
+    def issue_certificate(self, name):
+        """The certificate outlasts the days that a step skips."""
+        addresses = ",".join(f"IP:{host}" for host in HOSTS.values())
+        return certificate(self.scratch, name, addresses, authority="ca", days=365)
 
     def take(self, name, act, reconnects):
         """Runs a step and checks the result. Returns whether the next step can run."""
@@ -192,6 +217,8 @@ class Site:
         change = f"after {self.step}"
         self.change(change)
         parallel(lambda application: self.judge_one(application, change, outage), self.applications)
+        if wrong := [line for server_check in CHECKS for line in server_check(self)]:
+            self.failed(None, wrong)
 
     def judge_one(self, application, change, outage):
         began = time.monotonic()
@@ -219,20 +246,26 @@ class Site:
     def failed(self, sdk, wrong):
         if self.ended.is_set():
             return
-        self.say(f"{sdk.name if sdk else 'the step':8} FAILED {'; '.join(wrong)}")
+        self.say(f"{sdk.name if sdk else 'servers':8} FAILED {'; '.join(wrong)}")
         logs = {path: new_log_lines(path, self.logs.get(path, 0)) for path in self.log_files(sdk.name if sdk else ".")}
-        self.failures.append(Failure(self.count, sdk, self.step, wrong, logs))
+        self.failures.append(Failure(self, sdk, self.step, wrong, logs))
 
     def log_files(self, application="*"):
         """The logs of the nodes and of an application; of all if none is given."""
         return sorted([*self.scratch.glob(f"{application}/client.stderr"), *self.scratch.glob("servers/*/server.log")])
+
+    def unread_lines(self, node):
+        """The complete lines that a node has logged since the last call."""
+        lines = node.logged.split("\n")[self.lines_read[node] : -1]
+        self.lines_read[node] += len(lines)
+        return lines
 
     def applications_at(self, node):
         ports = [port for one in self.applications if one.is_up for port in one.run.process.ports()]
         return ports.count(node.port) + ports.count(node.grpc_port)
 
     def say(self, text):
-        print(f"{title(self.count):7} {self.step:14} {text}", flush=True)
+        print(f"{self.title:18} {self.step:14} {text}\n", end="", flush=True)
 
 
 def trust(ca):
@@ -252,10 +285,12 @@ def trust(ca):
 
 
 def run(suite, sdks, steps, counts, options):
-    """Runs all steps on one node and on three at the same time."""
+    """Runs all steps for each origin, on one node and on three."""
+    enter_network()
     ended = threading.Event()
-    sites = [Site(sdks, count, steps, suite.folder, options, ended) for count in counts]
-    with concurrent.futures.ThreadPoolExecutor(len(sites)) as pool:
+    work = itertools.product(options.origin, counts)
+    sites = [Site(sdks, origin, count, steps, suite.folder, options, ended) for origin, count in work]
+    with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
         runs = [pool.submit(site.run) for site in sites]
         try:
             for one in runs:
@@ -263,6 +298,6 @@ def run(suite, sdks, steps, counts, options):
         except KeyboardInterrupt:
             ended.set()
             raise
-    report(sites, steps, options.idle)
+    report(sites, steps)
     for site in sites:
-        suite.expect(not site.failures, f"idle applications on {title(site.count)}")
+        suite.expect(not site.failures, f"idle applications on {site.title}")

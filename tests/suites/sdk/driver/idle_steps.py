@@ -1,22 +1,29 @@
 """Operator actions while applications are idle. Each step gets a `Site`, and must not disturb its applications."""
 
 import base64
+import random
 import secrets
 import ssl
 import time
 from functools import partial
 
-from testkit import certificate, equal, eventually
+from harness import Key
+from testkit import equal, eventually
 
 # The setting that the last steps change.
 TOKEN_SECRET = "RNACOS_TOKEN_SECRET_KEY"
 # A second user, not used by the applications, with a role of the same name.
 SOMEBODY = "somebody"
+# A config that is published at the beginning, and then left alone.
+QUIET = Key("quiet.yaml", "IDLE")
 
 
 def require_logins(site):
-    """Client authentication is enabled."""
-    site.request("PUT", "/v3/console/rnacos/access/required", required="true")
+    """Client authentication is enabled, unless the origin has it. Then the first backup is created."""
+    if not site.cluster.requires_logins:
+        site.request("PUT", "/v3/console/rnacos/access/required", required="true")
+        site.cluster.requires_logins = True
+    site.first_backup = site.cluster.backup("first")
 
 
 def add_user(site):
@@ -68,7 +75,7 @@ def change_own_password(site):
 
 def renew_certificate(site):
     """The nodes get a new certificate from the same CA, and use it without a restart."""
-    with open(certificate(site.scratch, "server", authority="ca")[0], encoding="ascii") as file:
+    with open(site.issue_certificate("server")[0], encoding="ascii") as file:
         wanted = file.read()
     for node in site.cluster.nodes:
         for port in (node.port, node.grpc_port):
@@ -84,24 +91,39 @@ def kill_node(site):
 
 def restore(site):
     """All nodes lose their data. The cluster is restored from a backup, as docs/operations/restore.md describes."""
-    first, backup = site.cluster.nodes[0], site.cluster.folder / "cluster.backup"
-    first.run_locally("backup", backup)
-    for node in site.cluster.nodes:
-        equal(node.stop(), 0, f"exit code of node {node}")
-        node.data.rename(f"{node.data}.before")
-    first.run_locally("restore", backup)
-    site.cluster.forget_tokens()
-    for node in site.cluster.nodes:
-        node.start().wait_ready()
+    site.cluster.restore(site.cluster.backup("latest"))
+
+
+def restore_first_backup(site):
+    """The cluster is restored from its first backup. As the manual says, the operator then repeats the changes to
+    passwords, and restarts the applications. They keep their caches, which are newer than the backup."""
+    site.cluster.restore(site.first_backup)
+    repeat_password(site)
+    site.start_applications()
+
+
+def grow(site):
+    """A single node gets two more members."""
+    if len(site.cluster.nodes) == 1:
+        site.cluster.grow()
+
+
+def skip_days(site):
+    """Forty days pass, which is longer than the history lasts. Then a mistake in a quiet config is rolled back. The
+    applications are restarted, because they had no time to renew their tokens."""
+    site.cluster.skip_days(40)
+    site.start_applications()
+    site.cluster.publish(*QUIET, "bad")
+    site.cluster.first.run_locally("config", "rollback", QUIET.data_id, "--group", QUIET.group)
+    equal(site.request("GET", "/v1/cs/configs", dataId=QUIET.data_id, group=QUIET.group), "good", "the quiet config")
 
 
 def change_secret(site):
     """A new secret signs tokens. The nodes are restarted one after the other. Tokens that were signed with the secret
     before it stay valid, also if the cluster had made that one by itself."""
-    before = site.cluster.nodes[0].settings.get(TOKEN_SECRET, "").split(",")[0]
+    before = site.cluster.settings.get(TOKEN_SECRET, "").split(",")[0]
     new = base64.b64encode(secrets.token_bytes(32)).decode()
-    for node in site.cluster.nodes:
-        node.settings[TOKEN_SECRET] = f"{new},{before}" if before else new
+    site.cluster.configure(**{TOKEN_SECRET: f"{new},{before}" if before else new})
     site.cluster.forget_tokens()
     site.cluster.restart(*site.cluster.nodes)
 
@@ -117,7 +139,16 @@ STEPS = [
     ("certificate", renew_certificate, False),
     ("kill-node", kill_node, True),
     ("restore", restore, True),
+    ("earlier-backup", restore_first_backup, True),
+    ("grow", grow, True),
     ("first-secret", change_secret, True),
     ("next-secret", change_secret, True),
+    ("40-days", skip_days, True),
     ("short-lock", lock_briefly, False),
 ]
+
+
+def shuffled(steps, seed):
+    """The steps in random order. `logins` stays the first, and `short-lock` the last."""
+    mixed = random.Random(seed).sample(steps, len(steps))
+    return sorted(mixed, key=lambda step: {"logins": -1, "short-lock": 1}.get(step[0], 0))

@@ -21,6 +21,7 @@ import cases_secrets_backup
 import cases_secrets_database
 import gray
 import idle
+import idle_origins
 import idle_steps
 import refusals
 import restored_upgrade
@@ -64,7 +65,7 @@ def arguments():
     parser.add_argument("--part", choices=PARTS, default="full", help="fast: CI's; long: adds 10,000 listened keys")
     parser.add_argument("--nodes", type=int, choices=(1, 3), default=None, help="one node or three; both if not given")
     parser.add_argument(
-        "--jobs", type=int, default=2, help="SDKs that run at the same time, each with servers of its own"
+        "--jobs", type=int, default=2, help="SDKs or origins that run at the same time, each with servers of its own"
     )
     parser.add_argument("--patience", type=float, default=1.0, help="factor for deadlines on a slow machine")
     parser.add_argument("--seed", type=int, default=1, help="random seed for keys and contents")
@@ -104,6 +105,13 @@ def arguments():
         metavar="SECONDS",
         help="instead of cases: applications idle for this many seconds before each operator action (60)",
     )
+    parser.add_argument(
+        "--origin",
+        type=lambda names: testkit.choose(None if names == "all" else names, idle_origins.ORIGINS),
+        default="initial-password",
+        help="how the installations of --idle begin: all, or, comma separated, " + ",".join(idle_origins.ORIGINS),
+    )
+    parser.add_argument("--shuffle", action="store_true", help="the steps of --idle in the order that --seed gives")
     parser.add_argument(
         "--refusals",
         action="store_true",
@@ -147,7 +155,8 @@ def main():
             with suite.case("restored-upgrade") as case:
                 restored_upgrade.run(case, [sdk for sdk in ready if "naming" in sdk.domains], options)
         elif options.idles:
-            idle.run(suite, ready, cases, counts, options)
+            ordered = idle_steps.shuffled(cases, options.seed) if options.shuffle else cases
+            idle.run(suite, ready, ordered, counts, options)
         elif options.refusals:
             refusals.run(suite, ready, cases, options)
         elif options.broken:

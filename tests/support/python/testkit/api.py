@@ -81,10 +81,14 @@ class Api:
     """One node and a login. Threads may share it. Without a user, no login is sent."""
 
     def __init__(self, url: str, user: str = "", password: str = "") -> None:
-        self.url, self.user, self.password = url, user, password
+        self.url = url
         self.host, self.port = urlsplit(url).hostname or "", urlsplit(url).port or 8848
-        self.login = {"username": user, "password": password} if user else {}
         self.logging_in = threading.Lock()
+        self.use_login(user, password)
+
+    def use_login(self, user: str, password: str) -> None:
+        self.user, self.password = user, password
+        self.login = {"username": user, "password": password} if user else {}
         self.last_token, self.token_ttl_s, self.renew_at = "", 0, 0.0
 
     def token(self, timeout: float = 30) -> str:
