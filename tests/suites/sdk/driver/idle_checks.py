@@ -29,7 +29,7 @@ WATCHED = {"dataId": "idle.yaml", "group": "IDLE", "groupName": "IDLE", "service
 CLOCK_TOLERANCE = 300
 # The warnings that are right, as regular expressions. Some follow from the checks, and some from a step or an origin.
 ANONYMOUS_REQUEST = r'denied request: GET .*client="" application="" user=""'
-MISSING_PEER = r"failed to connect to peer|incoming peer connection failed: the connection was closed"
+MISSING_PEER = r"failed to connect to peer|the connection was closed during the handshake|failed to transfer leadership"
 ENDED_LOGIN = r"denied request|login failed user=applications"
 STEP_WARNINGS = {
     "begin": (MISSING_PEER, r"anyone who can reach this machine", r"audit: local command"),
