@@ -4,6 +4,7 @@ import base64
 import io
 import time
 import zipfile
+from functools import partial
 
 from client import SdkError
 from harness import Session
@@ -49,7 +50,14 @@ class Registry(Session):
         super().__init__(run, name, [node.address for node in nodes], process, **settings)
 
     def call(self, op, within=30, **fields):
-        return self.process.call(op, within * self.run.patience, client=self.name, domain="ai", **fields)
+        send = partial(self.process.call, op, within * self.run.patience, client=self.name, domain="ai", **fields)
+        try:
+            return send()
+        except SdkError as error:
+            # Java 3.3 cancels its own query for capabilities if it handles its new connection meanwhile.
+            if "cancelled by lifecycle change" not in str(error):
+                raise
+            return send()
 
     def subscribe(self, kind, name):
         """Subscribes, and returns a function that lists the received notifications."""
