@@ -22,8 +22,8 @@ class CommandResult:
 
 
 def run(node: testkit.Server, *arguments: str, fails: bool = False) -> CommandResult:
-    """Runs a command of rnacos with a node, and returns its JSON."""
-    command = [str(node.binary), *arguments, "--json", "--url", node.url]
+    """Runs a command on a node, and returns its JSON. It needs no login there, even with an imported administrator."""
+    command = [str(node.binary), *arguments, "--json"]
     with tempfile.TemporaryFile() as out, tempfile.TemporaryFile() as errors:
         began = time.monotonic()
         child = subprocess.Popen(command, env=node.environment, stdin=subprocess.DEVNULL, stdout=out, stderr=errors)
