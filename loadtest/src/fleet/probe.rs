@@ -43,10 +43,11 @@ async fn change_repeatedly(
         let delivered = pushed_change_number(push).unwrap_or_default() as usize;
         recorder.send_modify(|times| times.resize(delivered.max(times.len()), now));
     });
+    // The Java SDK would get no push in the first 500 ms of its subscription, whatever the load.
     let open = |handler| {
         timeout(
             NOTIFICATION_TIMEOUT,
-            SdkClient::open_with_options(ClientOptions::JAVA_NAMING_CLIENT, address, handler),
+            SdkClient::open_with_options(ClientOptions::GENERIC_NAMING_CLIENT, address, handler),
         )
     };
     let mut provider = open(ignore_pushes()).await??;

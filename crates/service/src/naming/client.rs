@@ -53,6 +53,9 @@ const SDKS_USING_SUBSCRIBE_RESPONSE: [&str; 2] = ["Nacos-Go-Client:v2.3.", "Naco
 /// Delay between the response to a subscriber and the first push of the same service. The response must arrive first:
 /// an SDK that receives an older list last would treat it as current.
 pub(crate) const POST_RESPONSE_DELAY: Duration = Duration::from_millis(20);
+/// The same delay for the Java SDK, as long as that of Nacos. A JVM that has just started can need several hundred
+/// milliseconds for the response, and then overwrites a newer list that another thread has received meanwhile.
+pub(crate) const JAVA_POST_RESPONSE_DELAY: Duration = Duration::from_millis(500);
 
 /// A connected client of the registry.
 #[derive(Debug)]
@@ -279,8 +282,14 @@ impl NamingClient {
 
     /// The value of [`Subscription::held_until_us`] for a response that is sent now.
     fn earliest_push_us(&self) -> u64 {
+        let is_java = self.watcher().client.agent.starts_with("Nacos-Java-Client");
+        let delay = if is_java {
+            JAVA_POST_RESPONSE_DELAY
+        } else {
+            POST_RESPONSE_DELAY
+        };
         // The microsecond count cannot overflow for 500,000 years.
-        (clock::now() + POST_RESPONSE_DELAY - self.opened).as_micros() as u64
+        (clock::now() + delay - self.opened).as_micros() as u64
     }
 
     /// Ends a subscription.

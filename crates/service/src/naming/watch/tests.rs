@@ -9,7 +9,7 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::access::permission_recheck::PermissionRecheckCounts;
-use crate::naming::client::POST_RESPONSE_DELAY;
+use crate::naming::client::{JAVA_POST_RESPONSE_DELAY, POST_RESPONSE_DELAY};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{Filter, Instance, Origin, Registry, TimestampClock};
 use engine::discovery::{Discovery, DiscoveryParams, ResponseFormat};
@@ -296,6 +296,28 @@ async fn push_waits_for_subscribe_response() {
     assert_eq!(pusher.take(), [[0; 0]; 0]);
     tokio::time::sleep(5 * MILLISECOND).await;
     assert_eq!(pusher.take(), [[1]]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn java_sdk_has_half_a_second_to_process_the_subscribe_response() {
+    let node = TestNode::new().await;
+    let publisher = node.client("publisher");
+    publisher.register(&service(), instance_on_port(1)).unwrap();
+    let (subscriber, pusher) = node.connect_with_push_loop("java");
+    pusher.set_ack_delay(Some(MILLISECOND));
+    subscriber.subscribe(&service(), Filter::default()).unwrap();
+
+    tokio::time::sleep(100 * MILLISECOND).await;
+    publisher.register(&service(), instance_on_port(2)).unwrap();
+    tokio::time::sleep(395 * MILLISECOND).await;
+    assert_eq!(pusher.take(), [[0; 0]; 0]);
+    tokio::time::sleep(10 * MILLISECOND).await;
+    assert_eq!(pusher.take(), [[2]]);
+
+    // Later changes do not wait.
+    publisher.register(&service(), instance_on_port(3)).unwrap();
+    tokio::time::sleep(5 * MILLISECOND).await;
+    assert_eq!(pusher.take(), [[3]]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -620,7 +642,7 @@ async fn first_push_of_a_new_service_has_its_instances_during_a_storm() {
     let (moved, moved_pusher) = node.connect_with_push_loop("java-moved");
     moved_pusher.set_ack_delay(Some(MILLISECOND));
     moved.subscribe(&service(), Filter::default()).unwrap();
-    node.storm_for(STORM_DELAY_MAX + POST_RESPONSE_DELAY).await;
+    node.storm_for(STORM_DELAY_MAX + JAVA_POST_RESPONSE_DELAY).await;
     assert_eq!(moved_pusher.take(), [[0; 0]]);
 
     tokio::time::sleep(UNKNOWN_SERVICE_DELAY_MAX).await;
@@ -631,7 +653,7 @@ async fn first_push_of_a_new_service_has_its_instances_during_a_storm() {
 async fn unknown_service_is_always_pushed_once() {
     // The duration of the storm after the subscription, and the time until the push arrives after that.
     for (storm, wait) in [
-        (None, 2 * POST_RESPONSE_DELAY),
+        (None, JAVA_POST_RESPONSE_DELAY + 5 * MILLISECOND),
         (Some(SECOND), 5 * SECOND),
         (Some(UNKNOWN_SERVICE_DELAY_MAX + SECOND), Duration::ZERO),
     ] {
