@@ -18,9 +18,12 @@ pub(super) async fn check_replica_state(spec: &NodeSpec, state: ReplicaState) ->
     Ok(())
 }
 
-pub(super) async fn check_health_probes(trial: &ConditionTest, target: &NodeUnderTest) {
+pub(super) async fn check_health_probes(trial: &ConditionTest, bed: &Testbed, target: &NodeUnderTest) {
     let admin = &target.admin;
-    let is_ready = matches!(target.state, ReplicaState::Current | ReplicaState::Isolated);
+    // A node that starts without an encryption key that its peers have must stop a rollout.
+    let lacks_key_of_peers = trial.condition == DegradedCondition::KeyMissing && target.node == bed.affected;
+    let is_serving = matches!(target.state, ReplicaState::Current | ReplicaState::Isolated);
+    let is_ready = is_serving && !lacks_key_of_peers;
     let is_healthy = target.state == ReplicaState::Current && trial.condition != DegradedCondition::AllLow;
     let route = async |path| admin.request_ok("GET", path, &[("probe", "pod")]).await;
     let command = async |arguments| admin.run_cli(arguments).await?.require_success();

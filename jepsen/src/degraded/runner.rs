@@ -227,7 +227,7 @@ async fn run_all_checks(
 ) {
     tokio::join!(
         OptionFuture::from(probe.map(|probe| Box::pin(probe.check_node(trial, bed, target, applications)))),
-        Box::pin(probes::check_health_probes(trial, target)),
+        Box::pin(probes::check_health_probes(trial, bed, target)),
         Box::pin(http::check_http(trial, target)),
         Box::pin(dns::check_dns(trial, target)),
         Box::pin(commands::check_commands(trial, bed, target)),
