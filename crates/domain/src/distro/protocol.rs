@@ -665,7 +665,7 @@ impl Distro {
     }
 
     /// Ends the initial load of instances when all members have sent their data. After [`LOAD_TIMEOUT_MS`], the load
-    /// ends even if members are missing, unless a peer with data is still sending.
+    /// ends even if members are missing, unless a peer is still sending.
     ///
     /// If no peer had complete instance data, this node waits for clients to re-register. If the node had instances
     /// before, the deadline is already set. Otherwise it waits as long as its peers do, because they only have the
@@ -676,13 +676,13 @@ impl Distro {
             (Some(origin), Some(to)) => registry.contiguous_revision(origin) >= to && peer.pulls.is_empty(),
             _ => false,
         };
-        let heard_out = |peer: &Peer| peer.incomplete.is_some() || has_sent_all(peer);
+        // The records of a connected peer come only from that peer, even if its data is incomplete.
+        let have_all_sent = self.peers.values().all(has_sent_all);
         let Some(since) = self.loading_since else {
             if self.remaining_incomplete_ms(now_ms) > 0 {
                 let is_complete = |peer: &Peer| peer.incomplete.is_none() && peer.load_to.is_some();
                 let has_complete_peer = self.peers.values().any(is_complete);
-                // The records of a connected peer come only from that peer, so one complete peer is not enough.
-                self.loaded_from_peer = has_complete_peer && self.peers.values().all(heard_out);
+                self.loaded_from_peer = has_complete_peer && have_all_sent;
                 // A peer that has started sending its instance records is allowed to finish.
                 if has_complete_peer && self.is_waiting_for_clients(now_ms) {
                     self.client_wait_deadline_ms = self
@@ -697,7 +697,7 @@ impl Distro {
         }
         let all = self.members_known && self.peers.len() + 1 == self.membership.count();
         let late = self.members_known && now_ms >= since + LOAD_TIMEOUT_MS;
-        if (all || late) && self.peers.values().all(heard_out) {
+        if (all || late) && have_all_sent {
             self.loading_since = None;
             self.loaded_from_peer = self.peers.values().any(|peer| peer.incomplete.is_none());
             if self.client_wait_deadline_ms == 0
