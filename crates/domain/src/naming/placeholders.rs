@@ -337,4 +337,12 @@ impl InstanceEntry {
             }
         }
     }
+
+    /// Whether a record of the given node is exempt from a tombstone.
+    #[cfg(test)]
+    pub(crate) fn has_exempt_record_from(&self, node: u64) -> bool {
+        self.records
+            .iter()
+            .any(|record| record.is_exempt && record.origin.node == node)
+    }
 }

@@ -852,7 +852,15 @@ fn run_scenarios(seed: u64) {
 }
 
 /// Seeds that have found a bug.
-const REGRESSION_SEEDS: [u64; 6] = [53, 341, 342, 2_160, 610_783_659_039, 660_941_508_805];
+const REGRESSION_SEEDS: [u64; 7] = [
+    53,
+    341,
+    342,
+    2_160,
+    440_249_365_157,
+    610_783_659_039,
+    660_941_508_805,
+];
 
 #[test]
 fn nodes_converge_under_random_faults() {

@@ -285,6 +285,9 @@ impl Deployment {
         for id in self.serving_nodes() {
             let registry = &self.cluster.nodes[&id].registry;
             for provider in &self.providers {
+                if self.may_await_removal(registry, provider) {
+                    continue;
+                }
                 let listed = registry.instance(&provider.service, &provider.endpoint);
                 if let Some(violation) = self.find_violation(provider, listed.as_ref()) {
                     let entry = registry.instance_entry(&provider.service, &provider.endpoint);
@@ -327,6 +330,16 @@ impl Deployment {
         provider
             .worker_ended_ms
             .is_some_and(|at_ms| is_during_start(at_ms) && is_recent(at_ms))
+    }
+
+    /// A node is reachable again one message before its removals arrive. If a registration ends in between, the old
+    /// record of that node could belong to another worker, so it stays listed until then.
+    fn may_await_removal(&self, registry: &Registry, provider: &Provider) -> bool {
+        let is_healing = self.cluster.cut.is_empty() && self.is_isolated(ISOLATED);
+        let is_exempt = registry
+            .instance_entry(&provider.service, &provider.endpoint)
+            .is_some_and(|entry| entry.has_exempt_record_from(ISOLATED));
+        is_healing && is_exempt && provider.workers.is_empty()
     }
 
     /// The time by which a dead HTTP provider must be unhealthy. A change of the members doubles its timeout.
