@@ -89,6 +89,7 @@ impl Distro {
             };
             if now_ms >= since + grace_ms && may_drop && !is_bug_enabled(RegistryBug::GraceNeverEnds) {
                 self.remember_dropped_run(origin);
+                self.cancel_fetches(origin);
                 match registry.drop_records_of_origin(now_ms, origin) {
                     ReplicaRemovalProgress::All => drop(self.absent.remove(&origin)),
                     // The next poll drops more of the unreachable node's instance records.
@@ -129,6 +130,13 @@ impl Distro {
                 reconnect_deadline_ms: has_restarted.then_some(since_ms + GRACE_PERIOD_MS),
             };
             registry.adopt_connections(now_ms, lost);
+        }
+    }
+
+    /// Ends the fetches of a run's records. A page that arrived after the drop would start another grace period.
+    fn cancel_fetches(&mut self, origin: Origin) {
+        for peer in self.peers.values_mut() {
+            peer.pulls.remove(&origin);
         }
     }
 

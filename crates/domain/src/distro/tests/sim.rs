@@ -852,7 +852,7 @@ fn run_scenarios(seed: u64) {
 }
 
 /// Seeds that have found a bug.
-const REGRESSION_SEEDS: [u64; 7] = [
+const REGRESSION_SEEDS: [u64; 8] = [
     53,
     341,
     342,
@@ -860,6 +860,7 @@ const REGRESSION_SEEDS: [u64; 7] = [
     440_249_365_157,
     610_783_659_039,
     660_941_508_805,
+    996_464_184_522,
 ];
 
 #[test]
