@@ -153,6 +153,9 @@ def restart(run):
     second = instance(2)
     registry(run, "late").register(shop, second)
     watch.until([one, second], resubscribe_timeout(run))
+    # For 15 s after its start, the node rejects queries of unknown services, which later cases send.
+    unknown = service(run, "unknown")
+    run.eventually("the list of an unknown service", lambda: listed(node, unknown), [], within=20)
 
 
 def kill(run):
