@@ -46,9 +46,28 @@ struct Run {
 
 #[test]
 fn schedule_names_what_it_replaces_behind_an_outdated_one() {
+    assert_seeds_pass(&[1_798_841_736, 1_798_857_910]);
+}
+
+#[test]
+fn earlier_stop_of_a_gray_release_does_not_block_a_rollback() {
+    assert_seeds_pass(&[1_799_070_270, 1_799_070_433, 1_799_071_841]);
+}
+
+#[test]
+fn rollback_reverts_a_promotion_in_two_requests() {
+    assert_seeds_pass(&[1_799_070_794, 1_799_070_844, 1_799_071_669]);
+}
+
+#[test]
+fn undo_is_not_scheduled_behind_a_gray_step() {
+    assert_seeds_pass(&[1_799_071_270, 1_799_071_714]);
+}
+
+fn assert_seeds_pass(seeds: &[u64]) {
     use_network(cluster::send);
-    for seed in [1_798_841_736, 1_798_857_910] {
-        let verdict = in_virtual_time(LocalSet::new().run_until(simulate(seed)));
+    for seed in seeds {
+        let verdict = in_virtual_time(LocalSet::new().run_until(simulate(*seed)));
         assert_eq!(verdict.violation, None, "seed {seed}");
     }
 }

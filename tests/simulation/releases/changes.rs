@@ -292,8 +292,10 @@ impl Run {
                     now.writes[config] == after.writes[config] && now.secrets.contains_key(config.0)
                 }),
             };
+            let is_allowed = user == release.user && self.is_allowed(user, &release.intent, mode);
+            let is_behind_step = matches!(mode, Mode::At(_)) && self.has_scheduled_gray_step(&release.intent);
             return check(
-                !(is_newest && user == release.user && self.is_allowed(user, &release.intent, mode)),
+                !is_newest || !is_allowed || is_behind_step,
                 "R6: the author cannot undo a release",
             );
         };

@@ -44,6 +44,20 @@ pub(super) enum Intent {
     },
 }
 
+impl Intent {
+    /// The gray versions by percent that it publishes.
+    pub(super) fn gray_steps(&self) -> BTreeSet<Slot> {
+        let Intent::Write(writes) = self else {
+            return BTreeSet::new();
+        };
+        writes
+            .iter()
+            .filter(|(_, new)| new.as_ref().is_some_and(|version| version.percent > 0))
+            .map(|(slot, _)| *slot)
+            .collect()
+    }
+}
+
 /// Decides what a rollback does.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum LatestChange {
@@ -176,7 +190,10 @@ impl Model {
             };
             let deletes_only_gray =
                 writes.contains(&((config, ""), None)) && self.versions.contains_key(&(config, GRAY));
+            let content = |name| self.versions.get(&(config, name)).map(|version| &version.content);
             let change = match (write(""), write(GRAY)) {
+                // With the API of Nacos, this stop is the second half of a promotion.
+                (None, Some(None)) if content(GRAY) == content("") => continue,
                 (_, Some(Some(_))) | (None, Some(None)) => LatestChange::Gray,
                 (Some(new), _) if new == self.versions.get(&(config, "")) => LatestChange::Repetition,
                 (Some(_), _) => LatestChange::Stable,

@@ -57,6 +57,15 @@ impl Cluster {
 }
 
 impl Run {
+    /// Whether a step of the same gray release is scheduled, behind which no undo can be scheduled.
+    pub(super) fn has_scheduled_gray_step(&self, intent: &Intent) -> bool {
+        let steps = intent.gray_steps();
+        self.open
+            .iter()
+            .filter(|open| open.at_ms.is_some())
+            .any(|open| !open.intent.gray_steps().is_disjoint(&steps))
+    }
+
     pub(super) fn add_proposal(&mut self, author: User, mut intent: Intent, response: &Value, mode: Mode) {
         // A proposed deletion names the gray version that it deletes, even if the config is deleted first.
         if let Intent::Write(_) = intent {

@@ -199,14 +199,15 @@ fn blocks_rollback(
     // With the API of Nacos, a promotion is a publish of the gray content, followed by a separate stop.
     let has_stable_content = stored.stable.as_ref().is_some_and(|stable| stable.md5 == row.md5);
     let completes_promotion = row.operation == Operation::Delete && has_stable_content;
-    match reverted {
-        // A promotion and a deletion end their gray releases, so reverting the stable version reaches all clients.
-        Some(change) if completes_promotion || is_same_release(change.row, row) => {
-            stored.grays.by_name(gray_name).is_some()
-        }
-        Some(change) => row.id > change.row.id,
-        None => true,
+    let Some(change) = reverted else {
+        return true;
+    };
+    let is_newer = row.id > change.row.id;
+    // A promotion and a deletion end their gray releases, so reverting the stable version reaches all clients.
+    if (is_newer && completes_promotion) || is_same_release(change.row, row) {
+        return stored.grays.by_name(gray_name).is_some();
     }
+    is_newer
 }
 
 fn is_same_release(one: &ConfigHistoryRow, other: &ConfigHistoryRow) -> bool {
