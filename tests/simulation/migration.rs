@@ -40,6 +40,15 @@ fn item_synced_through_an_alias_stays_undecided() {
 }
 
 #[test]
+fn remote_edit_after_an_overridden_registration_is_kept() {
+    crate::harness::use_network(network::send);
+    for seed in [1_800_070_353, 1_800_070_660] {
+        let verdict = in_virtual_time(LocalSet::new().run_until(simulate(seed)));
+        assert_eq!(verdict.violation, None, "seed {seed}");
+    }
+}
+
+#[test]
 fn migration_keeps_what_users_did() {
     crate::harness::use_network(network::send);
     let required = [

@@ -274,6 +274,7 @@ impl World {
         for (known, checker) in [Address::Nacos, self.other].into_iter().zip(&mut self.checkers) {
             if known.server() == address.server() {
                 checker.user_wrote(REMOTE, key, &before);
+                self.overridden_registrations.remove(&(known.registry(), key));
             }
         }
         self.note(format!("user: {address:?} {key:?} = {value:?}"));
