@@ -32,18 +32,18 @@ const STEPS: usize = 80;
 
 #[test]
 fn item_synced_through_an_alias_stays_undecided() {
-    crate::harness::use_network(network::send);
-    for seed in [1_799_839_303, 1_801_839_817] {
-        let verdict = in_virtual_time(LocalSet::new().run_until(simulate(seed)));
-        assert_eq!(verdict.violation, None, "seed {seed}");
-    }
+    assert_seeds_pass(&[1_799_839_303, 1_801_839_817]);
 }
 
 #[test]
 fn remote_edit_after_an_overridden_registration_is_kept() {
+    assert_seeds_pass(&[1_800_070_353, 1_800_070_660]);
+}
+
+fn assert_seeds_pass(seeds: &[u64]) {
     crate::harness::use_network(network::send);
-    for seed in [1_800_070_353, 1_800_070_660] {
-        let verdict = in_virtual_time(LocalSet::new().run_until(simulate(seed)));
+    for seed in seeds {
+        let verdict = in_virtual_time(LocalSet::new().run_until(simulate(*seed)));
         assert_eq!(verdict.violation, None, "seed {seed}");
     }
 }
