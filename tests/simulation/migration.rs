@@ -40,6 +40,11 @@ fn remote_edit_after_an_overridden_registration_is_kept() {
     assert_seeds_pass(&[1_800_070_353, 1_800_070_660]);
 }
 
+#[test]
+fn deregistration_right_after_a_copied_override_is_kept() {
+    assert_seeds_pass(&[1_800_070_285]);
+}
+
 fn assert_seeds_pass(seeds: &[u64]) {
     crate::harness::use_network(network::send);
     for seed in seeds {

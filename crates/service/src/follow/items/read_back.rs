@@ -17,7 +17,7 @@ use crate::follow::error::{Result, isolate_item_failure};
 use crate::follow::loops::worker::SyncWorker;
 use crate::follow::pool::RemoteClientPool;
 use client::Client;
-use domain::follow::{SyncGuard, diff_as_patches};
+use domain::follow::{Sides, SyncGuard, diff_as_patches};
 use domain::naming::Instance;
 use engine::error::Error;
 use migration::item::Item;
@@ -139,7 +139,10 @@ impl SyncWorker {
     }
 
     /// Stores the difference between `registered` and `listed` as the override, unless the instance is no longer
-    /// `local`. The next comparison updates the base.
+    /// `local`.
+    ///
+    /// The same write makes `listed` the base. Otherwise the copied values would still count as a remote change, which
+    /// wins over a deregistration in this cluster.
     async fn store_override(
         &self,
         key: &SyncKey,
@@ -147,11 +150,17 @@ impl SyncWorker {
         registered: &Instance,
         listed: &Snapshot,
     ) -> Result<()> {
-        let (SyncKey::Persistent(service, endpoint), Item::Instance(listed)) = (key, &listed.item) else {
+        let (SyncKey::Persistent(service, endpoint), Item::Instance(remote)) = (key, &listed.item) else {
             return Ok(());
         };
-        let patch = diff_as_patches(registered, &listed.settings()).into_iter().next();
-        let base = self.bases.load_one(key).await?.own;
+        let mut patches = diff_as_patches(registered, &remote.settings()).into_iter();
+        let patch = patches.next();
+        // A second patch removes metadata. The next comparison copies that as an ordinary remote change.
+        let is_copied_completely = patches.next().is_none();
+        let mut base = self.bases.load_one(key).await?.own;
+        if is_copied_completely && base.pending.is_none() && base.choices().is_none() {
+            base = base.with_synced(Some(Sides::both(listed.fingerprint.clone())));
+        }
         let guard = SyncGuard {
             registry: self.bases.registry().id,
             key: key.clone(),
