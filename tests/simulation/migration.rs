@@ -45,6 +45,11 @@ fn deregistration_right_after_a_copied_override_is_kept() {
     assert_seeds_pass(&[1_800_070_285]);
 }
 
+#[test]
+fn local_edit_during_the_copy_of_a_registration_is_compared_by_value() {
+    assert_seeds_pass(&[1_800_101_904]);
+}
+
 fn assert_seeds_pass(seeds: &[u64]) {
     crate::harness::use_network(network::send);
     for seed in seeds {

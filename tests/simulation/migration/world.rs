@@ -116,6 +116,8 @@ pub(super) struct World {
     unmatched_registrations: BTreeSet<(usize, Key)>,
     /// What the application has sent for each instance in rnacos. An override can hide these values.
     registered_values: BTreeMap<Key, Value>,
+    /// What rnacos listed for each item after its last registration or copy, before any later edit by an operator.
+    unedited_values: BTreeMap<Key, Value>,
     /// The instances that an operator has edited in rnacos.
     edited_instances: BTreeSet<Key>,
     /// What Nacos lists for the instances whose copied registration its operators' edits have hidden.
@@ -149,6 +151,7 @@ impl World {
             registrations: BTreeMap::new(),
             unmatched_registrations: BTreeSet::new(),
             registered_values: BTreeMap::new(),
+            unedited_values: BTreeMap::new(),
             edited_instances: BTreeSet::new(),
             overridden_registrations: BTreeMap::new(),
         };
@@ -254,6 +257,7 @@ impl World {
         }
         if is_registration && value.is_some() {
             self.registered_values.insert(key, wanted);
+            self.unedited_values.insert(key, value);
             self.checkers
                 .iter_mut()
                 .chain(self.without_export.as_mut().map(|(_, checker)| checker))
@@ -428,7 +432,12 @@ impl World {
                 .iter()
                 .all(|name| field(sent, name) == field(other, name))
         };
-        self.registered_values.get(&key).is_some_and(has_values_of) && !has_values_of(&key.read(&self.node))
+        if !self.registered_values.get(&key).is_some_and(has_values_of) {
+            return false;
+        }
+        // An operator's edit can hide the values while an ordinary copy of the registration is in flight.
+        let was_listed = self.unedited_values.get(&key).is_some_and(has_values_of);
+        !was_listed && !has_values_of(&key.read(&self.node))
     }
 
     /// With `TRACE_BASES`, adds the sync bases that the last log entry has written to the trace.
@@ -489,6 +498,7 @@ impl World {
             }
             self.check_write(address, LOCAL, key, &value, |_| false);
             self.record(RNACOS, key, &value, Some(address.registry()));
+            self.unedited_values.insert(key, value);
         }
     }
 
