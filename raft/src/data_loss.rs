@@ -24,6 +24,7 @@ use crate::entry::EntryKind;
 use crate::injected_bugs::RaftBug;
 use crate::leader::Leader;
 use crate::message::{AcknowledgedEntry, Body, DataLossRepaired};
+use crate::progress::Progress;
 use crate::types::{DiskSpaceLevel, EntryId, Index, NodeId, Term};
 
 impl Core {
@@ -78,15 +79,21 @@ impl Leader {
         }
     }
 
-    /// Notifies a suspect peer that it counts towards quorums again, once its target entry is committed and in its log.
-    /// Repeated until the peer no longer reports data loss.
-    pub(crate) fn clear_suspect_if_repaired(&self, core: &mut Core, id: NodeId) {
-        let Some(peer) = self.peers.get(&id) else { return };
-        let Some(suspect) = peer.suspect else { return };
+    /// Returns whether the peer is suspect, and its target entry is committed and in its log.
+    pub(crate) fn is_suspect_repaired(&self, core: &Core, peer: &Progress) -> bool {
+        let Some(suspect) = peer.suspect else { return false };
         let is_repaired = core.committed >= suspect.target && peer.matched >= suspect.target;
         #[cfg(feature = "seeded-bugs")]
         let is_repaired = is_repaired || self.is_cleared_by_injected_bug(core, peer.matched, suspect);
-        if is_repaired {
+        is_repaired
+    }
+
+    /// Notifies a repaired peer that it counts towards quorums again. Repeated until the peer no longer reports data
+    /// loss.
+    pub(crate) fn clear_suspect_if_repaired(&self, core: &mut Core, id: NodeId) {
+        let Some(peer) = self.peers.get(&id) else { return };
+        let Some(suspect) = peer.suspect else { return };
+        if self.is_suspect_repaired(core, peer) {
             let cleared = DataLossRepaired {
                 suspicion: suspect.since,
                 boot: peer.boot,

@@ -314,6 +314,8 @@ impl Leader {
     /// Updates a member's progress from the sender information that every message carries. Only replies prove that the
     /// member has received this leader's messages.
     pub(crate) fn record_peer_state(&mut self, core: &mut Core, sender: &Sender, is_reply: bool) {
+        let known = self.peers.get(&sender.id);
+        let is_repaired = known.is_some_and(|peer| self.is_suspect_repaired(core, peer));
         let Some(peer) = self.peers.get_mut(&sender.id) else {
             return;
         };
@@ -325,7 +327,7 @@ impl Leader {
                 || core.is_bug_injected(RaftBug::TrustsAcksBeforeRestart),
             in_suspects: core.is_bug_injected(RaftBug::SuspectKeepsMatchIndex),
         };
-        peer.record_sender_state(sender, core.log.last().index, belief);
+        peer.record_sender_state(sender, core.log.last().index, is_repaired, belief);
         #[cfg(feature = "seeded-bugs")]
         if let Some(suspect) = &mut peer.suspect
             && core.is_bug_injected(RaftBug::SuspectClearedAfterHeartbeats)

@@ -40,7 +40,7 @@ pub(crate) struct Progress {
 
     /// The peer's highest boot number (restart counter) seen so far; 0 before the first message.
     pub(crate) boot: Boot,
-    /// Set while the peer reports that it may have lost acknowledged entries.
+    /// Set from when the peer reports that it may have lost acknowledged entries, until it is repaired and cleared.
     pub(crate) suspect: Option<PeerDataLoss>,
     /// Free space on the peer's disk, according to its last message.
     pub(crate) space: DiskSpaceLevel,
@@ -160,8 +160,15 @@ impl Progress {
             && !matches!(self.mode, ReplicationMode::Snapshot(_))
     }
 
-    /// Records the sender information of a message. `last` is the leader's last index.
-    pub(crate) fn record_sender_state(&mut self, sender: &Sender, last: Index, belief: InjectedStaleAckBugs) {
+    /// Records the sender information of a message. `last` is the leader's last index, and `is_repaired` says whether
+    /// the leader would clear the peer's suspicion.
+    pub(crate) fn record_sender_state(
+        &mut self,
+        sender: &Sender,
+        last: Index,
+        is_repaired: bool,
+        belief: InjectedStaleAckBugs,
+    ) {
         self.space = sender.space;
         if sender.boot > self.boot {
             // The peer has restarted: in-flight messages are lost, and possibly data as well. For a peer seen for the
@@ -176,6 +183,10 @@ impl Progress {
         }
         let known = self.suspect.map(|suspect| suspect.since);
         if known == sender.suspicion {
+            return;
+        }
+        // A message without the suspicion may be a delayed one, from before the peer detected its loss in this boot.
+        if sender.suspicion.is_none() && !is_repaired {
             return;
         }
         self.suspect = sender.suspicion.map(|since| PeerDataLoss {

@@ -75,6 +75,7 @@ fn invariants_hold_for_seeds_that_found_rare_bugs() {
         1_798_820_420_526_673_110,
         1_798_820_420_526_699_814,
         1_798_820_420_526_732_744,
+        1_799_078_437_556_705_197,
     ] {
         let outcome = batch::run_seed(seed, STEPS_PER_SEED, SimOptions::default());
         assert_eq!(

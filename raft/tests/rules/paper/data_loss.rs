@@ -301,6 +301,26 @@ fn suspect_without_the_committed_noop_is_not_cleared() {
     assert_eq!(node.status().last, Index(2), "one no-op is enough");
 }
 
+/// A member can detect its loss while it runs, so a message from before the detection has the same boot number.
+#[test]
+fn delayed_message_does_not_end_a_suspicion() {
+    let mut node = NodeUnderTest::new_leader();
+    let before = Sender {
+        boot: Boot(2),
+        ..sender(2)
+    };
+    let suspect = Sender {
+        suspicion: Some(Boot(2)),
+        ..before
+    };
+    suspect_heartbeat_reply(&mut node, 2);
+    node.receive_message_from(suspect, 1, accepted_reply(2));
+
+    node.receive_message_from(before, 1, accepted_reply(1));
+    assert!(node.status().peers[0].suspect);
+    assert!(node.status().committed < Index(2));
+}
+
 #[test]
 fn noop_for_suspect_waits_for_disk_space() {
     let mut node = NodeUnderTest::new_leader();
