@@ -5,7 +5,7 @@
 //! check did not run). The last two do not pass, since such a run proves nothing.
 //!
 //! Building blocks: [`node`] (one server process), [`cluster`] (several), [`api`] (a client that classifies requests as
-//! succeeded, failed or unknown), [`ledger`] (records and verifies acknowledged writes), [`load`] (background CPU
+//! succeeded, failed or unknown), [`ledger`] (records and verifies acknowledged writes), [`cpu_load`] (background CPU
 //! load), [`disk`] (simulated power failures), [`strace`] (the system calls of a server), [`data_dir_image`] (an
 //! in-memory data directory). Each scenario is a module that uses them.
 

@@ -7,10 +7,10 @@
 //! - [`http`]: a client with one request in flight per connection and reused buffers. For every failure it reports
 //!   whether the request may have been executed;
 //! - [`grpc`]: a client that registers like an SDK, based on h2; [`frames`]: HTTP/2 and gRPC byte by byte;
-//! - [`process`]: child processes that always exit with their parent, their logs and readiness; [`node`]: the settings
-//!   of a server or a cluster;
+//! - [`child_process`]: child processes that always exit with their parent, their logs and readiness; [`node`]: the
+//!   settings of a server or a cluster;
 //! - [`ports`]: free pairs of HTTP and gRPC ports; [`procfs`]: CPU time, memory and written bytes of a process;
-//! - [`content`]: keys and contents that can be checked without being stored;
+//! - [`config_generator`]: keys and contents that can be checked without being stored;
 //! - [`stored_configs`]: publishes a given list of configs;
 //! - [`metrics`]: metrics of a server;
 //! - [`fanout`]: time until listeners are notified; [`idle_connections`]: many idle connections;
@@ -22,7 +22,7 @@
 //! - [`footprint`]: memory and disk space of a node with many configs;
 //! - [`naming`]: instances, the time until subscribers are notified of them, and their costs;
 //! - [`run`]: closed and open loops; [`results`]: their results as text and JSON;
-//! - [`baseline_server`]: a minimal server as a lower bound of the costs; [`peers`]: servers started from a
+//! - [`baseline_server`]: a minimal server as a lower bound of the costs; [`compared_servers`]: servers started from a
 //!   description; [`compare`]: servers measured alternately; [`cluster`]: cost of a write per node, also with network
 //!   delay ([`delay_proxy`]); [`growth`]: costs as the number of configs grows;
 //! - [`report`]: measures and writes the published benchmarks.

@@ -2,7 +2,7 @@
 //!
 //! - [`mcp`] and [`agent`]: MCP servers and agents are ordinary configs, whose names and contents gateways depend on.
 //!   These modules build and parse such configs. `summary` has their shared code.
-//! - [`resource`]: the life cycle rules for versions of prompts and skills; [`version`] orders versions.
+//! - [`prompts_and_skills`]: the life cycle rules for versions of prompts and skills; [`version`] orders versions.
 //! - [`prompt`] and [`skill`]: their contents. A skill's zip file is untrusted input.
 //! - [`copy`]: transfer of a prompt or skill version to another registry.
 //! - [`promotion`]: what the target of a promotion keeps of an MCP server or agent.

@@ -1,6 +1,7 @@
 //! The AI registry over HTTP: MCP servers, agents, prompts and skills.
 //!
-//! The service layer checks the permissions. `/v0.1` and `/registry` serve third-party protocols ([`registry`]).
+//! The service layer checks the permissions. `/v0.1` and `/registry` serve third-party protocols
+//! ([`registry_protocols`]).
 
 mod a2a;
 mod client;

@@ -1,6 +1,6 @@
 //! The HTTP server: adapters for the API of Nacos, based on hyper.
 //!
-//! `server` reads a `Request` from a connection, `router` finds its route in [`table`], and `guard` checks the
+//! `server` reads a `Request` from a connection, `router` finds its route in [`route_table`], and `guard` checks the
 //! permissions of the client. The handler of the route then parses the parameters, calls the service layer and renders
 //! the response in the format of the route, its `Dialect`. Handlers contain no business rules. Each topic has a
 //! directory with its handlers and routes.

@@ -7,7 +7,7 @@
 //! The endpoints of MCP servers and agents are service instances. This module checks every permission before any
 //! lookup.
 //!
-//! Prompts and skills have a table of their own ([`resources`]).
+//! Prompts and skills have a table of their own ([`prompts_and_skills`]).
 
 mod agents;
 mod client_endpoints;
