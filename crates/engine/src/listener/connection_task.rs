@@ -361,7 +361,8 @@ impl Future for ConnectionTask {
                 Poll::Pending => {}
                 Poll::Ready(Some(Ok(exchange))) => this.dispatch(own, exchange),
                 Poll::Ready(Some(Err(error))) => {
-                    if error.is_io() {
+                    // Frames that cross the GOAWAY of a draining connection can look like a violation.
+                    if error.is_io() || this.draining {
                         debug!(remote = %this.connection.remote, "connection error: {error}");
                     } else {
                         this.server.log_connection_failure(
