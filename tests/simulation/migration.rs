@@ -47,7 +47,12 @@ fn deregistration_right_after_a_copied_override_is_kept() {
 
 #[test]
 fn local_edit_during_the_copy_of_a_registration_is_compared_by_value() {
-    assert_seeds_pass(&[1_800_101_904]);
+    assert_seeds_pass(&[1_800_101_904, 1_800_301_523]);
+}
+
+#[test]
+fn copied_override_settles_the_pending_registration() {
+    assert_seeds_pass(&[1_800_301_509, 1_800_301_993]);
 }
 
 fn assert_seeds_pass(seeds: &[u64]) {

@@ -118,8 +118,8 @@ pub(super) struct World {
     registered_values: BTreeMap<Key, Value>,
     /// What rnacos listed for each item after its last registration or copy, before any later edit by an operator.
     unedited_values: BTreeMap<Key, Value>,
-    /// The instances that an operator has edited in rnacos.
-    edited_instances: BTreeSet<Key>,
+    /// When an operator first edited each instance in rnacos.
+    edited_instances: BTreeMap<Key, u64>,
     /// What Nacos lists for the instances whose copied registration its operators' edits have hidden.
     overridden_registrations: BTreeMap<(usize, Key), Value>,
 }
@@ -152,7 +152,7 @@ impl World {
             unmatched_registrations: BTreeSet::new(),
             registered_values: BTreeMap::new(),
             unedited_values: BTreeMap::new(),
-            edited_instances: BTreeSet::new(),
+            edited_instances: BTreeMap::new(),
             overridden_registrations: BTreeMap::new(),
         };
         world.network.seed = seed;
@@ -253,7 +253,8 @@ impl World {
         if value.is_none() {
             self.registered_values.remove(&key);
         } else if updates {
-            self.edited_instances.insert(key);
+            let now = self.now();
+            self.edited_instances.entry(key).or_insert(now);
         }
         if is_registration && value.is_some() {
             self.registered_values.insert(key, wanted);
@@ -406,7 +407,8 @@ impl World {
                 is_raced && !(has_cas && name == "content")
             });
             self.overridden_registrations.remove(&(address.registry(), key));
-            if written != after && !self.edited_instances.contains(&key) {
+            let copies_edit = self.edited_instances.get(&key).is_some_and(|at| *at <= read_at);
+            if written != after && !copies_edit {
                 self.overridden_registrations
                     .insert((address.registry(), key), after.clone());
             }

@@ -158,7 +158,12 @@ impl SyncWorker {
         // A second patch removes metadata. The next comparison copies that as an ordinary remote change.
         let is_copied_completely = patches.next().is_none();
         let mut base = self.bases.load_one(key).await?.own;
-        if is_copied_completely && base.pending.is_none() && base.choices().is_none() {
+        // The write of `local` stays pending if the application has registered again meanwhile. `listed` is its result.
+        let is_settled = base.pending.as_ref().is_none_or(|write| {
+            let written = write.after.as_ref();
+            written.is_some_and(|written| written.local == local.fingerprint)
+        });
+        if is_copied_completely && is_settled && base.choices().is_none() {
             base = base.with_synced(Some(Sides::both(listed.fingerprint.clone())));
         }
         let guard = SyncGuard {
