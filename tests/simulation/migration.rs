@@ -55,6 +55,11 @@ fn copied_override_settles_the_pending_registration() {
     assert_seeds_pass(&[1_800_301_509, 1_800_301_993]);
 }
 
+#[test]
+fn read_back_does_not_revert_a_concurrent_import() {
+    assert_seeds_pass(&[1_800_400_716]);
+}
+
 fn assert_seeds_pass(seeds: &[u64]) {
     crate::harness::use_network(network::send);
     for seed in seeds {

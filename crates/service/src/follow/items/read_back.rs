@@ -109,6 +109,7 @@ impl SyncWorker {
             && base.undecided.is_none()
             && base
                 .synced
+                .as_ref()
                 .is_some_and(|synced| synced.remote == local.fingerprint)
             && remote.is_some_and(|remote| remote.fingerprint == local.fingerprint);
         let Item::Instance(effective) = &local.item else {
@@ -130,6 +131,8 @@ impl SyncWorker {
                 self.store_override(key, &local, &request.settings(), &listed)
                     .await
             }
+            // An import or export has synced the instance meanwhile, so `effective` is no longer the common state.
+            Some(_) if self.bases.load_one(key).await?.own.synced != base.synced => Ok(()),
             // An operator or the application has changed the instance meanwhile, which this write must not revert.
             Some(_) => Ok(registry
                 .register_and_read_back(&mut client, key, effective)
