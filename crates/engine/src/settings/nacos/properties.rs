@@ -115,6 +115,8 @@ impl Properties {
         let parse = |file: Vec<u8>| {
             let file = crate::settings::env_file::from_utf16(&file);
             let file = without_comments(file.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&file));
+            // The space keeps the library from looking for a byte order mark. It panics at an incomplete one.
+            let file = [b" ".as_slice(), &file].concat();
             // The library's message may quote a password.
             java_properties::read(&file[..]).map_err(|error| {
                 io::Error::other(format!("line {} is invalid", error.line_number().unwrap_or(1)))
