@@ -116,7 +116,7 @@ pub(super) struct World {
     unmatched_registrations: BTreeSet<(usize, Key)>,
     /// What the application has sent for each instance in rnacos. An override can hide these values.
     registered_values: BTreeMap<Key, Value>,
-    /// What rnacos listed for each item after its last registration or copy, before any later edit by an operator.
+    /// The value of each item in rnacos after its last registration or copy, before any later edit by an operator.
     unedited_values: BTreeMap<Key, Value>,
     /// When an operator first edited each instance in rnacos.
     edited_instances: BTreeMap<Key, u64>,
