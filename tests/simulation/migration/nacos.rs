@@ -18,6 +18,8 @@ pub(super) const MARKER: Key = Key::Config("", "rnacos.follow");
 #[derive(Clone, Default)]
 pub(super) struct Nacos {
     items: BTreeMap<Key, Fields>,
+    /// The instances in `items` as they were registered, without console edits.
+    registrations: BTreeMap<Key, Fields>,
     /// Console edits of instances, with their expiry.
     overrides: BTreeMap<Key, (Fields, u64)>,
     /// The config whose `md5` column does not match its content.
@@ -85,37 +87,34 @@ impl Nacos {
             if self.stale_list.1 <= now {
                 self.stale_list = (self.items.clone(), now + LIST_DELAY_MS);
             }
-            self.overrides.retain(|_, (_, expiry)| now < *expiry);
-            self.overrides.extend(
-                value
-                    .clone()
-                    .filter(|_| updates)
-                    .map(|edit| (key, (edit, u64::MAX))),
-            );
-            if let Some((edit, expiry)) = self.overrides.get_mut(&key) {
-                *expiry = if value.is_some() {
-                    u64::MAX
-                } else {
-                    now + OVERRIDE_EXPIRY_MS
-                };
-                let set = edit.clone().into_iter().filter(|(_, text)| !text.is_empty());
-                value = value.map(|it| {
-                    self.items
-                        .get(&key)
-                        .filter(|_| updates)
-                        .cloned()
-                        .unwrap_or(it)
-                        .into_iter()
-                        .chain(set)
-                        .collect()
-                });
-            }
+            value = self.put_instance(now, key, value, updates);
         }
         match value {
             Some(_) if updates && !exists && key != Key::Service => None,
             Some(fields) => self.items.insert(key, fields),
             None => self.items.remove(&key),
         };
+    }
+
+    /// Stores a registration, or replaces the console edit. Returns the registration with the edit applied.
+    fn put_instance(&mut self, now: u64, key: Key, value: Value, updates: bool) -> Value {
+        self.overrides.retain(|_, (_, expiry)| now < *expiry);
+        match value {
+            Some(edit) if updates => drop(self.overrides.insert(key, (edit, u64::MAX))),
+            Some(registration) => drop(self.registrations.insert(key, registration)),
+            None => drop(self.registrations.remove(&key)),
+        }
+
+        let mut listed = self.registrations.get(&key).cloned();
+        if let Some((edit, expiry)) = self.overrides.get_mut(&key) {
+            if let Some(listed) = &mut listed {
+                *expiry = u64::MAX;
+                listed.extend(edit.clone().into_iter().filter(|(_, text)| !text.is_empty()));
+            } else {
+                *expiry = now + OVERRIDE_EXPIRY_MS;
+            }
+        }
+        listed
     }
 
     /// The response to a write that Nacos rejects.
