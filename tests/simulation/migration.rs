@@ -60,6 +60,21 @@ fn read_back_does_not_revert_a_concurrent_import() {
     assert_seeds_pass(&[1_800_400_716]);
 }
 
+#[test]
+fn undoing_a_read_back_keeps_a_remote_change() {
+    assert_seeds_pass(&[1_812_000_048, 1_813_000_919]);
+}
+
+#[test]
+fn copied_edit_replaces_the_metadata_of_an_override() {
+    assert_seeds_pass(&[1_800_301_802]);
+}
+
+#[test]
+fn adopted_override_after_an_export_without_a_base_is_no_conflict() {
+    assert_seeds_pass(&[1_800_400_371]);
+}
+
 fn assert_seeds_pass(seeds: &[u64]) {
     crate::harness::use_network(network::send);
     for seed in seeds {

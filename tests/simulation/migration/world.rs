@@ -122,6 +122,8 @@ pub(super) struct World {
     edited_instances: BTreeMap<Key, u64>,
     /// What Nacos lists for the instances whose copied registration its operators' edits have hidden.
     overridden_registrations: BTreeMap<(usize, Key), Value>,
+    /// The hidden registration that the sync has repeated in Nacos, if that was the last write of a command.
+    repeated_registrations: BTreeMap<Key, Value>,
 }
 
 impl World {
@@ -154,6 +156,7 @@ impl World {
             unedited_values: BTreeMap::new(),
             edited_instances: BTreeMap::new(),
             overridden_registrations: BTreeMap::new(),
+            repeated_registrations: BTreeMap::new(),
         };
         world.network.seed = seed;
         for key in CHANGING
@@ -392,6 +395,7 @@ impl World {
                 "the sync repeats a hidden registration: {key:?} = {after:?}"
             ));
             self.verdict.count("hidden registrations");
+            self.repeated_registrations.insert(key, call.value(key));
             self.checkers[address.registry()].user_wrote(REMOTE, key, &before);
             self.record(address.server(), key, &after, None);
         } else if all_keys().any(|known| known == key) {
@@ -403,8 +407,16 @@ impl World {
             // The documented exception: a remote change after the last read, which Nacos cannot make a write depend on.
             let is_raced = self.values_since(Some(address), key, read_at).len() > 1;
             let has_cas = matches!(key, Key::Config(..)) && before.is_some() && after.is_some();
+            // The sync may undo the values that it has written itself.
+            let repeated = self.repeated_registrations.get(&key).cloned();
+            let is_undo = |name: &str| {
+                call.method == Method::POST
+                    && repeated
+                        .as_ref()
+                        .is_some_and(|it| field(it, name) == field(&before, name))
+            };
             self.check_write(address, REMOTE, key, &written, |name| {
-                is_raced && !(has_cas && name == "content")
+                is_undo(name) || (is_raced && !(has_cas && name == "content"))
             });
             self.overridden_registrations.remove(&(address.registry(), key));
             let copies_edit = self.edited_instances.get(&key).is_some_and(|at| *at <= read_at);
@@ -415,6 +427,12 @@ impl World {
             if is_raced {
                 // A concurrent override hides the write, exactly as if the user had set it afterwards.
                 self.checkers[address.registry()].user_wrote(REMOTE, key, &after);
+            }
+            // Nacos has received the values, even if an override hides them.
+            if let Some((target, checker)) = &mut self.without_export
+                && target.server() == address.server()
+            {
+                checker.user_wrote(REMOTE, key, &written);
             }
             self.record(address.server(), key, &after, Some(address.registry()));
         }
@@ -517,6 +535,7 @@ impl World {
         self.verdict
             .count(if value.is_none() { "deletions" } else { event });
         self.last_written.insert(key, address.registry());
+        self.repeated_registrations.remove(&key);
         match self.checkers[address.registry()].command_wrote(target, key, value, is_exempt) {
             Ok(None) => {}
             // An export without a base cannot coordinate with a running sync, so its writes count as those of a user.

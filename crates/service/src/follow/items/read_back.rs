@@ -20,7 +20,7 @@ use client::Client;
 use domain::follow::{Sides, SyncGuard, diff_as_patches};
 use domain::naming::Instance;
 use engine::error::Error;
-use migration::item::Item;
+use migration::item::{self, Item};
 use migration::sync::{Comparison, InstanceAuthor, RemoteRegistry, Snapshot};
 
 impl SyncWorker {
@@ -134,10 +134,14 @@ impl SyncWorker {
             // An import or export has synced the instance meanwhile, so `effective` is no longer the common state.
             Some(_) if self.bases.load_one(key).await?.own.synced != base.synced => Ok(()),
             // An operator or the application has changed the instance meanwhile, which this write must not revert.
-            Some(_) => Ok(registry
-                .register_and_read_back(&mut client, key, effective)
-                .await
-                .map(drop)?),
+            Some(listed) => {
+                if let Some(restored) = undo_registration(effective, &request, &listed) {
+                    registry
+                        .register_and_read_back(&mut client, key, &restored)
+                        .await?;
+                }
+                Ok(())
+            }
         }
     }
 
@@ -188,4 +192,24 @@ impl SyncWorker {
             result => Ok(result?),
         }
     }
+}
+
+/// The registration that returns the values that `request` has changed to those of `before`. `None` if the registry lists
+/// none of them. Any other difference in `listed` is a remote change, and is kept.
+fn undo_registration(
+    before: &item::Instance,
+    request: &item::Instance,
+    listed: &Snapshot,
+) -> Option<item::Instance> {
+    let Item::Instance(listed) = &listed.item else {
+        return None;
+    };
+    let mut restored = listed.clone();
+    if listed.weight == request.weight {
+        restored.weight = before.weight;
+    }
+    if listed.enabled == request.enabled {
+        restored.enabled = before.enabled;
+    }
+    (restored != *listed).then_some(restored)
 }
