@@ -25,7 +25,7 @@ use loadtest::config_generator::SeededRng;
 use tokio::time::Instant;
 
 use self::applications::Applications;
-use self::checker::Invariant;
+use self::checker::{Invariant, Timelines};
 pub use self::faults::Scenario;
 use self::faults::{Environment, Fault};
 use self::java_listeners::JavaListeners;
@@ -69,7 +69,7 @@ pub(super) async fn run(
         restarting = Some(restarting_node::login(&environment.bed, admin).await?);
     }
     let servers = environment.client_addresses();
-    let applications = Applications::start(plan, directory, &servers, admin).await?;
+    let applications = Applications::start(plan, scenario, directory, &servers, admin).await?;
     let mut java_listeners = None;
     let has_java = plan.with.iter().any(|name| name == java_listeners::SDK);
     if scenario.has(Fault::LaterQuorumLoss) && !scenario.has_proxy() && has_java {
@@ -140,6 +140,11 @@ pub(super) async fn run(
     }
     // Known client issue: this SDK listens again only five minutes after a reconnect.
     listeners.retain(|name, _| !name.starts_with("go22"));
+    // Known client issue: this SDK repeats a poll that has timed out at the same node.
+    if scenario.has(Fault::Frozen) && !scenario.has_proxy() {
+        let waiting = Timelines::from_iter(listeners.extract_if(.., |name, _| name.starts_with("java1")));
+        findings.check_listeners(&waiting, &published, healed, invariant);
+    }
     let mut returned = None;
     // Known issue: nginx can return a client to the partitioned node several times in a row.
     if scenario.has(Fault::CutOff) && scenario.has(Fault::Nginx) {

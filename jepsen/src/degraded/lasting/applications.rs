@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::checker::{Departure, Invariant, Timelines};
+use super::faults::Scenario;
 use crate::api::GROUP;
 use crate::cluster::START_TIMEOUT;
 use crate::degraded::DegradedPlan;
@@ -27,6 +28,11 @@ const DEPARTURES: [(Invariant, u64); 3] = [
     (Invariant::Dead, 35),
 ];
 const PROVIDERS: u64 = APPLICATIONS + DEPARTURES.len() as u64;
+/// The setting for Java 1.x that docs/operations/clients-during-failures.md requires.
+const SHORT_HEARTBEAT_TIMEOUT: (&str, &str) = (
+    "JAVA_TOOL_OPTIONS",
+    "-Dcom.alibaba.nacos.client.naming.rtimeout=3000",
+);
 
 /// The SDK processes, each with the port of its first provider.
 #[derive(Debug)]
@@ -35,6 +41,7 @@ pub(super) struct Applications(Vec<(SdkProcess, u64)>);
 impl Applications {
     pub(super) async fn start(
         plan: &DegradedPlan,
+        scenario: &Scenario,
         directory: &Path,
         servers: &[SocketAddr],
         admin: &Session,
@@ -47,7 +54,10 @@ impl Applications {
         let names = ALL_SDKS.into_iter().zip((10..).step_by(10));
         let names = names.filter(|(name, _)| plan.with.iter().any(|wanted| wanted == name));
         let start = async |(name, first)| {
-            let sdk = SdkProcess::start(name, &plan.sdks, &directory.join(name))?;
+            let setting =
+                (name == "java1" && scenario.blocks_heartbeats()).then_some(SHORT_HEARTBEAT_TIMEOUT);
+            let sdk =
+                SdkProcess::start_with_env(name, &plan.sdks, &directory.join(name), setting.as_slice())?;
             for port in first..first + PROVIDERS {
                 start_application(&sdk, servers, port, port < first + APPLICATIONS).await?;
             }

@@ -126,7 +126,6 @@ impl Scenario {
             }
             Fault::LateStart => vec![vec![Fault::CutOff, Fault::LateStart]],
             Fault::CrashLoop => vec![vec![Fault::CrashLoop], vec![Fault::CrashLoop, Fault::BrokenLink]],
-            Fault::Frozen => Vec::new(),
             Fault::SlowClients => vec![vec![Fault::ShortOutages, Fault::SlowClients]],
             fault => vec![vec![fault]],
         });
@@ -155,6 +154,12 @@ impl Scenario {
 
     pub(super) fn has_proxy(&self) -> bool {
         self.has(Fault::Nginx) || self.has(Fault::Haproxy) || self.has(Fault::ProxyRestart)
+    }
+
+    /// Whether a heartbeat can wait for a response until its instance has timed out. TCP retransmits a request to an
+    /// unplugged node after 13 s, and next after 26 s.
+    pub(super) fn blocks_heartbeats(&self) -> bool {
+        self.has_any(&[Fault::Frozen, Fault::BrieflyUnplugged]) && !self.has_proxy()
     }
 
     pub(super) fn duration(&self) -> Duration {
