@@ -4,6 +4,7 @@ use support::http::build_zip;
 use support::test_server::{CONSOLE_AUTH_DISABLED, TestServer};
 use support::wait::wait_until;
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use loadtest::http::find_header;
@@ -43,6 +44,18 @@ impl ReceivedMessage {
         let changes = self.body["changes"].as_array().into_iter().flatten();
         changes.filter_map(|change| change["target"].as_str()).collect()
     }
+
+    fn change_numbers(&self) -> Vec<u64> {
+        let changes = self.body["changes"].as_array().expect("changes");
+        let numbers = changes
+            .iter()
+            .map(|change| change["number"].as_u64().expect("a number"));
+        numbers.collect()
+    }
+
+    fn is_too_large(&self) -> bool {
+        matches!(self.behavior, ReceiverBehavior::SizeLimited(max) if self.change_targets().len() > max)
+    }
 }
 
 #[derive(Clone)]
@@ -78,10 +91,10 @@ impl MockWebhookReceiver {
                 };
                 let behavior = *here.behavior.lock().expect("the receiver behavior");
                 let received = ReceivedMessage { head, body, behavior };
-                let count = received.change_targets().len();
+                let is_too_large = received.is_too_large();
                 here.received.lock().expect("the messages").push(received);
                 let (status, length) = match behavior {
-                    ReceiverBehavior::SizeLimited(max) if count > max => ("413 Content Too Large", 2),
+                    ReceiverBehavior::SizeLimited(_) if is_too_large => ("413 Content Too Large", 2),
                     ReceiverBehavior::Accepts | ReceiverBehavior::SizeLimited(_) => ("200 OK", 2),
                     ReceiverBehavior::Refuses => ("500 Internal Server Error", 2),
                     ReceiverBehavior::Busy => ("429 Too Many Requests\r\nretry-after: 7", 2),
@@ -104,6 +117,21 @@ impl MockWebhookReceiver {
             let received = self.received.lock().expect("the messages");
             let found = received.iter().find(|one| wanted(one));
             found.cloned().ok_or_else(|| format!("{received:?}"))
+        })
+        .await
+    }
+
+    /// Waits for all configs of an [`import`], which writes them in no fixed order. Returns the accepted messages.
+    async fn wait_for_import(&self, count: usize) -> Vec<ReceivedMessage> {
+        wait_until("all imported configs are delivered", async || {
+            let mut accepted = self.received.lock().expect("the messages").clone();
+            accepted.retain(|message| !message.is_too_large());
+            let targets = BTreeSet::from_iter(accepted.iter().flat_map(ReceivedMessage::change_targets));
+            let missing = (0..count).find(|number| !targets.contains(&*format!("public:g:config/c{number}")));
+            match missing {
+                Some(number) => Err(format!("c{number} is missing")),
+                None => Ok(accepted),
+            }
         })
         .await
     }
@@ -247,18 +275,10 @@ async fn size_limited_receiver_gets_smaller_messages() {
     )
     .await;
     import(&server, CHANGE_COUNT).await;
-    receiver
-        .wait_for_message(|one| {
-            one.change_targets().len() <= 30 && one.change_targets().contains(&"public:g:config/c99")
-        })
-        .await;
-    let received = receiver.received.lock().expect("the messages").clone();
-    let accepted = received.iter().filter(|one| one.change_targets().len() <= 30);
-    let targets: Vec<_> = accepted.flat_map(ReceivedMessage::change_targets).collect();
-    let wanted: Vec<_> = (0..CHANGE_COUNT)
-        .map(|number| format!("public:g:config/c{number}"))
-        .collect();
-    assert_eq!(targets, wanted, "each change once, in the order of the log");
+    let accepted = receiver.wait_for_import(CHANGE_COUNT).await;
+    let numbers = Vec::from_iter(accepted.iter().flat_map(ReceivedMessage::change_numbers));
+    assert_eq!(numbers.len(), CHANGE_COUNT, "each change once");
+    assert!(numbers.is_sorted(), "in the order of the log: {numbers:?}");
     server.close().await;
 }
 
@@ -279,28 +299,13 @@ async fn import_is_delivered_completely_across_leader_restart() {
     server.close().await;
 
     let server = TestServer::start_in_directory(dir, &settings).await;
-    receiver
-        .wait_for_message(|one| one.change_targets().contains(&"public:g:config/c999"))
-        .await;
-    let received = receiver.received.lock().expect("the messages").clone();
-    let mut numbers = Vec::new();
-    let mut targets = std::collections::BTreeSet::new();
-    for message in &received {
-        let changes = message.body["changes"].as_array().expect("changes");
-        numbers.push(
-            changes
-                .iter()
-                .map(|change| change["number"].as_u64())
-                .collect::<Vec<_>>(),
-        );
-        targets.extend(message.change_targets().into_iter().map(str::to_owned));
-    }
+    let received = receiver.wait_for_import(IMPORTED_CONFIG_COUNT).await;
     assert!(
-        numbers.iter().all(|numbers| numbers.is_sorted()),
+        received
+            .iter()
+            .all(|message| message.change_numbers().is_sorted()),
         "in the order of the log"
     );
-    let configs = targets.iter().filter(|target| target.contains(":config/c"));
-    assert_eq!(configs.count(), IMPORTED_CONFIG_COUNT);
     assert!(
         received.len() < IMPORTED_CONFIG_COUNT / 10,
         "{} messages",
