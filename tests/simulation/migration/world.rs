@@ -424,7 +424,7 @@ impl World {
                 self.overridden_registrations
                     .insert((address.registry(), key), after.clone());
             }
-            if is_raced {
+            if is_raced || key.fields().iter().any(|(name, _)| is_undo(name)) {
                 // A concurrent override hides the write, exactly as if the user had set it afterwards.
                 self.checkers[address.registry()].user_wrote(REMOTE, key, &after);
             }
