@@ -62,7 +62,7 @@ fn read_back_does_not_revert_a_concurrent_import() {
 
 #[test]
 fn undoing_a_read_back_keeps_a_remote_change() {
-    assert_seeds_pass(&[1_812_000_048, 1_813_000_919, 1_818_000_049]);
+    assert_seeds_pass(&[1_812_000_048, 1_813_000_919, 1_818_000_049, 1_819_000_623]);
 }
 
 #[test]

@@ -122,8 +122,8 @@ pub(super) struct World {
     edited_instances: BTreeMap<Key, u64>,
     /// What Nacos lists for the instances whose copied registration its operators' edits have hidden.
     overridden_registrations: BTreeMap<(usize, Key), Value>,
-    /// The hidden registration that the sync has repeated in Nacos, if that was the last write of a command.
-    repeated_registrations: BTreeMap<Key, Value>,
+    /// The hidden registration that the sync has repeated on each server, until the next write of a command.
+    repeated_registrations: BTreeMap<(usize, Key), Value>,
 }
 
 impl World {
@@ -395,7 +395,8 @@ impl World {
                 "the sync repeats a hidden registration: {key:?} = {after:?}"
             ));
             self.verdict.count("hidden registrations");
-            self.repeated_registrations.insert(key, call.value(key));
+            self.repeated_registrations
+                .insert((address.server(), key), call.value(key));
             self.checkers[address.registry()].user_wrote(REMOTE, key, &before);
             self.record(address.server(), key, &after, None);
         } else if all_keys().any(|known| known == key) {
@@ -408,7 +409,7 @@ impl World {
             let is_raced = self.values_since(Some(address), key, read_at).len() > 1;
             let has_cas = matches!(key, Key::Config(..)) && before.is_some() && after.is_some();
             // The sync may undo the values that it has written itself.
-            let repeated = self.repeated_registrations.get(&key).cloned();
+            let repeated = self.repeated_registrations.get(&(address.server(), key)).cloned();
             let is_undo = |name: &str| {
                 call.method == Method::POST
                     && repeated
@@ -535,7 +536,7 @@ impl World {
         self.verdict
             .count(if value.is_none() { "deletions" } else { event });
         self.last_written.insert(key, address.registry());
-        self.repeated_registrations.remove(&key);
+        self.repeated_registrations.remove(&(address.server(), key));
         match self.checkers[address.registry()].command_wrote(target, key, value, is_exempt) {
             Ok(None) => {}
             // An export without a base cannot coordinate with a running sync, so its writes count as those of a user.
