@@ -408,16 +408,10 @@ impl World {
             // The documented exception: a remote change after the last read, which Nacos cannot make a write depend on.
             let is_raced = self.values_since(Some(address), key, read_at).len() > 1;
             let has_cas = matches!(key, Key::Config(..)) && before.is_some() && after.is_some();
-            // The sync may undo the values that it has written itself.
-            let repeated = self.repeated_registrations.get(&(address.server(), key)).cloned();
-            let is_undo = |name: &str| {
-                call.method == Method::POST
-                    && repeated
-                        .as_ref()
-                        .is_some_and(|it| field(it, name) == field(&before, name))
-            };
+            let undoable = self.undoable_fields(address, call, key, &before);
             self.check_write(address, REMOTE, key, &written, |name| {
-                is_undo(name) || (is_raced && !(has_cas && name == "content"))
+                let is_protected = has_cas && name == "content";
+                undoable.contains(&name) || (is_raced && !is_protected)
             });
             self.overridden_registrations.remove(&(address.registry(), key));
             let copies_edit = self.edited_instances.get(&key).is_some_and(|at| *at <= read_at);
@@ -425,7 +419,7 @@ impl World {
                 self.overridden_registrations
                     .insert((address.registry(), key), after.clone());
             }
-            if is_raced || key.fields().iter().any(|(name, _)| is_undo(name)) {
+            if is_raced || !undoable.is_empty() {
                 // A concurrent override hides the write, exactly as if the user had set it afterwards.
                 self.checkers[address.registry()].user_wrote(REMOTE, key, &after);
             }
@@ -443,6 +437,19 @@ impl World {
             _ => "true",
         };
         (200, body.to_owned())
+    }
+
+    /// The fields that a registration may undo, because they still have the values that the sync has written itself.
+    fn undoable_fields(&self, address: Address, call: &Call, key: Key, listed: &Value) -> Vec<&'static str> {
+        if call.method != Method::POST {
+            return Vec::new();
+        }
+        let Some(repeated) = self.repeated_registrations.get(&(address.server(), key)) else {
+            return Vec::new();
+        };
+        let names = key.fields().iter().map(|(name, _)| *name);
+        let unchanged = names.filter(|name| field(repeated, name) == field(listed, name));
+        unchanged.collect()
     }
 
     /// Whether a request has the weight and the state that the application has sent to rnacos, where an override hides
