@@ -306,6 +306,9 @@ async fn import_is_delivered_completely_across_leader_restart() {
             .all(|message| message.change_numbers().is_sorted()),
         "in the order of the log"
     );
+    let targets = BTreeSet::from_iter(received.iter().flat_map(ReceivedMessage::change_targets));
+    let configs = targets.iter().filter(|target| target.contains(":config/c"));
+    assert_eq!(configs.count(), IMPORTED_CONFIG_COUNT);
     assert!(
         received.len() < IMPORTED_CONFIG_COUNT / 10,
         "{} messages",
