@@ -75,6 +75,11 @@ fn adopted_override_after_an_export_without_a_base_is_no_conflict() {
     assert_seeds_pass(&[1_800_400_371]);
 }
 
+#[test]
+fn override_that_hides_a_copied_registration_is_a_remote_change() {
+    assert_seeds_pass(&[1_803_104_298]);
+}
+
 fn assert_seeds_pass(seeds: &[u64]) {
     crate::harness::use_network(network::send);
     for seed in seeds {

@@ -414,8 +414,7 @@ impl World {
                 undoable.contains(&name) || (is_raced && !is_protected)
             });
             self.overridden_registrations.remove(&(address.registry(), key));
-            let copies_edit = self.edited_instances.get(&key).is_some_and(|at| *at <= read_at);
-            if written != after && !copies_edit {
+            if written != after && !self.copies_edit(key, &written, read_at) {
                 self.overridden_registrations
                     .insert((address.registry(), key), after.clone());
             }
@@ -437,6 +436,14 @@ impl World {
             _ => "true",
         };
         (200, body.to_owned())
+    }
+
+    /// Whether a write copies an operator's edit, and not a registration that was read before the edit.
+    fn copies_edit(&self, key: Key, written: &Value, read_at: u64) -> bool {
+        let Some(&edited_at) = self.edited_instances.get(&key) else {
+            return false;
+        };
+        edited_at <= read_at && self.values_since(None, key, edited_at + 1).contains(&written)
     }
 
     /// The fields that a registration may undo, because they still have the values that the sync has written itself.
