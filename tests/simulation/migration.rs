@@ -80,6 +80,11 @@ fn override_that_hides_a_copied_registration_is_a_remote_change() {
     assert_seeds_pass(&[1_803_104_298]);
 }
 
+#[test]
+fn start_waits_for_a_finish_that_a_new_leader_continues() {
+    assert_seeds_pass(&[1_800_121_484]);
+}
+
 fn assert_seeds_pass(seeds: &[u64]) {
     crate::harness::use_network(network::send);
     for seed in seeds {
@@ -137,6 +142,25 @@ async fn move_instance_during_import(delay_ms: u64) -> Verdict {
     edit_in_nacos_until(false);
     world(|w| w.edit_locally(instance, &mut random));
     join(import).await;
+    operator::converge(&mut random).await;
+    World::finish()
+}
+
+/// The sync starts again at about the moment when its finish deletes the marker.
+#[test]
+fn sync_that_starts_during_a_finish_keeps_its_marker() {
+    crate::harness::use_network(network::send);
+    // The leader notices the finish within 250 ms.
+    for delay_ms in (200..260).step_by(4) {
+        let verdict = in_virtual_time(LocalSet::new().run_until(start_during_finish(delay_ms)));
+        assert_eq!(verdict.violation, None, "{}", verdict.trace.join("\n"));
+    }
+}
+
+async fn start_during_finish(delay_ms: u64) -> Verdict {
+    let mut random = StdRng::seed_from_u64(delay_ms);
+    let (_directory, _leader) = start_world(delay_ms, &mut random).await;
+    operator::finish_and_start_again(Duration::from_millis(delay_ms)).await;
     operator::converge(&mut random).await;
     World::finish()
 }

@@ -37,6 +37,16 @@ pub(super) async fn import_with_overwrite() {
     copy("import", Address::Nacos, "--policy overwrite").await;
 }
 
+/// Starts a sync and finishes it. After `delay`, starts the next one without waiting for the end of the first.
+pub(super) async fn finish_and_start_again(delay: Duration) {
+    CAPTURED_OUTPUT.set(Some(String::new()));
+    follow(Address::Nacos, "").await;
+    sleep(Duration::from_secs(5)).await;
+    assert!(finish().await, "the first sync did not finish");
+    sleep(delay).await;
+    follow(Address::Nacos, "").await;
+}
+
 pub(super) async fn run_any(mut random: StdRng) {
     wait_for_earlier_requests().await;
     let address = world(|w| pick(&mut random, &[Address::Nacos, Address::Nacos, w.other]));

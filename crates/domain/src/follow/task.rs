@@ -144,11 +144,15 @@ impl SyncPhase {
     /// # Errors
     /// The sync is finishing, and `next` would cancel that.
     pub fn check_transition(self, next: SyncPhase) -> Result<(), SyncEditRejection> {
-        let is_final = |phase| matches!(phase, SyncPhase::Ending | SyncPhase::Dropping);
-        if is_final(self) && !is_final(next) {
+        if self.is_finishing() && !next.is_finishing() {
             return Err(SyncEditRejection::Finishing);
         }
         Ok(())
+    }
+
+    /// Whether the leader is about to delete the registry sync task.
+    pub fn is_finishing(self) -> bool {
+        matches!(self, SyncPhase::Ending | SyncPhase::Dropping)
     }
 
     /// Returns the name used in API responses.

@@ -1,6 +1,7 @@
 //! Checks that run before a registry sync task is started or changed.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::preview::InitialComparison;
 use super::preview::{Preview, preview};
@@ -14,8 +15,15 @@ use crate::follow::{
 use client::Client;
 use domain::follow::{RegistryId, SyncEditRejection, SyncKey, normalize_registry_address};
 use domain::state::Feature;
+use engine::clock;
 use engine::cluster::BoxFuture;
 use engine::error::{Error, Result};
+
+/// How long a start waits for the previous sync to finish. It covers a change of the leader, and is shorter than the
+/// response timeout of the command.
+const FINISH_WAIT: Duration = Duration::from_secs(20);
+/// Interval at which a start checks whether the previous sync has finished.
+const FINISH_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Options for starting a registry sync task.
 #[derive(Clone, Copy, Debug)]
@@ -104,6 +112,18 @@ impl SyncDependencies {
 }
 
 impl RegistrySync {
+    /// Waits for a migration that is finishing, because it would delete the marker of the next one.
+    ///
+    /// A finish that takes longer than [`FINISH_WAIT`] may be stuck on an outdated address or password. The new task
+    /// then replaces it.
+    async fn wait_for_finish(&self) {
+        let deadline = clock::now() + FINISH_WAIT;
+        let is_finishing = |task: Arc<SyncTask>| !task.is_read_only && task.phase.is_finishing();
+        while self.state.sync_task().is_some_and(is_finishing) && clock::now() < deadline {
+            tokio::time::sleep(FINISH_POLL_INTERVAL).await;
+        }
+    }
+
     /// Returns whether the bases must be distrusted, because the registry of the running migration was restored.
     pub(in crate::follow) async fn check_restore(
         &self,
@@ -154,6 +174,10 @@ impl RegistrySync {
         }
         // Nothing may be written to the remote registry if this cluster rejects the sync task.
         self.log.catch_up().await?;
+        // Every request begins with a dry run, so it waits only once.
+        if is_dry_run {
+            self.wait_for_finish().await;
+        }
         let running_task = self.task_and_report()?;
         if let Some((running_task, _)) = &running_task {
             // The state machine compares full URLs, and version 0.3 may have stored the remote registry's URL
