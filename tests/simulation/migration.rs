@@ -85,6 +85,16 @@ fn start_waits_for_a_finish_that_a_new_leader_continues() {
     assert_seeds_pass(&[1_800_121_484]);
 }
 
+#[test]
+fn choice_covers_a_registration_during_the_command() {
+    assert_seeds_pass(&[1_800_123_076]);
+}
+
+#[test]
+fn write_of_a_running_export_without_a_base_can_conflict() {
+    assert_seeds_pass(&[1_801_123_408]);
+}
+
 fn assert_seeds_pass(seeds: &[u64]) {
     crate::harness::use_network(network::send);
     for seed in seeds {

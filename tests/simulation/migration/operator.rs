@@ -218,6 +218,8 @@ async fn resolve(random: &mut StdRng) {
             "http://rnacos.test",
         ];
         cli::run_in_process(&words, world(|w| w.settings.clone())).await;
+        // The choice can take effect after a change that a user made while the command ran.
+        world(|w| w.user_chose(side, key));
     }
 }
 

@@ -523,9 +523,14 @@ impl World {
             let alias = 1 - address.registry();
             let is_newer = self.other == Address::Alias && self.last_written.get(&key) == Some(&alias);
             if is_newer && self.checkers[alias].would_revert_content(key, &value) {
-                self.fail(format!(
-                    "S1: reverted {key:?} to {value:?}, which was synced through an alias"
-                ));
+                let violation =
+                    format!("S1: reverted {key:?} to {value:?}, which was synced through an alias");
+                // The running export may have no base, so that the sync cannot recognize its writes.
+                if self.without_export.is_some() {
+                    self.unsaved.push(violation);
+                } else {
+                    self.fail(violation);
+                }
             }
             // An edit by an operator of Nacos wins over the registration of an application, as it does in Nacos.
             if let Some(listed) = self.overridden_registrations.remove(&(address.registry(), key)) {
