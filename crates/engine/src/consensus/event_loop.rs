@@ -857,7 +857,7 @@ async fn open_session(handle: Handle, open: watch::Sender<bool>, shutdown: Shutd
     let session = handle.shared.session;
     let mut refusals = 0_u64;
     loop {
-        let registered = handle.shared.pending.register(true, |counter, watermark| {
+        let registered = handle.shared.pending.register(true, None, |counter, watermark| {
             Command::OpenSession.encode(OperationId { counter, ..session }, watermark)
         });
         let Ok((ticket, outcome)) = registered else { return };

@@ -166,14 +166,11 @@ impl Handle {
         self.wait_for_session(deadline).await?;
         let essential = command.is_allowed_on_full_disk();
         let session = self.shared.session;
-        let (ticket, outcome) = self.shared.pending.register(essential, |counter, watermark| {
-            command.encode_with_access_revision(
-                author,
-                access_revision,
-                OperationId { counter, ..session },
-                watermark,
-            )
-        })?;
+        let encode = |counter, watermark| {
+            let id = OperationId { counter, ..session };
+            command.encode_with_access_revision(author, access_revision, id, watermark)
+        };
+        let (ticket, outcome) = self.shared.pending.register(essential, Some(deadline), encode)?;
         let cancelled = PendingOperationGuard {
             pending: &self.shared.pending,
             ticket: Some(ticket),

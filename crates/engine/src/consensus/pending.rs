@@ -11,8 +11,10 @@ use parking_lot::Mutex;
 use raft::{Boot, Identity, Incarnation, ProposalId, RejectionReason, Term};
 use storage::RandomSeedHashBuilder;
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 
 use super::handle::ProposeError;
+use crate::clock;
 use domain::injected_bugs::{self, ServerBug};
 use domain::state::{Command, Envelope, Outcome};
 
@@ -54,6 +56,8 @@ struct PendingOperation {
     waiter: Option<oneshot::Sender<Result<Outcome, ProposeError>>>,
     payload: Bytes,
     essential: bool,
+    /// When the writer stops waiting; `None` if it never does.
+    deadline: Option<Instant>,
     attempt: AttemptState,
     /// Proposal attempts that no leader has rejected. While there is one, the command may be in a log.
     open_attempts: Vec<ProposalId>,
@@ -122,6 +126,7 @@ impl PendingOperations {
     pub(crate) fn register(
         &self,
         essential: bool,
+        deadline: Option<Instant>,
         encode: impl FnOnce(u64, u64) -> Bytes,
     ) -> Result<
         (
@@ -147,6 +152,7 @@ impl PendingOperations {
             waiter: Some(waiter),
             payload,
             essential,
+            deadline,
             attempt: AttemptState::None,
             open_attempts: Vec::new(),
         };
@@ -303,6 +309,14 @@ impl PendingState {
 
     fn begin_attempt(&mut self, counter: u64, term: Term, tick: u64) -> Option<ProposalAttempt> {
         let operation = self.operations.get_mut(&counter)?;
+        // After a pause of this process, the event loop can run before the writer notices its timeout. The client may
+        // have written a newer value through another node by then.
+        if operation
+            .deadline
+            .is_some_and(|deadline| clock::now() >= deadline)
+        {
+            return None;
+        }
         self.last_attempt += 1;
         let id = ProposalId(self.last_attempt);
         operation.attempt = AttemptState::Sent { term, tick };
@@ -352,7 +366,9 @@ mod tests {
         oneshot::Receiver<Result<Outcome, ProposeError>>,
     ) {
         let pending = PendingOperations::new(&test_identity(1, 7));
-        let (ticket, outcome) = pending.register(false, |_, _| Bytes::from_static(b"x")).unwrap();
+        let (ticket, outcome) = pending
+            .register(false, None, |_, _| Bytes::from_static(b"x"))
+            .unwrap();
         (pending, ticket, outcome)
     }
 
@@ -392,7 +408,7 @@ mod tests {
         // whose restart counters start from 1 again.
         for (incarnation, boot) in [(1, 6), (2, 7), (u64::MAX, 7)] {
             let other = PendingOperations::new(&test_identity(incarnation, boot));
-            let (old_ticket, _old_outcome) = other.register(false, |_, _| Bytes::new()).unwrap();
+            let (old_ticket, _old_outcome) = other.register(false, None, |_, _| Bytes::new()).unwrap();
             let old = other.start_first_attempt(old_ticket, TERM, 0).unwrap();
             assert_ne!(old.id, ready.id);
             assert!(old.id.0 < 1 << 63, "ids of control requests begin there");
@@ -407,6 +423,22 @@ mod tests {
         let (pending, ticket, _outcome) = pending_operation_fixture();
         assert!(pending.abandon(ticket));
         assert_eq!(pending.count_and_bytes(), (0, 0));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn operation_is_not_proposed_after_its_deadline() {
+        let pending = PendingOperations::new(&test_identity(1, 7));
+        let timeout = std::time::Duration::from_secs(3);
+        let deadline = Some(clock::now() + timeout);
+        let (sent, _sent_outcome) = pending.register(false, deadline, |_, _| Bytes::new()).unwrap();
+        let (unsent, _unsent_outcome) = pending.register(false, deadline, |_, _| Bytes::new()).unwrap();
+        assert!(pending.start_first_attempt(sent, TERM, 0).is_some());
+
+        tokio::time::advance(timeout).await;
+        assert!(pending.start_first_attempt(unsent, TERM, 1).is_none());
+        assert!(pending.retry(TERM.next(), 1, false).is_empty());
+        assert!(!pending.abandon(sent), "it may be in a log");
+        assert!(pending.abandon(unsent), "nothing was written");
     }
 
     #[test]
@@ -428,7 +460,7 @@ mod tests {
         let (pending, ticket, _outcome) = pending_operation_fixture();
         let mut seen = (0, 0);
         let (_second, _waiting) = pending
-            .register(false, |counter, watermark| {
+            .register(false, None, |counter, watermark| {
                 seen = (counter, watermark);
                 Bytes::new()
             })
@@ -436,7 +468,7 @@ mod tests {
         assert_eq!(seen, (2, 1));
         pending.complete(vec![(ticket.0, Outcome::SessionOpened)]);
         let (_third, _waiting) = pending
-            .register(false, |counter, watermark| {
+            .register(false, None, |counter, watermark| {
                 seen = (counter, watermark);
                 Bytes::new()
             })
@@ -448,10 +480,10 @@ mod tests {
     fn close_reports_known_outcome_to_every_writer() {
         let (pending, ticket, mut in_flight) = pending_operation_fixture();
         let _ready = pending.start_first_attempt(ticket, TERM, 0).unwrap();
-        let (_second, mut waiting) = pending.register(false, |_, _| Bytes::new()).unwrap();
+        let (_second, mut waiting) = pending.register(false, None, |_, _| Bytes::new()).unwrap();
         pending.close(&ProposeError::Stopping);
         assert_eq!(in_flight.try_recv().unwrap(), Err(ProposeError::Unknown));
         assert_eq!(waiting.try_recv().unwrap(), Err(ProposeError::Stopping));
-        assert!(pending.register(false, |_, _| Bytes::new()).is_err());
+        assert!(pending.register(false, None, |_, _| Bytes::new()).is_err());
     }
 }

@@ -112,7 +112,7 @@ impl SimulatedLog {
     pub fn execute(&mut self, command: &Command) -> anyhow::Result<Outcome> {
         let shared = &self.handle.shared;
         let mut payload = Bytes::new();
-        let (_, mut outcome) = shared.pending.register(true, |counter, watermark| {
+        let (_, mut outcome) = shared.pending.register(true, None, |counter, watermark| {
             payload = command.encode(
                 OperationId {
                     counter,
