@@ -240,7 +240,7 @@ impl Lane {
                     peer = peer.id().0,
                     "peer is not responding to pings; reconnecting"
                 );
-                peer.reconnect();
+                peer.on_ping_timeout();
             }
             DisconnectReason::Broken(error) => {
                 if self.class == MessageClass::Control {

@@ -31,6 +31,8 @@ pub(super) struct Peer {
     address: Mutex<String>,
     /// Incremented when all connections to this peer must be re-established.
     reconnects: watch::Sender<u64>,
+    /// Incremented when the peer has not responded to a ping.
+    ping_timeouts: watch::Sender<u64>,
     /// Incremented when the peer connects to this node, which interrupts the backoff of outgoing connection attempts.
     inbound_connections: watch::Sender<u64>,
     leaving: CancellationToken,
@@ -120,6 +122,7 @@ impl Peer {
             service,
         } = parts;
         let (reconnects, _) = watch::channel(0);
+        let (ping_timeouts, _) = watch::channel(0);
         let (inbound_connections, _) = watch::channel(0);
         let peer = Arc::new(Peer {
             id,
@@ -128,6 +131,7 @@ impl Peer {
             is_non_member,
             address: Mutex::new(address),
             reconnects,
+            ping_timeouts,
             inbound_connections,
             leaving: CancellationToken::new(),
             links_started: AtomicBool::new(false),
@@ -219,8 +223,19 @@ impl Peer {
     }
 
     /// Closes all connections to this peer and re-establishes them immediately.
-    pub(super) fn reconnect(&self) {
+    fn reconnect(&self) {
         self.reconnects.send_modify(|renewals| *renewals += 1);
+    }
+
+    /// Replaces the connections to this peer, and resets the streams on which it sends messages to this node.
+    pub(super) fn on_ping_timeout(&self) {
+        self.ping_timeouts.send_modify(|timeouts| *timeouts += 1);
+        self.reconnect();
+    }
+
+    /// Subscribes to [`Peer::on_ping_timeout`].
+    pub(super) fn watch_ping_timeouts(&self) -> watch::Receiver<u64> {
+        self.ping_timeouts.subscribe()
     }
 
     /// Signals that the peer has connected to this node, so that outgoing connections in backoff retry immediately.

@@ -22,7 +22,7 @@ use h2::{Ping, PingPong, RecvStream};
 use http::{Request, Response, StatusCode};
 use raft::NodeId;
 use tokio::sync::{Mutex as AsyncMutex, watch};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tracing::{debug, info, warn};
 
 use super::calls::{Call, CallDecodeError, CallRejectionReason, CallReply};
@@ -30,7 +30,9 @@ use super::clone_detection::{KnownBoots, LIVENESS_PING_TIMEOUT};
 use super::flow_control::{StreamError, next_chunk, next_frame, read_all, send_all};
 use super::handshake::{self, Frame, HandshakeResult};
 use super::identity::{CallerKind, ExpectedPeer, LocalIdentity, PeerIdentity};
-use super::limits::{CALL_BYTES_MAX, PEER_CALL_TIMEOUT, PEER_HANDSHAKE_TIMEOUT, PEER_PROTOCOL_VERSION};
+use super::limits::{
+    CALL_BYTES_MAX, PEER_CALL_TIMEOUT, PEER_HANDSHAKE_TIMEOUT, PEER_PROTOCOL_VERSION, PING_INTERVAL,
+};
 use super::link::{LinkKind, Links};
 use super::log_limiter::FailureLogLimiter;
 use super::peer::InboundSecurity;
@@ -467,10 +469,15 @@ impl InboundConnection {
         let mut unframer = MessageFrameDecoder::default();
         let stop = self.server.stop.wait_for_signal();
         tokio::pin!(stop);
+        let unresponsive = self.wait_until_unresponsive(&from);
+        tokio::pin!(unresponsive);
         loop {
             let chunk = tokio::select! {
                 chunk = next_chunk(&mut body) => chunk,
                 () = &mut stop => break,
+                // The sender may be paused. When it resumes, it would deliver forwarded writes whose clients have given
+                // up, and these would revert newer values. The reset makes it drop its queue.
+                () = &mut unresponsive => return reply.send_reset(h2::Reason::CANCEL),
             };
             let Ok(Some(chunk)) = chunk else { break };
             if matches!(*self.auth_state.borrow(), PeerAuthState::Failed) {
@@ -492,6 +499,21 @@ impl InboundConnection {
             }
         }
         let _ = reply.send_data(Bytes::new(), true);
+    }
+
+    /// Completes when a ping to the sender times out.
+    async fn wait_until_unresponsive(&self, from: &PeerIdentity) {
+        let transport = self.server.transport.as_ref();
+        loop {
+            let member = transport.and_then(|transport| transport.member(from.identity.node_id));
+            if let Some(mut timeouts) = member.map(|member| member.watch_ping_timeouts())
+                && timeouts.changed().await.is_ok()
+            {
+                return;
+            }
+            // This node may not know yet that the sender is a member.
+            sleep(PING_INTERVAL).await;
+        }
     }
 
     fn process_chunk(

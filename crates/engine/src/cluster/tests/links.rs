@@ -379,6 +379,40 @@ async fn both_sides_detect_cut_and_unresponsive_connections() {
     ways.into_iter().for_each(|way| way.shutdown.begin());
 }
 
+/// A paused member does not notice that time has passed, so the receiver must make it drop its queued messages.
+#[tokio::test]
+async fn streams_of_an_unresponsive_member_are_reset() {
+    let way = TestProxy::new().await;
+    let first = TestNode::start(1);
+    let second = TestNode::start_with_config(TestNodeConfig {
+        advertised: Some(way.address.clone()),
+        ..TestNodeConfig::new(2)
+    });
+    way.set_upstream(&second);
+    let members = membership(&[first.as_member(), second.as_member()]);
+    first.transport.set_members(&members);
+    second.transport.set_members(&members);
+    second.wait_connected(&first).await;
+    first
+        .wait_for_event("a connection through the proxy", |event| match event {
+            PeerEvent::Connected(peer) if peer.remote.to_string() == way.address => Some(()),
+            _ => None,
+        })
+        .await;
+
+    // Only the connections that the first node has opened are affected.
+    way.set_state(ProxyState::Blackhole);
+    second
+        .wait_for_event("the report of a loss", |event| {
+            matches!(event, PeerEvent::Unreachable(peer) if peer == first.id).then_some(())
+        })
+        .await;
+    second.wait_connected(&first).await;
+    second.transport.send(first.id, second.heartbeat(1));
+    assert_eq!(first.receive_messages(second.id, 1).await, [second.heartbeat(1)]);
+    way.shutdown.begin();
+}
+
 #[tokio::test]
 async fn links_track_membership_and_address_changes() {
     let ConnectedNodePair {
