@@ -95,6 +95,11 @@ fn write_of_a_running_export_without_a_base_can_conflict() {
     assert_seeds_pass(&[1_801_123_408]);
 }
 
+#[test]
+fn copy_of_an_instance_that_both_sides_have_deregistered_is_deleted() {
+    assert_seeds_pass(&[1_800_126_658]);
+}
+
 fn assert_seeds_pass(seeds: &[u64]) {
     crate::harness::use_network(network::send);
     for seed in seeds {

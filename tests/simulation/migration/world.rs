@@ -255,6 +255,7 @@ impl World {
         self.record(RNACOS, key, &value, None);
         if value.is_none() {
             self.registered_values.remove(&key);
+            self.forget_unmatched_registrations(key);
         } else if updates {
             let now = self.now();
             self.edited_instances.entry(key).or_insert(now);
@@ -315,9 +316,13 @@ impl World {
             checker.user_wrote(REMOTE, key, &self.servers[address.server()].get(key));
             checker.user_chose(side, key);
         }
+        self.forget_unmatched_registrations(key);
+        self.last_written.remove(&key);
+    }
+
+    fn forget_unmatched_registrations(&mut self, key: Key) {
         self.unmatched_registrations
             .retain(|(_, registered)| *registered != key);
-        self.last_written.remove(&key);
     }
 
     /// The values that an item has had since a time, in rnacos or else at an address.
