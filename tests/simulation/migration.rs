@@ -100,6 +100,11 @@ fn copy_of_an_instance_that_both_sides_have_deregistered_is_deleted() {
     assert_seeds_pass(&[1_800_126_658]);
 }
 
+#[test]
+fn write_of_the_sync_is_no_read_of_a_concurrent_export() {
+    assert_seeds_pass(&[1_801_126_110]);
+}
+
 fn assert_seeds_pass(seeds: &[u64]) {
     crate::harness::use_network(network::send);
     for seed in seeds {

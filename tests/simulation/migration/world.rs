@@ -110,8 +110,8 @@ pub(super) struct World {
     timeline: BTreeMap<(usize, Key), Vec<(u64, Value)>>,
     /// When the state was current that a task has last read. All instances share one key.
     reads: HashMap<Option<Id>, BTreeMap<Key, u64>>,
-    /// The value of `reads` when each instance was last registered. The override that follows is part of that write.
-    registrations: BTreeMap<Key, u64>,
+    /// The value of `reads` when a task last registered each instance. The override that follows is part of that write.
+    registrations: HashMap<Option<Id>, BTreeMap<Key, u64>>,
     /// The instances that a client has registered in rnacos while Nacos did not have them. No command may delete them.
     unmatched_registrations: BTreeSet<(usize, Key)>,
     /// What the application has sent for each instance in rnacos. An override can hide these values.
@@ -150,7 +150,7 @@ impl World {
                 .flat_map(|at| all_keys().map(move |key| ((at, key), vec![(0, None)])))
                 .collect(),
             reads: HashMap::new(),
-            registrations: BTreeMap::new(),
+            registrations: HashMap::new(),
             unmatched_registrations: BTreeSet::new(),
             registered_values: BTreeMap::new(),
             unedited_values: BTreeMap::new(),
@@ -375,10 +375,11 @@ impl World {
         match call.key() {
             Some(key @ Key::Instance(_)) => {
                 let listed = read(Key::Instance(0));
+                let registrations = self.registrations.entry(task).or_default();
                 if call.method != Method::PUT {
-                    self.registrations.insert(key, listed);
+                    registrations.insert(key, listed);
                 }
-                self.registrations.get(&key).copied().unwrap_or(listed)
+                registrations.get(&key).copied().unwrap_or(listed)
             }
             key => key.map_or(0, read),
         }
