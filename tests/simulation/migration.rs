@@ -105,6 +105,11 @@ fn write_of_the_sync_is_no_read_of_a_concurrent_export() {
     assert_seeds_pass(&[1_801_126_110]);
 }
 
+#[test]
+fn edit_without_a_change_does_not_protect_a_registration() {
+    assert_seeds_pass(&[1_801_137_507, 1_802_137_869]);
+}
+
 fn assert_seeds_pass(seeds: &[u64]) {
     crate::harness::use_network(network::send);
     for seed in seeds {

@@ -118,7 +118,8 @@ pub(super) struct World {
     registered_values: BTreeMap<Key, Value>,
     /// The value of each item in rnacos after its last registration or copy, before any later edit by an operator.
     unedited_values: BTreeMap<Key, Value>,
-    /// When an operator first edited each instance in rnacos.
+    /// When an operator first changed a value of each instance in rnacos. The sync compares values, so it can miss an
+    /// edit that changes none.
     edited_instances: BTreeMap<Key, u64>,
     /// What Nacos lists for the instances whose copied registration its operators' edits have hidden.
     overridden_registrations: BTreeMap<(usize, Key), Value>,
@@ -242,9 +243,9 @@ impl World {
         let is_registration = matches!(key, Key::Instance(_)) && !updates;
         let is_restart = is_registration && before.is_some() && random.random_bool(0.3);
         let wanted = if is_restart {
-            before
+            before.clone()
         } else {
-            key.edit(before, random)
+            key.edit(before.clone(), random)
         };
         let outcome = self.node.log.execute(&key.command(&wanted, updates));
         let value = key.read(&self.node);
@@ -256,7 +257,7 @@ impl World {
         if value.is_none() {
             self.registered_values.remove(&key);
             self.forget_unmatched_registrations(key);
-        } else if updates {
+        } else if updates && value != before {
             let now = self.now();
             self.edited_instances.entry(key).or_insert(now);
         }
