@@ -104,7 +104,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: rnacos
-          image: "rnacos:0.8.0"
+          image: "rnacos:0.9.0"
           imagePullPolicy: IfNotPresent
           env:
             - name: POD_NAME

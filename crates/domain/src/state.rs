@@ -78,7 +78,7 @@ use history_ranges::OrphanedHistories;
 use reader::InMemoryState;
 
 /// Highest feature level supported by this version. See [`Command::RaiseFeatureLevel`].
-pub const FEATURE_LEVEL_MAX: u32 = 8;
+pub const FEATURE_LEVEL_MAX: u32 = 9;
 
 /// Feature level of a new cluster.
 pub const FEATURE_LEVEL_MIN: u32 = 1;
