@@ -139,7 +139,8 @@ impl Server {
             .serve_probes_during(start::data_dir::load(dir, &settings, level))
             .await?;
         let identity = opened.identity;
-        let committed = opened.recovered.hard_state.commit;
+        let own_state = start::stored_state::find_own_state(&opened, &reader, &settings);
+        let own_state = ports.serve_probes_during(own_state).await?;
 
         let clients = Shutdown::new();
         let node = Shutdown::new();
@@ -170,12 +171,13 @@ impl Server {
             observers: &observers,
             reader: &reader,
             handle: &handle,
+            own_state,
             writer,
             stopping: &clients,
         };
         let services = start::wiring::build_services(&foundation, authenticator);
         let gateway = serve_grpc(&services, &foundation, listener, server, &network);
-        let starting = start::wiring::start_service_tasks(&services, &foundation, committed);
+        let starting = start::wiring::start_service_tasks(&services, &foundation);
         let is_repair_due = ports.serve_probes_during(starting).await?;
         let http_address = ports.http_address;
         let grpc_address = ports.grpc_address;

@@ -46,6 +46,7 @@ impl SimulatedNode {
                 start::data_dir::bootstrap_or_join(&settings, &token, listener, level, &ports.startup);
             let (dir, _) = Box::pin(forming).await?;
             let (opened, state, reader) = start::data_dir::load(dir, &settings, level).await?;
+            let own_state = start::stored_state::find_own_state(&opened, &reader, &settings).await?;
             let connections = PeerConnections::new(&settings, token, &opened, &tuning, &stopping)?;
             let observers = Observers::open(opened.identity.id, &settings, &reader, &ports.capacity).await?;
             let parts =
@@ -61,13 +62,13 @@ impl SimulatedNode {
                 observers: &observers,
                 reader: &reader,
                 handle: &handle,
+                own_state,
                 writer,
                 stopping: &stopping,
             };
             let services = build_services(&context, authenticator);
             let cluster = Arc::clone(&services.cluster);
-            let applied = handle.applied();
-            stopping.spawn_until_shutdown(async move { cluster.catch_up_after_start(applied).await });
+            stopping.spawn_until_shutdown(async move { cluster.catch_up_after_start().await });
             stopping.spawn_until_shutdown(Arc::clone(&observers.discovery).run());
             stopping.spawn_until_shutdown(observers.config_push.run());
             stopping.spawn_until_shutdown(start::discovery::push_to_subscribers(

@@ -10,6 +10,7 @@ pub(super) mod initial_data;
 mod lost_data;
 pub(super) mod observers;
 pub(super) mod ports;
+pub(super) mod stored_state;
 pub(super) mod systemd_notify;
 pub(super) mod tuning;
 pub(super) mod wiring;

@@ -3,28 +3,27 @@
 //! Each test gives a node one history, for each way to require authentication. It then sends every HTTP route to the API
 //! port and the console port, every gRPC request, and a DNS query, all without credentials.
 
-use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
+mod anonymous;
+mod node_states;
+
+use std::net::Ipv4Addr;
 use std::path::Path;
 
-use hickory_proto::op::{Message, MessageType, OpCode, Query, ResponseCode};
-use hickory_proto::rr::RecordType;
-use rnacos::http::route_table::ROUTES;
-use rnacos::http::routes::RouteAccess;
+use hickory_proto::op::ResponseCode;
 use tempfile::TempDir;
 
+use self::anonymous::{STORED_CONTENT, dns_response_code, open_grpc_requests, open_routes, route_responses};
 use domain::access::PasswordHash;
 use engine::local_command::{LocalCommand, LocalResponse};
-use support::grpc_node::Client;
-use support::http::request;
+use support::grpc_client::Client;
 use support::ports::next_free_port;
 use support::process::{
     Node, RELEASED_FIXTURES_DIR, combined_output, operator_command, run_and_capture_output, run_successfully,
     run_with_input, unpack_archive, write_file, write_settings,
 };
-use support::wait::{TEST_TIMEOUT, wait_until_blocking};
+use support::wait::{TEST_TIMEOUT, block_on, wait_until_blocking};
 
 const PASSWORD: &str = "correct-horse-9";
-const STORED_CONTENT: &str = "stored-content";
 const SAMPLES_ARCHIVE: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
     "/tests/fixtures/migration/samples.tar.gz"
@@ -111,6 +110,10 @@ impl Site {
         run_successfully(operator_command(self.path()).args(line.split(' ')))
     }
 
+    fn try_run(&self, line: &str) -> Result<String, String> {
+        run_with_input(operator_command(self.path()).args(line.split(' ')), "")
+    }
+
     fn add_administrator(&self) {
         let mut add = operator_command(self.path());
         run_with_input(add.args(["user", "add", "ops", "--password-stdin"]), PASSWORD).expect("a user");
@@ -135,13 +138,18 @@ impl Site {
         let publish = format!("{config}&content={STORED_CONTENT}");
         node.send_request_with_token(&token, "POST", &publish).assert_ok();
 
-        let mut open = open_routes(self.http, &[403]);
+        let mut open = open_routes(&route_responses(self.http), &[403]);
         // The console port serves only some of the routes.
-        open.extend(open_routes(self.console, &[403, 404, 501]));
-        let runtime = tokio::runtime::Runtime::new().expect("a runtime");
-        open.extend(runtime.block_on(open_grpc_requests(self.grpc)));
+        open.extend(open_routes(&route_responses(self.console), &[403, 404, 501]));
+        open.extend(block_on(async {
+            let client = Client::connect((Ipv4Addr::LOCALHOST, self.grpc).into()).await;
+            open_grpc_requests(client, &[403]).await
+        }));
         assert!(open.is_empty(), "{:?}: {open:#?}", self.requirement);
-        assert_eq!(dns_response_code(self.dns), ResponseCode::Refused);
+        assert_eq!(
+            dns_response_code(self.dns, TEST_TIMEOUT),
+            Some(ResponseCode::Refused)
+        );
         assert_eq!(
             node.send_request_with_token(&token, "GET", config).body,
             STORED_CONTENT
@@ -162,55 +170,6 @@ impl Site {
             "{setup:?}"
         );
     }
-}
-
-/// The routes that accept a request without a login although they are not meant to, or reveal stored content.
-fn open_routes(port: u16, refusals: &[u16]) -> Vec<String> {
-    let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-    let about = "group=g&groupName=g&dataId=a&serviceName=s&ip=10.0.0.1&port=80&content=anonymous";
-    let mut open = Vec::new();
-    for route in ROUTES.iter() {
-        let method = route.method.as_str();
-        let path = route.path.replace("{key}", "public%23%23g%40%40s");
-        let response = request(address, method, &format!("/nacos{path}?{about}")).send_blocking();
-        let is_accepted = route.access != RouteAccess::Open && !refusals.contains(&response.status);
-        if is_accepted || response.body.contains(STORED_CONTENT) {
-            open.push(format!("{method} :{port}{path}: {}", response.status));
-        }
-    }
-    open
-}
-
-async fn open_grpc_requests(port: u16) -> Vec<String> {
-    let mut client = Client::connect_to_address((Ipv4Addr::LOCALHOST, port).into()).await;
-    let body =
-        br#"{"dataId": "a", "group": "g", "content": "anonymous", "serviceName": "s", "groupName": "g"}"#;
-    let mut open = Vec::new();
-    let mut names: Vec<_> = rnacos_grpc::dispatch::request_types().collect();
-    names.retain(|name| *name != "HealthCheckRequest");
-    for name in names {
-        let response = client.send_raw_request(name, body).await;
-        if response.body["errorCode"] != 403 {
-            open.push(format!("{name}: {}", response.body));
-        }
-    }
-    open
-}
-
-fn dns_response_code(port: u16) -> ResponseCode {
-    let mut query = Message::new(7, MessageType::Query, OpCode::Query);
-    query.add_query(Query::query("s.g.nacos.".parse().expect("a name"), RecordType::A));
-    let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).expect("a socket");
-    socket.set_read_timeout(Some(TEST_TIMEOUT)).expect("a timeout");
-    let packet = query.to_vec().expect("a query");
-    socket
-        .send_to(&packet, (Ipv4Addr::LOCALHOST, port))
-        .expect("it is sent");
-    let mut response = [0; 512];
-    let length = socket.recv(&mut response).expect("a response");
-    Message::from_vec(&response[..length])
-        .expect("a message")
-        .response_code
 }
 
 /// Checks a node with these settings for each way to require authentication. `history` starts it.

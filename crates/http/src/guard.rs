@@ -297,6 +297,15 @@ pub(super) fn find_token<'a>(
         .filter(|token| !token.is_empty())
 }
 
+/// True if the request is from a command on this node's machine.
+pub(super) fn has_local_token(services: &Services, request: &Request) -> bool {
+    let is_local = |params: Params<'_>| {
+        find_token(services, request, &params, false)
+            .is_some_and(|token| services.access.is_local_token(token))
+    };
+    request.params().is_ok_and(is_local)
+}
+
 /// The token of a request, whether or not its route needs one.
 pub(super) fn request_token<'a>(call: &'a Call<'_>) -> Option<&'a str> {
     find_token(call.services, call.request, &call.params, false)

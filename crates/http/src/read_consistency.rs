@@ -2,9 +2,12 @@
 
 use std::pin::Pin;
 
+use super::guard;
+use super::request::Request;
 use super::routes::{Call, Policy, RequiredData, Route, RouteAccess, Verb};
 use engine::error::Result;
 use engine::settings::Consistency;
+use rnacos_service::Services;
 
 /// Parameters that turn a `/v1/cs/configs` request into a bulk operation, which depends on this node's local
 /// state.
@@ -19,11 +22,41 @@ pub(super) fn is_for_operators(route: &Route, user_agent: Option<&str>) -> bool 
         // The command line sends no user agent, unlike the SDKs.
         return user_agent.is_none_or(|agent| agent.starts_with("Mozilla/") || agent.starts_with("curl/"));
     }
-    let is_administration = matches!(
+    is_administration(route)
+}
+
+fn is_administration(route: &Route) -> bool {
+    let is_for_administrators = matches!(
         route.access,
         RouteAccess::Open | RouteAccess::Operator | RouteAccess::OperatorWrite | RouteAccess::Users
     );
-    is_administration && route.required_data == RequiredData::Nothing
+    is_for_administrators && route.required_data == RequiredData::Nothing
+}
+
+/// Waits briefly until this node has the state by which the request is authorized and handled.
+///
+/// # Errors
+/// The node is still starting.
+pub(super) async fn wait_for_required_state(
+    services: &Services,
+    route: &Route,
+    request: &Request,
+) -> Result<()> {
+    let readiness = &services.cluster.readiness;
+    if matches!(route.required_data, RequiredData::Log | RequiredData::Leader) {
+        return readiness.wait_until_state_readable().await;
+    }
+    if readiness.has_loaded_state() || is_served_without_state(services, route, request) {
+        return Ok(());
+    }
+    readiness.wait_until_loaded().await
+}
+
+/// True for probes, metrics, and the administration by a command on this node's machine.
+fn is_served_without_state(services: &Services, route: &Route, request: &Request) -> bool {
+    let is_monitoring =
+        route.is_probe() || (route.access == RouteAccess::Open && route.has(Policy::Unthrottled));
+    is_monitoring || (is_administration(route) && guard::has_local_token(services, request))
 }
 
 /// The wait that a request needs before its handler runs, if any.

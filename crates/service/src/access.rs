@@ -4,6 +4,9 @@
 //! access control itself. An adapter collects [`Credentials`], turns them into an [`Identity`], and checks the
 //! permission for each resource that a request uses. Users, roles and permissions are part of the replicated state, so
 //! every node decides by itself.
+//!
+//! An empty state has no users and no rules, and would allow everything. So until the state is loaded, every area
+//! requires a login, and no credentials are valid except those of a local command.
 
 pub mod accounts;
 pub mod api_tokens;
@@ -40,6 +43,7 @@ pub use crate::base::caller::{ApiArea, Identity};
 use crate::base::caller::{Authorization, LoginRequirement};
 use crate::base::dependencies::SharedDependencies;
 use crate::base::read_index::ReadIndexBatcher;
+use crate::base::readiness::Readiness;
 use crate::base::replicated_log::ReplicatedLog;
 use accounts::Accounts;
 pub use domain::access::AccessDenied;
@@ -69,6 +73,7 @@ pub struct Access {
     pub accounts: Accounts,
     log: ReplicatedLog,
     pub(crate) state: Arc<Reader>,
+    readiness: Arc<Readiness>,
     /// Batches the ReadIndex requests with which this node catches up before it denies a request.
     read_index: ReadIndexBatcher,
     /// The access settings of this node.
@@ -125,6 +130,7 @@ impl Access {
             accounts: Accounts::new(shared, &settings),
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
+            readiness: Arc::clone(&shared.readiness),
             read_index: ReadIndexBatcher::default(),
             tokens: TokenCache::new(Arc::clone(&shared.clock)),
             passwords: PasswordVerifier::new(),
@@ -148,8 +154,11 @@ impl Access {
     }
 
     fn login_requirement(&self, area: ApiArea) -> LoginRequirement {
+        if !self.readiness.has_loaded_state() {
+            return LoginRequirement::Always;
+        }
         match area {
-            ApiArea::Applications => match self.settings.client_authentication() {
+            ApiArea::Applications => match self.client_authentication() {
                 ClientAuthentication::Required => LoginRequirement::Always,
                 ClientAuthentication::Disabled => LoginRequirement::Never,
                 ClientAuthentication::BySwitch => LoginRequirement::BySwitch,
@@ -170,11 +179,34 @@ impl Access {
         if self.settings.first_administrator.is_some() {
             return LoginRequirement::Always;
         }
-        match self.settings.client_authentication() {
+        match self.client_authentication() {
             ClientAuthentication::Required => LoginRequirement::Always,
             ClientAuthentication::Disabled => LoginRequirement::WithAdministrator,
             ClientAuthentication::BySwitch => LoginRequirement::WithAdministratorOrSwitch,
         }
+    }
+
+    fn client_authentication(&self) -> ClientAuthentication {
+        match self.settings.client_authentication() {
+            ClientAuthentication::BySwitch if self.readiness.may_have_unapplied_switch() => {
+                ClientAuthentication::Required
+            }
+            setting => setting,
+        }
+    }
+
+    /// Checks that this node can verify credentials.
+    fn check_state_loaded(&self) -> Result<(), AccessDenied> {
+        if self.readiness.has_loaded_state() {
+            Ok(())
+        } else {
+            Err(AccessDenied::Starting)
+        }
+    }
+
+    /// Whether the token is that of a command on this node's machine. These are valid without a loaded state.
+    pub fn is_local_token(&self, token: &str) -> bool {
+        self.local_tokens.is_valid(token)
     }
 
     /// Runs the access check of a request that may write. `check` also returns whether the request uses a
@@ -236,13 +268,14 @@ impl Access {
         credentials: &Credentials<'_>,
         from: IpAddr,
     ) -> Result<Identity, AccessDenied> {
+        if credentials.token.is_some_and(|token| self.is_local_token(token)) {
+            return Ok(Identity::LocalCli);
+        }
+        self.check_state_loaded()?;
         if self.has_server_identity(credentials) {
             return Ok(Identity::Server);
         }
         if let Some(token) = credentials.token {
-            if self.local_tokens.is_valid(token) {
-                return Ok(Identity::LocalCli);
-            }
             return match TokenHash::from_token(token) {
                 Some(hash) => self.api_token_identity(&hash),
                 None => match self.token_login(token) {

@@ -17,8 +17,6 @@ pub mod server_list;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft::Index;
-
 use self::consistency::ConsistencyCheck;
 use self::load_history::Trends;
 use self::notices::Notices;
@@ -112,9 +110,9 @@ impl Cluster {
     }
 
     /// Catches up with the leader after startup; see [`Readiness::run`].
-    pub async fn catch_up_after_start(&self, committed: Index) {
+    pub async fn catch_up_after_start(&self) {
         self.readiness
-            .run(self.log.consensus(), self.log.write_timeout(), committed)
+            .run(self.log.consensus(), self.log.write_timeout())
             .await;
     }
 }

@@ -95,6 +95,9 @@ impl DnsResolver {
 
     /// Resolves a DNS name, which must be in lower case and without the domain suffix.
     pub fn look_up(&self, name: &str, requester: IpAddr) -> Lookup {
+        if !self.readiness.has_loaded_state() {
+            return Lookup::Absent;
+        }
         self.record_if_closed_by_authentication(requester);
         if self.serves_no_namespace() {
             return Lookup::Closed;
@@ -178,7 +181,9 @@ impl DnsResolver {
     /// Describes the DNS address of this node and what it serves, for operators.
     pub fn summary(&self) -> String {
         let settings::Dns { address, suffix, .. } = &self.settings;
-        let served = if self.serves_no_namespace() {
+        let served = if !self.readiness.has_loaded_state() {
+            "no namespace while this node is starting".to_owned()
+        } else if self.serves_no_namespace() {
             "no namespace, because client authentication is required: list the namespaces in \
                  RNACOS_DNS_NAMESPACES"
                 .to_owned()

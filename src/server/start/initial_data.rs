@@ -74,6 +74,7 @@ pub(super) async fn import_if_pending(
         );
         tokio::time::sleep(POLL_INTERVAL).await;
     }
+    services.cluster.readiness.begin_initial_import();
     let imported = services
         .migration
         .imports

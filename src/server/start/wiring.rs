@@ -2,13 +2,12 @@
 
 use std::sync::Arc;
 
-use raft::Index;
 use tokio::net::UdpSocket;
 use tokio::sync::watch;
 
 use super::observers::Observers;
 use super::ports::Ports;
-use super::{access, capacity};
+use super::{access, capacity, stored_state};
 use crate::server::Tuning;
 use crate::server::membership::cluster_mismatch;
 use crate::server::membership::peer_connections::PeerConnections;
@@ -20,7 +19,7 @@ use crate::service::access::external_accounts::{ExternalAuthenticator, restore_h
 use crate::service::ai::{self, AiRegistry};
 use crate::service::backup::Backups;
 use crate::service::base::node::ThisNode;
-use crate::service::base::readiness::Readiness;
+use crate::service::base::readiness::{OwnState, Readiness};
 use crate::service::base::replicated_log::ReplicatedLog;
 use crate::service::base::wall_clock::WallClock;
 use crate::service::clients::Clients;
@@ -64,6 +63,8 @@ pub(crate) struct ServiceBuildContext<'a> {
     pub(crate) observers: &'a Observers,
     pub(crate) reader: &'a Arc<Reader>,
     pub(crate) handle: &'a Handle,
+    /// The state that the node had in its data directory when it started.
+    pub(crate) own_state: Option<OwnState>,
     /// Metrics of the log writer.
     pub(crate) writer: Arc<WriterMetrics>,
     /// Signalled when clients must be disconnected.
@@ -181,7 +182,7 @@ fn build_shared_dependencies(from: &ServiceBuildContext<'_>) -> SharedDependenci
         reader,
         ..
     } = *from;
-    let readiness = Arc::new(Readiness::default());
+    let readiness = Arc::new(Readiness::new(from.own_state));
     let log = ReplicatedLog::new(
         handle.clone(),
         Arc::clone(reader),
@@ -266,15 +267,13 @@ fn build_dns(
 ) -> Option<DnsResolver> {
     let settings = from.settings.dns.clone()?;
     let counters = from.ports.dns.as_ref()?.counters();
-    let dns = DnsResolver::new(
+    Some(DnsResolver::new(
         shared,
         settings,
         counters,
         Arc::clone(access),
         Arc::clone(registry),
-    );
-    tracing::info!("serving DNS: {}", dns.summary());
-    Some(dns)
+    ))
 }
 
 fn build_subscriber_service(
@@ -331,12 +330,11 @@ fn build_ai_registry(
     )
 }
 
-/// Starts the background tasks of the services, which stop when clients are disconnected at shutdown. `committed` is
-/// the commit index known at startup. The returned receiver becomes true when this node must repair its corrupt tables.
+/// Starts the background tasks of the services, which stop when clients are disconnected at shutdown.
+/// The returned receiver becomes true when this node must repair its corrupt tables.
 pub(crate) async fn start_service_tasks(
     services: &Arc<Services>,
     from: &ServiceBuildContext<'_>,
-    committed: Index,
 ) -> anyhow::Result<watch::Receiver<bool>> {
     super::initial_data::import_if_pending(services, from).await?;
     let udp = UdpSocket::bind((from.ports.http_address.ip(), 0)).await?;
@@ -355,6 +353,7 @@ pub(crate) async fn start_service_tasks(
     stopping.spawn_until_shutdown(async move { cluster.check_keys_at_startup().await });
     let checked = Arc::clone(&services.access);
     stopping.spawn_until_shutdown(async move { checked.public_passwords.watch().await });
+    stopping.spawn_until_shutdown(log_dns_summary(Arc::clone(services)));
     start_client_tasks(services, stopping);
     stopping.spawn_until_shutdown(Arc::clone(&services.naming.subscribers).serve_udp(udp));
     let subscribers = Arc::clone(&services.naming.subscribers);
@@ -384,8 +383,10 @@ pub(crate) async fn start_service_tasks(
         Arc::clone(&services.access),
         settings.storage.dir.clone(),
     ));
-    let cluster = Arc::clone(&services.cluster);
-    stopping.spawn_until_shutdown(async move { cluster.catch_up_after_start(committed).await });
+    stopping.spawn_until_shutdown(stored_state::catch_up(
+        Arc::clone(&services.cluster),
+        settings.storage.dir.clone(),
+    ));
     let cluster = Arc::clone(&services.cluster);
     stopping.spawn_until_shutdown(async move { cluster.compare_states().await });
     let cluster = Arc::clone(&services.cluster);
@@ -410,6 +411,14 @@ pub(crate) async fn start_service_tasks(
         due,
     ));
     Ok(is_repair_due)
+}
+
+/// The served namespaces depend on the state.
+async fn log_dns_summary(services: Arc<Services>) {
+    if let Some(dns) = &services.naming.dns {
+        while services.cluster.readiness.wait_until_loaded().await.is_err() {}
+        tracing::info!("serving DNS: {}", dns.summary());
+    }
 }
 
 /// Starts the tasks that are scheduled by the wall clock.

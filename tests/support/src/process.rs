@@ -273,6 +273,11 @@ impl Node {
         result
     }
 
+    /// Sends SIGTERM, and does not wait.
+    pub fn begin_stop(&self) {
+        self.process().signal(Signal::TERM).expect("it runs");
+    }
+
     /// Sends SIGTERM. The server must exit successfully.
     pub fn stop(self) {
         let status = self.process().terminate(TEST_TIMEOUT).expect("it runs");

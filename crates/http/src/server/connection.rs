@@ -286,9 +286,7 @@ async fn admit_and_handle(
     };
     let tally = count_client_request(services, route, &request);
     let client = admission::admission_client_key(&request);
-    if matches!(route.required_data, RequiredData::Log | RequiredData::Leader)
-        && let Err(not_yet) = services.cluster.readiness.wait_until_state_readable().await
-    {
+    if let Err(not_yet) = read_consistency::wait_for_required_state(services, route, &request).await {
         return error_reply(route.dialect, &not_yet);
     }
     if let Err(blocked) = services.cluster.readiness.check_not_blocked()

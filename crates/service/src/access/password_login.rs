@@ -48,6 +48,7 @@ impl Access {
         from: IpAddr,
         strict: bool,
     ) -> std::result::Result<LoginGrant, AccessDenied> {
+        self.check_state_loaded()?;
         // Wait until the leader has stored the first administrator and the token secret. It does so soon after the
         // first start, and stores a new secret after a restore.
         self.wait_for_bootstrap_condition(|access| {

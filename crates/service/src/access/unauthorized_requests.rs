@@ -278,6 +278,7 @@ impl Access {
         let directory = self.state.borrow_access_directory();
         directory.has_administrator()
             && self.application_auth_mode(&directory) == Guarded::FromFirstAdministrator
+            && !self.requires_auth(super::ApiArea::Applications)
     }
 
     fn claims_of_issued_token(&self, credentials: &Credentials<'_>) -> Option<Claims> {

@@ -8,7 +8,10 @@
 //! serves that data after a while, because a stale config is better than none. It then knows that it may be stale
 //! ([`Readiness::is_up_to_date`]) and never returns "not found".
 //!
-//! Ephemeral instances do not depend on the log. A node that was a member before accepts gRPC clients immediately, and
+//! The log also says who may do what, so a node decides no request until it has loaded a state
+//! ([`Readiness::has_loaded_state`]). A new member must catch up first. A restarted node only replays its own log.
+//!
+//! Ephemeral instances do not depend on the log. A restarted node therefore accepts clients without a leader, and
 //! they can register and keep their instances alive. Their consumers wait, because the log says which instances are offline.
 //! Meanwhile, requests for replicated data wait briefly, since a leader is usually found soon, and then fail with
 //! "starting".
@@ -41,9 +44,6 @@ const LEADER_WAIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time without progress after which a starting node stops waiting to catch up with the leader. Progress
 /// stops if its disk is full or if it cannot reach the leader.
 const NO_PROGRESS_TIMEOUT: Duration = Duration::from_secs(15);
-/// Timeout for applying the entries that were known to be committed at startup. They are on the local disk, and there
-/// are few.
-const APPLY_COMMITTED_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time after which a starting node serves its own instance lists although it knows a current peer. Consumers that are
 /// still connected then have no other node.
 const BETTER_NODE_WAIT: Duration = Duration::from_secs(30);
@@ -56,15 +56,28 @@ const CATCH_UP_WAIT: Duration = Duration::from_secs(2);
 const POLL_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 const STAGE_LOADING: u8 = 0;
-const STAGE_NAMING_ONLY: u8 = 1;
-const STAGE_LEADERLESS: u8 = 2;
-const STAGE_UP_TO_DATE: u8 = 3;
+const STAGE_IMPORTING: u8 = 1;
+const STAGE_NAMING_ONLY: u8 = 2;
+const STAGE_LEADERLESS: u8 = 3;
+const STAGE_UP_TO_DATE: u8 = 4;
+
+/// The state that a node has in its data directory from an earlier run, or as the first node of its cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OwnState {
+    /// The last entry that the node knows to be committed.
+    pub committed: Index,
+    /// Whether the authentication switch is on at the end of the log. Only a leader can tell whether the entries after
+    /// `committed` are committed.
+    pub is_switched_on: bool,
+}
 
 /// Tracks whether the state of this node is up to date.
 #[derive(Debug, Default)]
 pub struct Readiness {
     /// Whether the listed members belong to this cluster.
     pub split: split::SplitCheck,
+    /// `None` if the node has started without a state of its own.
+    own_state: Option<OwnState>,
     /// Startup stage. It never decreases.
     stage: AtomicU8,
     /// The current [`Staleness`], stored as an integer.
@@ -84,6 +97,14 @@ pub struct Readiness {
 }
 
 impl Readiness {
+    /// The readiness of a node that is starting.
+    pub fn new(own_state: Option<OwnState>) -> Readiness {
+        Readiness {
+            own_state,
+            ..Readiness::default()
+        }
+    }
+
     fn stage(&self) -> u8 {
         self.stage.load(Ordering::Acquire)
     }
@@ -95,7 +116,17 @@ impl Readiness {
 
     /// True while clients may not connect yet.
     pub fn is_loading(&self) -> bool {
-        self.stage() == STAGE_LOADING || self.split.blocks_applications()
+        self.stage() < STAGE_NAMING_ONLY || self.split.blocks_applications()
+    }
+
+    /// Whether the state has the cluster's users and rules. Until then, no request may be decided.
+    pub fn has_loaded_state(&self) -> bool {
+        self.stage() > STAGE_LOADING
+    }
+
+    /// Whether an entry that is not applied yet may have turned the authentication switch on.
+    pub(crate) fn may_have_unapplied_switch(&self) -> bool {
+        self.own_state.is_some_and(|own| own.is_switched_on) && !self.has_caught_up()
     }
 
     /// Sets or clears the reason why another cluster keeps this node from becoming ready.
@@ -260,22 +291,48 @@ impl Readiness {
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
     pub async fn wait_until_state_readable(&self) -> Result<()> {
+        self.wait_for_stage(Readiness::check_state_readable).await
+    }
+
+    /// Waits briefly until [`Readiness::has_loaded_state`] is true.
+    ///
+    /// # Errors
+    /// This node is still starting.
+    ///
+    /// # Cancel safety
+    /// Nothing is lost if the future is dropped.
+    pub async fn wait_until_loaded(&self) -> Result<()> {
+        let check = |readiness: &Readiness| {
+            readiness
+                .has_loaded_state()
+                .then_some(())
+                .ok_or_else(starting_error)
+        };
+        self.wait_for_stage(check).await
+    }
+
+    async fn wait_for_stage(&self, check: fn(&Readiness) -> Result<()>) -> Result<()> {
         let risen = async {
             loop {
                 let mut risen = std::pin::pin!(self.stage_changed.notified());
                 // Registers for notifications before the check, so that no change in between is missed.
                 risen.as_mut().enable();
-                if self.check_state_readable().is_ok() {
+                if check(self).is_ok() {
                     return;
                 }
                 risen.await;
             }
         };
-        if self.check_state_readable().is_err() {
+        if check(self).is_err() {
             // Ignore a timeout: readiness is checked again below.
             let _late = timeout(CATCH_UP_WAIT, risen).await;
         }
-        self.check_state_readable()
+        check(self)
+    }
+
+    /// Marks the state of a new cluster as loaded for its initial import, during which no client may connect.
+    pub fn begin_initial_import(&self) {
+        self.advance_stage(STAGE_IMPORTING);
     }
 
     /// Marks this node as up to date.
@@ -289,19 +346,25 @@ impl Readiness {
     }
 
     /// Catches up with the leader and advances the startup stage; returns when this node is up to date.
-    /// `committed` is the index that this node knew to be committed at its start.
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
-    pub async fn run(&self, consensus: &Handle, read_timeout: Duration, committed: Index) {
+    pub async fn run(&self, consensus: &Handle, read_timeout: Duration) {
         let started = clock::now();
+        if let Some(OwnState { committed, .. }) = self.own_state {
+            // After a crash, the tables are behind the log.
+            while consensus
+                .wait_applied(committed, clock::now() + read_timeout)
+                .await
+                .is_err()
+            {
+                sleep(RETRY_DELAY).await;
+            }
+            self.allow_naming_requests();
+        }
         let mut applied = consensus.applied();
         let mut moved = started;
         loop {
-            // An empty node must not accept clients early: it may be about to join a cluster that has data.
-            if consensus.applied().0 > 0 {
-                self.allow_naming_requests();
-            }
             if consensus.read_index(clock::now() + read_timeout).await.is_ok() {
                 tracing::info!(
                     ms = started.elapsed().as_millis() as u64,
@@ -326,10 +389,6 @@ impl Readiness {
                     Some(_) => "no updates received from the leader",
                 };
                 tracing::warn!("{reason}; serving locally committed data, which may be stale");
-                // An error means that the node is stopping, in which case no requests are served.
-                let _stopping = consensus
-                    .wait_applied(committed, clock::now() + APPLY_COMMITTED_TIMEOUT)
-                    .await;
                 self.advance_stage(STAGE_LEADERLESS);
             }
             sleep(RETRY_DELAY).await;

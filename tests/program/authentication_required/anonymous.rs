@@ -1,0 +1,100 @@
+//! A client without a login, which sends every HTTP route, every gRPC request and a DNS query.
+
+use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
+use std::time::Duration;
+
+use hickory_proto::op::{Message, MessageType, OpCode, Query, ResponseCode};
+use hickory_proto::rr::RecordType;
+use proto::nacos::remote::ServerCheckRequest;
+use rnacos::http::route_table::ROUTES;
+use rnacos::http::routes::{Route, RouteAccess};
+use tokio::task::JoinSet;
+
+use support::grpc_client::{CallOutcome, Client, setup_request};
+use support::http::{HttpResponse, Request, request};
+use support::wait::block_on;
+
+pub(super) const STORED_CONTENT: &str = "stored-content";
+
+const PARAMETERS: &str =
+    "group=g&groupName=g&dataId=a&serviceName=s&ip=10.0.0.1&port=80&content=anonymous&username=a&password=b";
+
+/// A request for each route.
+pub(super) fn route_requests(port: u16) -> impl Iterator<Item = (&'static Route, Request)> {
+    let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+    ROUTES.iter().map(move |route| {
+        let path = route.path.replace("{key}", "public%23%23g%40%40s");
+        // Other routes would treat these two parameters as a login.
+        let parameters = match route.access {
+            RouteAccess::Open => PARAMETERS,
+            _ => PARAMETERS.trim_end_matches("&username=a&password=b"),
+        };
+        let target = format!("/nacos{path}?{parameters}");
+        (route, request(address, route.method.as_str(), &target))
+    })
+}
+
+/// Sends all requests concurrently, because a starting node lets each of them wait.
+pub(super) fn route_responses(port: u16) -> Vec<(&'static Route, HttpResponse)> {
+    block_on(async {
+        let requests = route_requests(port).map(|(route, request)| async move { (route, request.await) });
+        JoinSet::from_iter(requests).join_all().await
+    })
+}
+
+/// The routes that have accepted a request although they are not meant to, or have revealed content or a token.
+pub(super) fn open_routes(responses: &[(&Route, HttpResponse)], refusals: &[u16]) -> Vec<String> {
+    let mut open = Vec::new();
+    for (route, response) in responses {
+        let is_accepted = route.access != RouteAccess::Open && !refusals.contains(&response.status);
+        if is_accepted || response.body.contains(STORED_CONTENT) || response.body.contains("AUTH_DISABLED") {
+            open.push(format!(
+                "{} {}: {}",
+                route.method.as_str(),
+                route.path,
+                response.status
+            ));
+        }
+    }
+    open
+}
+
+/// Connects like an SDK, and returns the requests that get neither one of these error codes nor a gRPC failure.
+pub(super) async fn open_grpc_requests(mut client: Client, refusals: &[i32]) -> Vec<String> {
+    let body =
+        br#"{"dataId": "a", "group": "g", "content": "anonymous", "serviceName": "s", "groupName": "g"}"#;
+    client.call(&ServerCheckRequest::default()).await;
+    let mut stream = client.try_open_stream().await;
+    if let Ok(stream) = &mut stream {
+        stream.send(&setup_request()).await;
+    }
+    let mut open = Vec::new();
+    for name in rnacos_grpc::dispatch::request_types().filter(|name| *name != "HealthCheckRequest") {
+        if let outcome @ CallOutcome::Response(_) = client.call_with_type(name, body).await {
+            let (_, error_code) = outcome.result_and_error_code();
+            if !refusals.contains(&error_code) {
+                open.push(format!("{name}: {error_code}"));
+            }
+        }
+    }
+    open
+}
+
+/// `None` if the node does not respond in time.
+pub(super) fn dns_response_code(port: u16, timeout: Duration) -> Option<ResponseCode> {
+    let mut query = Message::new(7, MessageType::Query, OpCode::Query);
+    query.add_query(Query::query("s.g.nacos.".parse().expect("a name"), RecordType::A));
+    let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).expect("a socket");
+    socket.set_read_timeout(Some(timeout)).expect("a timeout");
+    let packet = query.to_vec().expect("a query");
+    socket
+        .send_to(&packet, (Ipv4Addr::LOCALHOST, port))
+        .expect("it is sent");
+    let mut response = [0; 512];
+    let length = socket.recv(&mut response).ok()?;
+    Some(
+        Message::from_vec(&response[..length])
+            .expect("a message")
+            .response_code,
+    )
+}
