@@ -24,20 +24,21 @@ use tokio::sync::watch;
 use self::membership::peer_connections::PeerConnections;
 use self::membership::removal_detection::Removal;
 use self::start::external_auth::create_authenticator;
+use self::start::initialization::InitializedNode;
 use self::start::observers::Observers;
-use self::start::ports::Ports;
 pub use self::start::tuning::Tuning;
 use self::start::wiring::ServiceBuildContext;
 use crate::grpc::Gateway;
 use crate::http::Assets;
 use crate::service::Services;
+use crate::service::base::readiness::Readiness;
 use domain::state::{Reader, State};
 use engine::clock;
-use engine::cluster::{ClusterToken, PeerServer};
+use engine::cluster::PeerServer;
 use engine::consensus::{Handle, Node, NodeParams};
 use engine::discovery::Discovery;
 use engine::listener::Listener;
-use engine::settings::{ClientAuthentication, ProgramSettings, Settings};
+use engine::settings::{self, ProgramSettings, Settings};
 use engine::shutdown::Shutdown;
 
 /// How long a stopping leader waits for the new leader to be elected after a leadership transfer.
@@ -55,6 +56,7 @@ pub struct Server {
     settings: Settings,
     verifier: Verifier,
     reader: Weak<Reader>,
+    readiness: Arc<Readiness>,
     /// Highest feature level that this node allows.
     feature_level: u32,
     is_repair_due: watch::Receiver<bool>,
@@ -117,7 +119,7 @@ impl Server {
     }
 
     async fn start_components(
-        mut settings: Settings,
+        settings: Settings,
         program: ProgramSettings,
         tuning: Tuning,
     ) -> anyhow::Result<Server> {
@@ -126,21 +128,21 @@ impl Server {
         }
         let proxy = settings.operation.proxy();
         let authenticator = create_authenticator(&settings.access.company, proxy).await?;
-        let (ports, listener) = Ports::open(&mut settings).await?;
-        if settings.cluster.is_in_maintenance {
-            drop(listener);
-            match ports.stay_in_maintenance().await {}
-        }
-        let token = ClusterToken::for_node(&settings.cluster, ports.certificates.grpc_key_pair());
         let level = tuning.feature_level;
-        let forming = start::data_dir::bootstrap_or_join(&settings, &token, listener, level, &ports.startup);
-        let (dir, listener) = ports.serve_probes_during(Box::pin(forming)).await?;
+        let InitializedNode {
+            settings,
+            ports,
+            listener,
+            token,
+            dir,
+        } = start::initialization::initialize(&settings, level).await?;
         let (opened, state, reader) = ports
             .serve_probes_during(start::data_dir::load(dir, &settings, level))
             .await?;
         let identity = opened.identity;
         let own_state = start::stored_state::find_own_state(&opened, &reader, &settings);
         let own_state = ports.serve_probes_during(own_state).await?;
+        start::exposure::check_stored_state(&settings, &opened, own_state).await?;
 
         let clients = Shutdown::new();
         let node = Shutdown::new();
@@ -157,7 +159,7 @@ impl Server {
             &connections,
             &reader,
             &node,
-            settings.access.client_authentication(),
+            &settings.access,
         )?;
         let removed = tasks::cluster_tasks::start(&settings, &connections, &handle, &reader, &node);
         observers.start(&handle, &reader, &settings.naming, &node);
@@ -193,6 +195,7 @@ impl Server {
             settings,
             verifier: reader.table_verifier().clone(),
             reader: Arc::downgrade(&reader),
+            readiness: Arc::clone(&services.cluster.readiness),
             is_repair_due,
             stale_data_dir: connections.peers.watch_stale_data_dir(),
             removed,
@@ -258,6 +261,7 @@ impl Server {
                 Some(removal) => removal.to_string(),
                 None => String::new(),
             },
+            message = start::exposure::wait_until_switch_is_lost(&self.settings, &self.readiness, &self.reader) => message,
             // The Raft event loop has ended without reporting a failure. Nothing else would end the process
             // in this case.
             status = status.wait_for(|status| status.failure.is_some()) => match status {
@@ -394,7 +398,7 @@ fn start_consensus(
     connections: &PeerConnections,
     reader: &Arc<Reader>,
     node: &Shutdown,
-    client_authentication: ClientAuthentication,
+    access: &settings::Access,
 ) -> anyhow::Result<(Handle, Arc<WriterMetrics>)> {
     let (core, handle, inbox) = Node::start(parts)?;
     let writer = core.log_metrics();
@@ -404,7 +408,7 @@ fn start_consensus(
         inbox,
         reader.clone(),
         connections.has_token(),
-        client_authentication,
+        access.clone(),
     );
     drop(node.spawn(engine::priority_tasks::run_with_priority(Box::pin(core.run()))));
     Ok((handle, writer))

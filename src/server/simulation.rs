@@ -7,13 +7,12 @@ use std::sync::Arc;
 use tokio::io::DuplexStream;
 
 use super::membership::peer_connections::PeerConnections;
+use super::start::initialization::InitializedNode;
 use super::start::observers::Observers;
-use super::start::ports::Ports;
 use super::start::wiring::{ServiceBuildContext, build_services};
 use super::{Tuning, build_consensus_dependencies, start};
 use crate::service::Services;
 use domain::state::Reader;
-use engine::cluster::ClusterToken;
 use engine::consensus::simulation::{LogRequests, SimulatedLog};
 use engine::settings::Settings;
 use engine::shutdown::Shutdown;
@@ -33,18 +32,20 @@ type Starting = Pin<Box<dyn Future<Output = anyhow::Result<(SimulatedNode, LogRe
 
 impl SimulatedNode {
     /// Starts a node. The caller must pass the requests to [`SimulatedLog::serve`].
-    pub fn start(mut settings: Settings) -> Starting {
+    pub fn start(settings: Settings) -> Starting {
         Box::pin(async move {
             let tuning = Tuning::default();
             let stopping = Shutdown::new();
             let authenticator =
                 start::external_auth::create_authenticator(&settings.access.company, None).await?;
-            let (ports, listener) = Ports::open(&mut settings).await?;
-            let token = ClusterToken::for_node(&settings.cluster, None);
             let level = tuning.feature_level;
-            let forming =
-                start::data_dir::bootstrap_or_join(&settings, &token, listener, level, &ports.startup);
-            let (dir, _) = Box::pin(forming).await?;
+            let InitializedNode {
+                settings,
+                ports,
+                token,
+                dir,
+                ..
+            } = start::initialization::initialize(&settings, level).await?;
             let (opened, state, reader) = start::data_dir::load(dir, &settings, level).await?;
             let own_state = start::stored_state::find_own_state(&opened, &reader, &settings).await?;
             let connections = PeerConnections::new(&settings, token, &opened, &tuning, &stopping)?;

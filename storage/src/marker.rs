@@ -1,6 +1,6 @@
 //! Empty files whose presence records a fact about a data directory.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::error::StorageError;
 use crate::layout;
@@ -11,13 +11,18 @@ pub enum Marker {
     /// The node has started with an empty log, and has not caught up with a leader since. Its state can be from any
     /// point in the history of the cluster.
     Loading,
+    /// The data has been served only to this machine, because the operator has not chosen whether applications must log
+    /// in.
+    Local,
 }
 
 impl Marker {
-    fn file_name(self) -> &'static str {
-        match self {
+    /// The path of the marker in this data directory.
+    pub fn path(self, dir: &Path) -> PathBuf {
+        dir.join(match self {
             Marker::Loading => "loading",
-        }
+            Marker::Local => "local",
+        })
     }
 
     /// Whether the directory has this marker.
@@ -25,7 +30,7 @@ impl Marker {
     /// # Errors
     /// The directory cannot be read.
     pub fn exists(self, dir: &Path) -> Result<bool, StorageError> {
-        layout::exists(&dir.join(self.file_name()))
+        layout::exists(&self.path(dir))
     }
 
     /// Durably creates or deletes the marker. Writes nothing if it is already in that state.
@@ -36,7 +41,7 @@ impl Marker {
         if self.exists(dir)? == is_present {
             return Ok(());
         }
-        let file = dir.join(self.file_name());
+        let file = self.path(dir);
         if is_present {
             return layout::write_file_atomically(&file, b"");
         }

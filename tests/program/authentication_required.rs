@@ -14,11 +14,10 @@ use tempfile::TempDir;
 
 use self::anonymous::{STORED_CONTENT, dns_response_code, open_grpc_requests, open_routes, route_responses};
 use domain::access::PasswordHash;
-use engine::local_command::{LocalCommand, LocalResponse};
 use support::grpc_client::Client;
 use support::ports::next_free_port;
 use support::process::{
-    Node, RELEASED_FIXTURES_DIR, combined_output, operator_command, run_and_capture_output, run_successfully,
+    Node, RELEASED_FIXTURES_DIR, local_token, operator_command, run_and_capture_output, run_successfully,
     run_with_input, unpack_archive, write_file, write_settings,
 };
 use support::wait::{TEST_TIMEOUT, block_on, wait_until_blocking};
@@ -94,15 +93,7 @@ impl Site {
 
     /// The token that commands on the node's machine use.
     fn local_token(&self) -> String {
-        let data = self.path().join("db");
-        LocalCommand::Ticket.submit(&data).expect("a request");
-        let response = wait_until_blocking("a local token", || {
-            LocalResponse::read_and_remove(&data).expect("a response")
-        });
-        match response {
-            LocalResponse::Done(mut lines) => lines.remove(0),
-            LocalResponse::Refused(reason) => panic!("{reason}"),
-        }
+        local_token(&self.path().join("db"))
     }
 
     #[track_caller]
@@ -320,30 +311,6 @@ fn imported_administrator_of_0_7_counts_at_feature_level_7() {
     site.assert_closed(&node, true);
     node.admin_token(PASSWORD);
     node.stop();
-}
-
-#[test]
-fn restore_says_whether_it_leaves_authentication_off() {
-    for (requirement, flag, is_off) in [
-        (Requirement::Switch, "", false),
-        (Requirement::Switch, " --without-users", true),
-        (Requirement::Setting, " --without-users", false),
-    ] {
-        let site = Site::new(requirement, "");
-        let node = site.start();
-        site.run(&format!("backup cluster.backup{flag}"));
-        node.stop();
-        std::fs::remove_dir_all(site.path().join("db")).expect("the data directory");
-        let restore =
-            run_and_capture_output(operator_command(site.path()).args(["restore", "cluster.backup"]));
-        let output = combined_output(&restore);
-        assert!(restore.status.success(), "{output}");
-        assert_eq!(
-            output.contains("client authentication is off"),
-            is_off,
-            "{output}"
-        );
-    }
 }
 
 #[test]

@@ -8,6 +8,7 @@ mod config_secrets;
 mod contract;
 mod credential_leaks;
 mod dev;
+mod exposure;
 mod kinds;
 mod log_output;
 mod logins;

@@ -243,8 +243,7 @@ async fn rejected_applications_are_reported() {
     let server = server_with_auth().await;
     let admin = access_token_for(&server, "nacos").await;
     let reader = create_user(&server, &admin, "reader", "dev:g:config/a", "r").await;
-    let unknown =
-        "GET /nacos/v1/cs/configs?dataId=a&group=g HTTP/1.1\r\nhost: x\r\nClient-AppName: 计费\r\n\r\n";
+    let unknown = "GET /nacos/v1/cs/configs?dataId=a&group=g HTTP/1.1\r\nhost: localhost\r\nClient-AppName: 计费\r\n\r\n";
     assert_eq!(server.send_raw(unknown.to_owned()).await.status, 403);
     let listener = "/nacos/v1/cs/configs/listener";
     let forbidden = "Listening-Configs=b%02g%02x%02dev%01";

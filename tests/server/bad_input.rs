@@ -114,7 +114,7 @@ async fn send(server: &TestServer, request: &[u8]) -> HttpResponse {
         drop(with_timeout("the connection ends", socket.read_to_end(&mut rest)).await);
         assert!(rest.is_empty(), "something follows {response:?}");
     } else {
-        let next = "GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: x\r\n\r\n";
+        let next = "GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: localhost\r\n\r\n";
         let next = exchange(&mut socket, next.as_bytes()).await;
         assert_eq!(
             (next.status, next.body.as_str()),
@@ -128,13 +128,13 @@ async fn send(server: &TestServer, request: &[u8]) -> HttpResponse {
 fn request_with_query(verb: &str, path: &str, input: &[u8]) -> Vec<u8> {
     let mut request = format!("{verb} /nacos{path}?").into_bytes();
     request.extend_from_slice(input);
-    request.extend_from_slice(b" HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
+    request.extend_from_slice(b" HTTP/1.1\r\nhost: localhost\r\ncontent-length: 0\r\n\r\n");
     request
 }
 
 fn request_with_body(verb: &str, path: &str, kind: &str, body: &[u8]) -> Vec<u8> {
     let mut request = format!(
-        "{verb} /nacos{path} HTTP/1.1\r\nhost: x\r\ncontent-type: {kind}\r\ncontent-length: {}\r\n\r\n",
+        "{verb} /nacos{path} HTTP/1.1\r\nhost: localhost\r\ncontent-type: {kind}\r\ncontent-length: {}\r\n\r\n",
         body.len()
     )
     .into_bytes();
@@ -392,8 +392,9 @@ async fn every_route_rejects_oversized_requests() {
     let (server, before) = populated_server().await;
     for row in all_route_cases() {
         let RouteCases { method, path, .. } = row;
-        let announced =
-            format!("{method} /nacos{path} HTTP/1.1\r\nhost: x\r\ncontent-length: 33554433\r\n\r\ndataId=");
+        let announced = format!(
+            "{method} /nacos{path} HTTP/1.1\r\nhost: localhost\r\ncontent-length: 33554433\r\n\r\ndataId="
+        );
         let response = send(&server, announced.as_bytes()).await;
         assert_eq!(
             (response.status, response.header("connection")),
@@ -412,7 +413,7 @@ async fn every_route_rejects_oversized_requests() {
         .await;
         assert_eq!(response.status, 414, "{method} {path}");
         let headers = format!(
-            "{method} /nacos{path} HTTP/1.1\r\nhost: x\r\nx: {}\r\n\r\n",
+            "{method} /nacos{path} HTTP/1.1\r\nhost: localhost\r\nx: {}\r\n\r\n",
             "y".repeat(17 << 10)
         );
         assert_eq!(
@@ -491,7 +492,7 @@ async fn invalid_headers_are_reported() {
     let body = "Listening-Configs=a%02g%02%01";
     let with = |path: &str, header: &str, body: &str| {
         format!(
-            "POST /nacos{path} HTTP/1.1\r\nhost: x\r\n{header}\r\ncontent-type: {FORM_CONTENT_TYPE}\r\ncontent-length: {}\r\n\r\n{body}",
+            "POST /nacos{path} HTTP/1.1\r\nhost: localhost\r\n{header}\r\ncontent-type: {FORM_CONTENT_TYPE}\r\ncontent-length: {}\r\n\r\n{body}",
             body.len()
         )
     };

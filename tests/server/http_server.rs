@@ -79,7 +79,7 @@ async fn old_python_clients_publish_up_to_1_mb_in_request_line() {
     let line = |method: &str, length: usize| {
         let content = "x".repeat(length);
         format!(
-            "{method} {CONFIGS_PATH}?dataId=long&group=g&content={content} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n"
+            "{method} {CONFIGS_PATH}?dataId=long&group=g&content={content} HTTP/1.1\r\nhost: localhost\r\ncontent-length: 0\r\n\r\n"
         )
     };
     let mut socket = TcpStream::connect(server.address()).await.unwrap();
@@ -88,7 +88,7 @@ async fn old_python_clients_publish_up_to_1_mb_in_request_line() {
     for length in [900_000, 100_000] {
         let response = exchange(&mut socket, line("POST", length).as_bytes()).await;
         assert_eq!((response.status, response.body.as_str()), (200, "true"));
-        let get = format!("GET {CONFIGS_PATH}?dataId=long&group=g HTTP/1.1\r\nhost: x\r\n\r\n");
+        let get = format!("GET {CONFIGS_PATH}?dataId=long&group=g HTTP/1.1\r\nhost: localhost\r\n\r\n");
         assert_eq!(exchange(&mut socket, get.as_bytes()).await.body.len(), length);
     }
     assert_eq!(server.send_raw(line("POST", 1_100_000)).await.status, 414);
@@ -111,7 +111,9 @@ async fn exceeded_limits_are_reported_and_change_nothing() {
     let headers = (0..101).map(|n| format!("x-{n}: 1\r\n")).collect::<String>();
     assert_eq!(
         server
-            .send_raw(format!("GET /health HTTP/1.1\r\nhost: x\r\n{headers}\r\n"))
+            .send_raw(format!(
+                "GET /health HTTP/1.1\r\nhost: localhost\r\n{headers}\r\n"
+            ))
             .await
             .status,
         431
@@ -119,13 +121,15 @@ async fn exceeded_limits_are_reported_and_change_nothing() {
     let large = "y".repeat(17 << 10);
     assert_eq!(
         server
-            .send_raw(format!("GET /health HTTP/1.1\r\nhost: x\r\nx: {large}\r\n\r\n"))
+            .send_raw(format!(
+                "GET /health HTTP/1.1\r\nhost: localhost\r\nx: {large}\r\n\r\n"
+            ))
             .await
             .status,
         431
     );
     let announced =
-        format!("POST {CONFIGS_PATH} HTTP/1.1\r\nhost: x\r\ncontent-length: 33554433\r\n\r\ndataId=");
+        format!("POST {CONFIGS_PATH} HTTP/1.1\r\nhost: localhost\r\ncontent-length: 33554433\r\n\r\ndataId=");
     let rejected = server.send_raw(announced).await;
     assert_eq!(
         (rejected.status, rejected.header("connection")),
@@ -221,7 +225,7 @@ async fn malformed_requests_are_rejected_with_message() {
     let server = TestServer::start_ready(&[]).await;
     for (request, status, word) in [
         (
-            format!("GET {CONFIGS_PATH}?dataId=\"a\" HTTP/1.1\r\nhost: x\r\n\r\n"),
+            format!("GET {CONFIGS_PATH}?dataId=\"a\" HTTP/1.1\r\nhost: localhost\r\n\r\n"),
             400,
             "%22",
         ),
@@ -232,7 +236,7 @@ async fn malformed_requests_are_rejected_with_message() {
             "malformed HTTP request",
         ),
         (
-            format!("GET /{} HTTP/1.1\r\nhost: x\r\n\r\n", "a".repeat(70_000)),
+            format!("GET /{} HTTP/1.1\r\nhost: localhost\r\n\r\n", "a".repeat(70_000)),
             414,
             "64 KiB",
         ),
@@ -305,14 +309,14 @@ async fn unknown_paths_and_methods_are_reported() {
 async fn split_chunked_and_pipelined_requests_are_accepted() {
     let server = TestServer::start_ready(&[]).await;
     let mut socket = TcpStream::connect(server.address()).await.unwrap();
-    let head = format!("POST {CONFIGS_PATH} HTTP/1.1\r\nhost: x\r\n");
+    let head = format!("POST {CONFIGS_PATH} HTTP/1.1\r\nhost: localhost\r\n");
     let chunked = format!("{head}transfer-encoding: chunked\r\n\r\n10\r\ndataId=c&group=g\r\n");
     socket.write_all(chunked.as_bytes()).await.unwrap();
     assert_eq!(
         exchange(&mut socket, b"a\r\n&content=1\r\n0\r\n\r\n").await.body,
         "true"
     );
-    let get = format!("GET {CONFIGS_PATH}?dataId=c&group=g HTTP/1.1\r\nhost: x\r\n\r\n");
+    let get = format!("GET {CONFIGS_PATH}?dataId=c&group=g HTTP/1.1\r\nhost: localhost\r\n\r\n");
     let publish = format!("{head}content-length: 26\r\n\r\ndataId=c&group=g&content=2");
     socket
         .write_all(format!("{get}{publish}{get}").as_bytes())
@@ -423,7 +427,7 @@ async fn every_route_survives_garbage_input() {
             let method = route.method.as_str();
             let response = server
                 .send_raw(format!(
-                    "{method} /nacos{}?{text} HTTP/1.1\r\nhost: x\r\n\r\n",
+                    "{method} /nacos{}?{text} HTTP/1.1\r\nhost: localhost\r\n\r\n",
                     route.path
                 ))
                 .await;
@@ -445,7 +449,7 @@ async fn every_route_survives_garbage_input() {
 async fn shutdown_closes_idle_connections_and_drains_requests() {
     let server = TestServer::start_ready(&[]).await;
     let mut idle = TcpStream::connect(server.address()).await.unwrap();
-    let liveness = b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: x\r\n\r\n";
+    let liveness = b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: localhost\r\n\r\n";
     assert_eq!(exchange(&mut idle, liveness).await.status, 200);
     let address = server.address();
     server.close().await;
@@ -462,7 +466,7 @@ async fn connections_over_limit_are_rejected_gracefully() {
         // The connection of the readiness check may still be counted.
         let served = wait_until("a connection is served", async || {
             let (mut socket, mut status) = (TcpStream::connect(server.address()).await.unwrap(), [0; 12]);
-            let request = b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: x\r\n\r\n";
+            let request = b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: localhost\r\n\r\n";
             socket.write_all(request).await.ok()?;
             socket.read_exact(&mut status).await.ok()?;
             (&status == b"HTTP/1.1 200").then_some(socket)

@@ -36,7 +36,8 @@ fn certificate(name: &str) -> CertificateDer<'static> {
 /// response.
 async fn send_tls_request(server: &TestServer, own: Option<&str>) -> io::Result<String> {
     let mut stream = connect(server.address(), "localhost", certificate("first"), own).await?;
-    let request = b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n";
+    let request =
+        b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n";
     stream.write_all(request).await?;
     let mut response = vec![0; 15];
     with_timeout("an answer", stream.read_exact(&mut response)).await?;
@@ -222,7 +223,7 @@ async fn expiry_of_each_certificate_is_reported() {
 
 /// Sends a request on an open connection, and reads the complete response.
 async fn request_on_open_connection(open: &mut TlsStream<TcpStream>) {
-    let request = b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: x\r\n\r\n";
+    let request = b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: localhost\r\n\r\n";
     assert_eq!(exchange(open, request).await.assert_ok().body, "OK");
 }
 

@@ -31,7 +31,7 @@ async fn connect(last: u8, to: SocketAddr) -> TcpStream {
 
 /// Sends a request. `line` is a method and a target.
 async fn send_request(socket: &mut TcpStream, line: &str) -> HttpResponse {
-    let request = format!("{line} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
+    let request = format!("{line} HTTP/1.1\r\nhost: localhost\r\ncontent-length: 0\r\n\r\n");
     exchange(socket, request.as_bytes()).await
 }
 

@@ -185,7 +185,7 @@ async fn cluster_with_older_nodes_reports_syntax_check_unsupported() {
         "PUT /nacos/v3/console/rnacos/syntax?mode=warn",
         "POST /nacos/v3/console/rnacos/webhooks?url=http%3A%2F%2Fa",
     ] {
-        let request = format!("{request} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
+        let request = format!("{request} HTTP/1.1\r\nhost: localhost\r\ncontent-length: 0\r\n\r\n");
         // Retry, because a new node also responds with 503 until it is ready.
         let response = wait_until("it names the feature level", async || {
             let response = server.send_raw(&request).await;

@@ -125,7 +125,7 @@ export function Cluster() {
             )}
           </p>
           <Command
-            text={`RNACOS_RAFT_NODE_ID=${Math.max(...all.map(one => one.id)) + 1} RNACOS_RAFT_JOIN_ADDR=${all[0]!.address} RNACOS_CLUSTER_TOKEN=… rnacos`}
+            text={`RNACOS_RAFT_NODE_ID=${Math.max(...all.map(one => one.id)) + 1} RNACOS_RAFT_JOIN_ADDR=${all[0]!.address} RNACOS_CLUSTER_TOKEN=… RNACOS_ENABLE_OPEN_API_AUTH=… rnacos`}
           />
         </>
       )}

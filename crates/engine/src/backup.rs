@@ -12,7 +12,7 @@ use std::sync::atomic::AtomicU64;
 use raft::{Incarnation, NodeId};
 use serde::{Deserialize, Serialize};
 use storage::backup::{BackupFile, NewNode};
-use storage::{ClusterId, OpenError};
+use storage::{ClusterId, Marker, OpenError};
 
 pub use self::atomic_write::{PartialBackup, VerifiedBackup};
 use crate::clock;
@@ -296,11 +296,12 @@ impl Backup {
         Ok(storage::backup::check_restore_target(dir, &self.file)?)
     }
 
-    /// Restores the backup into a new data directory, as a new single-node cluster.
+    /// Restores the backup into a new data directory, as a new single-node cluster. With `is_local`, the node may start
+    /// without a choice, and then serves only this machine.
     ///
     /// # Errors
     /// The directory is not empty, the backup is corrupt, or the disk is full.
-    pub fn restore(&self, dir: &Path, node: u64, address: &str) -> Result<ClusterId, BackupError> {
+    pub fn restore(&self, dir: &Path, node: u64, address: &str, is_local: bool) -> Result<ClusterId, BackupError> {
         use rand::RngExt as _;
         let now_ms = u64::try_from(clock::wall_ms()).unwrap_or_default();
         let new = NewNode {
@@ -316,6 +317,7 @@ impl Backup {
         storage::backup::restore(dir, &self.file, &new, |row, start| {
             backup_row_to_stored_row(row, start, now_ms)
         })?;
+        Marker::Local.set(dir, is_local).map_err(OpenError::from)?;
         Ok(new.cluster_id)
     }
 }

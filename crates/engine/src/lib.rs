@@ -15,6 +15,7 @@ pub mod dns_zone;
 pub mod error;
 pub mod listener;
 pub mod local_command;
+pub mod local_node;
 pub mod metrics;
 pub mod open_files;
 pub mod platform;

@@ -8,6 +8,7 @@ mod access;
 mod definitions;
 mod dns;
 mod env_file;
+mod exposure;
 mod external_auth;
 mod initial_data;
 mod nacos;
@@ -36,6 +37,7 @@ pub use self::dns::Dns;
 pub use self::env_file::{
     EnvFile, MalformedLine, parse as parse_env_file, strip_quotes, without_foreign_errors,
 };
+pub use self::exposure::{Exposure, choice_required_message};
 pub use self::external_auth::{
     CALLBACK_PATHS, Company, GroupRoles, Ldap, LdapLogin, LdapUrl, Oidc, Provider, StoredSecret,
 };
@@ -47,6 +49,7 @@ pub use self::sources::{CLI_VARIABLES, Mistake, Mistakes, Sources, ValueSource};
 pub use self::value_parsers::{Secret, parse_boolean, parse_host_port, parse_interval};
 use crate::tls::peer::PeerTls;
 use domain::model::Subnet;
+use storage::Marker;
 
 /// Minimum length of a backup token. Shorter ones are never accepted, as in r-nacos.
 pub const BACKUP_TOKEN_BYTES_MIN: usize = 32;
@@ -89,6 +92,8 @@ pub struct Settings {
 pub struct Network {
     /// Address on which the HTTP and gRPC ports listen.
     pub host: IpAddr,
+    /// Why this node is meant for other machines; `None` if it has only default and loopback addresses.
+    pub nonlocal_reason: Option<String>,
     /// HTTP port; 0 for any free port.
     pub http_port: u16,
     /// Port for gRPC and peers; 0 for any free port.
@@ -389,6 +394,7 @@ pub fn read(
     let is_single = settings.cluster.members.len() <= 1 && settings.cluster.join_address.is_none();
     if is_new && is_single {
         reasons.extend(refusals.founding);
+        reasons.extend(settings.missing_choice_refusal().filter(|_| settings.cluster.auto_init));
     } else if !refusals.founding.is_empty() {
         let earlier = settings.cluster.founding_refusal.take();
         let all = Vec::from_iter(earlier.into_iter().chain(refusals.founding.iter().cloned()));
@@ -425,9 +431,13 @@ pub fn read(
         console_url: sources.read_optional("RNACOS_CONSOLE_URL", value_parsers::parse_console_url),
     };
     let warnings = sources.warnings();
+    let is_data_local = is_new || read_file(&Marker::Local.path(&settings.storage.dir)).is_ok();
+    if Exposure::of(&settings, is_data_local) == Exposure::Local {
+        let host = exposure::local_listen_host(&settings.cluster).to_string();
+        sources.show_default(&["RNACOS_SDK_HOST", "RNACOS_CONSOLE_HOST"], &host);
+    }
     let mut printed = sources.render_effective_settings();
-    let open_access = settings.open_access_warning_for_print();
-    for warning in warnings.iter().chain(&open_access).chain(&settings.carried) {
+    for warning in warnings.iter().chain(&settings.carried) {
         printed.push_str(&format!("# warning: {warning}\n"));
     }
     printed.extend(
@@ -480,34 +490,6 @@ impl Settings {
         let mut sources = Sources::new(given, BTreeMap::new());
         let settings = Settings::from_sources(&mut sources);
         sources.finish().map(|()| settings)
-    }
-
-    /// The warning for a node that requires no client authentication. `None` if only chosen addresses can reach it, or
-    /// if a setting has disabled authentication explicitly.
-    pub fn open_access_warning(&self) -> Option<String> {
-        let host = self.network.host;
-        let is_implicit = matches!(
-            self.access.applications,
-            None | Some(Guarded::FromFirstAdministrator)
-        );
-        (host.is_unspecified() && is_implicit).then(|| {
-            format!(
-                "anyone who can reach this machine can read and change configs and services: {host} listens on all \
-                 interfaces, and client authentication is disabled. Keep the ports behind a firewall, set \
-                 RNACOS_SDK_HOST=127.0.0.1, or enable authentication (docs/guides/client-authentication.md)"
-            )
-        })
-    }
-
-    /// Like [`Settings::open_access_warning`], for output that cannot know the position of the cluster-wide switch.
-    fn open_access_warning_for_print(&self) -> Option<String> {
-        let warning = self.open_access_warning()?;
-        Some(match self.access.client_authentication() {
-            ClientAuthentication::BySwitch => {
-                format!("unless the cluster-wide switch requires a login, {warning}")
-            }
-            ClientAuthentication::Required | ClientAuthentication::Disabled => warning,
-        })
     }
 }
 

@@ -31,6 +31,8 @@ pub struct Gateway {
     pub(super) connections: Arc<Connections>,
     pub(super) table: HandlerTable,
     pub(super) readiness: Arc<Readiness>,
+    /// Whether this node serves only its own machine.
+    pub(super) is_local: bool,
     pub(super) metrics: Arc<GrpcMetrics>,
     /// Memory budget for request bodies that are being read.
     pub(super) body_budget: MemoryBudget,
@@ -78,6 +80,7 @@ impl Gateway {
                 .as_ref()
                 .map(|services| Arc::clone(&services.cluster.readiness))
                 .unwrap_or_default(),
+            is_local: services.as_ref().is_some_and(|services| services.node.is_local),
             metrics,
             body_budget: MemoryBudget::new(TOTAL_BODY_BYTES_MAX),
             stopping,

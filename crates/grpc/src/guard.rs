@@ -22,7 +22,6 @@ use proto::nacos::{Json, Payload};
 use super::dispatch::{Call, Failure};
 use domain::access::{Action, Kind, Resource};
 use domain::model::NamespaceId;
-use engine::settings::Guarded;
 use rnacos_service::access::injected_bugs;
 use rnacos_service::access::unauthorized_requests::UnauthorizedRequest;
 use rnacos_service::access::{Access, AccessDenied, AccessRequirement, ApiArea, Credentials, Identity};
@@ -81,16 +80,8 @@ async fn authenticate_and_authorize<R: RequiresPermissions>(
     if !is_observed && !access.requires_auth(ApiArea::Applications) {
         // The login is not needed now. But a subscriber does not send it again when authentication is enabled, and the
         // values of secrets are served only to authenticated clients.
-        let may_need_login = access.settings.applications != Some(Guarded::Never)
-            || call.services().configs.releases.resolver.is_enabled();
-        let who = if may_need_login {
-            authenticate(call, access, &request_credentials(&call.payload))
-                .await
-                .unwrap_or_default()
-        } else {
-            Identity::Anonymous
-        };
-        return Ok((who, false));
+        let who = authenticate(call, access, &request_credentials(&call.payload)).await;
+        return Ok((who.unwrap_or_default(), false));
     }
     let credentials = request_credentials(&call.payload);
     if R::IS_AUTH_EXEMPT {

@@ -25,6 +25,7 @@ use super::message_queue::MessageQueue;
 use super::{admission, redo, stream, unsupported_ai_requests};
 use engine::clock;
 use engine::cluster::{BoxFuture, PeerRequestExchange};
+use engine::local_node;
 use engine::listener::ConnectionHandle;
 use engine::listener::{ConnectionHandler, GrpcStatus, UNIMPLEMENTED_STATUS, reject_with_status};
 use rnacos_service::clients::admission::ConnectionSlot;
@@ -435,6 +436,15 @@ impl GrpcSession {
 
 impl ConnectionHandler for GrpcSession {
     fn handle(self: Arc<Self>, (request, respond): PeerRequestExchange) -> BoxFuture<'static, ()> {
+        if self.gateway.is_local && local_node::is_from_elsewhere(request.uri(), request.headers()) {
+            self.gateway.log_client_error(
+                self.connection.remote,
+                "client request was rejected",
+                &local_node::REJECTION_MESSAGE,
+            );
+            reject_with_status(respond, NOT_LOCAL_STATUS);
+            return Box::pin(std::future::ready(()));
+        }
         match request.uri().path() {
             UNARY_PATH => Box::pin(self.handle_unary(request, respond)),
             STREAM_PATH => stream::open_stream(self, request, respond),
@@ -499,6 +509,12 @@ impl Drop for InFlightGuard<'_> {
 const INVALID_PAYLOAD_STATUS: GrpcStatus = GrpcStatus {
     code: "3",
     message: "the message is not a Nacos payload",
+};
+
+/// The status "permission denied", for a request that has come to a local node from elsewhere.
+const NOT_LOCAL_STATUS: GrpcStatus = GrpcStatus {
+    code: "7",
+    message: local_node::REJECTION_MESSAGE,
 };
 
 /// The headers of every response. With `uses_gzip`, each message indicates whether it is compressed.

@@ -29,6 +29,7 @@ pub mod public_passwords;
 mod removals;
 mod removed_accounts;
 pub mod secret_permissions;
+pub mod setup_code;
 pub mod sso;
 pub(super) mod tokens;
 pub mod unauthorized_requests;
@@ -53,7 +54,7 @@ use domain::access::{
 };
 use domain::state::{Feature, Reader};
 use engine::clock;
-use engine::settings::{self, ClientAuthentication, Guarded};
+use engine::settings::{self, Exposure, Guarded};
 use login_history::LoginHistory;
 use login_limiter::LoginFailureLimiter;
 use password_verification::PasswordVerifier;
@@ -158,11 +159,8 @@ impl Access {
             return LoginRequirement::Always;
         }
         match area {
-            ApiArea::Applications => match self.client_authentication() {
-                ClientAuthentication::Required => LoginRequirement::Always,
-                ClientAuthentication::Disabled => LoginRequirement::Never,
-                ClientAuthentication::BySwitch => LoginRequirement::BySwitch,
-            },
+            ApiArea::Applications if self.always_requires_application_logins() => LoginRequirement::Always,
+            ApiArea::Applications => LoginRequirement::BySwitch,
             ApiArea::Administration => match self.settings.administration {
                 Guarded::Never => LoginRequirement::Never,
                 Guarded::FromFirstAdministrator => self.automatic_administration_requirement(),
@@ -176,23 +174,22 @@ impl Access {
     /// The admin API reaches the same data as the application API, so it is never open while that one is closed.
     fn automatic_administration_requirement(&self) -> LoginRequirement {
         // A password in the settings enables authentication, even before the administrator is created.
-        if self.settings.first_administrator.is_some() {
-            return LoginRequirement::Always;
-        }
-        match self.client_authentication() {
-            ClientAuthentication::Required => LoginRequirement::Always,
-            ClientAuthentication::Disabled => LoginRequirement::WithAdministrator,
-            ClientAuthentication::BySwitch => LoginRequirement::WithAdministratorOrSwitch,
+        if self.settings.first_administrator.is_some() || self.always_requires_application_logins() {
+            LoginRequirement::Always
+        } else {
+            LoginRequirement::WithAdministratorOrSwitch
         }
     }
 
-    fn client_authentication(&self) -> ClientAuthentication {
-        match self.settings.client_authentication() {
-            ClientAuthentication::BySwitch if self.readiness.may_have_unapplied_switch() => {
-                ClientAuthentication::Required
-            }
-            setting => setting,
-        }
+    /// Whether applications must log in even if the applied state has the switch off.
+    fn always_requires_application_logins(&self) -> bool {
+        self.is_required_by_setting()
+            || self.settings.exposure == Exposure::BySwitch
+            || self.readiness.may_have_unapplied_switch()
+    }
+
+    pub(crate) fn has_loaded_state(&self) -> bool {
+        self.readiness.has_loaded_state()
     }
 
     /// Checks that this node can verify credentials.
@@ -241,16 +238,6 @@ impl Access {
                     }),
                 ));
             }
-        }
-    }
-
-    /// Returns the authentication mode for applications: the setting of this node or, if that is unset, the
-    /// cluster-wide switch.
-    fn application_auth_mode(&self, directory: &Directory) -> Guarded {
-        match self.settings.applications {
-            Some(guarded) => guarded,
-            None if directory.requires_authentication() => Guarded::Always,
-            None => Guarded::FromFirstAdministrator,
         }
     }
 

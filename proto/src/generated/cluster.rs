@@ -471,6 +471,12 @@ pub struct Presence {
     /// The time of the last change, as Unix time in milliseconds.
     #[prost(int64, optional, tag = "6")]
     pub last_change_ms: ::core::option::Option<i64>,
+    /// The node serves only its own machine.
+    #[prost(bool, tag = "7")]
+    pub local: bool,
+    /// Whether the authentication switch is on. Omitted until the node has caught up, and by versions before 0.9.
+    #[prost(bool, optional, tag = "8")]
+    pub switched_on: ::core::option::Option<bool>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CallRefused {

@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use super::peers::PeerHandler;
 use crate::service::base::failure_log::FailureLog;
-use domain::state::{Command, Outcome, Reader};
+use domain::state::{Command, FEATURE_LEVEL_MIN, Outcome, Reader};
 use engine::clock;
 use engine::consensus::{Handle, NodeStatus};
 use engine::settings::Cluster;
@@ -81,6 +81,8 @@ pub(crate) async fn raise_feature_level(
                 .propose(command, clock::now() + FEATURE_LEVEL_RAISE_TIMEOUT)
                 .await,
         ) {
+            // A new cluster starts at the lowest level, which no older version has ever used.
+            Some(Outcome::FeatureLevel(_)) if handle.status().identity.boot == raft::Boot(1) && level == FEATURE_LEVEL_MIN => {}
             Some(Outcome::FeatureLevel(reached)) => {
                 tracing::info!(
                     from = level,

@@ -6,18 +6,20 @@ use std::time::Duration;
 
 use anyhow::bail;
 use raft::{Boot, Configuration, Incarnation, Member, NodeId};
-use storage::{ClusterId, DataDir, InitStage};
+use storage::{ClusterId, DataDir, InitStage, Marker};
 
 use super::bootstrap;
 use super::peers::BootstrapConflict;
 use crate::http::StartupState;
+use crate::server::start::exposure;
 use engine::clock;
 use engine::cluster::{
     Call, CallRejectionReason, CallReply, CallerKind, ClusterToken, Credentials, DialError, ExpectedPeer,
     HandshakeError, HandshakeRejection, Identity, PeerClient,
 };
 use engine::error::with_causes;
-use engine::{platform, settings};
+use engine::platform;
+use engine::settings::{self, Exposure, Settings};
 
 /// How long a bootstrapping node with a cluster token waits for connections from members of an existing cluster that
 /// list it. Members try to connect to an unreachable member at least once a second.
@@ -169,7 +171,7 @@ pub(crate) fn bootstrap_cluster(
     incarnation: Incarnation,
     cluster_id: ClusterId,
     started: bool,
-    prepare: impl FnOnce() -> std::io::Result<()>,
+    prepare: impl FnOnce() -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
     check_may_bootstrap(settings)?;
     let id = NodeId(settings.node_id);
@@ -235,11 +237,12 @@ pub(crate) struct JoiningNode {
 /// A node rejects the join permanently (the error contains its message), or no node responds within a minute.
 pub(crate) async fn join(
     dir: &mut DataDir,
-    settings: &settings::Cluster,
+    all_settings: &Settings,
     token: &ClusterToken,
     joining: JoiningNode,
     startup: &StartupState,
 ) -> anyhow::Result<()> {
+    let settings = &all_settings.cluster;
     let JoiningNode {
         incarnation,
         is_resumed,
@@ -280,7 +283,9 @@ pub(crate) async fn join(
     if member_address.is_some() {
         bootstrap::replace_previous_incarnation(&member, join_address, cluster, settings, token).await?;
     }
-    let cluster_id = request_join(join_address, cluster, token, member, feature_level, startup).await?;
+    let joining = request_join(join_address, cluster, token, member, feature_level, all_settings, startup);
+    let (cluster_id, exposure) = joining.await?;
+    Marker::Local.set(&all_settings.storage.dir, exposure == Exposure::Local)?;
     dir.finish_init(cluster_id, None)?;
     tracing::info!(cluster = %cluster_id, node = id.0, "joined the cluster as a learner");
     Ok(())
@@ -301,7 +306,7 @@ async fn is_own_address(address: &str, own: &str) -> bool {
 
 /// Warns if this node advertises an IPv6 address but does not listen on IPv6. This is not an error, because a proxy may
 /// forward the connections.
-pub(crate) async fn warn_if_ipv6_unreachable(settings: &settings::Settings) {
+pub(crate) async fn warn_if_ipv6_unreachable(settings: &Settings) {
     let own = &settings.cluster.node_address;
     let host = settings.network.host;
     let found = resolve_address(own).await;
@@ -313,15 +318,16 @@ pub(crate) async fn warn_if_ipv6_unreachable(settings: &settings::Settings) {
     }
 }
 
-/// Retries the join request until the leader has added `member`. Returns the cluster ID.
+/// Retries the join request until the leader has added `member`. Returns the cluster ID, and whom this node serves.
 async fn request_join(
     join_address: &str,
     mut cluster: ExpectedPeer,
     token: &ClusterToken,
     member: Member,
     feature_level: u32,
+    settings: &Settings,
     startup: &StartupState,
-) -> anyhow::Result<ClusterId> {
+) -> anyhow::Result<(ClusterId, Exposure)> {
     let identity = Identity {
         cluster_id: None,
         node_id: member.id,
@@ -337,8 +343,9 @@ async fn request_join(
     let mut next_log = clock::now();
     let mut hints = 0;
     loop {
-        let obstacle = match attempt_join(&address, &mut cluster, &credentials, &member).await {
-            JoinAttemptResult::Joined(cluster_id) => return Ok(cluster_id),
+        let obstacle = match attempt_join(&address, &mut cluster, &credentials, &member, settings).await {
+            JoinAttemptResult::Joined(cluster_id, exposure) => return Ok((cluster_id, exposure)),
+            JoinAttemptResult::ChoiceMissing(message) => bail!(message),
             JoinAttemptResult::Redirect(leader)
                 if leader != address && leader != member.address && hints < LEADER_REDIRECTS_MAX =>
             {
@@ -386,7 +393,8 @@ async fn request_join(
 }
 
 enum JoinAttemptResult {
-    Joined(ClusterId),
+    Joined(ClusterId, Exposure),
+    ChoiceMissing(String),
     Redirect(String),
     Rejected(String),
     RetryLater(String),
@@ -398,6 +406,7 @@ async fn attempt_join(
     cluster: &mut ExpectedPeer,
     credentials: &Credentials,
     member: &Member,
+    settings: &Settings,
 ) -> JoinAttemptResult {
     let mut client = match PeerClient::connect(address, credentials, *cluster, JOIN_ATTEMPT_TIMEOUT).await {
         Ok(client) => client,
@@ -405,12 +414,27 @@ async fn attempt_join(
         Err(error) => return JoinAttemptResult::RetryLater(with_causes(&error)),
     };
     cluster.cluster_id = client.server_identity().identity.cluster_id;
+
+    let description = match client.call(&Call::Identify, JOIN_ATTEMPT_TIMEOUT).await {
+        Ok(CallReply::Presence(description)) => description,
+        Ok(CallReply::Refused(rejected)) => return JoinAttemptResult::RetryLater(rejected.sentence),
+        Ok(other) => return JoinAttemptResult::Rejected(format!("unexpected response: {other:?}")),
+        Err(error) => return JoinAttemptResult::RetryLater(with_causes(&error)),
+    };
+    let exposure = match exposure::after_joining(settings, &description) {
+        Ok(exposure) => exposure,
+        Err(_) if description.is_switched_on.is_none() && !description.has_been_ready => {
+            return JoinAttemptResult::RetryLater(MEMBER_IS_LOADING.to_owned());
+        }
+        Err(message) => return JoinAttemptResult::ChoiceMissing(message),
+    };
+
     match client
         .call(&Call::Join(member.clone()), JOIN_ATTEMPT_TIMEOUT)
         .await
     {
         Ok(CallReply::Done(done)) => match done.cluster_id {
-            Some(cluster_id) => JoinAttemptResult::Joined(cluster_id),
+            Some(cluster_id) => JoinAttemptResult::Joined(cluster_id, exposure),
             None => JoinAttemptResult::RetryLater("the response contains no cluster ID".to_owned()),
         },
         Ok(CallReply::Refused(rejected)) => match rejected.reason {

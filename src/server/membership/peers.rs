@@ -26,7 +26,7 @@ use engine::cluster::{
     LocalIdentity, PeerIdentity, PeerService, ReplicaState, StatusReport, boot_conflict_warning,
 };
 use engine::consensus::{Handle, Inbox};
-use engine::settings::ClientAuthentication;
+use engine::settings;
 
 /// Maximum number of nodes whose feature level is remembered before they become members. A cluster has at most 64
 /// members.
@@ -78,8 +78,7 @@ struct AttachedRaftCore {
     reader: Arc<Reader>,
     /// Whether peers must authenticate with the cluster token.
     has_token: bool,
-    /// What the settings of this node decide about client authentication.
-    client_authentication: ClientAuthentication,
+    access: settings::Access,
 }
 
 impl PeerHandler {
@@ -106,14 +105,14 @@ impl PeerHandler {
         inbox: Inbox,
         reader: Arc<Reader>,
         has_token: bool,
-        client_authentication: ClientAuthentication,
+        access: settings::Access,
     ) {
         let running = AttachedRaftCore {
             handle,
             inbox,
             reader,
             has_token,
-            client_authentication,
+            access,
         };
         assert!(self.running.set(running).is_ok(), "a node is started only once");
     }

@@ -4,7 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::service::access::{Access, ApiArea};
+use super::welcome;
+use crate::service::access::Access;
 use crate::service::base::failure_log::FailureLog;
 use crate::service::base::node::ThisNode;
 use crate::service::base::wall_clock::WallClock;
@@ -15,7 +16,7 @@ use domain::access::{
 use domain::state::{Author, Command, Feature, Outcome, Reader};
 use engine::clock;
 use engine::consensus::Handle;
-use engine::settings;
+use engine::settings::{self, Exposure};
 
 /// Interval between checks until the token secret and the first administrator exist.
 const SETUP_CHECK_INTERVAL: Duration = Duration::from_millis(50);
@@ -27,14 +28,12 @@ const SECRETS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Prepares access control, logs its state, and maintains the token secrets until its task is stopped.
-/// `open_access_warning` is logged if applications need no login.
 pub(crate) async fn prepare_access_control(
     handle: Handle,
     reader: Arc<Reader>,
     access: Arc<Access>,
     node: Arc<ThisNode>,
     settings: settings::Access,
-    open_access_warning: Option<String>,
     wall_clock: Arc<WallClock>,
 ) {
     if settings.open_access_refused {
@@ -49,11 +48,10 @@ pub(crate) async fn prepare_access_control(
         run_initial_setup(&handle, &reader, &settings).await;
         // The entries that this node has not applied yet may create an administrator or enable authentication.
         wait_until_current(&handle).await;
-        if let Some(warning) = open_access_warning.filter(|_| !access.requires_auth(ApiArea::Applications)) {
-            tracing::warn!("{warning}");
-        }
         if is_first_start || access.setup_code().is_some() {
-            log_getting_started(&access, &node.url());
+            welcome::log_until_set_up(&access, &node.url()).await;
+        } else if settings.exposure == Exposure::Local {
+            welcome::log_who_is_served(&access);
         }
     };
     tokio::join!(
@@ -109,32 +107,6 @@ async fn wait_until_current(handle: &Handle) {
     while handle.read_index(clock::now() + APPLY_TIMEOUT).await.is_err() {
         tokio::time::sleep(SECRETS_CHECK_INTERVAL).await;
     }
-}
-
-/// Logs what a new user needs: the console address, the setup code, and whether logins are required.
-fn log_getting_started(access: &Access, url: &str) {
-    let code = access.setup_code();
-    if let Some(code) = &code {
-        tracing::info!(
-            "there is no administrator yet; create one in the console, or run: curl -X POST \
-             '{url}/nacos/v1/auth/users/admin' -d 'setupCode={code}' -d 'password=...'"
-        );
-    }
-    let [console, applications] = [ApiArea::Access, ApiArea::Applications].map(|area| {
-        if access.requires_auth(area) {
-            "required"
-        } else {
-            "not required"
-        }
-    });
-    tracing::info!("console:    {url}");
-    // Without authentication, the console does not ask for the setup code.
-    if let Some(code) = code.filter(|_| access.needs_first_administrator()) {
-        tracing::info!("setup code: {code}");
-        // Browsers do not send the fragment, so the code stays out of the logs of proxies.
-        tracing::info!("setup link: {url}/#/?code={code}");
-    }
-    tracing::info!("logins:     {console} for the console, {applications} for applications");
 }
 
 /// Warns if an earlier version has stored the quotes around RNACOS_INIT_ADMIN_PASSWORD as a part of the password.

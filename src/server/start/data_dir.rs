@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raft::NodeId;
-use storage::{DataDir, OpenedStorage, VerificationReport};
+use storage::{DataDir, Marker, OpenedStorage, VerificationReport};
 
 use crate::http::StartupState;
 use crate::server::membership::bootstrap::{self, BootstrapDecision, BootstrapListener};
@@ -15,7 +15,7 @@ use domain::state::{Reader, State};
 use engine::clock;
 use engine::cluster::ClusterToken;
 use engine::listener::Listener;
-use engine::settings::Settings;
+use engine::settings::{Exposure, Settings};
 
 /// Timeout for the lock on the data directory to be released after the server has stopped. This usually takes
 /// milliseconds.
@@ -47,6 +47,7 @@ pub(crate) async fn bootstrap_or_join(
     let plan = formation::plan_cluster_init(dir, cluster)?;
     formation::check_platform(plan)?;
     if plan != ClusterInitPlan::Open {
+        super::exposure::check_new_member(settings)?;
         formation::warn_if_ipv6_unreachable(settings).await;
     }
     let joining_node = |incarnation, is_resumed, member_address| formation::JoiningNode {
@@ -57,7 +58,13 @@ pub(crate) async fn bootstrap_or_join(
     };
     let bootstrap = |dir: &mut DataDir, incarnation, cluster_id, is_resumed| {
         super::lost_data::check_no_backups(settings)?;
-        let prepare = || super::initial_data::mark_pending(&settings.storage);
+        if let Some(refusal) = settings.missing_choice_refusal() {
+            anyhow::bail!(refusal);
+        }
+        let prepare = || {
+            Marker::Local.set(&settings.storage.dir, settings.access.exposure == Exposure::Local)?;
+            Ok(super::initial_data::mark_pending(&settings.storage)?)
+        };
         formation::bootstrap_cluster(dir, cluster, incarnation, cluster_id, is_resumed, prepare)
     };
     match plan {
@@ -78,7 +85,7 @@ pub(crate) async fn bootstrap_or_join(
             is_resumed,
         } => {
             let joining = joining_node(incarnation, is_resumed, None);
-            formation::join(dir, cluster, token, joining, startup).await?;
+            formation::join(dir, settings, token, joining, startup).await?;
         }
         ClusterInitPlan::Discover {
             incarnation,
@@ -115,7 +122,7 @@ async fn join_winner(
         let selected = joining.member_address.as_ref().map(|(_, cluster)| *cluster);
         let winner = tokio::select! {
             biased;
-            joined = formation::join(dir, &settings.cluster, token, joining.clone(), startup) => return joined,
+            joined = formation::join(dir, settings, token, joining.clone(), startup) => return joined,
             winner = bootstrap::wait_for_other_winner(selected.unwrap_or_default(), &settings.cluster, token) => winner,
         };
         joining.member_address = Some(winner);

@@ -376,7 +376,6 @@ pub(crate) async fn start_service_tasks(
         Arc::clone(&services.access),
         Arc::clone(&services.node),
         settings.access.clone(),
-        settings.open_access_warning(),
         Arc::clone(services.cluster.clock()),
     ));
     stopping.spawn_until_shutdown(local_commands::serve(

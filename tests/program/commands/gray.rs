@@ -145,7 +145,7 @@ fn wait_counts_a_long_poll_that_does_not_return() {
     let mut poll = TcpStream::connect(server.node.http_address()).expect("a connection");
     write!(
         poll,
-        "POST /nacos/v1/cs/configs/listener HTTP/1.1\r\nHost: test\r\nLong-Pulling-Timeout: 90000\r\nConnection: close\r\n\
+        "POST /nacos/v1/cs/configs/listener HTTP/1.1\r\nHost: localhost\r\nLong-Pulling-Timeout: 90000\r\nConnection: close\r\n\
          Content-Type: application/x-www-form-urlencoded\r\nContent-Length: {}\r\n\r\n{form}",
         form.len()
     )

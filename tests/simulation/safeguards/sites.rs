@@ -118,7 +118,7 @@ impl Side {
             std::fs::write(&file, backup).expect("a file");
             let backup = engine::backup::Backup::open(&file).expect("a backup");
             backup
-                .restore(&data, 1, &settings.cluster.node_address)
+                .restore(&data, 1, &settings.cluster.node_address, true)
                 .expect("a restore");
         }
         let (node, mut requests) = start_node(settings.clone(), domain::state::FEATURE_LEVEL_MAX).await;

@@ -32,7 +32,7 @@ pub fn request(address: SocketAddr, method: &str, target: &str) -> Request {
     Request {
         address,
         line: format!("{method} {target}"),
-        host: "x".to_owned(),
+        host: "localhost".to_owned(),
         headers: String::new(),
         body: matches!(method, "POST" | "PUT").then(Vec::new),
     }

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::sync::{Mutex, MutexGuard, mpsc};
 
+use engine::local_command::{LocalCommand, LocalResponse};
 use loadtest::child_process::Child;
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use serde_json::Value;
@@ -143,6 +144,18 @@ pub fn write_settings(dir: &Path, more: &str) -> (u16, u16) {
     (http, grpc)
 }
 
+/// A token of the node with this data directory, as the commands on its machine use it.
+pub fn local_token(data: &Path) -> String {
+    LocalCommand::Ticket.submit(data).expect("a request");
+    let response = wait_until_blocking("a local token", || {
+        LocalResponse::read_and_remove(data).expect("a response")
+    });
+    match response {
+        LocalResponse::Done(mut lines) => lines.remove(0),
+        LocalResponse::Refused(reason) => panic!("{reason}"),
+    }
+}
+
 /// A server process, which is killed on drop.
 pub struct Node {
     pub http: SocketAddr,
@@ -254,6 +267,12 @@ impl Node {
             "" => request.send_blocking(),
             token => request.bearer(token).send_blocking(),
         }
+    }
+
+    /// The log, if the process has exited.
+    pub fn log_after_failure(&self) -> Option<String> {
+        let mut process = self.process();
+        process.ensure_running().is_err().then(|| process.output())
     }
 
     /// Sends SIGKILL.

@@ -127,6 +127,8 @@ export const access: Record<string, string> = {
   'These clients were rejected in the last 24 hours.': '以下客户端在最近一天被拒绝。',
   'These clients would be rejected if authentication were enabled. Enable it when this list has been empty for a day.':
     '开启鉴权后，以下客户端会被拒绝。列表连续一天为空后，再开启鉴权。',
+  'This node does not record the clients that would be rejected. It needs an administrator, and RNACOS_ENABLE_OPEN_API_AUTH=observe instead of false.':
+    '此节点不记录会被拒绝的客户端。需要先有管理员，并将 RNACOS_ENABLE_OPEN_API_AUTH 从 false 改为 observe。',
   'This node is configured with RNACOS_ENABLE_OPEN_API_AUTH, which takes precedence.':
     '此节点设置了 RNACOS_ENABLE_OPEN_API_AUTH，以该设置为准。',
   'This password is too common.': '该密码过于常见。',

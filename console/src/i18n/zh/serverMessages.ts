@@ -260,8 +260,6 @@ export const server: Record<string, string> = {
   "invalid action '{}': expected r, w or rw": '操作 {1} 不是 r、w 或 rw',
   'have admin user cannot use it': '已有管理员',
   'the {} must be 1 to {} bytes long and contain no control characters': '{1} 须为 1 到 {2} 字节，且不含控制字符',
-  'RNACOS_ENABLE_OPEN_API_AUTH is set on this node and overrides the cluster-wide authentication setting: unset the variable first':
-    '此节点设置了 RNACOS_ENABLE_OPEN_API_AUTH，它优先于此开关：请先移除该设置',
   'requests from the last 6 hours would have been rejected (distinct kinds: {}); see /v3/console/rnacos/access/observed, or set force=true':
     '最近 6 小时有 {1} 类请求会被拒绝：请先查看“会被拒绝的请求”',
   "invalid type '{}': expected config, naming, ai or lock": '类型 {1} 不是 config、naming、ai 或 lock',
@@ -627,8 +625,6 @@ export const server: Record<string, string> = {
     '{1} 的每个登录仅在其剩余有效期内有效，可能只有几秒：请立即为其应用配置新密码',
   'the logins of {} have ended: restart its applications with the new password':
     '{1} 的登录已失效：请使用新密码重启其应用',
-  'client authentication is enabled for the cluster, but RNACOS_ENABLE_OPEN_API_AUTH disables it on this node: remove the setting and restart the node':
-    '集群已开启客户端鉴权，但 RNACOS_ENABLE_OPEN_API_AUTH 在此节点上将其关闭：请删除该参数并重启节点',
   'client authentication is required on node {}, but disabled on this node: use the same RNACOS_ENABLE_OPEN_API_AUTH on all nodes':
     '节点 {1} 要求客户端鉴权，但此节点未开启：请在所有节点上使用相同的 RNACOS_ENABLE_OPEN_API_AUTH',
   'client authentication is required, but {} allows anyone to use {}': '客户端鉴权已开启，但 {1} 允许任何人使用 {2}',
@@ -640,6 +636,16 @@ export const server: Record<string, string> = {
     '管理员 {1} 使用了众所周知的密码，任何人都能以该用户身份登录：请在控制台中修改密码，或执行 rnacos user reset-password {2}',
   'RNACOS_ENABLE_OPEN_API_AUTH is set on node {} and overrides the cluster-wide authentication setting: unset the variable and restart that node':
     '节点 {1} 设置了 RNACOS_ENABLE_OPEN_API_AUTH，它优先于集群的鉴权开关：请删除该参数并重启该节点',
+  'a cluster of several nodes that requires logins also needs a cluster token: stop all nodes, set the same RNACOS_CLUSTER_TOKEN on each, and start them again':
+    '要求登录的多节点集群还需要集群令牌：请停止所有节点，为每个节点设置相同的 RNACOS_CLUSTER_TOKEN，然后重新启动',
+  'node {} cannot tell which clients would be rejected: create an administrator, and set RNACOS_ENABLE_OPEN_API_AUTH=observe instead of false; or set force=true':
+    '节点 {1} 无法判断哪些客户端会被拒绝：请创建管理员，并将 RNACOS_ENABLE_OPEN_API_AUTH 从 false 改为 observe；或设置 force=true',
+  'node {} serves other machines only while the switch is on: set RNACOS_ENABLE_OPEN_API_AUTH=false on it and restart it first':
+    '节点 {1} 仅在开关打开时为其他机器提供服务：请先在该节点上设置 RNACOS_ENABLE_OPEN_API_AUTH=false 并重启',
+  'node {} requires logins by RNACOS_ENABLE_OPEN_API_AUTH=true: set it to false and restart that node':
+    '节点 {1} 因 RNACOS_ENABLE_OPEN_API_AUTH=true 而要求登录：请将其设为 false 并重启该节点',
+  'node {} did not respond: if the switch is turned off with force=true, that node stops unless it has RNACOS_ENABLE_OPEN_API_AUTH':
+    '节点 {1} 没有响应：如果用 force=true 关闭开关，而该节点未设置 RNACOS_ENABLE_OPEN_API_AUTH，它将停止运行',
   'node {} did not report its authentication setting: check that RNACOS_ENABLE_OPEN_API_AUTH is not set there':
     '节点 {1} 未报告其鉴权参数：请确认该节点未设置 RNACOS_ENABLE_OPEN_API_AUTH',
 };

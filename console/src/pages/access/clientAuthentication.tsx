@@ -78,9 +78,13 @@ export function ClientAuthentication() {
                   <strong>
                     {t('Anyone who can reach this server can read and change configs without logging in.')}
                   </strong>{' '}
-                  {t(
-                    'These clients would be rejected if authentication were enabled. Enable it when this list has been empty for a day.',
-                  )}
+                  {found.observing
+                    ? t(
+                        'These clients would be rejected if authentication were enabled. Enable it when this list has been empty for a day.',
+                      )
+                    : t(
+                        'This node does not record the clients that would be rejected. It needs an administrator, and RNACOS_ENABLE_OPEN_API_AUTH=observe instead of false.',
+                      )}
                 </>
               )}{' '}
               {found.setByEnvironment &&
@@ -93,10 +97,12 @@ export function ClientAuthentication() {
             )}
           </div>
           {found.requests.length === 0 ? (
-            <Empty
-              title={found.required ? t('No client was rejected') : t('No client would be rejected')}
-              about={t('Idle applications may send no requests for hours.')}
-            />
+            (found.required || found.observing) && (
+              <Empty
+                title={found.required ? t('No client was rejected') : t('No client would be rejected')}
+                about={t('Idle applications may send no requests for hours.')}
+              />
+            )
           ) : (
             <table>
               <Columns
@@ -148,10 +154,10 @@ export function ClientAuthentication() {
                   ? t('Anyone who can reach the ports will be able to read and change configs and services.')
                   : t('Unauthenticated requests will be rejected.')}
               </p>
-              {!found.required && found.requests.length + found.silent.length > 0 && (
+              {!found.required && (found.requests.length + found.silent.length > 0 || !found.observing) && (
                 <label className="pick">
                   <input type="checkbox" name="force" />
-                  {found.silent.length > 0
+                  {found.silent.length > 0 || !found.observing
                     ? t('Enable it although a node did not report its clients')
                     : t('Also reject the clients on this list')}
                 </label>

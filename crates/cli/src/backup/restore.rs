@@ -3,12 +3,12 @@
 use super::{STALE_BACKUP_WARNING, backup_summary, config_secrets_hint, for_each_config, read_with_progress};
 use crate::arguments::backup::RestoreCommand;
 use crate::config::plan::{DesiredConfig, PlanOptions, publish, publish_copies};
-use crate::output::{format_count, warn};
+use crate::output::format_count;
 use crate::{CommandResult, Context, Failure, Output};
 use domain::model::{NamespaceId, format_date_time};
 use domain::state::backup::Activity;
-use engine::backup::{Backup, BackupItemCounts};
-use engine::settings::{ClientAuthentication, Settings};
+use engine::backup::Backup;
+use engine::settings::{Exposure, Settings};
 use engine::terminal::print_error;
 
 pub(crate) async fn restore(command: &RestoreCommand, settings: &Settings) -> CommandResult {
@@ -29,8 +29,11 @@ pub(crate) async fn restore(command: &RestoreCommand, settings: &Settings) -> Co
     if counts.configs == 0 {
         print_error("warning: this backup has no configs; check that it is from before the data was lost");
     }
-    if let Some(warning) = authentication_warning(settings.access.client_authentication(), &counts) {
-        warn(warning);
+    let exposure = Exposure::of(settings, !counts.is_authentication_switched_on);
+    if !counts.is_authentication_switched_on
+        && let Some(refusal) = settings.missing_choice_refusal()
+    {
+        return Err(Failure::Failed(format!("nothing was changed: {refusal}")));
     }
     if command.dry_run {
         backup.check_restore_directory(dir)?;
@@ -38,7 +41,7 @@ pub(crate) async fn restore(command: &RestoreCommand, settings: &Settings) -> Co
     }
     let cluster = &settings.cluster;
     let id = read_with_progress(&backup, |backup| {
-        backup.restore(dir, cluster.node_id, &cluster.node_address)
+        backup.restore(dir, cluster.node_id, &cluster.node_address, exposure == Exposure::Local)
     })?;
     let mut report = format!(
         "restored the backup of {} UTC to {} ({} and all other data) as node {} of new cluster {id}. Start the node \
@@ -54,6 +57,9 @@ pub(crate) async fn restore(command: &RestoreCommand, settings: &Settings) -> Co
         report.push_str(credentials_hint(manifest.with_secrets, has_own_secret));
     }
     report.push_str(&config_secrets_hint(&counts.config_secrets));
+    if exposure == Exposure::Local {
+        report.push_str("\nThe node serves only this machine, unless it is started with RNACOS_ENABLE_OPEN_API_AUTH");
+    }
     for (activity, count) in &counts.activities {
         report.push('\n');
         report.push_str(&turned_off_hint(*activity, *count));
@@ -73,20 +79,6 @@ fn turned_off_hint(activity: Activity, count: u64) -> String {
         ),
         Activity::Sync => "Paused the sync: see `rnacos follow status`".to_owned(),
     }
-}
-
-/// A warning if the restored node will serve applications without a login. The original cluster may have required one:
-/// a backup has no node settings, and it has the cluster-wide switch only if it has users.
-fn authentication_warning(setting: ClientAuthentication, counts: &BackupItemCounts) -> Option<String> {
-    let cause = match setting {
-        _ if setting.is_required(counts.is_authentication_switched_on) => return None,
-        ClientAuthentication::Disabled => "RNACOS_ENABLE_OPEN_API_AUTH disables it",
-        _ => "neither the backup nor the settings enable it",
-    };
-    Some(format!(
-        "client authentication is off after this restore, because {cause}: anyone who can reach the node can read and \
-         change configs. To require a login, start every node with RNACOS_ENABLE_OPEN_API_AUTH=true"
-    ))
 }
 
 /// Returns a hint about what users and applications must do after a restore.

@@ -87,6 +87,10 @@ pub struct NodeDescription {
     pub config_count: Option<u64>,
     /// The time of the last change, if known, as Unix time in milliseconds.
     pub last_change_ms: Option<i64>,
+    /// Whether the node serves only its own machine.
+    pub is_local: bool,
+    /// Whether the authentication switch is on. `None` until the node has caught up, and before 0.9.
+    pub is_switched_on: Option<bool>,
     /// The responding node.
     pub identity: Identity,
     /// The current membership according to this node.
@@ -218,6 +222,8 @@ impl CallReply {
                 yielded: presence.has_yielded,
                 configs: presence.config_count,
                 last_change_ms: presence.last_change_ms,
+                local: presence.is_local,
+                switched_on: presence.is_switched_on,
             }),
             CallReply::Answer(response) => pb::call_reply::Body::Told(response.clone()),
             CallReply::Refused(rejected) => pb::call_reply::Body::Refused(rejection_to_proto(rejected)),
@@ -242,6 +248,8 @@ impl CallReply {
                 has_yielded: presence.yielded,
                 config_count: presence.configs,
                 last_change_ms: presence.last_change_ms,
+                is_local: presence.local,
+                is_switched_on: presence.switched_on,
             }),
             pb::call_reply::Body::Told(response) => CallReply::Answer(response),
             pb::call_reply::Body::Refused(rejected) => CallReply::Refused(rejection_from_proto(rejected)?),

@@ -702,13 +702,16 @@ impl Node {
     }
 
     fn on_role_change(&mut self, role: RoleChange) {
-        tracing::info!(
-            node = self.identity.id.0,
-            term = role.term.0,
-            role = ?role.role,
-            leader = role.leader.map(|leader| leader.0),
-            "role changed"
-        );
+        // A single node always elects itself.
+        if self.raft.status().configuration.members.len() != 1 {
+            tracing::info!(
+                node = self.identity.id.0,
+                term = role.term.0,
+                role = ?role.role,
+                leader = role.leader.map(|leader| leader.0),
+                "role changed"
+            );
+        }
         if role.role == RoleKind::Candidate && role.term != self.role.term {
             self.counts.elections += 1;
         }

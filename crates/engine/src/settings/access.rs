@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::external_auth::{self, Company};
-use super::{Secret, Sources, value_parsers};
+use super::{Exposure, Secret, Sources, value_parsers};
 use domain::access::{PasswordHash, TokenKeys};
 
 /// Default lifetime of a login token in seconds, as in Nacos.
@@ -22,10 +22,12 @@ const ADMIN_PASSWORD_SETTING: &str = "RNACOS_INIT_ADMIN_PASSWORD";
 /// Authentication and authorization settings.
 #[derive(Clone, Debug)]
 pub struct Access {
-    /// When the application APIs (configs, services, locks) require a login. Only [`Guarded::Always`] enforces it; with
-    /// [`Guarded::FromFirstAdministrator`], requests that would be rejected are only recorded. With `None`, the
-    /// cluster-wide switch decides; it is initially off, which also only records such requests.
+    /// When the application APIs (configs, services, locks) require a login while the cluster-wide switch is off. Only
+    /// [`Guarded::Always`] enforces it. With [`Guarded::FromFirstAdministrator`] and `None`, requests that would be
+    /// rejected are recorded.
     pub applications: Option<Guarded>,
+    /// Whom the node serves. The server sets it when it has inspected the data directory.
+    pub exposure: Exposure,
     /// When the administration APIs (namespaces, cluster, switches) require a login.
     pub administration: Guarded,
     /// Whether the v1 and v2 routes for namespaces and health count as application APIs, as in Nacos 2.
@@ -77,30 +79,19 @@ pub enum Guarded {
 pub enum ClientAuthentication {
     /// Applications must log in, whatever the cluster-wide switch says.
     Required,
-    /// Applications need no login, whatever the cluster-wide switch says.
+    /// Applications need no login, whatever the cluster-wide switch says. Only nodes of version 0.8 report this.
     Disabled,
     /// The cluster-wide switch decides.
     BySwitch,
 }
 
-impl ClientAuthentication {
-    /// Whether applications must log in, given the position of the cluster-wide switch.
-    pub fn is_required(self, is_switched_on: bool) -> bool {
-        match self {
-            ClientAuthentication::Required => true,
-            ClientAuthentication::Disabled => false,
-            ClientAuthentication::BySwitch => is_switched_on,
-        }
-    }
-}
-
 impl Access {
     /// What these settings decide about client authentication.
     pub fn client_authentication(&self) -> ClientAuthentication {
-        match self.applications {
-            Some(Guarded::Always) => ClientAuthentication::Required,
-            Some(Guarded::Never | Guarded::FromFirstAdministrator) => ClientAuthentication::Disabled,
-            None => ClientAuthentication::BySwitch,
+        if self.applications == Some(Guarded::Always) {
+            ClientAuthentication::Required
+        } else {
+            ClientAuthentication::BySwitch
         }
     }
 }
@@ -181,6 +172,8 @@ pub(super) fn read(sources: &mut Sources, is_local: bool) -> Access {
         });
     Access {
         applications: sources.read_optional("RNACOS_ENABLE_OPEN_API_AUTH", applications),
+        // Until the server has decided, assume the case that never opens anything.
+        exposure: Exposure::BySwitch,
         administration: sources.read_or_default("RNACOS_ENABLE_ADMIN_AUTH", administration, || {
             Guarded::FromFirstAdministrator
         }),

@@ -109,8 +109,8 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_SDK_HOST",
         "sdk-host",
         "IP",
-        "0.0.0.0",
-        "Address that the HTTP port and the gRPC port listen on. With 127.0.0.1, only this machine can connect. `::` listens on IPv6 too, and is the default if RNACOS_RAFT_NODE_ADDR is an IPv6 address, and in an IPv6 Kubernetes cluster.",
+        "0.0.0.0, or 127.0.0.1 on a local node",
+        "Address that the HTTP port and the gRPC port listen on. Any address other than loopback needs `RNACOS_ENABLE_OPEN_API_AUTH`. `::` listens on IPv6 too, and replaces the default 0.0.0.0 if RNACOS_RAFT_NODE_ADDR is an IPv6 address, and in an IPv6 Kubernetes cluster.",
     ),
     define_setting(
         NETWORK_HELP_GROUP,
@@ -480,8 +480,8 @@ pub const SETTINGS: &[Setting] = &[
             "SECRET",
             "none: peers are accepted only over loopback",
             "Secret shared by all nodes of the cluster. A node must prove that it knows the secret before others \
-             accept its messages. With two comma-separated secrets, a node uses the first and accepts both. Prefer \
-             an environment variable or a file: flags are visible in the process list.",
+             accept its messages. With two comma-separated secrets, a node uses the first and accepts both. Several \
+             nodes that require logins need it, also on one machine. Prefer an environment variable or a file: flags are visible in the process list.",
         )
     },
     define_setting(
@@ -647,10 +647,10 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_ENABLE_OPEN_API_AUTH",
         "enable-open-api-auth",
         "observe|BOOL",
-        "the cluster-wide setting",
-        "Require authentication and permissions for configs, services and locks, over HTTP and gRPC. `observe`: allow \
-         all requests, but once an administrator exists, record those that would be rejected. If unset, the node uses \
-         `observe` until an administrator enables client authentication for the whole cluster.",
+        "none: a new node serves only this machine",
+        "Whether applications must log in to use configs, services and locks. A node needs this setting to serve other \
+         machines, unless the authentication switch is on. `observe`: allow all requests, but once an administrator \
+         exists, record those that would be rejected. While the switch is on, logins are required with any value.",
     ),
     define_setting(
         ACCESS_HELP_GROUP,

@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::{
     BACKUP_TOKEN_BYTES_MIN, Backups, CONTENT_BYTES_MAX, Cluster, Config, Consistency, DEFAULT_DATA_DIR,
     GRPC_PORT_OFFSET, HealthChecks, LogFormat, Naming, Network, Operation, Settings, Sources, Storage,
-    access, dns, nacos, value_parsers,
+    access, dns, exposure, nacos, value_parsers,
 };
 use crate::capacity;
 use crate::tls::peer::PeerTls;
@@ -26,12 +26,13 @@ impl Settings {
     pub(super) fn from_sources(sources: &mut Sources) -> Settings {
         let memory_bytes =
             sources.read_or_default("RNACOS_MEMORY", parse_memory_size, capacity::memory_bytes);
-        let network = read_network_settings(sources, memory_bytes);
+        let mut network = read_network_settings(sources, memory_bytes);
         let storage = read_storage_settings(sources);
         let cluster = read_cluster_settings(sources, &network);
         let config = read_config_settings(sources);
         let naming = read_naming_settings(sources);
         let dns = dns::read(sources, &network);
+        network.nonlocal_reason = exposure::find_nonlocal_reason(sources, &network, &cluster, dns.as_ref());
         let is_console_local = network.console.is_none_or(|console| console.ip().is_loopback());
         let access = access::read(sources, network.host.is_loopback() && is_console_local);
         let operation = read_operational_settings(sources, memory_bytes);
@@ -119,6 +120,7 @@ fn read_network_settings(sources: &mut Sources, memory_bytes: usize) -> Network 
     let console = read_console_address(sources, host, http_port);
     Network {
         host,
+        nonlocal_reason: None,
         console,
         console_is_wanted: sources.is_explicit("RNACOS_HTTP_CONSOLE_PORT"),
         context_path: read_context_path(sources),

@@ -400,7 +400,7 @@ impl Sources {
 
     /// Explains why an unknown or unsupported variable has no effect.
     fn explain_unknown_name(&self, name: &str) -> Option<String> {
-        if CLI_VARIABLES.contains(&name) {
+        if CLI_VARIABLES.contains(&name) || name == super::exposure::IMAGE_VARIABLE {
             return None;
         }
         if let Some(variable) = UNSUPPORTED_VARIABLES
@@ -419,6 +419,15 @@ impl Sources {
             Some(near) => format!("unknown setting {name}; did you mean {near}?"),
             None => format!("unknown setting {name}"),
         })
+    }
+
+    /// Replaces the printed value of those of these settings that are not set.
+    pub(super) fn show_default(&mut self, names: &[&str], value: &str) {
+        for (name, shown, source) in &mut self.effective_values {
+            if *source == ValueSource::Default && names.contains(&name.as_str()) {
+                value.clone_into(shown);
+            }
+        }
     }
 
     /// The effective settings, as an env file with comments.

@@ -57,8 +57,7 @@ fn list_logins(call: Call<'_>) -> Result<HandlerOutput> {
 #[serde(rename_all = "camelCase")]
 pub(super) struct AuthRequirementJson {
     required: bool,
-    /// Whether this node's environment sets the authentication requirement, overriding the cluster-wide
-    /// switch.
+    /// Whether this node's settings require logins, whatever the cluster-wide switch says.
     set_by_environment: bool,
 }
 
@@ -72,12 +71,12 @@ fn get_auth_required(call: Call<'_>) -> Result<HandlerOutput> {
     let access = &call.services.access;
     call.reply(AuthRequirementJson {
         required: access.requires_auth(ApiArea::Applications),
-        set_by_environment: access.is_auth_set_locally(),
+        set_by_environment: access.is_required_by_setting(),
     })
 }
 
 /// Sets on all nodes whether applications must authenticate. Without `force=true`, this fails while there are requests
-/// that would be rejected, their list is incomplete, or the settings of a node would keep it open.
+/// that would be rejected, or their list is incomplete.
 fn set_auth_required(call: Call<'_>) -> Result<HandlerOutput> {
     let wanted = call
         .params

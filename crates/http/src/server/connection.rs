@@ -40,6 +40,7 @@ use crate::uploaded_file::Upload;
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::listener::coalesce_wakeups;
+use engine::local_node;
 use engine::shutdown::Shutdown;
 use rnacos_service::Services;
 use rnacos_service::access::Identity;
@@ -118,7 +119,7 @@ async fn handle_one_request(
         content_length: Some(0),
         is_complete: body.is_end_stream(),
     };
-    let mut reply = match check_head_limits(&head, long_query) {
+    let mut reply = match check_source(services, &head).and_then(|()| check_head_limits(&head, long_query)) {
         Err(rejection) => rejection.into_reply(found),
         Ok(long_query) => match read_form(services, found, body, &head.headers, &mut read).await {
             Err(rejection) => rejection.into_reply(found),
@@ -188,6 +189,14 @@ impl Drop for InFlightGuard<'_> {
     fn drop(&mut self) {
         self.0.operation.metrics.http.in_flight.fetch_sub(1, Relaxed);
     }
+}
+
+/// Rejects a request that has come to a local node from elsewhere.
+fn check_source(services: &Services, head: &http::request::Parts) -> std::result::Result<(), BodyRejection> {
+    if services.node.is_local && local_node::is_from_elsewhere(&head.uri, &head.headers) {
+        return Err(body_rejection(StatusCode::FORBIDDEN, local_node::REJECTION_MESSAGE));
+    }
+    Ok(())
 }
 
 /// Checks the limits for the request line and headers.

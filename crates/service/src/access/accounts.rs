@@ -344,7 +344,7 @@ impl Accounts {
             .any(|(role, resource, one)| (role, resource) == wanted && one.as_str() == actions)
     }
 
-    /// Sets whether applications must authenticate. Applies to all nodes whose settings do not override it.
+    /// Sets whether applications must authenticate. Applies to all nodes.
     ///
     /// # Errors
     /// The Raft write fails.

@@ -7,9 +7,10 @@ use std::time::Duration;
 use super::login_history::LoginResult;
 use super::password_verification::PasswordFingerprint;
 use super::{Access, AccessDenied, ApiArea, Credentials, Identity};
-use domain::access::{Directory, PasswordHash, constant_time_eq};
+use domain::access::{Directory, PasswordHash};
 use engine::clock;
 use engine::error::{Error, Result};
+use engine::settings::Guarded;
 
 /// Placeholder token returned while applications need no authentication (nacos-protocol.md, "Authentication").
 const PLACEHOLDER_TOKEN: &str = "AUTH_DISABLED";
@@ -173,24 +174,6 @@ impl Access {
         }
     }
 
-    /// The setup code for creating the first administrator. Every node prints the same code to its log, so knowing it
-    /// proves access to a log. `None` while the cluster has no token signing secret to derive it from, and once an
-    /// administrator exists.
-    pub fn setup_code(&self) -> Option<String> {
-        let directory = self.user_directory();
-        let secret = directory
-            .generated_signing_secret()
-            .filter(|_| !directory.has_administrator())?;
-        let code = domain::model::Md5::of(format!("set-up code of {secret}").as_bytes()).to_string();
-        code.get(..12).map(str::to_owned)
-    }
-
-    /// True if `code` is the setup code.
-    pub fn is_setup_code(&self, code: &str) -> bool {
-        self.setup_code()
-            .is_some_and(|right| constant_time_eq(&right, code))
-    }
-
     /// Verifies the current password of a user before a new one is set.
     ///
     /// # Errors
@@ -203,9 +186,9 @@ impl Access {
         }
     }
 
-    /// True if this node's settings, instead of the cluster-wide switch, decide whether applications must authenticate.
-    pub fn is_auth_set_locally(&self) -> bool {
-        self.settings.applications.is_some()
+    /// True if this node's settings require logins, whatever the cluster-wide switch says.
+    pub fn is_required_by_setting(&self) -> bool {
+        self.settings.applications == Some(Guarded::Always)
     }
 }
 

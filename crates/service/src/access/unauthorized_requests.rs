@@ -275,9 +275,8 @@ impl Credentials<'_> {
 impl Access {
     /// True while applications are served without a login and such requests are recorded.
     pub fn is_recording_unauthorized_requests(&self) -> bool {
-        let directory = self.state.borrow_access_directory();
-        directory.has_administrator()
-            && self.application_auth_mode(&directory) == Guarded::FromFirstAdministrator
+        self.settings.applications != Some(Guarded::Never)
+            && self.state.borrow_access_directory().has_administrator()
             && !self.requires_auth(super::ApiArea::Applications)
     }
 

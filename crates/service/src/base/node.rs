@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use domain::model::{Subnet, address};
 use engine::clock;
 use engine::cluster::Identity;
-use engine::settings::{ProgramSettings, Settings};
+use engine::settings::{Exposure, ProgramSettings, Settings};
 
 /// Disk space that must remain free while a file is received, in bytes.
 const FREE_BYTES_MIN: u64 = 256 << 20;
@@ -39,6 +39,8 @@ pub struct ThisNode {
     pub(crate) started: Instant,
     /// Maximum number of HTTP connections.
     pub connections_max: usize,
+    /// Whether this node serves only its own machine.
+    pub is_local: bool,
     /// The proxies and web sites that this node trusts.
     pub trusted: TrustedSources,
 }
@@ -105,6 +107,7 @@ impl ThisNode {
             writer,
             started: clock::now(),
             connections_max: settings.network.connections_max,
+            is_local: settings.access.exposure == Exposure::Local,
             trusted: TrustedSources {
                 proxies: settings.network.trusted_proxies.clone(),
                 origins: settings.network.allowed_origins.clone(),

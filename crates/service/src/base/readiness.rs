@@ -366,10 +366,10 @@ impl Readiness {
         let mut moved = started;
         loop {
             if consensus.read_index(clock::now() + read_timeout).await.is_ok() {
-                tracing::info!(
-                    ms = started.elapsed().as_millis() as u64,
-                    "caught up with the leader"
-                );
+                if consensus.status().raft.configuration.members.len() != 1 {
+                    let ms = started.elapsed().as_millis() as u64;
+                    tracing::info!(ms, "caught up with the leader");
+                }
                 return self.set_up_to_date();
             }
             if consensus.applied() > applied {

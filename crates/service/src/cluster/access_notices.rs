@@ -53,6 +53,10 @@ impl AccessNotices {
     }
 
     pub(super) fn all(&self) -> Vec<Notice> {
+        // Until then, every area requires a login, and the state has no users.
+        if !self.access.has_loaded_state() {
+            return Vec::new();
+        }
         let mut notices = if self.access.requires_auth(ApiArea::Applications) {
             self.openings.iter().map(opening_notice).collect()
         } else {
@@ -63,21 +67,14 @@ impl AccessNotices {
         notices
     }
 
-    /// The notice of a node that requires no login, although the cluster or another node does.
+    /// The notice of a node that requires no login, although another node does.
     fn open_node_notice(&self) -> Option<Notice> {
-        let text = if self.access.user_directory().requires_authentication() {
-            "client authentication is enabled for the cluster, but RNACOS_ENABLE_OPEN_API_AUTH disables it on this node: \
-             remove the setting and restart the node"
-                .to_owned()
-        } else {
-            let peer = *self.protected_peers.lock().first()?;
-            format!(
+        let peer = *self.protected_peers.lock().first()?;
+        Some(Notice {
+            message: format!(
                 "client authentication is required on node {peer}, but disabled on this node: use the same \
                  RNACOS_ENABLE_OPEN_API_AUTH on all nodes"
-            )
-        };
-        Some(Notice {
-            message: text,
+            ),
             is_problem: false,
             is_node_specific: true,
         })

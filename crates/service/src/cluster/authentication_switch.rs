@@ -1,4 +1,4 @@
-//! The cluster-wide switch for client authentication. A node whose settings decide otherwise ignores it.
+//! The cluster-wide switch for client authentication. A node requires logins if its setting or the switch says so.
 
 use super::Cluster;
 use super::consistency::StateDigests;
@@ -6,59 +6,101 @@ use crate::access::ApiArea;
 use crate::access::unauthorized_requests::LISTED_REQUESTS_MAX;
 use crate::base::caller::Caller;
 use crate::peer_queries::PeerQuery;
+use domain::state::Feature;
 use engine::clock;
 use engine::error::{Error, Result};
+use engine::settings::ClientAuthentication;
 
 /// Authentication cannot be made mandatory if an unauthenticated application request was seen within this window, in
 /// milliseconds.
 const UNAUTHENTICATED_LOOKBACK_MS: i64 = 6 * 3_600 * 1_000;
 
+/// Each member's ID, with its report if it has responded. This node comes first.
+type Reports = Vec<(u64, Option<StateDigests>)>;
+
 impl Cluster {
     /// Sets whether applications must log in. Returns a warning for each node on which that may have no effect.
     ///
     /// # Errors
-    /// The settings of this node decide otherwise, or the Raft write fails. Unless `is_forced`, enabling also fails if
-    /// another node would stay open, or if applications may be rejected.
+    /// The change would leave the cluster unprotected, or the Raft write fails. Unless `is_forced`, it also fails if a
+    /// node does not respond, or if applications may be rejected.
     pub async fn set_client_authentication(
         &self,
         is_required: bool,
         is_forced: bool,
         caller: &Caller,
     ) -> Result<Vec<String>> {
-        if self
-            .access
-            .settings
-            .client_authentication()
-            .is_required(is_required)
-            != is_required
-        {
-            return Err(Error::Invalid(
-                "RNACOS_ENABLE_OPEN_API_AUTH is set on this node and overrides the cluster-wide authentication setting: \
-                 unset the variable first"
-                    .to_owned(),
-            ));
-        }
+        let mut reports = vec![(self.node.id(), Some(self.digests_at_indexes(&[])))];
+        let responses = self.peers.query(&PeerQuery::Points { at: Vec::new() }).await;
+        reports.extend(responses.into_iter().map(|(member, report)| (member.id.0, report)));
 
-        let is_checked = is_required && !is_forced;
-        let mut warnings = Vec::new();
-        let question = PeerQuery::Points { at: Vec::new() };
-        for (member, response) in self.peers.query::<StateDigests>(&question).await {
-            let node = member.id.0;
-            match response.and_then(|response| response.client_authentication) {
-                Some(setting) if setting.is_required(is_required) == is_required => {}
-                Some(_) if is_checked => return Err(Error::Invalid(overridden_message(node))),
-                Some(_) => warnings.push(overridden_message(node)),
-                None => warnings.push(unknown_setting_message(node)),
-            }
-        }
-
-        if is_checked {
-            self.check_no_client_is_rejected().await?;
-        }
+        let warnings = if is_required {
+            self.check_turning_on(&reports, is_forced).await?
+        } else {
+            self.check_turning_off(&reports, is_forced)?
+        };
         self.access
             .accounts
             .set_auth_required(is_required, caller)
             .await?;
+        Ok(warnings)
+    }
+
+    async fn check_turning_on(&self, reports: &Reports, is_forced: bool) -> Result<Vec<String>> {
+        if reports.len() > 1 && !self.peers.credentials.token.is_set() {
+            return Err(Error::Invalid(
+                "a cluster of several nodes that requires logins also needs a cluster token: stop all nodes, set the \
+                 same RNACOS_CLUSTER_TOKEN on each, and start them again"
+                    .to_owned(),
+            ));
+        }
+
+        let may_be_ignored = !self.state.has_feature(Feature::BindingSwitch);
+        let mut warnings = Vec::new();
+        for (node, report) in reports {
+            match report.as_ref().map(|report| report.client_authentication) {
+                Some(Some(ClientAuthentication::Disabled)) if !is_forced => {
+                    return Err(Error::Invalid(overridden_message(*node)));
+                }
+                Some(Some(ClientAuthentication::Disabled)) => warnings.push(overridden_message(*node)),
+                None | Some(None) if may_be_ignored => warnings.push(unknown_setting_message(*node)),
+                _ => {}
+            }
+            if !is_forced && report.as_ref().is_some_and(|report| report.ignores_anonymous_clients) {
+                return Err(Error::Invalid(format!(
+                    "node {node} cannot tell which clients would be rejected: create an administrator, and set \
+                     RNACOS_ENABLE_OPEN_API_AUTH=observe instead of false; or set force=true"
+                )));
+            }
+        }
+
+        if !is_forced {
+            self.check_no_client_is_rejected().await?;
+        }
+        Ok(warnings)
+    }
+
+    fn check_turning_off(&self, reports: &Reports, is_forced: bool) -> Result<Vec<String>> {
+        let mut warnings = Vec::new();
+        for (node, report) in reports {
+            match report {
+                Some(report) if report.depends_on_switch => {
+                    return Err(Error::Invalid(format!(
+                        "node {node} serves other machines only while the switch is on: set \
+                         RNACOS_ENABLE_OPEN_API_AUTH=false on it and restart it first"
+                    )));
+                }
+                Some(report) if report.client_authentication == Some(ClientAuthentication::Required) => {
+                    if *node == self.node.id() {
+                        return Err(Error::Invalid(required_message(*node)));
+                    }
+                    warnings.push(required_message(*node));
+                }
+                Some(_) => {}
+                None if is_forced => warnings.push(silent_node_message(*node)),
+                None => return Err(Error::Invalid(silent_node_message(*node))),
+            }
+        }
         Ok(warnings)
     }
 
@@ -103,5 +145,15 @@ fn overridden_message(node: u64) -> String {
 fn unknown_setting_message(node: u64) -> String {
     format!(
         "node {node} did not report its authentication setting: check that RNACOS_ENABLE_OPEN_API_AUTH is not set there"
+    )
+}
+
+fn required_message(node: u64) -> String {
+    format!("node {node} requires logins by RNACOS_ENABLE_OPEN_API_AUTH=true: set it to false and restart that node")
+}
+
+fn silent_node_message(node: u64) -> String {
+    format!(
+        "node {node} did not respond: if the switch is turned off with force=true, that node stops unless it has RNACOS_ENABLE_OPEN_API_AUTH"
     )
 }

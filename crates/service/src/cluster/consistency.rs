@@ -28,6 +28,7 @@ use self::clocks::{ClockOffset, ClockSkewTracker};
 use self::comparison::{MemberDigests, StateComparison, add_log_conflict};
 use super::Cluster;
 use super::replica::ReplicaMonitor;
+use crate::access::ApiArea;
 use crate::base::readiness::duties::CurrentPeer;
 use crate::base::wall_clock::{ClockReading, WallClock};
 use crate::peer_queries::{PeerQuery, connect_to_member};
@@ -35,7 +36,7 @@ use domain::state::{CHECKPOINT_INTERVAL, DIGEST_DEFINITION, Digest, DigestAtInde
 use engine::clock;
 use engine::cluster::{Call, CallReply, Credentials, Divergence, PeerClient, ReplicaState};
 use engine::metrics::{MetricsWriter, names};
-use engine::settings::ClientAuthentication;
+use engine::settings::{ClientAuthentication, Exposure};
 
 /// Interval between two state comparison rounds.
 const COMPARISON_INTERVAL: Duration = Duration::from_secs(1);
@@ -100,6 +101,12 @@ pub(crate) struct StateDigests {
     /// What the node's settings decide about client authentication. `None` from versions before 0.8.
     #[serde(default)]
     pub(super) client_authentication: Option<ClientAuthentication>,
+    /// Whether the node serves other machines without a setting, and so cannot run with the switch off.
+    #[serde(default)]
+    pub(super) depends_on_switch: bool,
+    /// Whether the node serves clients without a login, and does not record them.
+    #[serde(default)]
+    pub(super) ignores_anonymous_clients: bool,
 }
 
 /// A member's response to a state digest query.
@@ -277,6 +284,9 @@ impl Cluster {
             has_slow_disk: self.readiness.has_slow_disk.load(Relaxed),
             state: Some(self.readiness.state().as_str().to_owned()),
             client_authentication: Some(self.access.settings.client_authentication()),
+            depends_on_switch: self.access.settings.exposure == Exposure::BySwitch,
+            ignores_anonymous_clients: !self.access.requires_auth(ApiArea::Applications)
+                && !self.access.is_recording_unauthorized_requests(),
         }
     }
 

@@ -5,6 +5,7 @@ use std::sync::Weak;
 
 use super::{AttachedRaftCore, PeerHandler};
 use engine::cluster::{Identity, NodeDescription};
+use engine::settings::Exposure;
 
 /// A cluster has at most 64 members.
 const FORMER_MEMBERS_MAX: usize = 64;
@@ -18,7 +19,10 @@ impl PeerHandler {
     pub(super) fn describe_running(&self, running: &AttachedRaftCore) -> NodeDescription {
         let services = self.services.get().and_then(Weak::upgrade);
         let readiness = services.as_ref().map(|services| &services.cluster.readiness);
+        let has_caught_up = readiness.is_some_and(|readiness| readiness.has_caught_up());
         NodeDescription {
+            is_local: running.access.exposure == Exposure::Local,
+            is_switched_on: has_caught_up.then(|| running.reader.access_directory().requires_authentication()),
             has_been_ready: readiness.is_some_and(|readiness| readiness.has_been_ready()),
             has_yielded: readiness.is_some_and(|readiness| readiness.split.has_yielded()),
             config_count: Some(running.reader.config_count() as u64),

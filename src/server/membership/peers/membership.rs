@@ -9,6 +9,7 @@ use domain::model::address::is_loopback;
 use engine::clock;
 use engine::cluster::{CallRejectionReason, CallReply, MembershipChange, PeerIdentity};
 use engine::consensus::{Handle, NodeStatus};
+use engine::settings::Guarded;
 
 /// Timeout for applying a membership change. When it expires, the result is unknown.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -150,17 +151,19 @@ impl PeerHandler {
 
 /// Checks that can reject a node's request to join the cluster.
 impl AttachedRaftCore {
-    /// A joining node gets all password hashes and the secret that signs tokens. A standalone node that has
-    /// such secrets, or protects its data, but has no cluster token therefore rejects joins.
+    /// A joining node gets all data, the password hashes and the secret that signs tokens. Without a cluster token, any
+    /// user of this machine can start one. So a token is needed if logins are required, and to extend a single node that
+    /// has an administrator.
     pub(super) fn missing_token_rejection(&self, member: &Member) -> Option<String> {
         let status = self.handle.status();
         let members = &status.raft.configuration.members;
-        let is_open = self.has_token || members.len() > 1 || members.contains_key(&member.id);
+        if self.has_token {
+            return None;
+        }
         let directory = self.reader.access_directory();
-        let requires_logins = self
-            .client_authentication
-            .is_required(directory.requires_authentication());
-        (!is_open && (directory.has_administrator() || requires_logins)).then(|| {
+        let requires_logins = self.access.applications == Some(Guarded::Always) || directory.requires_authentication();
+        let is_extended = members.len() == 1 && !members.contains_key(&member.id);
+        (requires_logins || (is_extended && directory.has_administrator())).then(|| {
             "this node stores user credentials or requires logins, and has no cluster token, so it rejects joining nodes: set the same \
              RNACOS_CLUSTER_TOKEN on both nodes, then restart this node first and the joining node second"
                 .to_owned()

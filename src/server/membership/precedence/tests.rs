@@ -52,6 +52,8 @@ impl Node {
                 ..Identity::for_cli_command()
             },
             has_been_ready: false,
+            is_local: false,
+            is_switched_on: None,
             has_yielded: false,
             config_count: None,
             last_change_ms: None,

@@ -186,7 +186,7 @@ impl Client {
         headers: &[(&'static str, &str)],
     ) -> Result<(ResponseFuture, SendStream<Bytes>), h2::Error> {
         let mut request =
-            Request::post(format!("http://server{path}")).header("content-type", "application/grpc");
+            Request::post(format!("http://localhost{path}")).header("content-type", "application/grpc");
         for (name, value) in headers {
             request = request.header(*name, *value);
         }

@@ -112,6 +112,8 @@ fn sample_replies() -> Vec<CallReply> {
         }),
         CallReply::Presence(NodeDescription {
             has_been_ready: false,
+            is_local: true,
+            is_switched_on: Some(false),
             has_yielded: true,
             config_count: Some(0),
             last_change_ms: Some(7),

@@ -36,11 +36,6 @@ const EQUIVALENTS: &[(&str, &[&str])] = &[
     ),
     ("RNACOS_PARAM_CHECK", &["nacos.core.param.check.enabled"]),
 ];
-const TOKEN_KEYS: &[&str] = &[
-    "NACOS_AUTH_TOKEN",
-    "nacos.core.auth.plugin.nacos.token.secret.key",
-    "nacos.core.auth.default.token.secret.key",
-];
 /// The names of the database type, from Nacos 3.3 back to Nacos 1.
 const DATABASE_TYPES: &[&str] = &[
     "nacos.plugin.datasource-dialect.type",
@@ -160,22 +155,13 @@ fn auth_refusal(sources: &Sources, nacos: &Properties) -> Option<String> {
             "the authentication type {value} ({origin}) cannot be adopted: see docs/guides/ldap.md and docs/guides/sso.md"
         ));
     }
-    if let Some(Property { origin, .. }) = nacos.get(UNREAD_SOURCES)
-        && !sources.is_explicit("RNACOS_ENABLE_OPEN_API_AUTH")
-    {
-        return Some(format!(
+    let Property { origin, .. } = nacos.get(UNREAD_SOURCES)?;
+    (!sources.is_explicit("RNACOS_ENABLE_OPEN_API_AUTH")).then(|| {
+        format!(
             "{origin} may enable authentication or name a database, but is not read: set \
              RNACOS_ENABLE_OPEN_API_AUTH=true or false, and RNACOS_INIT_DATA for a database"
-        ));
-    }
-    let key = nacos
-        .get(TOKEN_KEYS)
-        .filter(|_| !sources.is_set("RNACOS_ENABLE_OPEN_API_AUTH"))?;
-    Some(format!(
-        "{} is set, but NACOS_AUTH_ENABLE is not, and its default depends on the Nacos version: set \
-         NACOS_AUTH_ENABLE=true if your applications log in, or NACOS_AUTH_ENABLE=false to let anyone connect",
-        key.origin
-    ))
+        )
+    })
 }
 
 fn is_standalone(sources: &Sources, nacos: &Properties) -> bool {

@@ -20,8 +20,6 @@ use engine::error::{Error, Result};
 pub enum LoginRequirement {
     /// A login is never required.
     Never,
-    /// A login is required once the cluster has an administrator.
-    WithAdministrator,
     /// A login is required while the cluster-wide authentication switch is on.
     BySwitch,
     /// A login is required once the cluster has an administrator, and also while the switch is on.
@@ -35,7 +33,6 @@ impl LoginRequirement {
     pub fn is_required(self, directory: &Directory) -> bool {
         match self {
             LoginRequirement::Never => false,
-            LoginRequirement::WithAdministrator => directory.has_administrator(),
             LoginRequirement::BySwitch => directory.requires_authentication(),
             LoginRequirement::WithAdministratorOrSwitch => {
                 directory.has_administrator() || directory.requires_authentication()

@@ -1,4 +1,4 @@
-//! Finds the Nacos properties that protect a server, and that cannot be converted: TLS, listen addresses and logins.
+//! Finds the Nacos properties that protect a server, and that cannot be converted: TLS and listen addresses.
 
 use std::net::IpAddr;
 
@@ -77,13 +77,6 @@ const PROTECTIONS: &[Protection] = &[
         switch: None,
         effect: "limits the listen address of the console",
         replacements: &["RNACOS_CONSOLE_HOST", "RNACOS_SDK_HOST"],
-    },
-    Protection {
-        names: &["nacos.plugin.auth.nacos.token.secret.key"],
-        is_on: |_| true,
-        switch: None,
-        effect: "suggests that applications log in",
-        replacements: &["RNACOS_ENABLE_OPEN_API_AUTH"],
     },
 ];
 
