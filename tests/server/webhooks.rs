@@ -385,7 +385,9 @@ async fn sequence_numbers_do_not_repeat_after_restore() {
 
     let dir = Arc::new(tempfile::tempdir().expect("a directory"));
     let backup = engine::backup::Backup::open(&file).expect("a backup");
-    backup.restore(dir.path(), 1, "127.0.0.1:0", true).expect("restored");
+    backup
+        .restore(dir.path(), 1, "127.0.0.1:0", true)
+        .expect("restored");
     let server = TestServer::start_in_directory(dir, &SETTINGS).await;
     server
         .wait_for_feature_level(&domain::state::FEATURE_LEVEL_MAX.to_string())

@@ -301,7 +301,13 @@ impl Backup {
     ///
     /// # Errors
     /// The directory is not empty, the backup is corrupt, or the disk is full.
-    pub fn restore(&self, dir: &Path, node: u64, address: &str, is_local: bool) -> Result<ClusterId, BackupError> {
+    pub fn restore(
+        &self,
+        dir: &Path,
+        node: u64,
+        address: &str,
+        is_local: bool,
+    ) -> Result<ClusterId, BackupError> {
         use rand::RngExt as _;
         let now_ms = u64::try_from(clock::wall_ms()).unwrap_or_default();
         let new = NewNode {

@@ -24,7 +24,7 @@
 //!
 //! Violations are logged once per minute for each address.
 //!
-//! TLS is detected from the first byte of a connection. Without a certificate, TLS connections are closed.
+//! TLS is detected from the first byte of a connection. Without a certificate, only peers can use TLS.
 
 mod coalescing_waker;
 mod connection_handle;

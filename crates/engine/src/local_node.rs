@@ -38,14 +38,35 @@ mod tests {
 
     #[test]
     fn only_loopback_names_are_accepted() {
-        for host in ["localhost", "LocalHost:8848", "127.0.0.1:8848", "127.3.2.1", "[::1]:8848"] {
+        for host in [
+            "localhost",
+            "LocalHost:8848",
+            "127.0.0.1:8848",
+            "127.3.2.1",
+            "[::1]:8848",
+        ] {
             assert!(!is_rejected("/", "host", host), "{host}");
         }
-        for host in ["nacos", "10.0.0.1:8848", "0.0.0.0", "localhost.example.com", "127.0.0.1.example.com", ""] {
+        for host in [
+            "nacos",
+            "10.0.0.1:8848",
+            "0.0.0.0",
+            "localhost.example.com",
+            "127.0.0.1.example.com",
+            "",
+        ] {
             assert!(is_rejected("/", "host", host), "{host}");
         }
-        assert!(!is_rejected("http://[::1]:9848/Request/request", "te", "trailers"));
-        assert!(is_rejected("http://nacos:9848/Request/request", "host", "localhost"));
+        assert!(!is_rejected(
+            "http://[::1]:9848/Request/request",
+            "te",
+            "trailers"
+        ));
+        assert!(is_rejected(
+            "http://nacos:9848/Request/request",
+            "host",
+            "localhost"
+        ));
     }
 
     #[test]

@@ -394,7 +394,11 @@ pub fn read(
     let is_single = settings.cluster.members.len() <= 1 && settings.cluster.join_address.is_none();
     if is_new && is_single {
         reasons.extend(refusals.founding);
-        reasons.extend(settings.missing_choice_refusal().filter(|_| settings.cluster.auto_init));
+        reasons.extend(
+            settings
+                .missing_choice_refusal()
+                .filter(|_| settings.cluster.auto_init),
+        );
     } else if !refusals.founding.is_empty() {
         let earlier = settings.cluster.founding_refusal.take();
         let all = Vec::from_iter(earlier.into_iter().chain(refusals.founding.iter().cloned()));

@@ -82,7 +82,8 @@ pub(crate) async fn raise_feature_level(
                 .await,
         ) {
             // A new cluster starts at the lowest level, which no older version has ever used.
-            Some(Outcome::FeatureLevel(_)) if handle.status().identity.boot == raft::Boot(1) && level == FEATURE_LEVEL_MIN => {}
+            Some(Outcome::FeatureLevel(_))
+                if handle.status().identity.boot == raft::Boot(1) && level == FEATURE_LEVEL_MIN => {}
             Some(Outcome::FeatureLevel(reached)) => {
                 tracing::info!(
                     from = level,

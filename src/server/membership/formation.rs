@@ -283,7 +283,15 @@ pub(crate) async fn join(
     if member_address.is_some() {
         bootstrap::replace_previous_incarnation(&member, join_address, cluster, settings, token).await?;
     }
-    let joining = request_join(join_address, cluster, token, member, feature_level, all_settings, startup);
+    let joining = request_join(
+        join_address,
+        cluster,
+        token,
+        member,
+        feature_level,
+        all_settings,
+        startup,
+    );
     let (cluster_id, exposure) = joining.await?;
     Marker::Local.set(&all_settings.storage.dir, exposure == Exposure::Local)?;
     dir.finish_init(cluster_id, None)?;

@@ -43,13 +43,6 @@ impl Certificates {
         };
         let grpc = "RNACOS_GRPC_TLS_CERT_FILE and RNACOS_GRPC_TLS_KEY_FILE";
         let grpc = load(&network.grpc_tls, Protocol::Http2, grpc).await?;
-        let is_required = settings.cluster.peer_tls.as_ref().is_some_and(|tls| tls.required);
-        if is_required && grpc.is_none() {
-            anyhow::bail!(
-                "RNACOS_PEER_TLS=require needs a certificate so that other nodes can connect to this node: set \
-                 RNACOS_GRPC_TLS_CERT_FILE and RNACOS_GRPC_TLS_KEY_FILE"
-            );
-        }
         let http = match &grpc {
             Some(grpc) if network.http_tls == network.grpc_tls => {
                 Some(grpc.clone_for_protocol(Protocol::Http1)?)

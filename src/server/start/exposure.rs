@@ -34,7 +34,10 @@ pub(super) fn check_new_member(settings: &Settings) -> anyhow::Result<()> {
     let cluster = &settings.cluster;
     let has_peers = cluster.join_address.is_some() || cluster.members.len() > 1;
     let requires_logins = settings.access.applications == Some(Guarded::Always);
-    ensure!(!has_peers || !requires_logins || cluster.token.is_some(), TOKEN_REQUIRED_MESSAGE);
+    ensure!(
+        !has_peers || !requires_logins || cluster.token.is_some(),
+        TOKEN_REQUIRED_MESSAGE
+    );
     Ok(())
 }
 
@@ -45,7 +48,8 @@ pub(super) fn check_new_member(settings: &Settings) -> anyhow::Result<()> {
 pub(crate) fn after_joining(settings: &Settings, member: &NodeDescription) -> Result<Exposure, String> {
     match Exposure::of(settings, member.is_local) {
         Exposure::BySwitch if member.is_switched_on != Some(true) => {
-            let problem = "this node cannot join the cluster, because it would serve other machines without a login";
+            let problem =
+                "this node cannot join the cluster, because it would serve other machines without a login";
             Err(choice_required_message(problem))
         }
         exposure => Ok(exposure),
@@ -71,7 +75,8 @@ pub(crate) async fn check_stored_state(
         bail!(choice_required_message(&problem));
     }
 
-    let requires_logins = settings.access.applications == Some(Guarded::Always) || is_switched_on == Some(true);
+    let requires_logins =
+        settings.access.applications == Some(Guarded::Always) || is_switched_on == Some(true);
     let membership = opened.recovered.configurations.last();
     let has_peers = membership.is_some_and(|(_, configuration)| configuration.members.len() > 1);
     ensure!(
@@ -100,5 +105,7 @@ pub(crate) async fn wait_until_switch_is_lost(
     while !(readiness.has_caught_up() && is_off()) {
         tokio::time::sleep(SWITCH_CHECK_INTERVAL).await;
     }
-    choice_required_message("the authentication switch of the cluster is off, and this node serves other machines")
+    choice_required_message(
+        "the authentication switch of the cluster is off, and this node serves other machines",
+    )
 }

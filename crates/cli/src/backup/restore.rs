@@ -41,7 +41,12 @@ pub(crate) async fn restore(command: &RestoreCommand, settings: &Settings) -> Co
     }
     let cluster = &settings.cluster;
     let id = read_with_progress(&backup, |backup| {
-        backup.restore(dir, cluster.node_id, &cluster.node_address, exposure == Exposure::Local)
+        backup.restore(
+            dir,
+            cluster.node_id,
+            &cluster.node_address,
+            exposure == Exposure::Local,
+        )
     })?;
     let mut report = format!(
         "restored the backup of {} UTC to {} ({} and all other data) as node {} of new cluster {id}. Start the node \
@@ -58,7 +63,9 @@ pub(crate) async fn restore(command: &RestoreCommand, settings: &Settings) -> Co
     }
     report.push_str(&config_secrets_hint(&counts.config_secrets));
     if exposure == Exposure::Local {
-        report.push_str("\nThe node serves only this machine, unless it is started with RNACOS_ENABLE_OPEN_API_AUTH");
+        report.push_str(
+            "\nThe node serves only this machine, unless it is started with RNACOS_ENABLE_OPEN_API_AUTH",
+        );
     }
     for (activity, count) in &counts.activities {
         report.push('\n');

@@ -27,6 +27,9 @@ use super::server::{HANDSHAKE_PATH, LocalAddressCheck, is_loopback};
 use super::token::ClusterToken;
 use crate::tls::peer::Connector;
 
+/// Every node that supports this feature level accepts TLS from its peers.
+const FIRST_LEVEL_WITH_CERTIFICATE: u32 = 9;
+
 /// Identity and token that this node presents to a peer.
 #[derive(Clone, Debug)]
 pub struct Credentials {
@@ -101,7 +104,7 @@ pub enum DialError {
     },
     /// TLS could not be established.
     #[error(
-        "{address} does not accept TLS: configure a certificate on that node (RNACOS_GRPC_TLS_CERT_FILE)"
+        "{address} does not accept TLS: upgrade that node, or give it a certificate (RNACOS_GRPC_TLS_CERT_FILE)"
     )]
     Tls {
         /// The configured address.
@@ -205,6 +208,12 @@ async fn dial_socket(
         _ => {}
     }
     let mut dialled = dial_with_tokens(address, socket, None, credentials, target).await?;
+    // The peer has a certificate, so the TLS connection was interrupted, by its restart or by an attacker.
+    if dialled.server.identity.feature_level >= FIRST_LEVEL_WITH_CERTIFICATE
+        && let DialError::Tls { address, source } = error
+    {
+        return Err(DialError::Connect { address, source });
+    }
     if known.get(address).uses_tls {
         let cause = std::error::Error::source(&error).map_or_else(String::new, |cause| format!(" ({cause})"));
         dialled.plaintext_reason = Some(format!("{error}{cause}"));

@@ -20,7 +20,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_rustls::server::TlsStream;
 
-use crate::tls::peer::{ChannelBinding, server_channel_binding};
+use crate::tls::peer::{ChannelBinding, accept_with_generated_certificate, server_channel_binding};
 use crate::tls::{TLS_HANDSHAKE_BYTE, Tls};
 
 use crate::clock;
@@ -209,8 +209,7 @@ pub enum ConnectionStreamKind {
 }
 
 impl ConnectionStream {
-    /// Prepares an accepted connection for HTTP/2. It uses TLS if the first byte is that of a TLS handshake and there
-    /// is a certificate.
+    /// Prepares an accepted connection for HTTP/2. It uses TLS if the first byte is that of a TLS handshake.
     ///
     /// # Errors
     /// The connection cannot be used.
@@ -264,10 +263,9 @@ async fn prepare_socket(
         return Err(io::ErrorKind::UnexpectedEof.into());
     }
     let Some(tls) = tls else {
-        return Err(io::Error::new(
-            io::ErrorKind::Unsupported,
-            "the client uses TLS, but this node has no certificate (RNACOS_GRPC_TLS_CERT_FILE)",
-        ));
+        line.is_missing_certificate.store(true, Ordering::Relaxed);
+        let stream = accept_with_generated_certificate(stream).await?;
+        return Ok(ConnectionStreamKind::Tls(Box::new(stream)));
     };
     let accepted = tls.accept_peer_or_client(stream).await?;
     line.is_missing_certificate

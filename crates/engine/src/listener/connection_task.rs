@@ -31,6 +31,7 @@ use crate::cluster::{
     HTTP2_WINDOW_BYTES as PEER_WINDOW_BYTES, InboundConnection, PeerAuthState, PeerRequestExchange,
 };
 use crate::priority_tasks::run_with_priority;
+use crate::tls::peer::NO_CERTIFICATE_MESSAGE;
 
 /// An HTTP/2 connection, and the stream that buffers its output.
 pub(super) struct Http2Connection {
@@ -47,6 +48,12 @@ const DISCONNECT_GRACE_PERIOD: Duration = Duration::from_secs(1);
 const CERTIFICATE_REQUIRED_STATUS: GrpcStatus = GrpcStatus {
     code: "16",
     message: "a client certificate signed by a trusted CA is required (RNACOS_TLS_CLIENT_CA_FILE)",
+};
+
+/// Response to clients on a connection with the certificate that is generated for peers.
+const NO_SERVER_CERTIFICATE_STATUS: GrpcStatus = GrpcStatus {
+    code: "7",
+    message: NO_CERTIFICATE_MESSAGE,
 };
 
 /// Completes when the connection has ended. Dropping it closes the connection.
@@ -236,6 +243,10 @@ impl ConnectionTask {
             Err(exchange) if self.reserved => self.reject_client_in_peer_slot(exchange.1),
             Err(exchange) if self.is_missing_tls && !self.is_peer => {
                 self.reject_plaintext(exchange.1);
+            }
+            Err(exchange) if self.connection.is_missing_certificate() && self.server.tls.is_none() => {
+                reject_with_status(exchange.1, NO_SERVER_CERTIFICATE_STATUS);
+                self.drain(DISCONNECT_GRACE_PERIOD);
             }
             Err(exchange) if self.connection.is_missing_certificate() && !self.is_peer => {
                 self.reject_without_certificate(exchange.1);

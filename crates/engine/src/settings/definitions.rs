@@ -267,7 +267,8 @@ pub const SETTINGS: &[Setting] = &[
         "FILE",
         "none: client certificates are not required",
         "CA certificates (PEM) for verifying clients. If set, a client that connects to either port with TLS must \
-         present a certificate signed by one of these CAs. Other nodes are exempt.",
+         present a certificate signed by one of these CAs. Other nodes are exempt. Plaintext has no certificates, so \
+         `RNACOS_GRPC_TLS_REQUIRED` and `RNACOS_HTTP_TLS_REQUIRED` must be set too.",
     ),
     define_setting(
         STORAGE_HELP_GROUP,
@@ -490,8 +491,8 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_PEER_TLS",
         "peer-tls",
         "off|prefer|require",
-        "off",
-        "TLS between nodes. `prefer`: with nodes that have a certificate (`RNACOS_GRPC_TLS_CERT_FILE`). `require`: with all nodes on other machines.",
+        "prefer",
+        "TLS between nodes. `prefer`: use TLS, but accept plaintext from other nodes. `require`: reject plaintext from nodes on other machines. A node without a certificate generates one for this purpose.",
     ),
     define_setting(
         CLUSTER_HELP_GROUP,

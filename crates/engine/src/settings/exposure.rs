@@ -108,11 +108,16 @@ pub(super) fn find_nonlocal_reason(
     let listen_hosts = listen_hosts.filter_map(|(name, host)| Some((name, host?.to_string())));
 
     let own = [("RNACOS_RAFT_NODE_ADDR", &cluster.node_address)];
-    let join = cluster.join_address.iter().map(|it| ("RNACOS_RAFT_JOIN_ADDR", it));
+    let join = cluster
+        .join_address
+        .iter()
+        .map(|it| ("RNACOS_RAFT_JOIN_ADDR", it));
     let members = cluster.members.iter().map(|it| ("RNACOS_RAFT_MEMBERS", it));
     let peers = own.into_iter().chain(join).chain(members);
     let peers = peers.map(|(name, peer)| (name, peer.clone()));
 
-    let (name, found) = listen_hosts.chain(peers).find(|(_, it)| !address::is_loopback(it))?;
+    let (name, found) = listen_hosts
+        .chain(peers)
+        .find(|(_, it)| !address::is_loopback(it))?;
     Some(format!("{name} has the address {found}"))
 }

@@ -115,6 +115,15 @@ fn read_network_settings(sources: &mut Sources, memory_bytes: usize) -> Network 
             "TLS is not enabled on any port: set RNACOS_GRPC_TLS_CERT_FILE and RNACOS_GRPC_TLS_KEY_FILE",
         );
     }
+    for name in ["RNACOS_GRPC_TLS_REQUIRED", "RNACOS_HTTP_TLS_REQUIRED"] {
+        if authorities.is_some() && !sources.is_set(name) {
+            sources.report_error(
+                name,
+                "a client that uses plaintext bypasses RNACOS_TLS_CLIENT_CA_FILE: set this to true to reject such \
+                 clients (recommended), or to false to serve them without a certificate",
+            );
+        }
+    }
     let cores = || std::thread::available_parallelism().map_or(2, std::num::NonZero::get);
     let host = read_listen_host(sources);
     let console = read_console_address(sources, host, http_port);
@@ -339,7 +348,9 @@ fn read_peer_tls(sources: &mut Sources, network: &Network) -> Option<PeerTls> {
         "require" => Ok(Some(true)),
         _ => Err("expected off, prefer or require".to_owned()),
     };
-    let required = sources.read_optional("RNACOS_PEER_TLS", mode).flatten();
+    let required = sources
+        .read_optional("RNACOS_PEER_TLS", mode)
+        .unwrap_or(Some(false));
     required.map(|required| PeerTls {
         required,
         certificate: network.grpc_tls.clone(),

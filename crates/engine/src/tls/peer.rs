@@ -2,24 +2,26 @@
 //!
 //! A node does not verify the certificate of another node: both authenticate with the cluster token, and over TLS the
 //! proof is bound to the channel ([`ChannelBinding`]). A man in the middle has two channels, and a proof for neither.
+//! So any certificate will do, and a node without one generates it.
 
 use std::io;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use tokio::net::TcpStream;
-use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tokio_rustls::rustls::client::Resumption;
 use tokio_rustls::rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use tokio_rustls::rustls::crypto::{CryptoProvider, ring, verify_tls13_signature};
-use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer, ServerName, UnixTime};
+use tokio_rustls::rustls::server::Acceptor;
 use tokio_rustls::rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use tokio_rustls::rustls::sign::SingleCertAndKey;
 use tokio_rustls::rustls::{
-    self, ClientConfig, DigitallySignedStruct, DistinguishedName, SignatureScheme, SupportedProtocolVersion,
-    version,
+    self, ClientConfig, DigitallySignedStruct, DistinguishedName, ServerConfig, SignatureScheme,
+    SupportedProtocolVersion, version,
 };
+use tokio_rustls::{LazyConfigAcceptor, TlsConnector, server};
 
 use super::key_pair::CertificateKeyPair;
 use super::reloadable::Reloadable;
@@ -35,6 +37,10 @@ const PEER_TLS_VERSIONS: &[&SupportedProtocolVersion] = &[&version::TLS13];
 
 /// Server name (SNI) that nodes send. Their certificates have other names, or none.
 pub const PEER_SERVER_NAME: &str = "rnacos";
+
+/// Why a node without a certificate rejects a client that uses TLS.
+pub const NO_CERTIFICATE_MESSAGE: &str =
+    "the client uses TLS, but this node has no certificate (RNACOS_GRPC_TLS_CERT_FILE)";
 
 /// TLS settings for outgoing peer connections.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -96,6 +102,36 @@ impl Connector {
                 .export_keying_material(ChannelBinding::default(), EXPORTER_LABEL, None);
         Ok((stream, binding.map_err(io::Error::other)?))
     }
+}
+
+/// Accepts TLS on a node without a certificate. The connection must be used only for the peer protocol.
+///
+/// # Errors
+/// The caller is not a node, or the handshake fails.
+pub async fn accept_with_generated_certificate(
+    stream: TcpStream,
+) -> io::Result<server::TlsStream<TcpStream>> {
+    static CONFIG: LazyLock<anyhow::Result<Arc<ServerConfig>>> = LazyLock::new(generate_server_config);
+
+    let start = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
+    if start.client_hello().server_name() != Some(PEER_SERVER_NAME) {
+        return Err(io::Error::new(io::ErrorKind::Unsupported, NO_CERTIFICATE_MESSAGE));
+    }
+    let config = CONFIG
+        .as_ref()
+        .map_err(|error| io::Error::other(format!("failed to generate a certificate: {error}")))?;
+    start.into_stream(Arc::clone(config)).await
+}
+
+fn generate_server_config() -> anyhow::Result<Arc<ServerConfig>> {
+    let generated = rcgen::generate_simple_self_signed([PEER_SERVER_NAME.to_owned()])?;
+    let key = PrivatePkcs8KeyDer::from(generated.signing_key.serialize_der());
+    let mut config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        .with_protocol_versions(PEER_TLS_VERSIONS)?
+        .with_no_client_auth()
+        .with_single_cert(vec![generated.cert.into()], key.into())?;
+    config.alpn_protocols = vec![b"h2".to_vec()];
+    Ok(Arc::new(config))
 }
 
 /// Returns the channel binding on the server side; `None` for a TLS version without a secure one.

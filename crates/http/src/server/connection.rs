@@ -194,7 +194,10 @@ impl Drop for InFlightGuard<'_> {
 /// Rejects a request that has come to a local node from elsewhere.
 fn check_source(services: &Services, head: &http::request::Parts) -> std::result::Result<(), BodyRejection> {
     if services.node.is_local && local_node::is_from_elsewhere(&head.uri, &head.headers) {
-        return Err(body_rejection(StatusCode::FORBIDDEN, local_node::REJECTION_MESSAGE));
+        return Err(body_rejection(
+            StatusCode::FORBIDDEN,
+            local_node::REJECTION_MESSAGE,
+        ));
     }
     Ok(())
 }

@@ -32,7 +32,11 @@ impl Cluster {
     ) -> Result<Vec<String>> {
         let mut reports = vec![(self.node.id(), Some(self.digests_at_indexes(&[])))];
         let responses = self.peers.query(&PeerQuery::Points { at: Vec::new() }).await;
-        reports.extend(responses.into_iter().map(|(member, report)| (member.id.0, report)));
+        reports.extend(
+            responses
+                .into_iter()
+                .map(|(member, report)| (member.id.0, report)),
+        );
 
         let warnings = if is_required {
             self.check_turning_on(&reports, is_forced).await?
@@ -66,7 +70,11 @@ impl Cluster {
                 None | Some(None) if may_be_ignored => warnings.push(unknown_setting_message(*node)),
                 _ => {}
             }
-            if !is_forced && report.as_ref().is_some_and(|report| report.ignores_anonymous_clients) {
+            if !is_forced
+                && report
+                    .as_ref()
+                    .is_some_and(|report| report.ignores_anonymous_clients)
+            {
                 return Err(Error::Invalid(format!(
                     "node {node} cannot tell which clients would be rejected: create an administrator, and set \
                      RNACOS_ENABLE_OPEN_API_AUTH=observe instead of false; or set force=true"
@@ -149,7 +157,9 @@ fn unknown_setting_message(node: u64) -> String {
 }
 
 fn required_message(node: u64) -> String {
-    format!("node {node} requires logins by RNACOS_ENABLE_OPEN_API_AUTH=true: set it to false and restart that node")
+    format!(
+        "node {node} requires logins by RNACOS_ENABLE_OPEN_API_AUTH=true: set it to false and restart that node"
+    )
 }
 
 fn silent_node_message(node: u64) -> String {

@@ -22,7 +22,8 @@ impl PeerHandler {
         let has_caught_up = readiness.is_some_and(|readiness| readiness.has_caught_up());
         NodeDescription {
             is_local: running.access.exposure == Exposure::Local,
-            is_switched_on: has_caught_up.then(|| running.reader.access_directory().requires_authentication()),
+            is_switched_on: has_caught_up
+                .then(|| running.reader.access_directory().requires_authentication()),
             has_been_ready: readiness.is_some_and(|readiness| readiness.has_been_ready()),
             has_yielded: readiness.is_some_and(|readiness| readiness.split.has_yielded()),
             config_count: Some(running.reader.config_count() as u64),

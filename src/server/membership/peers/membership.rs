@@ -161,7 +161,8 @@ impl AttachedRaftCore {
             return None;
         }
         let directory = self.reader.access_directory();
-        let requires_logins = self.access.applications == Some(Guarded::Always) || directory.requires_authentication();
+        let requires_logins =
+            self.access.applications == Some(Guarded::Always) || directory.requires_authentication();
         let is_extended = members.len() == 1 && !members.contains_key(&member.id);
         (requires_logins || (is_extended && directory.has_administrator())).then(|| {
             "this node stores user credentials or requires logins, and has no cluster token, so it rejects joining nodes: set the same \
