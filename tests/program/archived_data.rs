@@ -12,9 +12,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use serde_json::Value;
 
-use crate::released::RELEASE_COMMITS;
+use crate::released::{RELEASE_COMMITS, unpack_for_upgrade};
 use crate::upgrades::{assert_data_intact, server_command, start};
-use support::process::{Node, run_and_capture_output, unpack_release_fixture, wait_for_port};
+use support::process::{Node, run_and_capture_output, wait_for_port};
 
 /// The env files and HTTP ports of an archived cluster. Its data contains the ports, so only one can run at a time.
 pub(crate) fn lock_cluster_ports() -> MutexGuard<'static, [(&'static str, u16); 3]> {
@@ -47,7 +47,7 @@ fn assert_data_dirs_open_intact(dir: &Path, nodes: &[(&str, u16)]) {
 fn stopped_node_of_each_release_opens_intact() {
     for release in RELEASE_COMMITS {
         assert_data_dirs_open_intact(
-            &unpack_release_fixture(release).path().join("one"),
+            &unpack_for_upgrade(release).path().join("one"),
             &[("env1", 18_700)],
         );
     }
@@ -57,7 +57,7 @@ fn stopped_node_of_each_release_opens_intact() {
 fn killed_cluster_of_each_release_opens_intact() {
     let nodes = lock_cluster_ports();
     for release in RELEASE_COMMITS {
-        assert_data_dirs_open_intact(&unpack_release_fixture(release).path().join("three"), &*nodes);
+        assert_data_dirs_open_intact(&unpack_for_upgrade(release).path().join("three"), &*nodes);
     }
 }
 
@@ -87,8 +87,13 @@ fn backup_of_feature_level_7_restores_intact() {
     assert_backup_restores_intact("930e5df9", "level-7.backup");
 }
 
+#[test]
+fn backup_of_feature_level_8_restores_intact() {
+    assert_backup_restores_intact("e60017cee", "level-8.backup");
+}
+
 fn assert_backup_restores_intact(release: &str, backup: &str) {
-    let unpacked = unpack_release_fixture(release);
+    let unpacked = unpack_for_upgrade(release);
     let dir = unpacked.path().join("one");
     fs::remove_dir_all(dir.join("db1")).expect("the folder of the node");
     let (mut restore, _) = server_command(&dir, &[]);

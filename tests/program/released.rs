@@ -12,13 +12,31 @@ use std::process::Command;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use support::process::{Node, RELEASED_FIXTURES_DIR, run_and_capture_output};
+use support::process::{Node, RELEASED_FIXTURES_DIR, run_and_capture_output, unpack_release_fixture};
 use support::wait::wait_until_blocking;
 
 /// The released commits, oldest first.
-pub(crate) const RELEASE_COMMITS: [&str; 7] = [
-    "64e7c5f", "3f045f5", "c6013ff", "f9e5643", "1cf278ec", "0c5b23ee", "930e5df9",
+pub(crate) const RELEASE_COMMITS: [&str; 8] = [
+    "64e7c5f", "3f045f5", "c6013ff", "f9e5643", "1cf278ec", "0c5b23ee", "930e5df9", "e60017cee",
 ];
+
+/// Unpacks the data directories of a release, and takes the upgrade step of the changelog: a node whose env file has
+/// no value for client authentication gets `false`.
+pub(crate) fn unpack_for_upgrade(release: &str) -> TempDir {
+    const SETTING: &str = "RNACOS_ENABLE_OPEN_API_AUTH";
+    let unpacked = unpack_release_fixture(release);
+    for site in fs::read_dir(unpacked.path()).expect("a directory") {
+        let site = site.expect("an entry").path();
+        let env_files = ["env1", "env2", "env3"].map(|name| site.join(name));
+        for file in env_files.iter().filter(|file| file.exists()) {
+            let settings = fs::read_to_string(file).expect("settings");
+            if !settings.contains(SETTING) {
+                fs::write(file, format!("{settings}\n{SETTING}=false\n")).expect("a file");
+            }
+        }
+    }
+    unpacked
+}
 
 fn released_api_surfaces() -> impl Iterator<Item = Value> {
     RELEASE_COMMITS.iter().map(|release| {

@@ -16,10 +16,11 @@
 
 use domain::model::Md5;
 use serde_json::json;
-use support::process::{Node, client_command, run_with_input, unpack_release_fixture};
+use support::process::{Node, client_command, run_with_input};
 use support::wait::wait_until_blocking;
 use tempfile::TempDir;
 
+use super::unpack_for_upgrade;
 use crate::upgrades::start;
 
 struct Upgraded {
@@ -30,7 +31,7 @@ struct Upgraded {
 
 impl Upgraded {
     fn start(level: &str) -> Upgraded {
-        let fixture = unpack_release_fixture("running/0c5b23ee");
+        let fixture = unpack_for_upgrade("running/0c5b23ee");
         let node = start(
             &fixture.path().join("node"),
             &[("RNACOS_FEATURE_LEVEL_MAX", level)],

@@ -6,9 +6,10 @@
 
 use std::path::Path;
 
-use support::process::{Node, rnacos_command, run_successfully, unpack_release_fixture, wait_for_port};
+use support::process::{Node, rnacos_command, run_successfully, wait_for_port};
 use support::wait::wait_until_blocking;
 
+use super::unpack_for_upgrade;
 use crate::upgrades::start;
 
 /// The port in the stored sync task.
@@ -36,7 +37,7 @@ fn config(node: &Node, method: &str, query: &str) -> String {
 
 #[test]
 fn sync_of_version_0_5_continues_at_levels_5_and_6() {
-    let unpacked = unpack_release_fixture("running/1cf278ec");
+    let unpacked = unpack_for_upgrade("running/1cf278ec");
     let dir = unpacked.path().join("local");
     let rounds = [
         ("5", ["a", "b"], 1, "ours - old old theirs old"),
@@ -86,7 +87,7 @@ fn sync_of_version_0_5_continues_at_levels_5_and_6() {
 
 #[test]
 fn scheduled_rotation_of_version_0_5_takes_effect() {
-    let unpacked = unpack_release_fixture("running/1cf278ec");
+    let unpacked = unpack_for_upgrade("running/1cf278ec");
     let dir = unpacked.path().join("local");
     let node = start(&dir, &[]);
     // The other test owns the port of the remote registry. A new leader waits five seconds before it syncs.
