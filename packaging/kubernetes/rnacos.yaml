@@ -1,6 +1,6 @@
 # A cluster of three nodes. docs/operations/kubernetes.md, "Without Helm", tells how to use this file.
 # It is made from the chart in packaging/helm: REWRITE=1 cargo test --workspace --test project chart
-# Checksum of the chart and of the text below: b73cffed
+# Checksum of the chart and of the text below: c7eb9341
 ---
 # Source: rnacos/templates/disruption-budget.yaml
 # When machines are drained, one node stops at a time.
@@ -61,7 +61,7 @@ kind: StatefulSet
 metadata:
   name: rnacos
   labels: { app: rnacos, app.kubernetes.io/name: rnacos }
-  annotations: { checksum/pods: "d28a168bed0a7e06" }
+  annotations: { checksum/pods: "d2903c4b5589d6e5" }
 spec:
   serviceName: rnacos
   replicas: 3
