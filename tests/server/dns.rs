@@ -301,6 +301,27 @@ async fn resolver_gets_all_responses_under_overload() {
 }
 
 #[tokio::test]
+async fn ambiguous_name_gets_an_error() {
+    let port = DnsPort::find_free();
+    let server = TestServer::start_ready(&[port.setting()]).await;
+    register(&server, "serviceName=pay.shop&ip=10.0.0.1").await;
+    port.wait_for_response_code("pay.shop.nacos.", ResponseCode::NoError)
+        .await;
+
+    register(&server, "serviceName=pay&groupName=shop&ip=10.0.0.2").await;
+    let answer = port.query_udp("pay.shop.nacos.").await;
+    assert_eq!(answer.response_code, ResponseCode::ServFail);
+    assert_eq!(answer_addresses(&answer), "");
+    for (name, address) in [
+        ("pay.shop.default-group.public.nacos.", "10.0.0.1"),
+        ("pay.shop.public.nacos.", "10.0.0.2"),
+    ] {
+        assert_eq!(answer_addresses(&port.query_udp(name).await), address);
+    }
+    server.close().await;
+}
+
+#[tokio::test]
 async fn console_gets_dns_name_or_reason_it_is_unavailable() {
     let port = DnsPort::find_free();
     let server = TestServer::start_ready(&[

@@ -216,7 +216,10 @@ impl ResponseBuilder<'_> {
                 Lookup::Found(DnsLookupResult::Missing) => {
                     return self.reply.write_negative_response(ResponseCode::NXDomain);
                 }
-                Lookup::Unavailable => return self.reply.write_error(ResponseCode::ServFail),
+                // After `NXDOMAIN`, a resolver would go on with its search list, and might find yet another host.
+                Lookup::Found(DnsLookupResult::Ambiguous) | Lookup::Unavailable => {
+                    return self.reply.write_error(ResponseCode::ServFail);
+                }
                 Lookup::Absent => {
                     self.is_dropped = true;
                     return Outcome::Unavailable;

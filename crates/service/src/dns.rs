@@ -135,7 +135,7 @@ impl DnsResolver {
                 self.registry.check_service_readable(&service.key).is_ok()
             }
             DnsLookupResult::EmptyNonTerminal => self.registry.check_readable().is_ok(),
-            DnsLookupResult::Missing => false,
+            DnsLookupResult::Ambiguous | DnsLookupResult::Missing => false,
         }
     }
 

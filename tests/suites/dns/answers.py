@@ -29,19 +29,20 @@ def names(world: World) -> None:
         node.register(name, ip)
     for name, code, data in (
         ("oRdErS.NaCoS", "NOERROR", ["10.0.1.1"]),
-        ("orders.shop.nacos", "NOERROR", ["10.0.1.2"]),
+        ("orders.shop.public.nacos", "NOERROR", ["10.0.1.2"]),
+        *((f"{name}.nacos", "SERVFAIL", NOTHING) for name in ("orders.shop", "bank")),
         ("orders.shop.default_group.nacos", "NOERROR", ["10.0.1.3"]),
         ("orders.shop.dev.nacos", "NOERROR", ["10.0.1.4"]),
         ("Pay.nacos", "NOERROR", ["10.0.1.7"]),
         ("10-1-2-3.addr.nacos", "NOERROR", ["10.1.2.3"]),
         *((f"{above}nacos", "NOERROR", NOTHING) for above in ("", "shop.", "shop.dev.", "dev.", "addr.", "_tcp.pay.")),
-        *((f"{name}.nacos", "NXDOMAIN", NOTHING) for name in ("orders.shop.prod", "prod", "orders.addr", "bank")),
+        *((f"{name}.nacos", "NXDOMAIN", NOTHING) for name in ("orders.shop.prod", "prod", "orders.addr")),
         ("example.com", "REFUSED", NOTHING),
     ):
         for transport in ("+notcp", "+tcp"):
             answer = node.dig(name, transport)
             equal((name, *answer.result), (name, code, data))
-            equal(answer.flags, {"qr", "rd"} if code == "REFUSED" else {"qr", "rd", "aa"})
+            equal(answer.flags, {"qr", "rd"} if code in ("REFUSED", "SERVFAIL") else {"qr", "rd", "aa"})
             equal(answer.section("QUESTION")[0][0], f";{name}.")
     soa = ["nacos.", "1", "IN", "SOA", "nacos. hostmaster.nacos. 1 3600 600 86400 1"]
     equal(node.dig("bank.nacos").section("AUTHORITY"), [soa])

@@ -183,10 +183,10 @@ export const services: Record<string, string> = {
   'The name would exceed 253 characters.': '名称将超过 253 个字符。',
   'The name addr is reserved for instance addresses.': '名称 addr 保留给实例地址使用。',
   'DNS is case-insensitive and prefers the lowercase name.': 'DNS 不区分大小写，只有全小写的名称会被解析。',
-  'Its short name resolves to another service.': '它的短域名解析到了另一个服务。',
+  'Its short name also matches another service. Use the full name.': '它的短域名同时匹配另一个服务，请使用完整域名。',
   'This is not a valid host name: Tomcat and Java clients reject it. Use only letters, digits and inner hyphens.':
     '这不是合法的主机名：Tomcat 和 Java 客户端会拒绝它。请只使用字母、数字和位于中间的连字符。',
-  'Another service has this DNS name.': '它的名称已指向另一个服务。',
+  'Another service has this DNS name.': '另一个服务也使用此 DNS 名称。',
   'The service gets a DNS name when its first instance registers.': '第一个实例注册后才会有名称。',
   'These services differ only in case, and are not reachable by DNS:': '以下服务仅大小写不同，无法通过 DNS 访问：',
   'Services with the same DNS name:': 'DNS 名称相同的服务：',

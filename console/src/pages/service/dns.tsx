@@ -83,7 +83,7 @@ export function DnsName({ service, saysOff }: { service: ServiceName; saysOff: b
       {name && isShadowed && (
         <>
           <br />
-          <span className="warn">{t('Its short name resolves to another service.')}</span>{' '}
+          <span className="warn">{t('Its short name also matches another service. Use the full name.')}</span>{' '}
           {shadowedBy && <ServiceLink service={shadowedBy} />}
         </>
       )}

@@ -1,12 +1,14 @@
 //! Maps DNS names to services and back. In this module, names are in lower case and have no domain suffix.
 //!
-//! A service has up to three names. If a name matches several services, the first form in this list wins:
+//! A service has up to three names. The first is its full name, and the others are short names:
 //! 1. `SERVICE.GROUP.NAMESPACE`
 //! 2. `SERVICE.GROUP`, in the default namespace
 //! 3. `SERVICE`, in the default group of the default namespace
 //!
-//! `default_group` is not valid in a host name, so `default-group` is an alias: a name that matches no service is
-//! looked up again with `default_group` in its place.
+//! `default_group` is not valid in a host name, so `default-group` is an alias for it.
+//!
+//! Dots and the alias let a name match several services, which different users may own. Such a name resolves to none
+//! of them. The only exception is a full name, which is never read as a short name of another service.
 
 mod index;
 mod targets;
@@ -17,17 +19,15 @@ use crate::model::ServiceKey;
 use crate::model::dns::{self, Namespaces};
 
 pub(super) use self::index::DnsIndex;
-use self::index::{DnsNameFormat, ExclusionReason, Resolution};
+use self::index::{
+    DEFAULT_GROUP, DEFAULT_GROUP_ALIAS, DnsNameFormat, ExclusionReason, Resolution, differ_only_in_case,
+};
 pub use self::targets::{DnsService, Host, RingItem, SrvTarget, Targets, ring_indexes_for_client};
 use super::registry::Registry;
 
 /// Prefix of a service name in an SRV query (RFC 2782).
 const SRV_SERVICE_PREFIX: &str = "_http._tcp.";
 const SRV_PROTOCOL_PREFIX: &str = "_tcp.";
-
-/// The default group as written in a DNS name, followed by its alias that is valid in host names (RFC 1123).
-const DEFAULT_GROUP: &str = "default_group";
-const DEFAULT_GROUP_ALIAS: &str = "default-group";
 
 /// The result of resolving a DNS name.
 #[derive(Clone, Debug)]
@@ -39,6 +39,8 @@ pub enum DnsLookupResult {
     /// An empty non-terminal: a name that has no records but has names below it. If it were reported as
     /// missing, a resolver that queries label by label would skip all its subdomains (RFC 8020).
     EmptyNonTerminal,
+    /// The name matches several services.
+    Ambiguous,
     /// No such name.
     Missing,
 }
@@ -57,7 +59,7 @@ pub enum DnsNameError {
     /// Another service has the same name except for case, and this service's name does not take precedence (lower case
     /// wins).
     Case,
-    /// Every DNS name of the service resolves to another service. Contains the key of one of those services.
+    /// Every DNS name of the service also matches another service. Contains the key of one of those services.
     Taken(ServiceKey),
     /// The service does not exist.
     Unknown,
@@ -79,56 +81,33 @@ impl Registry {
 
     /// Resolves a DNS name. Only the first query after a change iterates over the instances of a service.
     pub fn dns_entry(&mut self, name: &str) -> DnsLookupResult {
-        if let Some(rest) = name.strip_prefix(SRV_SERVICE_PREFIX)
-            && let DnsLookupResult::Service(service) = self.resolve_with_group_alias(rest)
+        match name
+            .strip_prefix(SRV_SERVICE_PREFIX)
+            .map(|rest| self.resolve_name(rest))
         {
-            return DnsLookupResult::Srv(service);
+            Some(DnsLookupResult::Service(service)) => return DnsLookupResult::Srv(service),
+            Some(DnsLookupResult::Ambiguous) => return DnsLookupResult::Ambiguous,
+            _ => {}
         }
-        match (
-            self.resolve_with_group_alias(name),
-            name.strip_prefix(SRV_PROTOCOL_PREFIX),
-        ) {
-            (DnsLookupResult::Missing, Some(rest))
-                if matches!(self.resolve_with_group_alias(rest), DnsLookupResult::Service(_)) =>
-            {
-                DnsLookupResult::EmptyNonTerminal
-            }
+        match (self.resolve_name(name), name.strip_prefix(SRV_PROTOCOL_PREFIX)) {
+            (DnsLookupResult::Missing, Some(rest)) => match self.resolve_name(rest) {
+                DnsLookupResult::Service(_) | DnsLookupResult::Ambiguous => DnsLookupResult::EmptyNonTerminal,
+                _ => DnsLookupResult::Missing,
+            },
             (entry, _) => entry,
         }
     }
 
-    fn resolve_with_group_alias(&mut self, name: &str) -> DnsLookupResult {
-        let entry = self.resolve_literal_name(name);
-        if matches!(entry, DnsLookupResult::Service(_)) {
-            return entry;
-        }
-        match expand_group_alias(name).map(|name| self.resolve_literal_name(&name)) {
-            None | Some(DnsLookupResult::Missing) => entry,
-            Some(aliased) => aliased,
-        }
-    }
-
-    fn resolve_literal_name(&mut self, name: &str) -> DnsLookupResult {
-        let services = &self.services;
+    fn resolve_name(&mut self, name: &str) -> DnsLookupResult {
         let index = self.index.dns.as_deref_mut();
         let Some(index) = index.filter(|_| dns::strip_address_suffix(name).is_none()) else {
             return DnsLookupResult::Missing;
         };
-        let mut is_above = false;
-        let mut is_disputed = false;
-        for form in DnsNameFormat::ALL {
-            let (meaning, has_below) = index.resolve(name, form, services);
-            is_above |= has_below;
-            match meaning {
-                Resolution::Service(service) if !is_disputed => return DnsLookupResult::Service(service),
-                Resolution::Ambiguous => is_disputed = true,
-                Resolution::Service(_) | Resolution::NotFound => {}
-            }
-        }
-        if is_above {
-            DnsLookupResult::EmptyNonTerminal
-        } else {
-            DnsLookupResult::Missing
+        match index.resolve(name, &self.services) {
+            Resolution::Service(service) => DnsLookupResult::Service(service),
+            Resolution::Ambiguous => DnsLookupResult::Ambiguous,
+            Resolution::Parent => DnsLookupResult::EmptyNonTerminal,
+            Resolution::NotFound => DnsLookupResult::Missing,
         }
     }
 
@@ -154,21 +133,19 @@ impl Registry {
         for name in names.filter(|name| name.len() <= length_max) {
             let is_reserved = dns::strip_address_suffix(&name).is_some();
             let ports_of = name.strip_prefix(SRV_SERVICE_PREFIX);
-            let other = ports_of.and_then(|rest| index.owning_service(rest));
-            reason = match other.or_else(|| index.owning_service(&name)) {
+            let rival = ports_of.and_then(|rest| index.rival_service(rest, key));
+            reason = match rival.or_else(|| index.rival_service(&name, key)) {
                 _ if is_reserved => DnsNameError::Reserved,
-                Some(owner) if owner == key => return Ok(name),
-                Some(owner) if !owner.as_bytes().eq_ignore_ascii_case(key.as_bytes()) => {
-                    DnsNameError::Taken(owner.clone())
-                }
-                _ => DnsNameError::Case,
+                Some(rival) => DnsNameError::Taken(rival.clone()),
+                None if index.owning_service(&name) == Some(key) => return Ok(name),
+                None => DnsNameError::Case,
             };
         }
         Err(reason)
     }
 
     /// Returns the name with group and namespace, if it resolves to this service and has at most `length_max` bytes.
-    /// The default group is written as `default-group`, unless that name resolves to another service.
+    /// The default group is written as `default-group`, unless that name also matches another service.
     pub fn dns_full_name(&self, key: &ServiceKey, length_max: usize) -> Option<String> {
         let index = self.index.dns.as_deref()?;
         let full = DnsNameFormat::Full
@@ -180,15 +157,13 @@ impl Registry {
         {
             return None;
         }
-        let aliased = replace_group_label(&full, DEFAULT_GROUP, DEFAULT_GROUP_ALIAS);
-        let is_free = |name: &String| {
-            index.owning_service(name).is_none() && expand_group_alias(name).as_ref() == Some(&full)
-        };
-        Some(aliased.filter(is_free).unwrap_or(full))
+        let aliased = DnsNameFormat::Full.replace_group_label(&full, DEFAULT_GROUP, DEFAULT_GROUP_ALIAS);
+        let is_own = |name: &String| index.owning_service(name) == Some(key);
+        Some(aliased.filter(is_own).unwrap_or(full))
     }
 
-    /// Returns the service that shadows the shortest DNS name of this service, unless the two differ only in
-    /// case.
+    /// Returns a service that keeps the shortest DNS name of this service from resolving to it, unless the two differ
+    /// only in case.
     pub fn dns_shadowing_service(&self, key: &ServiceKey) -> Option<&ServiceKey> {
         let index = self
             .index
@@ -199,9 +174,7 @@ impl Registry {
             .into_iter()
             .rev()
             .find_map(|form| form.service_dns_name(key))?;
-        index
-            .owning_service(&shortest)
-            .filter(|owner| !owner.as_bytes().eq_ignore_ascii_case(key.as_bytes()))
+        index.rival_service(&shortest, key)
     }
 
     /// Returns the other services whose names equal this service's name, ignoring case.
@@ -211,26 +184,8 @@ impl Registry {
             .dns
             .iter()
             .flat_map(|index| index.services_with_same_name(key));
-        same.filter(move |other| *other != key && other.as_bytes().eq_ignore_ascii_case(key.as_bytes()))
+        same.filter(move |other| *other != key && differ_only_in_case(other, key))
     }
-}
-
-fn expand_group_alias(name: &str) -> Option<String> {
-    replace_group_label(name, DEFAULT_GROUP_ALIAS, DEFAULT_GROUP)
-}
-
-/// Replaces the group label of a DNS name, which is the second-to-last or the last label.
-fn replace_group_label(name: &str, group: &str, replacement: &str) -> Option<String> {
-    if !name.contains(group) {
-        return None;
-    }
-    let mut labels: Vec<&str> = name.split('.').collect();
-    let places = labels.len().saturating_sub(2)..labels.len();
-    *labels
-        .get_mut(places)?
-        .iter_mut()
-        .find(|label| **label == group)? = replacement;
-    Some(labels.join("."))
 }
 
 #[cfg(test)]

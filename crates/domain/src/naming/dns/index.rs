@@ -17,6 +17,10 @@ use super::targets::DnsService;
 /// The longest suffix that is appended to expand a short DNS name to a full name.
 const DEFAULT_SUFFIX: &str = ".default_group.public";
 
+/// The default group as written in a DNS name, followed by its alias that is valid in host names (RFC 1123).
+pub(super) const DEFAULT_GROUP: &str = "default_group";
+pub(super) const DEFAULT_GROUP_ALIAS: &str = "default-group";
+
 #[derive(Debug)]
 pub(in crate::naming) struct DnsIndex {
     namespaces: Namespaces,
@@ -34,9 +38,8 @@ struct DnsNameNode {
     descendant_count: usize,
     /// Services with this full name, sorted. There is almost always at most one.
     services: Vec<ServiceKey>,
-    /// Cached DNS lookup results, valid until one of the services changes. The second element caches the result for
-    /// [`DnsNameFormat::Service`], a form that only services in the default group have.
-    cached: [Option<Resolution>; 2],
+    /// The service that this name has last resolved to, with its instances. Valid until one of the services changes.
+    cached: Option<Arc<DnsService>>,
 }
 
 /// The form of a DNS name: which parts of the service key it contains.
@@ -47,13 +50,23 @@ pub(super) enum DnsNameFormat {
     Service,
 }
 
-/// The result of resolving a DNS name in one form.
+/// The result of resolving a DNS name.
 #[derive(Clone, Debug)]
 pub(super) enum Resolution {
     Service(Arc<DnsService>),
-    /// Several services that differ only in case, none of them in lower case.
+    /// The name matches several services.
     Ambiguous,
+    /// The name matches no service, but has names below it.
+    Parent,
     NotFound,
+}
+
+/// The services that a DNS name matches.
+enum NameMatch<'a> {
+    /// One service, and the key of its node.
+    One(&'a ServiceKey, u128),
+    Several,
+    None,
 }
 
 /// The reason why a service is not in the index.
@@ -100,7 +113,7 @@ impl DnsIndex {
         let name = full_name(key);
         let mut is_change = true;
         self.update_node(&name, |node| {
-            node.cached = Default::default();
+            node.cached = None;
             match (node.services.binary_search(key), exists) {
                 (Err(place), true) => {
                     if node.services.is_empty() {
@@ -141,41 +154,92 @@ impl DnsIndex {
     /// Invalidates the cached lookups after a visible change to this service.
     pub(in crate::naming) fn invalidate(&mut self, key: &ServiceKey) {
         if let Some(node) = self.nodes.get_mut(&self.hash(full_name(key).as_bytes())) {
-            node.cached = Default::default();
+            node.cached = None;
         }
     }
 
-    /// Resolves a DNS name in the given form. Also returns whether it has child names.
-    pub(super) fn resolve(
-        &mut self,
-        name: &str,
-        form: DnsNameFormat,
-        services: &ServiceTable,
-    ) -> (Resolution, bool) {
-        let hash = self.hash_expanded_name(name, form);
-        let Some(node) = hash.and_then(|hash| self.nodes.get_mut(&hash)) else {
-            return (Resolution::NotFound, false);
+    /// Resolves a DNS name.
+    pub(super) fn resolve(&mut self, name: &str, services: &ServiceTable) -> Resolution {
+        let (service, hash) = match self.match_name(name) {
+            NameMatch::One(key, hash) => match &self.nodes[&hash].cached {
+                Some(cached) if cached.key == *key => return Resolution::Service(Arc::clone(cached)),
+                _ => (services.get(key), hash),
+            },
+            NameMatch::Several => return Resolution::Ambiguous,
+            NameMatch::None if self.has_names_below(name) => return Resolution::Parent,
+            NameMatch::None => return Resolution::NotFound,
         };
-        let known = node.cached[usize::from(form == DnsNameFormat::Service)].get_or_insert_with(|| {
-            match select_preferred_service(&node.services, form).map(|key| services.get(key?)) {
-                Ok(Some(service)) => {
-                    let view = service.view(&Filter::default());
-                    Resolution::Service(Arc::new(DnsService::new(service.key.clone(), view)))
-                }
-                Ok(None) => Resolution::NotFound,
-                Err(AmbiguousName) => Resolution::Ambiguous,
-            }
-        });
-        (known.clone(), node.descendant_count > 0)
+        let (Some(service), Some(node)) = (service, self.nodes.get_mut(&hash)) else {
+            return Resolution::NotFound;
+        };
+
+        let view = service.view(&Filter::default());
+        let resolved = Arc::new(DnsService::new(service.key.clone(), view));
+        node.cached = Some(Arc::clone(&resolved));
+        Resolution::Service(resolved)
     }
 
-    /// Returns the service that a DNS name resolves to in any form, without reading its instances.
+    /// Returns the service that a DNS name resolves to, without reading its instances.
     pub(super) fn owning_service(&self, name: &str) -> Option<&ServiceKey> {
-        let mut winners = DnsNameFormat::ALL.into_iter().filter_map(|form| {
-            let node = self.nodes.get(&self.hash_expanded_name(name, form)?)?;
-            select_preferred_service(&node.services, form).transpose()
-        });
-        winners.next()?.ok()
+        match self.match_name(name) {
+            NameMatch::One(key, _) => Some(key),
+            NameMatch::Several | NameMatch::None => None,
+        }
+    }
+
+    /// Returns a service that also matches this name of `key`, and differs from `key` in more than case.
+    pub(super) fn rival_service(&self, name: &str, key: &ServiceKey) -> Option<&ServiceKey> {
+        if self.owning_service(name) == Some(key) {
+            return None;
+        }
+        let mut matching = self
+            .readings(name, &DnsNameFormat::ALL)
+            .flat_map(|(form, _, node)| {
+                let services = node.services.iter();
+                services.filter(move |other| form.can_represent_service(other))
+            });
+        matching.find(|other| !differ_only_in_case(other, key))
+    }
+
+    /// A full name always denotes its own service. Otherwise a service with a dotted name in the default namespace
+    /// could make any service of another namespace unreachable.
+    fn match_name(&self, name: &str) -> NameMatch<'_> {
+        match self.match_in_forms(name, &[DnsNameFormat::Full]) {
+            NameMatch::None => self.match_in_forms(name, &[DnsNameFormat::Group, DnsNameFormat::Service]),
+            found => found,
+        }
+    }
+
+    fn match_in_forms(&self, name: &str, forms: &[DnsNameFormat]) -> NameMatch<'_> {
+        let mut found = NameMatch::None;
+        for (form, hash, node) in self.readings(name, forms) {
+            match (select_service(&node.services, form), &found) {
+                (Ok(None), _) => {}
+                (Ok(Some(key)), NameMatch::None) => found = NameMatch::One(key, hash),
+                (Ok(Some(_)) | Err(AmbiguousName), _) => return NameMatch::Several,
+            }
+        }
+        found
+    }
+
+    fn has_names_below(&self, name: &str) -> bool {
+        self.readings(name, &DnsNameFormat::ALL)
+            .any(|(_, _, node)| node.descendant_count > 0)
+    }
+
+    /// The nodes that a name can denote in these forms, as written or with the alias of the default group.
+    fn readings<'a>(
+        &'a self,
+        name: &str,
+        forms: &[DnsNameFormat],
+    ) -> impl Iterator<Item = (DnsNameFormat, u128, &'a DnsNameNode)> {
+        forms.iter().flat_map(move |&form| {
+            let literal = self.hash_expanded_name(name, form);
+            let aliased = form.replace_group_label(name, DEFAULT_GROUP_ALIAS, DEFAULT_GROUP);
+            let aliased = aliased.and_then(|name| self.hash_expanded_name(&name, form));
+            let hashes = literal.into_iter().chain(aliased);
+            hashes.filter_map(move |hash| Some((form, hash, self.nodes.get(&hash)?)))
+        })
     }
 
     /// All services with the same full name as this one.
@@ -206,7 +270,7 @@ impl DnsIndex {
 }
 
 impl DnsNameFormat {
-    /// All forms, in order of precedence.
+    /// All forms, longest first.
     pub(super) const ALL: [DnsNameFormat; 3] =
         [DnsNameFormat::Full, DnsNameFormat::Group, DnsNameFormat::Service];
 
@@ -227,6 +291,18 @@ impl DnsNameFormat {
         }
     }
 
+    /// Replaces the last label of the group in a name of this form; `None` if that label is not `group`.
+    pub(super) fn replace_group_label(self, name: &str, group: &str, replacement: &str) -> Option<String> {
+        let (service_and_group, rest) = match self {
+            DnsNameFormat::Full => name.split_at(name.rfind('.')?),
+            DnsNameFormat::Group => (name, ""),
+            DnsNameFormat::Service => return None,
+        };
+        let start = service_and_group.strip_suffix(group)?;
+        let is_whole_label = start.is_empty() || start.ends_with('.');
+        is_whole_label.then(|| [start, replacement, rest].concat())
+    }
+
     /// The DNS name of a service in this form, if it has one.
     pub(super) fn service_dns_name(self, key: &ServiceKey) -> Option<String> {
         let full = full_name(key);
@@ -237,26 +313,33 @@ impl DnsNameFormat {
     }
 }
 
-/// The DNS name matches several services, and none takes precedence.
+/// The DNS name matches several services.
 struct AmbiguousName;
 
-/// Selects among services with the same full DNS name. For `a.b.c`, service `a` in group `b.c` takes precedence over
-/// service `a.b` in group `c`. The remaining candidates differ only in case, and the one that is lower case at every
-/// differing position wins. Upper case that all candidates share, as in `DEFAULT_GROUP`, is ignored.
-fn select_preferred_service(
+/// Selects among services with the same full DNS name. The name is ambiguous if they divide it differently, as do the
+/// service `a` in the group `b.c` and the service `a.b` in the group `c`. If they differ only in case, the one that is
+/// lower case at every differing position wins. Upper case that all share, as in `DEFAULT_GROUP`, is ignored.
+fn select_service(
     services: &[ServiceKey],
     form: DnsNameFormat,
 ) -> Result<Option<&ServiceKey>, AmbiguousName> {
-    let fitting = services.iter().filter(|key| form.can_represent_service(key));
-    let Some(first) = fitting.clone().min_by_key(|key| key.name().len()) else {
+    let mut rivals = services.iter().filter(|key| form.can_represent_service(key));
+    let Some(first) = rivals.clone().next() else {
         return Ok(None);
     };
-    let mut rivals = fitting.filter(|key| key.name().len() == first.name().len());
+    if rivals.clone().any(|key| key.name().len() != first.name().len()) {
+        return Err(AmbiguousName);
+    }
+
     let parts: [fn(&ServiceKey) -> &str; 3] = [ServiceKey::namespace, ServiceKey::group, ServiceKey::name];
     let differing = parts.map(|part| rivals.clone().any(|key| part(key) != part(first)).then_some(part));
     let is_lower = |text: &str| !text.bytes().any(|byte| byte.is_ascii_uppercase());
     let winner = rivals.find(|key| differing.iter().flatten().all(|part| is_lower(part(key))));
     winner.map(Some).ok_or(AmbiguousName)
+}
+
+pub(super) fn differ_only_in_case(one: &ServiceKey, other: &ServiceKey) -> bool {
+    one.as_bytes().eq_ignore_ascii_case(other.as_bytes())
 }
 
 fn full_name(key: &ServiceKey) -> String {

@@ -52,6 +52,7 @@ fn resolve_name(registry: &mut Registry, name: &str) -> String {
         DnsLookupResult::Service(service) => service.key.to_string(),
         DnsLookupResult::Srv(service) => format!("ports of {}", service.key),
         DnsLookupResult::EmptyNonTerminal => "above".to_owned(),
+        DnsLookupResult::Ambiguous => "ambiguous".to_owned(),
         DnsLookupResult::Missing => "missing".to_owned(),
     }
 }
@@ -94,11 +95,13 @@ fn service_has_three_names_and_parent_names_exist() {
 }
 
 #[test]
-fn group_takes_precedence_over_dotted_service_name() {
+fn short_name_of_two_services_resolves_to_neither() {
     let grouped = key("", "b", "a");
     let dotted = key("", DEFAULT_GROUP_NAME, "a.b");
     let mut registry = registry_with_services(&[&dotted, &grouped]);
-    assert_eq!(resolve_name(&mut registry, "a.b"), "public/b@@a");
+    assert_eq!(resolve_name(&mut registry, "a.b"), "ambiguous");
+    assert_eq!(resolve_name(&mut registry, "_http._tcp.a.b"), "ambiguous");
+    assert_eq!(registry.dns_name(&grouped, 200).as_deref(), Ok("a.b.public"));
     assert_eq!(
         registry.dns_name(&dotted, 200).as_deref(),
         Ok("a.b.default_group")
@@ -122,7 +125,7 @@ fn case_conflict_resolves_to_lower_case_or_nothing() {
         [&upper, &title]
     );
     registry.set_service_settings(0, &lower, None);
-    assert_eq!(resolve_name(&mut registry, "pay"), "missing");
+    assert_eq!(resolve_name(&mut registry, "pay"), "ambiguous");
     registry.set_service_settings(0, &upper, None);
     assert_eq!(registry.dns_name(&title, 200).as_deref(), Ok("pay"));
 }
@@ -244,7 +247,7 @@ fn instance_change_adds_at_most_one_instance_to_dns_response() {
 /// The services that exist, with the ports of their instances.
 type Model = BTreeMap<ServiceKey, BTreeSet<u16>>;
 
-/// Returns all names of a service in order of precedence, as specified in docs/guides/dns.md.
+/// Returns all names of a service longest first, as specified in docs/guides/dns.md.
 fn expected_dns_names(key: &ServiceKey) -> [Option<String>; 3] {
     let name = key.name();
     let group = key.group();
@@ -264,11 +267,16 @@ fn expected_service<'a>(model: &'a Model, name: &str) -> Option<&'a ServiceKey> 
         keys.filter(|key| expected_dns_names(key)[form].as_deref() == Some(name))
             .collect::<Vec<_>>()
     };
-    let mut all = (0..3)
-        .map(named)
+    let short = [named(1), named(2)].concat();
+    let all = [named(0), short]
+        .into_iter()
         .find(|all| !all.is_empty() && !name.ends_with(".addr"))?;
-    let shortest = all.iter().map(|key| key.name().len()).min()?;
-    all.retain(|key| key.name().len() == shortest);
+    if all
+        .iter()
+        .any(|key| !key.name().eq_ignore_ascii_case(all[0].name()))
+    {
+        return None;
+    }
     let beats = |one: &str, other: &str| one == other || one == one.to_lowercase();
     all.iter().copied().find(|one| {
         all.iter().all(|other| {
@@ -382,7 +390,7 @@ fn names_match_model_in_random_histories() {
 }
 
 #[test]
-fn default_group_alias_does_not_shadow_existing_name() {
+fn default_group_alias_is_ambiguous_beside_a_group_of_that_name() {
     let (orders, real) = (
         key("b", DEFAULT_GROUP_NAME, "orders"),
         key("b", "default-group", "orders"),
@@ -408,10 +416,7 @@ fn default_group_alias_does_not_shadow_existing_name() {
     );
 
     registry.set_service_settings(0, &real, Some(ServiceMetadata::default()));
-    assert_eq!(
-        resolve_name(&mut registry, "orders.default-group.b"),
-        real.to_string()
-    );
+    assert_eq!(resolve_name(&mut registry, "orders.default-group.b"), "ambiguous");
     assert_eq!(
         registry.dns_full_name(&orders, 200).unwrap(),
         "orders.default_group.b"
@@ -428,10 +433,21 @@ fn shadowed_service_keeps_full_name() {
             registry.dns_shadowing_service(&dotted),
             registry.dns_shadowing_service(&grouped)
         ),
-        (Some(&grouped), None)
+        (Some(&grouped), Some(&dotted))
     );
     assert_eq!(
         registry.dns_full_name(&dotted, 200).unwrap(),
         "pay.shop.default-group.public"
     );
+}
+
+#[test]
+fn full_name_is_never_read_as_a_short_name() {
+    let orders = key("b", DEFAULT_GROUP_NAME, "orders");
+    for name in ["orders.default-group.b", "orders.default_group.b"] {
+        let dotted = key("", DEFAULT_GROUP_NAME, name);
+        let mut registry = registry_with_services(&[&orders, &dotted]);
+        assert_eq!(resolve_name(&mut registry, name), orders.to_string());
+        assert_eq!(registry.dns_shadowing_service(&dotted), Some(&orders));
+    }
 }
