@@ -38,6 +38,22 @@ fn warnings_of(server: &TestServer, method: &str, target: &str) -> String {
 }
 
 #[test]
+fn metrics_show_only_the_earliest_expiry_of_api_tokens() {
+    const METRIC: &str = "rnacos_api_token_expires_timestamp_seconds";
+    let server = TestServer::start();
+    let expiry_after_creating = |token: &str| {
+        create_api_token(&server, &server.token, token, "ROLE_ADMIN");
+        let metrics = server.node.send_request("GET", "/metrics");
+        assert!(!metrics.body.contains("payroll"), "{}", metrics.body);
+        metrics.metric::<f64>(METRIC)
+    };
+    let late = expiry_after_creating("payroll-late&days=30");
+    let early = expiry_after_creating("payroll-early&days=2");
+    assert!(early < late);
+    assert!((expiry_after_creating("payroll-later&days=60") - early).abs() < 1.0);
+}
+
+#[test]
 fn revocation_fails_only_if_nothing_was_removed_and_the_access_remains() {
     let server = TestServer::start();
     for (name, is_remote) in [("local", false), ("remote", true)] {

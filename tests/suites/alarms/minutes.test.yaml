@@ -414,8 +414,8 @@ tests:
   - name: ApiTokenEnds
     interval: 10s
     input_series:
-      - {series: 'rnacos_api_token_notice_timestamp_seconds{name="prometheus", instance="ill"}', values: 20x6}
-      - {series: 'rnacos_api_token_notice_timestamp_seconds{name="prometheus", instance="well"}', values: 900x6}
+      - {series: 'rnacos_api_token_notice_timestamp_seconds{instance="ill"}', values: 20x6}
+      - {series: 'rnacos_api_token_notice_timestamp_seconds{instance="well"}', values: 900x6}
     promql_expr_test:
       - {eval_time: 10s, expr: *firing}
       - {eval_time: 20s, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosApiTokenEnds", instance="ill"}'}]}

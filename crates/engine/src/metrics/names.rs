@@ -128,8 +128,8 @@ families! {
     CERTIFICATE_UNUSABLE = Gauge "rnacos_certificate_files_unusable" "1 while the current certificate files are invalid and the node continues to use the previously loaded ones.";
     UNRESOLVABLE_CONFIGS = Gauge "rnacos_secrets_unresolvable_configs" "Config versions that this node cannot serve, because an encryption key or a secret version is missing.";
     BLOCKED_ROTATIONS = Gauge "rnacos_secrets_blocked_rotations" "Scheduled rotations of secrets that are outdated or have failed, and are not withdrawn yet.";
-    API_TOKEN_EXPIRES = Gauge "rnacos_api_token_expires_timestamp_seconds" "Unix time at which an API token expires.";
-    API_TOKEN_NOTICE = Gauge "rnacos_api_token_notice_timestamp_seconds" "Unix time at which this node starts to warn about the expiry of an API token.";
+    API_TOKEN_EXPIRES = Gauge "rnacos_api_token_expires_timestamp_seconds" "Earliest Unix time at which an API token expires.";
+    API_TOKEN_NOTICE = Gauge "rnacos_api_token_notice_timestamp_seconds" "Earliest Unix time at which this node starts to warn about the expiry of an API token.";
     QUEUE_LENGTH = Gauge "rnacos_queue_length" "Length of each internal Raft queue: peer_messages (received batches), \
         requests (proposals and reads), completions (storage results), log (pending writes), apply (entry ranges to \
         apply), load (pending log reads).";

@@ -294,18 +294,15 @@ impl Notices {
                 u64::from(unusable),
             );
         }
+        // Metrics need no login, so they do not name the tokens.
         let tokens = self.access.api_tokens();
         for (family, time) in [
             (&names::API_TOKEN_EXPIRES, times[0].1),
             (&names::API_TOKEN_NOTICE, times[1].1),
         ] {
             page.add_header(family);
-            for token in &tokens {
-                page.add_float(
-                    family,
-                    &[("name", &token.name)],
-                    time(token.validity_period()) as f64 / 1_000.0,
-                );
+            if let Some(earliest_ms) = tokens.iter().map(|token| time(token.validity_period())).min() {
+                page.add_float(family, &[], earliest_ms as f64 / 1_000.0);
             }
         }
     }
