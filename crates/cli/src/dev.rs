@@ -122,6 +122,9 @@ impl DevServer {
     pub(crate) fn new(command: DevCommand, mut flags: Flags) -> Result<DevServer, String> {
         let dir = tempfile::Builder::new().prefix("rnacos-dev-").tempdir();
         let dir = dir.map_err(|error| format!("failed to create a temporary directory: {error}"))?;
+        let restricted = engine::platform::make_private(dir.path());
+        restricted
+            .map_err(|error| format!("failed to restrict access to {}: {error}", dir.path().display()))?;
         let key_file = dir.path().join("secrets.key");
         let written = std::fs::write(&key_file, generate_key());
         written.map_err(|error| format!("failed to create {}: {error}", key_file.display()))?;

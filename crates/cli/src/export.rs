@@ -10,7 +10,6 @@ mod sync_bases;
 mod synced;
 mod target;
 
-use std::fs::File;
 use std::io::Write as _;
 use std::path::Path;
 
@@ -150,7 +149,10 @@ async fn save_download(mut streamed: StreamedResponse, file: &Path) -> Result<()
     // Pipes and symlinks are written directly, as is a file in a directory where no temporary file can be created.
     let temp_file = temp_file.and_then(Result::ok);
     let path = temp_file.as_ref().map_or(file, |temp_file| temp_file.path());
-    let mut out = File::create(path).map_err(Failure::file_error_mapper(file))?;
+    // Configs contain passwords. An existing file keeps its permissions.
+    let mut options = storage::platform::private_file_options();
+    let opened = options.write(true).create(true).truncate(true).open(path);
+    let mut out = opened.map_err(Failure::file_error_mapper(file))?;
     while let Some(chunk) = streamed.next_chunk().await? {
         out.write_all(&chunk).map_err(Failure::file_error_mapper(file))?;
     }

@@ -193,6 +193,39 @@ fn zip_export_and_import_round_trip() {
 }
 
 #[test]
+fn exports_are_private_and_replaced_files_keep_their_mode() {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    let (dir, node) = start_node_in_temp_dir();
+    let dir = dir.path();
+    let mode = |file: &str| fs::metadata(dir.join(file)).expect("a file").permissions().mode() & 0o777;
+    let publish = |content: &str| {
+        let target = format!("/nacos/v1/cs/configs?dataId=a&group=g&content={content}");
+        node.send_request("POST", &target).assert_ok();
+    };
+    let copy = || {
+        run(dir, &["export", "zip", "all.zip"]);
+        run(dir, &["config", "pull", "pulled"]);
+    };
+    publish("first");
+    copy();
+    assert_eq!(mode("all.zip"), 0o600);
+
+    let files = ["all.zip", "pulled/g/a"];
+    for file in files {
+        fs::set_permissions(dir.join(file), fs::Permissions::from_mode(0o640)).expect("a mode");
+    }
+    publish("second");
+    copy();
+    assert_eq!(
+        fs::read_to_string(dir.join("pulled/g/a")).expect("a file"),
+        "second"
+    );
+    assert_eq!(files.map(mode), [0o640; 2]);
+    node.stop();
+}
+
+#[test]
 fn import_fails_for_missing_or_non_utf8_listed_config() {
     let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();

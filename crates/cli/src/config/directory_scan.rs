@@ -170,13 +170,25 @@ fn list_config_entries(dir: &Path) -> Result<Vec<(PathBuf, String)>, Failure> {
     Ok(entries)
 }
 
-/// Writes a file atomically.
+/// Writes a file atomically. An existing file keeps its permissions, which may protect passwords.
 pub(super) fn write_file(path: &Path, content: &str) -> Result<(), Failure> {
     if let Some(dir) = path.parent() {
         fs::create_dir_all(dir).map_err(Failure::file_error_mapper(dir))?;
     }
-    let write = |file: &mut fs::File| file.write_all(content.as_bytes());
-    engine::atomic_file::replace(path, fs::File::options(), write).map_err(Failure::file_error_mapper(path))
+    let permissions = match fs::metadata(path) {
+        Ok(metadata) => Some(metadata.permissions()),
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => None,
+        Err(error) => return Err(Failure::file_error_mapper(path)(error)),
+    };
+    let options = match permissions {
+        Some(_) => storage::platform::private_file_options(),
+        None => fs::File::options(),
+    };
+    let write = |file: &mut fs::File| {
+        file.write_all(content.as_bytes())?;
+        permissions.map_or(Ok(()), |permissions| file.set_permissions(permissions))
+    };
+    engine::atomic_file::replace(path, options, write).map_err(Failure::file_error_mapper(path))
 }
 
 #[cfg(test)]

@@ -1,6 +1,5 @@
 //! Reads an r-nacos data directory from a `tar` archive, with or without `gzip`.
 
-use std::fs::OpenOptions;
 use std::io::{self, BufRead, Read};
 
 use flate2::read::MultiGzDecoder;
@@ -49,7 +48,8 @@ pub(super) fn read_tarball(mut file: impl BufRead, each: ItemCallback<'_>) -> Re
             continue;
         }
         has_index |= name == "index";
-        let target = OpenOptions::new()
+        // The files contain configs and password hashes, and other users can enter the directory.
+        let target = storage::platform::private_file_options()
             .write(true)
             .create_new(true)
             .open(dir.path().join(name));
