@@ -259,6 +259,8 @@ fn closed_after_r_nacos_import() {
     assert_closed_after("", true, |site| {
         let node = site.start();
         unpack_archive(Path::new(SAMPLES_ARCHIVE), site.path());
+        // Otherwise the default password of this administrator would stop the import.
+        site.run("user add admin");
         // The import fails for one config of the sample, whose Data ID is invalid.
         run_and_capture_output(operator_command(site.path()).args([
             "import",
@@ -315,7 +317,7 @@ fn imported_administrator_of_0_7_counts_at_feature_level_7() {
 
 #[test]
 fn public_password_of_administrator_is_reported_until_it_changes() {
-    let site = Site::new(Requirement::Setting, "");
+    let site = Site::new(Requirement::Setting, "RNACOS_PASSWORD_POLICY=none");
     let node = site.start();
     site.write_dump("nacos");
     site.run("import sql nacos.sql");

@@ -9,6 +9,7 @@ mod contract;
 mod credential_leaks;
 mod dev;
 mod exposure;
+mod imported_administrators;
 mod kinds;
 mod log_output;
 mod logins;

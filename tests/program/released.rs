@@ -17,7 +17,14 @@ use support::wait::wait_until_blocking;
 
 /// The released commits, oldest first.
 pub(crate) const RELEASE_COMMITS: [&str; 8] = [
-    "64e7c5f", "3f045f5", "c6013ff", "f9e5643", "1cf278ec", "0c5b23ee", "930e5df9", "e60017cee",
+    "64e7c5f",
+    "3f045f5",
+    "c6013ff",
+    "f9e5643",
+    "1cf278ec",
+    "0c5b23ee",
+    "930e5df9",
+    "e60017cee",
 ];
 
 /// Unpacks the data directories of a release, and takes the upgrade step of the changelog: a node whose env file has

@@ -59,6 +59,9 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
         filter,
         satisfied_topics: Vec::new(),
     };
+    if import.filter.includes_users() {
+        Box::pin(import.check_administrators(&origin, how.policy)).await?;
+    }
     // A zip file is often an export for another environment, so it has no sync base.
     let has_base = !matches!(origin, ImportOrigin::Zip { .. });
     if has_base {
@@ -198,6 +201,33 @@ struct ImportBatchResponse {
 }
 
 impl Import {
+    /// Sends the administrators in a dry run. Sources yield them last, but the server may refuse the whole import
+    /// because of them.
+    async fn check_administrators(
+        &mut self,
+        origin: &ImportOrigin,
+        policy: ConflictPolicyArg,
+    ) -> Result<(), Failure> {
+        let administrators = origin.administrators().await?;
+        if !administrators.is_empty() {
+            self.send(administrators, &self.batch_params(policy, true))
+                .await?;
+        }
+        Ok(())
+    }
+
+    fn batch_params(&self, policy: ConflictPolicyArg, dry_run: bool) -> [(&'static str, &'static str); 3] {
+        let policy = match policy {
+            ConflictPolicyArg::Overwrite => "OVERWRITE",
+            ConflictPolicyArg::Abort | ConflictPolicyArg::Skip => "SKIP",
+        };
+        [
+            ("policy", policy),
+            ("ignoreBase", if self.ignores_base { "true" } else { "false" }),
+            ("dryRun", if dry_run { "true" } else { "false" }),
+        ]
+    }
+
     /// Selects the sync base of the source, after comparing the source with the bases of other addresses.
     async fn select_base(&mut self, origin: &ImportOrigin, how: &MigrationOptions) -> Result<(), Failure> {
         let address = origin.to_string();
@@ -253,15 +283,7 @@ impl Import {
     ) -> Result<Report, Failure> {
         let progress = Progress::new(None, Unit::Items);
         let mut intake = ImportBatcher::new(self.filter.clone(), Report::default());
-        let policy = match policy {
-            ConflictPolicyArg::Overwrite => "OVERWRITE",
-            ConflictPolicyArg::Abort | ConflictPolicyArg::Skip => "SKIP",
-        };
-        let how = [
-            ("policy", policy),
-            ("ignoreBase", if self.ignores_base { "true" } else { "false" }),
-            ("dryRun", if dry_run { "true" } else { "false" }),
-        ];
+        let how = self.batch_params(policy, dry_run);
         // While the server writes a batch, the next one is read.
         let (batches, full) = mpsc::channel(1);
         let taken = &mut intake;
@@ -301,24 +323,21 @@ impl Import {
         written: &mut Vec<(Vec<String>, Vec<ItemImportResult>)>,
     ) -> Result<(), Failure> {
         while let Some(batch) = batches.recv().await {
-            written.push(self.send(batch, how).await?);
+            let (items, shown) = batch.into_parts();
+            written.push((shown, self.send(items, how).await?));
         }
         Ok(())
     }
 
     async fn send(
         &mut self,
-        batch: Batch,
+        items: Vec<Item>,
         how: &[(&str, &str)],
-    ) -> Result<(Vec<String>, Vec<ItemImportResult>), Failure> {
-        let (items, shown) = batch.into_parts();
+    ) -> Result<Vec<ItemImportResult>, Failure> {
         let json = serde_json::to_vec(&items).map_err(|error| Failure::Failed(error.to_string()))?;
         if json.len() > REQUEST_BYTES_MAX {
             let reason = format!("the item is too large ({} MiB)", json.len() >> 20);
-            return Ok((
-                shown,
-                vec![ItemImportResult::new(Outcome::Refused, reason); items.len()],
-            ));
+            return Ok(vec![ItemImportResult::new(Outcome::Refused, reason); items.len()]);
         }
         let params = [
             how,
@@ -341,10 +360,7 @@ impl Import {
                     if attempt == REQUEST_ATTEMPTS_MAX
                         && matches!(items.first(), Some(Item::Resource(_))) =>
                 {
-                    return Ok((
-                        shown,
-                        vec![ItemImportResult::new(Outcome::Refused, reason); items.len()],
-                    ));
+                    return Ok(vec![ItemImportResult::new(Outcome::Refused, reason); items.len()]);
                 }
                 // Retrying is safe: items that were already written are now reported as equal.
                 Err(error) if attempt == REQUEST_ATTEMPTS_MAX || !error.is_transient() => {
@@ -361,7 +377,7 @@ impl Import {
         self.satisfied_topics = met
             .filter_map(|topic| serde_json::from_value(topic).ok())
             .collect();
-        Ok((shown, response.results))
+        Ok(response.results)
     }
 }
 

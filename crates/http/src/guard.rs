@@ -397,6 +397,7 @@ impl Call<'_> {
         });
         Caller {
             sync_guard: None,
+            is_importing_accounts: false,
             identity: self.identity.clone(),
             address: Some(trusted_client_ip(self.request)),
             ip: self.request.client_ip(),

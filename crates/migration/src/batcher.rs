@@ -29,6 +29,8 @@ pub struct ImportFilter {
     without_users: bool,
     /// Whether encrypted configs are imported as plaintext, if the source decrypts them.
     decrypts: bool,
+    /// Whether a source may omit everything except users, roles and permissions.
+    needs_only_accounts: bool,
 }
 
 impl ImportFilter {
@@ -38,8 +40,20 @@ impl ImportFilter {
         ImportFilter {
             namespaces: namespaces.map(str::to_owned).collect(),
             without_users,
-            decrypts: false,
+            ..ImportFilter::default()
         }
+    }
+
+    /// Selects users, roles and permissions. A source that cannot read them separately also yields its other items.
+    pub fn accounts() -> ImportFilter {
+        ImportFilter {
+            needs_only_accounts: true,
+            ..ImportFilter::default()
+        }
+    }
+
+    pub(crate) fn needs_only_accounts(&self) -> bool {
+        self.needs_only_accounts
     }
 
     /// Sets whether encrypted configs are imported as plaintext.

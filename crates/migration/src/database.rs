@@ -11,6 +11,7 @@ use tokio::sync::mpsc::Sender;
 pub(crate) use self::rows::Row;
 use self::rows::{config_attributes, config_content, is_enabled, parse_gray_rule, string_column};
 pub use self::time_zone::Zone;
+use crate::batcher::ImportFilter;
 use crate::item::{
     Config, GrayVersionItem, Item, ItemName, Namespace, Permission, Role, SkippedItem, SourceEvent, User,
     namespace_or_empty, namespace_or_public,
@@ -66,9 +67,10 @@ pub(crate) trait Tables: Send {
     ) -> impl Future<Output = Result<bool>> + Send;
 }
 
-/// Sends all items to `out`. History timestamps after `now_ms` produce a time zone warning.
+/// Sends the items to `out`. History timestamps after `now_ms` produce a time zone warning.
 pub(crate) async fn read(
     tables: &mut impl Tables,
+    wanted: &ImportFilter,
     zone: Option<Zone>,
     now_ms: i64,
     out: &Sender<SourceEvent>,
@@ -79,6 +81,9 @@ pub(crate) async fn read(
         now_ms,
         out,
     };
+    if wanted.needs_only_accounts() {
+        return reader.read_accounts().await;
+    }
     reader.read_namespaces().await?;
     reader.read_configs().await?;
     if !reader.read_gray_versions(GRAY_TABLE).await? {

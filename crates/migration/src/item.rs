@@ -9,6 +9,9 @@ use client::{Attributes, ClusterSettings, ResourceKey, ServiceSettings};
 use domain::ai::copy::ExportedAiVersion;
 use domain::model::{ConfigKey, Md5, address};
 
+/// Name of the administrator role.
+pub(crate) const ADMIN_ROLE_NAME: &str = "ROLE_ADMIN";
+
 /// One unit of data to import or export, such as a config, a user or an instance.
 ///
 /// The default namespace has an empty ID here, and is displayed as `public`.

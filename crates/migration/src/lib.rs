@@ -1,5 +1,6 @@
 //! Migrates data between registries: the sources, their items, and the import report.
 
+pub mod administrators;
 pub mod archive;
 pub mod batcher;
 pub mod database;

@@ -48,6 +48,9 @@ pub async fn read_live_server(
         decrypts: wanted.imports_plaintext(),
         out,
     };
+    if wanted.needs_only_accounts() {
+        return reader.read_accounts().await;
+    }
     for id in reader.read_namespaces(wanted).await? {
         reader.read_configs(&id).await?;
         reader.read_services(&id).await?;

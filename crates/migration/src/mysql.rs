@@ -7,6 +7,7 @@ use mysql_async::prelude::Queryable as _;
 use mysql_async::{Conn, Error, Opts, OptsBuilder, Value};
 use tokio::sync::mpsc::Sender;
 
+use crate::batcher::ImportFilter;
 use crate::database::{
     self, CONFIG_TABLE, CONTENT_BYTES_COLUMN, HISTORY_TABLE, MODIFIED_MS_COLUMN, Query, Row, TABLES, Tables,
     Zone,
@@ -40,6 +41,7 @@ pub struct DatabaseCredentials {
 pub async fn read(
     url: &str,
     login: Option<DatabaseCredentials>,
+    wanted: &ImportFilter,
     zone: Option<Zone>,
     now_ms: i64,
     out: &Sender<SourceEvent>,
@@ -48,7 +50,7 @@ pub async fn read(
     if zone.is_some() {
         connection.query_drop("SET time_zone = '+00:00'").await?;
     }
-    database::read(&mut connection, zone, now_ms, out).await?;
+    database::read(&mut connection, wanted, zone, now_ms, out).await?;
     // Errors while disconnecting are ignored.
     drop(connection.disconnect().await);
     Ok(())

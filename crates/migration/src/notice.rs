@@ -15,6 +15,8 @@ const NAMES_PER_NOTICE_MAX: usize = 1_000;
 pub enum Topic {
     /// A user is created with a publicly known password.
     PublicPasswords,
+    /// An administrator is left out because of a publicly known password.
+    PublicAdministrators,
     /// The source server requires applications to authenticate.
     Logins,
     /// The source server checks the health of a service's persistent instances.
@@ -52,6 +54,10 @@ impl Topic {
             Topic::PublicPasswords => {
                 "Anyone can log in as these users, because their passwords are publicly known: \
                  change the passwords, or import without users"
+            }
+            Topic::PublicAdministrators => {
+                "These administrators are left out, because their passwords are publicly known: if this cluster has \
+                 no administrator, create one with the setup link in its log"
             }
             Topic::Logins => {
                 "Client authentication is enabled in the source but not in this cluster: set \

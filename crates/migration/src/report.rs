@@ -11,6 +11,9 @@ use crate::notice::{Notice, Notices, Topic};
 /// The remark on a user who is created with a publicly known password.
 pub const PUBLIC_PASSWORD_REASON: &str =
     "the password is publicly known or the same as the username: change it";
+/// The remark on the administrator role of a user whose password is publicly known.
+pub const PUBLIC_ADMINISTRATOR_REASON: &str =
+    "not imported because an administrator must not have a publicly known password";
 /// The remark on an item that an export deletes. Its outcome is [`Outcome::Changed`].
 pub const DELETED_REASON: &str = "deleted from the target registry to match the source";
 
@@ -157,6 +160,9 @@ impl Report {
         *count += 1;
         if imported.why == PUBLIC_PASSWORD_REASON {
             self.notices.add(Topic::PublicPasswords, Some(item.clone()));
+        }
+        if imported.why == PUBLIC_ADMINISTRATOR_REASON {
+            self.notices.add(Topic::PublicAdministrators, Some(item.clone()));
         }
         if imported.is_newer {
             self.newer_in_target.insert(item.clone());

@@ -26,6 +26,7 @@ use tokio::sync::mpsc::Sender;
 use self::expression::Value;
 use self::session::{Database, Session};
 use self::table::{RowFile, Table};
+use crate::batcher::ImportFilter;
 use crate::database::{
     self, CONFIG_TABLE, CONTENT_BYTES_COLUMN, MODIFIED_MS_COLUMN, Query, Row, Tables, Zone,
 };
@@ -110,12 +111,15 @@ impl Dump {
     ///
     /// # Errors
     /// The temporary file cannot be read, or the receiver was dropped.
-    pub async fn read(mut self, out: Sender<SourceEvent>) -> Result<()> {
+    pub async fn read(mut self, wanted: &ImportFilter, out: Sender<SourceEvent>) -> Result<()> {
+        let wanted = wanted.clone();
         let (runtime, DumpOptions { zone, now_ms, .. }) =
             (tokio::runtime::Handle::current(), self.options.clone());
-        tokio::task::spawn_blocking(move || runtime.block_on(database::read(&mut self, zone, now_ms, &out)))
-            .await
-            .unwrap_or_else(|error| Err(SourceError::Unreadable(error.to_string())))
+        tokio::task::spawn_blocking(move || {
+            runtime.block_on(database::read(&mut self, &wanted, zone, now_ms, &out))
+        })
+        .await
+        .unwrap_or_else(|error| Err(SourceError::Unreadable(error.to_string())))
     }
 }
 

@@ -2,6 +2,7 @@
 //! auditing apply.
 
 mod accounts;
+mod administrators;
 mod configs;
 mod initial;
 mod job;
@@ -126,13 +127,15 @@ impl Importer {
     ///
     /// # Errors
     /// A write failed that may succeed later, for example because there is no leader. Some items may have been written;
-    /// the import can be repeated.
+    /// the import can be repeated. Or applications must log in, and an administrator would have a publicly known
+    /// password. Then none of the items is written.
     pub fn import<'a>(
         &'a self,
         items: Vec<Item>,
         options: &'a ImportOptions,
     ) -> BoxFuture<'a, Result<Vec<ItemImportResult>>> {
         Box::pin(async move {
+            Box::pin(self.access.check_imported_administrators(&items, options)).await?;
             let tracking = self.track(&items, options).await?;
             let done = self.import_all(items, tracking.as_ref(), options).await;
             if let Some(tracking) = tracking.filter(|_| !options.caller.release_options.is_dry_run) {

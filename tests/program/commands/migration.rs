@@ -67,6 +67,9 @@ fn r_nacos_export_file_is_imported_completely() {
             "{item}: {done:#}"
         );
     }
+    // This administrator has the default password of r-nacos.
+    let left_out = items_with_outcome(&done, "equal");
+    assert_eq!(left_out, ["user admin", "role ROLE_ADMIN of admin"]);
     // The user's existing password still works.
     let login = node.send_request(
         "POST",
@@ -86,7 +89,7 @@ fn r_nacos_export_file_is_imported_completely() {
     let again = run_and_parse_report(dir, &import);
     assert_eq!(
         items_with_outcome(&again, "equal").len(),
-        items_with_outcome(&done, "created").len(),
+        items_with_outcome(&done, "created").len() + left_out.len(),
         "{again:#}"
     );
     let changed = "/nacos/v1/cs/configs?dataId=application.properties&group=DEFAULT_GROUP&content=mine";

@@ -6,6 +6,7 @@ use domain::access::PasswordHash;
 use tempfile::TempDir;
 
 use super::auth_server::TestServer;
+use crate::imported_administrators::can_log_in;
 use support::ports;
 use support::process::{Node, operator_command, rnacos_command, run_and_capture_output, run_with_stdin};
 
@@ -90,11 +91,31 @@ fn publicly_known_password_replaces_no_other() {
     };
     import("ann", "own-password");
     import("ann", "nacos");
-    let login = server
-        .node
-        .send_request("POST", "/nacos/v1/auth/login?username=ann&password=own-password");
-    assert_eq!(login.status, 200);
+    assert!(can_log_in(&server.node, "ann", "own-password"));
     assert!(import("demo", "nacos").contains("publicly known"));
+}
+
+#[test]
+fn repeated_import_replaces_only_the_passwords_of_imports() {
+    let server = TestServer::start();
+    let import = |password: &str, flags: &str| {
+        let hash = PasswordHash::from_password(password).unwrap();
+        let account = format!(
+            "INSERT users (username, password) VALUES ('ann', '{}');",
+            hash.expose()
+        );
+        server.write("dump.sql", &format!("{DUMP}{account}"));
+        server.run_ok(&format!("import sql dump.sql --policy overwrite{flags}"));
+        can_log_in(&server.node, "ann", password)
+    };
+    for password in ["first-password", "second-password", "third-password"] {
+        assert!(import(password, ""), "{password}");
+    }
+
+    server.send_admin_request("PUT", "/v1/auth/users?username=ann&newPassword=local-password");
+    assert!(!import("fourth-password", ""));
+    assert!(import("fifth-password", " --ignore-base"));
+    assert!(import("sixth-password", ""));
 }
 
 #[test]

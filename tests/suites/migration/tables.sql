@@ -64,5 +64,5 @@ INSERT INTO his_config_info (id, data_id, group_id, tenant_id, content, md5, src
   FROM digit d, config_info c WHERE d.n < 3 ORDER BY d.n, c.id;
 INSERT INTO config_tags_relation (id, tag_name, tag_type, data_id, group_id, tenant_id)
   SELECT id, 'spring', '', data_id, group_id, tenant_id FROM config_info WHERE id % 10 = 0;
-INSERT INTO users VALUES ('anna', '$2a$10$EuWPZHzz32dJN7jexM34MOeYirDdFAZm2kuWj7VEOJhhZkDrxfvUu', 1);
+INSERT INTO users VALUES ('anna', '$2a$10$.vamL6e9wp0ZVvcbieUwEeJYxlmK2v13hi/b8NucYbY.Z24BXbJH6', 1);
 INSERT INTO roles VALUES ('anna', 'ROLE_ADMIN');

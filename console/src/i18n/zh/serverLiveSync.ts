@@ -81,6 +81,13 @@ export const syncMessages: Record<string, string> = {
     '这些用户的密码是公开的，任何人都能登录：请修改密码，或不导入用户',
   'the password is publicly known or the same as the username: change it': '密码是公开的或与用户名相同：请修改',
   'kept the existing password because the imported one is publicly known': '导入的密码是公开的，已保留现有密码',
+  'These administrators are left out, because their passwords are publicly known: if this cluster has no administrator, create one with the setup link in its log':
+    '这些管理员的密码是公开的，因此未导入：如果本集群还没有管理员，请通过日志中的初始化链接创建',
+  'not imported because an administrator must not have a publicly known password': '未导入：管理员不能使用公开的密码',
+  'not imported because it belongs to an administrator with a publicly known password':
+    '未导入：它属于使用公开密码的管理员',
+  'the import was stopped, because {} would be an administrator with a publicly known password: to keep applications with that login working, set RNACOS_PASSWORD_POLICY=none on the server. Or replace the password, with RNACOS_INIT_ADMIN_USERNAME and RNACOS_INIT_ADMIN_PASSWORD in a new cluster, or with `rnacos user add` or `rnacos user reset-password` in a running one; those applications then need the new password':
+    '导入已停止，因为 {1} 将成为使用公开密码的管理员：要让使用该账号的应用继续工作，请在服务端设置 RNACOS_PASSWORD_POLICY=none。也可以更换密码：新集群使用 RNACOS_INIT_ADMIN_USERNAME 和 RNACOS_INIT_ADMIN_PASSWORD，运行中的集群使用 `rnacos user add` 或 `rnacos user reset-password`；之后这些应用需要使用新密码',
   '{} is not undecided in a running sync': '{1} 不是当前同步中的待定条目',
   'Nacos does not store services in its database; import them with `rnacos import nacos URL`':
     'Nacos 不在数据库中保存服务，请用 `rnacos import nacos URL` 导入',

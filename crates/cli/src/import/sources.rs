@@ -12,9 +12,10 @@ use client::http::{Route, Tls, Url};
 use client::{Client, ClientError, Credentials, TlsFiles, Transport};
 use domain::follow::LastSyncedEntry;
 use domain::model::{ConfigKey, Md5, without_credentials};
+use migration::administrators::source_administrators;
 use migration::archive::read_archive;
 use migration::batcher::ImportFilter;
-use migration::item::SourceEvent;
+use migration::item::{Item, SourceEvent};
 use migration::last_synced::{remote_md5s, source_md5s};
 use migration::live_server::{self, SourceProduct};
 use migration::r_nacos::{fetch_backup, read_data_dir, read_export_file, read_file};
@@ -189,6 +190,24 @@ impl ImportOrigin {
         read.map(|()| md5s)
     }
 
+    /// The administrators of the source, with their bindings to that role.
+    pub(super) async fn administrators(&self) -> Result<Vec<Item>, Failure> {
+        if matches!(self, ImportOrigin::Zip { .. }) {
+            return Ok(Vec::new());
+        }
+        let wanted = ImportFilter::accounts();
+        let (sender, receiver) = tokio::sync::mpsc::channel(self.read_ahead_items());
+        let (read, found) = tokio::join!(
+            Box::pin(self.read(&wanted, sender)),
+            source_administrators(receiver)
+        );
+        match self {
+            // The import copies the intact part of a damaged file, and reports the damage itself.
+            ImportOrigin::File(_) | ImportOrigin::Directory(_) => Ok(found),
+            _ => read.map(|()| found),
+        }
+    }
+
     /// Sends all items to `out`, or stops early if the receiver is dropped.
     pub(super) async fn read(&self, wanted: &ImportFilter, out: Sender<SourceEvent>) -> Result<(), Failure> {
         let read = match self {
@@ -209,9 +228,17 @@ impl ImportOrigin {
             }
             #[cfg(feature = "mysql")]
             ImportOrigin::Mysql(url, login, zone) => {
-                migration::mysql::read(url, login.clone(), zone.clone(), engine::clock::wall_ms(), &out).await
+                migration::mysql::read(
+                    url,
+                    login.clone(),
+                    wanted,
+                    zone.clone(),
+                    engine::clock::wall_ms(),
+                    &out,
+                )
+                .await
             }
-            ImportOrigin::Sql(_, dump) => dump.clone().read(out).await,
+            ImportOrigin::Sql(_, dump) => dump.clone().read(wanted, out).await,
             ImportOrigin::File(path) => {
                 let path = path.clone();
                 read_blocking(out, move |each| read_file(&path, each)).await

@@ -411,6 +411,9 @@ impl State {
                 if Feature::AuditSubjects.is_enabled_at_level(self.level) {
                     audit_target::add_audit_detail(pending, &command, author, &mut record)?;
                 }
+                if Feature::ImportedAccounts.is_enabled_at_level(self.level) {
+                    audit_target::mark_imported_account(&command, author, &mut record);
+                }
                 Some(record)
             }
             None => None,

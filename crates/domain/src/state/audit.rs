@@ -60,13 +60,16 @@ pub struct Record {
     /// 4.
     pub release: u64,
     /// The [`VersionChange`] for a prompt or a skill, or [`Record::WEBHOOK_ADDED_DETAIL`] for a new webhook. Recorded
-    /// since feature level 4.
+    /// since feature level 4. Since level 9, it can also be [`Record::IMPORTED_DETAIL`].
     pub detail: String,
 }
 
 impl Record {
     /// The detail of an audit row that records a new webhook.
     pub const WEBHOOK_ADDED_DETAIL: &str = "added";
+
+    /// The detail of an audit row that records a user, password, role or permission from an import.
+    pub const IMPORTED_DETAIL: &str = "imported";
 
     /// Returns the change to a version of a prompt or a skill, if exactly one version changed.
     pub fn version_change(&self) -> Option<VersionChange> {

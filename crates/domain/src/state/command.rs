@@ -168,7 +168,7 @@ pub struct Author {
     /// 0 in the first log entry of a release, and the ID of that entry in later ones. Requires feature level 4.
     pub release: Option<u64>,
     /// The reason for a change of a prompt or a skill; config commands have their own reason field. Set only
-    /// together with `release`.
+    /// together with `release`. An import marks its changes of accounts with the reason `imported`.
     pub reason: String,
 }
 

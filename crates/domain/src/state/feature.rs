@@ -84,6 +84,7 @@ features! {
     InheritedOverrides = 8, "The remote registry decides whether a persistent instance that moves stays offline";
     FinalSyncPhases = 8, "A sync that is finishing cannot be paused or resumed";
     ExemptOwners = 8, "An instance that shared its address with another does not return from a node that is lost afterwards";
+    ImportedAccounts = 9, "A repeated import can replace a password that an earlier import has set";
     BindingSwitch = 9, "The authentication switch applies to every node, whatever its settings";
 }
 

@@ -6,11 +6,8 @@
 use std::collections::BTreeSet;
 
 use super::messages::{ALL_NAMESPACES_ALLOWED, ALL_NAMESPACES_DENIED, NAMESPACE_LISTS_ENABLED, User};
-use crate::item::{self, Item, Permission, Role, SkippedItem, SourceEvent};
+use crate::item::{self, ADMIN_ROLE_NAME, Item, Permission, Role, SkippedItem, SourceEvent};
 use crate::source::{ItemCallback, Result};
-
-/// Name of the administrator role.
-const ADMIN_ROLE_NAME: &str = "ROLE_ADMIN";
 
 /// The r-nacos users, and the known namespaces against which their deny lists are resolved.
 #[derive(Debug, Default)]

@@ -6,6 +6,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
 use super::{Dump, DumpOptions, STATEMENT_BYTES_MAX};
+use crate::batcher::ImportFilter;
 use crate::item::{Item, SourceEvent};
 
 const SAMPLE: &str = include_str!("../../../../fuzz/corpus/sql_dump/seed-sample");
@@ -16,7 +17,7 @@ async fn contents(mut file: &[u8]) -> Result<BTreeMap<String, String>, String> {
     let dump = Dump::load(&mut file, &std::env::temp_dir(), DumpOptions::default())
         .map_err(|error| error.to_string())?;
     let (sender, mut receiver) = tokio::sync::mpsc::channel(100);
-    dump.read(sender).await.unwrap();
+    dump.read(&ImportFilter::default(), sender).await.unwrap();
     let mut contents = BTreeMap::new();
     while let Some(event) = receiver.recv().await {
         if let SourceEvent::Item(Item::Config(config)) = event {

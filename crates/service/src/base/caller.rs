@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use super::release_options::ReleaseOptions;
 use domain::access::{ADMINISTRATOR_ROLE, Account, Directory};
 use domain::follow::SyncGuard;
-use domain::state::{Author, AuthorType};
+use domain::state::{Author, AuthorType, Record};
 use engine::clock;
 
 /// Maximum length of the reason for an emergency change, in bytes. Longer reasons are truncated.
@@ -41,6 +41,8 @@ pub struct Caller {
     pub authorization: Option<Authorization>,
     /// The condition and the new sync base for the next write of an import or the registry sync, which takes it.
     pub sync_guard: Option<Arc<Mutex<Option<SyncGuard>>>>,
+    /// Whether the write is a user, role or permission of an import.
+    pub is_importing_accounts: bool,
 }
 
 impl Caller {
@@ -98,7 +100,11 @@ impl Caller {
             },
             emergency: emergency.unwrap_or_default().to_owned(),
             release: None,
-            reason: String::new(),
+            reason: if self.is_importing_accounts {
+                Record::IMPORTED_DETAIL.to_owned()
+            } else {
+                String::new()
+            },
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{ImportJobs, ImportOptions, ImportSource, Outcome};
+use super::{AccountImportState, ImportJobs, ImportOptions, ImportSource, Outcome};
 use crate::base::blocking::run_blocking;
 use crate::base::caller::{Caller, Identity};
 use crate::follow::RegistryAddress;
@@ -18,20 +18,27 @@ impl ImportJobs {
     /// imported one.
     ///
     /// # Errors
-    /// The source cannot be read, or one of its configs was not imported.
+    /// The source cannot be read, one of its configs was not imported, or it has an administrator with a publicly
+    /// known password although applications must log in.
     pub fn import_initial_data<'a>(
         &'a self,
         data: &'a InitialData,
         administrator: Option<&'a (String, Secret)>,
     ) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
-            let caller = local_caller();
+            let configured = match administrator.cloned() {
+                Some((user, password)) => Some((user, hash_password(password).await?)),
+                None => None,
+            };
             if let Some(source) = ImportSource::from_initial_data(data)
                 .await
                 .map_err(Error::Invalid)?
             {
                 let name = source.to_string();
-                let options = initial_options(&source);
+                let options = ImportOptions {
+                    accounts: Arc::new(AccountImportState::for_initial_data(configured.clone())),
+                    ..initial_options(&source)
+                };
                 let report = self.run_to_completion(source, options).await?;
                 check_report(&report).map_err(|reason| Error::Invalid(format!("{name}: {reason}")))?;
                 tracing::warn!(
@@ -40,7 +47,7 @@ impl ImportJobs {
                     report.md5s.len()
                 );
             }
-            self.designate_administrator(administrator, &caller).await
+            self.designate_administrator(configured, &local_caller()).await
         })
     }
 
@@ -82,7 +89,7 @@ impl ImportJobs {
 
     async fn designate_administrator(
         &self,
-        configured: Option<&(String, Secret)>,
+        configured: Option<(String, PasswordHash)>,
         caller: &Caller,
     ) -> Result<()> {
         let access = &self.importer.access;
@@ -90,18 +97,14 @@ impl ImportJobs {
         let imported = directory
             .users_with_role(ADMINISTRATOR_ROLE)
             .find_map(|name| Some((name, directory.user(name)?)));
-        let (user, password): (Box<str>, _) = match (configured.cloned(), imported) {
+        let (user, password): (Box<str>, _) = match (configured, imported) {
             (Some((user, password)), _) => {
                 if directory.user(&user).is_some() {
                     tracing::warn!(
                         "RNACOS_INIT_ADMIN_PASSWORD replaces the imported password of {user}: applications that log in as this user need the new one"
                     );
                 }
-                let hash = run_blocking(move || PasswordHash::from_password(password.expose())).await?;
-                (
-                    user.into(),
-                    hash.map_err(|error| Error::Invalid(error.to_string()))?,
-                )
+                (user.into(), password)
             }
             (None, Some((name, user))) => (name.into(), user.password.clone()),
             (None, None) => return Ok(()),
@@ -136,6 +139,11 @@ impl ImportJobs {
         }
         Ok(())
     }
+}
+
+async fn hash_password(password: Secret) -> Result<PasswordHash> {
+    let hash = run_blocking(move || PasswordHash::from_password(password.expose())).await?;
+    hash.map_err(|error| Error::Invalid(error.to_string()))
 }
 
 fn local_caller() -> Caller {

@@ -189,14 +189,14 @@ impl ImportJobs {
         }
     }
 
-    /// Runs a dry run that is not shown as a job, and so neither blocks nor replaces those of operators.
+    /// Runs a dry run without accounts. It is not shown as a job, and so neither blocks nor replaces those of operators.
     pub(super) async fn preview_unlisted(
         &self,
         source: ImportSource,
         mut options: ImportOptions,
     ) -> Result<Report> {
         options.caller.release_options.is_dry_run = true;
-        let wanted = ImportFilter::default();
+        let wanted = ImportFilter::new([], true);
         let job = self.new_job(&source, &wanted, &options);
         Box::pin(job.run_import(&self.importer, &self.node, source, &wanted, &options))
             .await
@@ -298,6 +298,19 @@ impl ImportJob {
         wanted: &ImportFilter,
         options: &ImportOptions,
     ) -> std::result::Result<(), String> {
+        let source = source.preload(node).await.map_err(|error| error.to_string())?;
+        if wanted.includes_users() && importer.access.refuses_public_administrators() {
+            // Sources yield their accounts last, when the configs would already be written.
+            let administrators = source.administrators(node).await;
+            let administrators = administrators.map_err(|error| error.to_string())?;
+            let checked = Box::pin(
+                importer
+                    .access
+                    .check_imported_administrators(&administrators, options),
+            );
+            checked.await.map_err(|error| error.to_string())?;
+        }
+
         let (sender, receiver) = mpsc::channel(source.read_ahead_items());
         let is_running = source.is_running_server();
         let options = &Box::pin(self.open_base(importer, node, &source, wanted, options.clone()))

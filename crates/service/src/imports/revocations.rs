@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use std::ops::ControlFlow;
 
 use domain::kinds::Action as AuditAction;
-use domain::state::{ReadError, Reader};
+use domain::state::{ReadError, Reader, Record};
 
 const REVOKING_ACTIONS: [AuditAction; 5] = [
     AuditAction::UserDelete,
@@ -23,6 +23,8 @@ impl Revocations {
     /// Scans the audit log. Blocks the thread.
     pub(super) fn read(state: &Reader) -> Result<Revocations, ReadError> {
         let mut found = HashSet::new();
+        // Rows come newest first. A password that an import has set supersedes the earlier changes.
+        let mut imported_passwords = HashSet::new();
         state.for_each_audit_row(None, |_, row| {
             if let Some(action) = REVOKING_ACTIONS.iter().find(|action| action.name() == row.action) {
                 let target = row.target.trim_end_matches(" (logins stay valid)");
@@ -30,7 +32,11 @@ impl Revocations {
                     (AuditAction::PermissionRevoke, Some((role, rest))) => format!("{role} public:{rest}"),
                     _ => target.to_owned(),
                 };
-                found.insert((action.name(), target));
+                if row.detail == Record::IMPORTED_DETAIL {
+                    imported_passwords.insert(target);
+                } else if *action != AuditAction::UserPassword || !imported_passwords.contains(&target) {
+                    found.insert((action.name(), target));
+                }
             }
             ControlFlow::Continue(())
         })?;

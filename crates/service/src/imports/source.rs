@@ -3,7 +3,7 @@
 use std::fmt;
 use std::fs::File;
 use std::io::{BufReader, Read, Seek as _};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use tokio::sync::mpsc::Sender;
@@ -14,10 +14,11 @@ use client::http::Route;
 use client::{Client, ClientError, Credentials, Transport};
 use domain::model::without_credentials;
 use engine::settings::{DataLocation, InitialData};
+use migration::administrators::source_administrators;
 use migration::archive::read_archive;
 use migration::batcher::ImportFilter;
 use migration::directory::read_directory;
-use migration::item::SourceEvent;
+use migration::item::{Item, SourceEvent};
 use migration::live_server::{self, SourceProduct};
 use migration::r_nacos::{fetch_backup, read_export_file};
 use migration::source::{PathKind, Result, SourceError, read_blocking};
@@ -41,6 +42,8 @@ enum ImportSourceKind {
     File(OpenUpload),
     /// An SQL dump of a Nacos database.
     Dump(OpenUpload, DumpOptions),
+    /// An SQL dump that was executed, so that it can be read several times.
+    Loaded(Dump),
     /// Initial data on this machine, and the namespace for it.
     Path(PathBuf, String, DumpOptions),
     #[cfg(feature = "mysql")]
@@ -56,7 +59,7 @@ impl fmt::Display for ImportSource {
                 f.write_str(&without_credentials(&format!("{:?}", route.url)))
             }
             ImportSourceKind::File(_) => f.write_str("a transfer file"),
-            ImportSourceKind::Dump(..) => f.write_str("SQL"),
+            ImportSourceKind::Dump(..) | ImportSourceKind::Loaded(_) => f.write_str("SQL"),
             ImportSourceKind::Path(path, ..) => write!(f, "{}", path.display()),
             #[cfg(feature = "mysql")]
             ImportSourceKind::Mysql(url, _) => {
@@ -188,6 +191,33 @@ impl ImportSource {
         matches!(self.0, ImportSourceKind::LiveServer(..))
     }
 
+    /// Executes an SQL dump once for all later reads, because it may come from a pipe. Returns other sources unchanged.
+    pub(super) async fn preload(self, node: &ThisNode) -> Result<ImportSource> {
+        let dump = match &self.0 {
+            ImportSourceKind::Dump(file, options) => load_dump(file(), options.clone(), node).await?,
+            ImportSourceKind::Path(path, namespace, options)
+                if PathKind::detect(path, namespace)? == PathKind::Dump =>
+            {
+                load_dump(open_file(path)?, options.clone(), node).await?
+            }
+            _ => return Ok(self),
+        };
+        Ok(ImportSource(ImportSourceKind::Loaded(dump)))
+    }
+
+    /// The administrators of the source, with their bindings to that role.
+    pub(super) async fn administrators(&self, node: &ThisNode) -> Result<Vec<Item>> {
+        let wanted = ImportFilter::accounts();
+        let (sender, receiver) = tokio::sync::mpsc::channel(self.read_ahead_items());
+        let reading = Box::pin(self.clone().read(&wanted, node, sender));
+        let (read, found) = tokio::join!(reading, source_administrators(receiver));
+        match self.0 {
+            // The import copies the intact part of a damaged file, and reports the damage itself.
+            ImportSourceKind::File(_) => Ok(found),
+            _ => read.map(|()| found),
+        }
+    }
+
     /// Sends the selected items to `out`, until the receiver is dropped.
     pub(super) async fn read(
         self,
@@ -228,7 +258,10 @@ impl ImportSource {
                 })
                 .await
             }
-            ImportSourceKind::Dump(file, options) => read_dump(file(), options, node, out).await,
+            ImportSourceKind::Dump(file, options) => {
+                load_dump(file(), options, node).await?.read(wanted, out).await
+            }
+            ImportSourceKind::Loaded(dump) => dump.read(wanted, out).await,
             ImportSourceKind::Path(path, namespace, options) => match PathKind::detect(&path, &namespace)? {
                 PathKind::Directory => {
                     read_blocking(out, move |each| read_directory(&path, &namespace, each)).await
@@ -237,14 +270,13 @@ impl ImportSource {
                     read_blocking(out, move |each| read_archive(&path, &namespace, false, each)).await
                 }
                 PathKind::Dump => {
-                    let file =
-                        File::open(path).map_err(|error| SourceError::Unreadable(error.to_string()))?;
-                    read_dump(Box::new(file), options, node, out).await
+                    let dump = load_dump(open_file(&path)?, options, node).await?;
+                    dump.read(wanted, out).await
                 }
             },
             #[cfg(feature = "mysql")]
             ImportSourceKind::Mysql(url, options) => {
-                migration::mysql::read(url.expose(), None, options.zone, options.now_ms, &out).await
+                migration::mysql::read(url.expose(), None, wanted, options.zone, options.now_ms, &out).await
             }
             ImportSourceKind::File(file) => {
                 read_blocking(out, move |each| read_export_file(BufReader::new(file()), each)).await
@@ -261,15 +293,13 @@ fn dump_options(zone: Option<&str>) -> std::result::Result<DumpOptions, String> 
     })
 }
 
-async fn read_dump(
-    mut file: Box<dyn Read + Send>,
-    options: DumpOptions,
-    node: &ThisNode,
-    out: Sender<SourceEvent>,
-) -> Result<()> {
+fn open_file(path: &Path) -> Result<Box<dyn Read + Send>> {
+    let file = File::open(path).map_err(|error| SourceError::Unreadable(error.to_string()))?;
+    Ok(Box::new(file))
+}
+
+async fn load_dump(mut file: Box<dyn Read + Send>, options: DumpOptions, node: &ThisNode) -> Result<Dump> {
     let dir = node.data_dir().to_owned();
     let dump = tokio::task::spawn_blocking(move || Dump::load(&mut file, &dir, options)).await;
-    dump.map_err(|error| SourceError::Unreadable(error.to_string()))??
-        .read(out)
-        .await
+    dump.map_err(|error| SourceError::Unreadable(error.to_string()))?
 }

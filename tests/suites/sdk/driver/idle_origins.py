@@ -81,8 +81,7 @@ def r_nacos(cluster):
     # One config has a name that Nacos rejects.
     report = cluster.first.run_locally("import", "r-nacos", cluster.folder / "rnacos-transfer.data", code=1)
     testkit.check(", 1 rejected" in report.text, f"the import has {report}")
-    # The import warns of the default password of r-nacos.
-    cluster.first.run_locally("user", "reset-password", "admin")
+    testkit.check("administrators are left out" in report.text, f"`admin` has the default password, but: {report}")
     cluster.log_in("ops.lead", "Invented-3")
 
 

@@ -35,6 +35,13 @@ pub(super) fn audit_target(
     })
 }
 
+/// Marks the audit row of a change that an import has made to an account.
+pub(super) fn mark_imported_account(command: &Command, author: &Author, record: &mut Record) {
+    if matches!(command, Command::Access(_)) && author.reason == Record::IMPORTED_DETAIL {
+        Record::IMPORTED_DETAIL.clone_into(&mut record.detail);
+    }
+}
+
 /// Adds the audit details that are recorded since feature level 4. Must be called before the command is executed.
 pub(super) fn add_audit_detail(
     pending: &mut PendingChanges,
