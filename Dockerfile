@@ -35,12 +35,13 @@ FROM build AS build-nacos
 RUN bash packaging/container/rootfs-nacos
 
 # packaging/container/image.py reads the settings of the released images from the following stages.
+# RNACOS_CONTAINER_IMAGE tells the server that it cannot be a local node: published ports do not reach its loopback.
 
 # Replaces nacos/nacos-server. Like that image, it runs as root, and has a shell and curl for health checks.
 # It declares no volume: an anonymous one would hide that the data is lost when the container is recreated.
 FROM scratch AS nacos
 COPY --from=build-nacos /source/target/packaging/nacos/rootfs/ /
-ENV PATH=/usr/bin RNACOS_NACOS_COMPAT=true RNACOS_REQUIRE_VOLUME=true
+ENV PATH=/usr/bin RNACOS_CONTAINER_IMAGE=true RNACOS_NACOS_COMPAT=true RNACOS_REQUIRE_VOLUME=true
 WORKDIR /home/nacos
 EXPOSE 8848 9848 8080
 HEALTHCHECK --interval=10s --start-period=300s CMD ["/usr/bin/rnacos", "health"]
@@ -50,7 +51,7 @@ ENTRYPOINT ["/usr/bin/rnacos"]
 FROM scratch AS rnacos
 COPY --from=build /source/target/packaging/rootfs/ /
 USER 65532:65532
-ENV PATH=/usr/bin RNACOS_DATA_DIR=/data TMPDIR=/data
+ENV PATH=/usr/bin RNACOS_CONTAINER_IMAGE=true RNACOS_DATA_DIR=/data TMPDIR=/data
 VOLUME /data
 EXPOSE 8848 9848 10848
 HEALTHCHECK --interval=10s --start-period=60s CMD ["/usr/bin/rnacos", "health"]

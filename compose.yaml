@@ -12,6 +12,11 @@ services:
         - RUST_IMAGE
         - DEBIAN_MIRROR
         - CARGO_MIRROR
+    environment:
+      # Applications need no login. Set this to "true" before you publish the ports on another address.
+      RNACOS_ENABLE_OPEN_API_AUTH: "false"
+      # Web pages cannot reach the node through DNS rebinding.
+      RNACOS_HTTP_ALLOWED_HOSTS: localhost
     ports:
       - 127.0.0.1:8848:8848
       - 127.0.0.1:9848:9848

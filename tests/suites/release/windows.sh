@@ -15,14 +15,6 @@ prepare_wine() {
   mv random.dll "$library"
 }
 
-# refuses TEXT COMMAND...: the command fails, and prints TEXT.
-refuses() {
-  local said
-  if said=$("${@:2}" 2>&1); then return 1; fi
-  echo "$said" >> "$scratch/log"
-  [[ $said = *"$1"* ]]
-}
-
 publish() { [ "$(curl -s "$url/nacos/v1/cs/configs" -d "group=$1&dataId=$2&content=$3")" = true ]; }
 
 windows() {
