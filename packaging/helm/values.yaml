@@ -1,5 +1,11 @@
 # All values of the chart, with their defaults. values.schema.json refuses others.
 
+# Required: whether applications must log in (docs/guides/client-authentication.md).
+#   true      They must. Recommended.
+#   false     Anyone who reaches the pods can read and change configs and services.
+#   observe   Like false, but the nodes list the clients that `true` would reject.
+clientAuthentication: ""
+
 # Name of the StatefulSet, and so of the pods and their volumes. It cannot change later.
 # A second cluster in the same namespace needs its own `name`, `service.name` and `existingSecret`.
 name: rnacos
@@ -93,8 +99,9 @@ serviceMonitor:
   # Further fields of its endpoint, such as `interval`, `scheme` or `tlsConfig`.
   endpoint: {}
 
-# Settings of the server (docs/reference/settings.md), except those that the chart sets: members, ports and data folder.
-#   RNACOS_ENABLE_OPEN_API_AUTH: true
+# Settings of the server (docs/reference/settings.md), except those that the chart sets: members, ports, data folder
+# and client authentication.
+#   RNACOS_LOG_FORMAT: json
 #   RNACOS_LDAP_BIND_PASSWORD: { secretKeyRef: { name: ldap, key: password } }
 # With RNACOS_DNS_PORT, each pod answers DNS on its own address, and the Service gets that port too.
 env: {}

@@ -1,6 +1,7 @@
 # A cluster of three nodes. docs/operations/kubernetes.md, "Without Helm", tells how to use this file.
+# Kubernetes rejects it until you replace [CHOOSE] below, which decides whether applications must log in.
 # It is made from the chart in packaging/helm: REWRITE=1 cargo test --workspace --test project chart
-# Checksum of the chart and of the text below: c7eb9341
+# Checksum of the chart and of the text below: 5acae756
 ---
 # Source: rnacos/templates/disruption-budget.yaml
 # When machines are drained, one node stops at a time.
@@ -61,7 +62,7 @@ kind: StatefulSet
 metadata:
   name: rnacos
   labels: { app: rnacos, app.kubernetes.io/name: rnacos }
-  annotations: { checksum/pods: "d2903c4b5589d6e5" }
+  annotations: { checksum/pods: "e8bf737e821cbf54" }
 spec:
   serviceName: rnacos
   replicas: 3
@@ -107,6 +108,8 @@ spec:
           image: "rnacos:0.9.0"
           imagePullPolicy: IfNotPresent
           env:
+            # Whether applications must log in: "true" (recommended), "false" or "observe".
+            - { name: RNACOS_ENABLE_OPEN_API_AUTH, value: [CHOOSE] }
             - name: POD_NAME
               valueFrom:
                 fieldRef: { fieldPath: metadata.name }

@@ -14,8 +14,14 @@ const MANIFEST_PATH: &str = "packaging/kubernetes/rnacos.yaml";
 
 const MANIFEST_HEADER: &str = "\
 # A cluster of three nodes. docs/operations/kubernetes.md, \"Without Helm\", tells how to use this file.
+# Kubernetes rejects it until you replace [CHOOSE] below, which decides whether applications must log in.
 # It is made from the chart in packaging/helm: REWRITE=1 cargo test --workspace --test project chart
 # Checksum of the chart and of the text below: ";
+
+/// The chart has no default for client authentication, and neither has the manifest. A list is no valid value of a
+/// variable, so Kubernetes rejects the StatefulSet before it changes a pod.
+const RENDERED_CHOICE: &str = "RNACOS_ENABLE_OPEN_API_AUTH, value: \"true\"";
+const OPEN_CHOICE: &str = "RNACOS_ENABLE_OPEN_API_AUTH, value: [CHOOSE]";
 
 #[test]
 fn plain_manifest_matches_chart_output() {
@@ -34,6 +40,11 @@ fn plain_manifest_matches_chart_output() {
 }
 
 #[test]
+fn plain_manifest_leaves_client_authentication_to_the_user() {
+    assert!(read(MANIFEST_PATH).contains(OPEN_CHOICE));
+}
+
+#[test]
 fn chart_version_matches_server() {
     let chart = read(format!("{CHART_DIR}/Chart.yaml"));
     for field in ["version", "appVersion"] {
@@ -49,6 +60,7 @@ fn chart_version_matches_server() {
 fn render_chart() -> Option<String> {
     let mut helm = Command::new("helm");
     helm.args(["template", "nacos", CHART_DIR, "--kube-version", "1.30.0"]);
+    helm.args(["--set", "clientAuthentication=true"]);
     let output = match helm.current_dir(repository_root()).output() {
         Err(error) if error.kind() == ErrorKind::NotFound => return None,
         output => output.expect("helm starts"),
@@ -59,6 +71,7 @@ fn render_chart() -> Option<String> {
         String::from_utf8_lossy(&output.stderr)
     );
     let text = String::from_utf8(output.stdout).expect("UTF-8");
+    let text = text.replace(RENDERED_CHOICE, OPEN_CHOICE);
     // Helm versions differ in the blank lines that they emit.
     let lines = text.lines().filter(|line| !line.is_empty());
     Some(lines.map(|line| format!("{line}\n")).collect())

@@ -8,7 +8,9 @@ Those with `lookup` ask the Kubernetes cluster. `helm template` has none, so the
   {{- $members := "the members follow from `replicas`" }}
   {{- $ports := "the ports are 8848, 9848 and 10848" }}
   {{- $secret := "it comes from `existingSecret`" }}
+  {{- $choice := "set `clientAuthentication` to its value instead" }}
   {{- $reserved := dict
+    "RNACOS_ENABLE_OPEN_API_AUTH" $choice "NACOS_AUTH_ENABLE" $choice "NACOS_CORE_AUTH_ENABLED" $choice
     "POD_NAME" $members "RNACOS_RAFT_NODE_ID" $members "RNACOS_RAFT_NODE_ADDR" $members "RNACOS_RAFT_MEMBERS" $members
     "RNACOS_RAFT_AUTO_INIT" $members "RNACOS_RAFT_JOIN_ADDR" $members
     "RNACOS_HTTP_PORT" $ports "RNACOS_GRPC_PORT" $ports "RNACOS_HTTP_CONSOLE_PORT" $ports
@@ -20,6 +22,10 @@ Those with `lookup` ask the Kubernetes cluster. `helm template` has none, so the
     "secretsKey" (ternary (list) (list "RNACOS_SECRETS_KEY_FILE") (empty (.Values.secretsKey).secretName))
     "backup" (ternary (list) (list "RNACOS_BACKUP_DIR" "RNACOS_BACKUP_EVERY" "RNACOS_BACKUP_KEEP") (empty .Values.backup.existingClaim)) }}
     {{- range $names }}{{ $_ := set $reserved . (printf "it follows from `%s`" $value) }}{{ end }}
+  {{- end }}
+  {{- /* `helm upgrade --reuse-values` cannot remove a setting from `env`, so the same choice may stay there. */}}
+  {{- if eq (toString (.Values.env).RNACOS_ENABLE_OPEN_API_AUTH) (toString .Values.clientAuthentication) }}
+    {{- $_ := unset $reserved "RNACOS_ENABLE_OPEN_API_AUTH" }}
   {{- end }}
   {{- range $name, $_ := .Values.env }}
     {{- with get $reserved $name }}{{ fail (printf "Remove %s from `env`: %s." $name .) }}{{ end }}
@@ -34,6 +40,18 @@ Those with `lookup` ask the Kubernetes cluster. `helm template` has none, so the
   {{- end }}
   {{- if eq .Values.name .Values.service.name }}
     {{- fail "`name` and `service.name` must differ: the nodes find one another through a Service of their own." }}
+  {{- end }}
+{{- end }}
+
+{{/* A default would either open the data, or cut off the applications of an existing cluster. */}}
+{{- define "rnacos.checkClientAuthentication" }}
+  {{- if not (has (toString .Values.clientAuthentication) (list "true" "false" "observe")) }}
+    {{- fail (join "\n" (list
+      "Choose whether applications must log in. Add one of these lines to your values:"
+      "  clientAuthentication: true      # recommended: applications must log in"
+      "  clientAuthentication: false     # anyone who reaches the pods can read and change configs and services"
+      "  clientAuthentication: observe   # like false, but the nodes list the clients that true would reject"
+      "For an existing cluster, choose true if it requires logins, also through the authentication switch. Otherwise choose observe, and then follow docs/guides/authentication-rollout.md.")) }}
   {{- end }}
 {{- end }}
 

@@ -1,4 +1,5 @@
 {{- include "rnacos.checkValues" . }}
+{{- include "rnacos.checkClientAuthentication" . }}
 {{- include "rnacos.checkName" . }}
 {{- include "rnacos.checkStorage" . }}
 {{- include "rnacos.checkMembers" . }}
@@ -69,6 +70,8 @@ spec:
           image: {{ include "rnacos.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           env:
+            # Whether applications must log in: "true" (recommended), "false" or "observe".
+            - { name: RNACOS_ENABLE_OPEN_API_AUTH, value: {{ toString .Values.clientAuthentication | quote }} }
             - name: POD_NAME
               valueFrom:
                 fieldRef: { fieldPath: metadata.name }
@@ -106,7 +109,7 @@ spec:
               valueFrom:
                 fieldRef: { fieldPath: status.podIP }
             {{- end }}
-            {{- range $setting, $value := $env }}
+            {{- range $setting, $value := omit $env "RNACOS_ENABLE_OPEN_API_AUTH" }}
             {{- if kindIs "map" $value }}
             - { name: {{ quote $setting }}, valueFrom: {{ toJson $value }} }
             {{- else if not (kindIs "invalid" $value) }}

@@ -11,7 +11,11 @@ import yaml
 CHART = Path(__file__).resolve().parents[3] / "packaging/helm"
 VERSION = "1.32"
 
+# The only required value.
+CHOICE: dict[str, Any] = {"clientAuthentication": True}
+
 EVERYTHING: dict[str, Any] = {
+    "clientAuthentication": "observe",
     "name": "shop",
     "replicas": 5,
     "maintenance": True,
@@ -50,6 +54,14 @@ EVERYTHING: dict[str, Any] = {
 
 # Invalid values, each with a part of the expected error message.
 REFUSED: list[tuple[dict[str, Any], str]] = [
+    ({"clientAuthentication": ""}, "clientAuthentication: true      # recommended"),
+    # With `helm upgrade --reuse-values` from an older chart, the value is absent.
+    ({"clientAuthentication": None}, "clientAuthentication: true      # recommended"),
+    ({"clientAuthentication": "optional"}, "clientAuthentication: true      # recommended"),
+    ({"clientAuthentication": None, "env": {"RNACOS_ENABLE_OPEN_API_AUTH": True}}, "set `clientAuthentication`"),
+    ({"clientAuthentication": False, "env": {"RNACOS_ENABLE_OPEN_API_AUTH": True}}, "set `clientAuthentication`"),
+    ({"env": {"RNACOS_ENABLE_OPEN_API_AUTH": False}}, "set `clientAuthentication`"),
+    ({"clientAuthentication": False, "env": {"NACOS_AUTH_ENABLE": True}}, "set `clientAuthentication`"),
     ({"replicaCount": 3}, "replicaCount"),
     ({"maintenance": ["rnacos-3"]}, "is not a pod"),
     ({"service": {"onlyPod": "nacos-0"}}, "is not a pod"),
@@ -76,7 +88,7 @@ def helm(values: dict[str, Any]) -> subprocess.CompletedProcess[str]:
 
 def render(values: dict[str, Any]) -> dict[str, Any]:
     """The objects, by kind and name. Each is checked against the schema of Kubernetes, if that has one for it."""
-    result = helm(values)
+    result = helm(CHOICE | values)
     assert result.returncode == 0, result.stderr
     objects = {f"{one['kind']}/{one['metadata']['name']}": one for one in yaml.safe_load_all(result.stdout)}
     for one in objects.values():
@@ -115,6 +127,16 @@ def all_values_are_rendered() -> None:
     assert scraped["labels"][monitor["jobLabel"]] == "rnacos"
 
 
+def client_authentication_has_no_default() -> None:
+    assert "Choose whether applications must log in" in helm({}).stderr
+    for value, expected in ((True, "true"), (False, "false"), ("false", "false"), ("observe", "observe")):
+        objects = render({"clientAuthentication": value})
+        with_same_setting = render({"clientAuthentication": value, "env": {"RNACOS_ENABLE_OPEN_API_AUTH": expected}})
+        assert with_same_setting["StatefulSet/rnacos"]["spec"] == objects["StatefulSet/rnacos"]["spec"]
+        variables = objects["StatefulSet/rnacos"]["spec"]["template"]["spec"]["containers"][0]["env"]
+        assert [one["value"] for one in variables if one["name"] == "RNACOS_ENABLE_OPEN_API_AUTH"] == [expected]
+
+
 def key_file_is_mounted_only_if_set() -> None:
     def pod_spec(values: dict[str, Any]) -> Any:
         return render(values)["StatefulSet/rnacos"]["spec"]["template"]["spec"]
@@ -146,12 +168,14 @@ def other_values_change_no_fixed_field() -> None:
 
 
 def check() -> None:
-    subprocess.run(["helm", "lint", "--strict", "--quiet", "--kube-version", VERSION, str(CHART)], check=True)
+    lint = ["helm", "lint", "--strict", "--quiet", "--kube-version", VERSION, "--set", "clientAuthentication=true"]
+    subprocess.run([*lint, str(CHART)], check=True)
     all_values_are_rendered()
+    client_authentication_has_no_default()
     key_file_is_mounted_only_if_set()
     other_values_change_no_fixed_field()
     for values, said in REFUSED:
-        result = helm(values)
+        result = helm(CHOICE | values)
         assert result.returncode != 0, values
         assert said in result.stderr, result.stderr
     print(f"the chart uses all its values, and refuses {len(REFUSED)} wrong ones")

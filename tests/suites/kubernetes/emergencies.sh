@@ -36,9 +36,13 @@ rollout() {
   secret
   mkdir released
   git -C "$project" archive 1cf278ec:packaging/helm | tar -xC released
-  tag=next values
+  # That chart has no value for the choice, which the current image needs.
+  tag=next values 'env: { RNACOS_ENABLE_OPEN_API_AUTH: false }'
+  sed -i /^clientAuthentication:/d values.yaml
   helm install nacos released -f values.yaml
   ready
+  refused 'set `clientAuthentication` to its value' upgrade nacos --reuse-values
+  refused 'set `clientAuthentication` to its value' upgrade nacos --reuse-values --set clientAuthentication=true
   first_requests
   begin_writes
   # No pod can get the address of the node.
