@@ -12,8 +12,8 @@ use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, Outcome, Reply};
-use crate::cluster::{Cluster, HEAL_TIMEOUT};
-use crate::node::POLL_INTERVAL;
+use crate::cluster::{CLUSTER_TOKEN_ENV, Cluster, HEAL_TIMEOUT};
+use crate::node::{NodeSpec, POLL_INTERVAL};
 use crate::upgrade::replace_binary;
 use crate::verdict::{Report, log_progress};
 use applications::{AccessToken, Applications};
@@ -43,11 +43,15 @@ pub struct AuthRolloutPlan {
 /// Upgrades the cluster, creates the users, enforces authentication, and restarts every node once more.
 pub async fn run(server: &Path, scratch: &ScratchDir, plan: &AuthRolloutPlan) -> anyhow::Result<Report> {
     let mut report = Report::new("logins");
-    let mut cluster = Cluster::start_on_loopback(&plan.from, NODES, scratch.path()).await?;
+    let mut specs = NodeSpec::cluster(&plan.from, NODES, scratch.path())?;
+    for spec in &mut specs {
+        spec.set(CLUSTER_TOKEN_ENV.0, CLUSTER_TOKEN_ENV.1);
+    }
+    let mut cluster = Cluster::bootstrap(specs).await?;
     let applications = Applications::start(&cluster.addresses(), plan.timeout_multiplier);
     applications.wait_until_listed(HEAL_TIMEOUT).await?;
     for node in &mut cluster.nodes {
-        replace_binary(node, server, Some(ADMIN_PASSWORD_ENV)).await?;
+        replace_binary(node, server, &[CLUSTER_TOKEN_ENV, ADMIN_PASSWORD_ENV]).await?;
         log_progress(format!("node {}: upgraded", node.spec.id));
     }
     let client = Client::new(cluster.addresses()[0], HEAL_TIMEOUT);

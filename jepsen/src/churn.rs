@@ -13,7 +13,7 @@ use tokio::net::TcpSocket;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use crate::api::GROUP;
-use crate::cluster::{Cluster, START_TIMEOUT};
+use crate::cluster::{CLUSTER_TOKEN_ENV, Cluster, START_TIMEOUT};
 use crate::node::NodeSpec;
 use crate::session::{ADMIN, PASSWORD, Session, retry};
 use crate::verdict::{Report, log_progress};
@@ -29,6 +29,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, minutes: u64) -> anyhow::R
     // The harness reads the Raft status without a login.
     let settings = [
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
+        CLUSTER_TOKEN_ENV,
         ("RNACOS_ENABLE_ADMIN_AUTH", "false"),
     ];
     for spec in &mut specs {

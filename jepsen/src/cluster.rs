@@ -15,6 +15,10 @@ pub const START_TIMEOUT: Duration = Duration::from_secs(90);
 /// Maximum time until a cluster without faults has a leader and the same state on all nodes.
 pub const HEAL_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// The cluster token. Nodes need it unless they are on loopback, have no administrator, and require no logins.
+pub const CLUSTER_TOKEN_ENV: (&str, &str) =
+    ("RNACOS_CLUSTER_TOKEN", "a-token-known-to-the-nodes-of-this-run");
+
 /// The nodes of a cluster, by index: node ID = index + 1.
 #[derive(Debug)]
 pub struct Cluster {

@@ -14,7 +14,7 @@ use loadtest::ports;
 use tokio::time::{Instant, sleep};
 
 use crate::api::{Outcome, Reply};
-use crate::cluster::START_TIMEOUT;
+use crate::cluster::{CLUSTER_TOKEN_ENV, START_TIMEOUT};
 use crate::node::{Node, NodeSpec, POLL_INTERVAL};
 use crate::verdict::{Report, log_progress};
 use loadtest::run::CONFIGS_PATH;
@@ -280,7 +280,6 @@ async fn check_cluster_token_mismatch(
     ground: &CaseEnvironment<'_>,
     of_joiner: Option<&str>,
 ) -> anyhow::Result<CaseOutcome> {
-    const CLUSTER_TOKEN_ENV: (&str, &str) = ("RNACOS_CLUSTER_TOKEN", "the-secret-that-the-founder-knows");
     let mut founder = ground.create_node("founder", 1)?;
     founder
         .spec

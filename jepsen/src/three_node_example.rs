@@ -68,6 +68,8 @@ pub(crate) async fn start_example_cluster(
     }
     for spec in &mut specs {
         use_example_data_dir(spec);
+        // The example makes no choice, so these are local nodes. An empty value counts as unset.
+        spec.set("RNACOS_ENABLE_OPEN_API_AUTH", "");
     }
     let mut cluster = Cluster::new(specs);
     for node in &mut cluster.nodes {

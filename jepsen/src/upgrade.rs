@@ -74,16 +74,16 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &UpgradePlan) -> any
         (
             "upgraded with a pinned feature level",
             server,
-            Some(PINNED_FEATURE_LEVEL),
+            [PINNED_FEATURE_LEVEL].as_slice(),
         ),
-        ("downgraded to the older version", plan.from.as_path(), None),
-        ("upgraded", server, None),
+        ("downgraded to the older version", plan.from.as_path(), &[]),
+        ("upgraded", server, &[]),
     ];
-    for (name, binary, setting) in ways {
+    for (name, binary, settings) in ways {
         for node in &mut cluster.nodes {
             sleep(plan.interval).await;
             let started = Instant::now();
-            if let Err(error) = replace_binary(node, binary, setting).await {
+            if let Err(error) = replace_binary(node, binary, settings).await {
                 report.add_violation(format!("{name}: {error:#}"));
                 return Ok(report);
             }
@@ -117,7 +117,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &UpgradePlan) -> any
 pub(crate) async fn replace_binary(
     node: &mut Node,
     binary: &Path,
-    setting: Option<(&str, &str)>,
+    settings: &[(&str, &str)],
 ) -> anyhow::Result<()> {
     let status = node.terminate(SHUTDOWN_TIMEOUT).await?;
     anyhow::ensure!(
@@ -127,8 +127,10 @@ pub(crate) async fn replace_binary(
         SHUTDOWN_TIMEOUT.as_secs()
     );
     node.spec.server = binary.to_owned();
-    let setting = setting.map(|(name, value)| (name.to_owned(), value.to_owned()));
-    node.spec.extra = setting.into_iter().collect();
+    node.spec.extra.clear();
+    for (name, value) in settings {
+        node.spec.set(name, value);
+    }
     node.start()?;
     node.wait_until_writable(START_TIMEOUT).await?;
     Ok(())

@@ -56,7 +56,7 @@ pub fn encode_headers(stream: u32, path: &str, headers: &[(&str, &str)], end: bo
     // static table indexes.
     let mut block = vec![0x83, 0x86];
     encode_hpack_literal(&mut block, &[0x04], path);
-    encode_hpack_literal(&mut block, &[0x01], "server");
+    encode_hpack_literal(&mut block, &[0x01], "localhost");
     encode_hpack_literal(&mut block, &[0x0f, 0x10], "application/grpc");
     for (name, value) in headers {
         let mut named = vec![0x00];

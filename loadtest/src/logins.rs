@@ -147,7 +147,7 @@ pub async fn enforce_authentication(address: SocketAddr, password: &str) -> anyh
     let mut request = Vec::new();
     let form = encode_form(&[("required", "true"), ("force", "true"), ("accessToken", &admin)]);
     let target = "/nacos/v3/console/rnacos/access/required";
-    write_form(&mut request, "PUT", "loadtest", target, form.as_bytes());
+    write_form(&mut request, "PUT", "localhost", target, form.as_bytes());
     let mut connection = Connection::open(address).await?;
     let response = connection.exchange(&request).await?;
     anyhow::ensure!(response.status == 200, "{} {}", response.status, response.text());
@@ -185,7 +185,7 @@ pub(crate) async fn post(
     write_form(
         &mut request,
         "POST",
-        "loadtest",
+        "localhost",
         target,
         encode_form(form).as_bytes(),
     );
@@ -321,7 +321,7 @@ async fn measure_token_cost(
 }
 
 pub(crate) fn read_request(token: &str) -> Vec<u8> {
-    format!("GET {CONFIGS_PATH}?dataId=a&group=g HTTP/1.1\r\nHost: loadtest\r\naccessToken: {token}\r\n\r\n")
+    format!("GET {CONFIGS_PATH}?dataId=a&group=g HTTP/1.1\r\nHost: localhost\r\naccessToken: {token}\r\n\r\n")
         .into_bytes()
 }
 
@@ -403,7 +403,7 @@ async fn measure_login_flood(
         let name = format!("nobody{}", number % names.max(1) as u64);
         let mut request = Vec::new();
         let form = encode_form(&[("username", &name), ("password", "wrong")]);
-        write_form(&mut request, "POST", "loadtest", LOGIN_PATH, form.as_bytes());
+        write_form(&mut request, "POST", "localhost", LOGIN_PATH, form.as_bytes());
         request
     };
     let rate = if names == 0 {

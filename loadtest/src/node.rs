@@ -87,6 +87,8 @@ impl NodeSpec {
             ("RNACOS_HTTP_CONSOLE_PORT", "0".to_owned()),
             ("RNACOS_GRPC_PORT", self.grpc.to_string()),
             ("RNACOS_SDK_HOST", self.host.to_string()),
+            // Without a choice, a node would serve no other address, host name or proxy, and open no older data.
+            ("RNACOS_ENABLE_OPEN_API_AUTH", "observe".to_owned()),
             ("RNACOS_RAFT_NODE_ADDR", self.advertised.clone()),
             ("RNACOS_CONFIG_DB_DIR", self.data.to_string_lossy().into_owned()),
             ("RNACOS_RAFT_NODE_ID", self.id.to_string()),

@@ -18,15 +18,12 @@ use anyhow::Context as _;
 use loadtest::child_process::{Child, Program};
 
 use super::partition_proxy::PartitionProxy;
+use crate::cluster::CLUSTER_TOKEN_ENV;
 use crate::disk::run_to_completion;
 use crate::node::NodeSpec;
 
 /// Environment variable that is set if the harness runs inside its own network namespace.
 const INSIDE_NAMESPACE_VAR: &str = "JEPSEN_INSIDE_NAMESPACE";
-
-/// Cluster secret for runs with namespaces. It is needed because the nodes do not reach each other over loopback
-/// there.
-const CLUSTER_TOKEN: &str = "a-token-known-to-the-three-nodes-of-this-run";
 
 /// An unused MAC address.
 const UNUSED_MAC_ADDRESS: &str = "02:00:00:00:00:01";
@@ -255,7 +252,7 @@ fn create_namespaces(specs: &mut [NodeSpec], directory: &Path) -> anyhow::Result
         spec.host = host;
         spec.advertised = format!("{host}:{}", spec.grpc);
         spec.wrapper = vec!["nsenter".into(), nsenter_net_option(&holder).into(), "--".into()];
-        spec.set("RNACOS_CLUSTER_TOKEN", CLUSTER_TOKEN);
+        spec.set(CLUSTER_TOKEN_ENV.0, CLUSTER_TOKEN_ENV.1);
         holders.push(holder);
     }
     Ok(holders)

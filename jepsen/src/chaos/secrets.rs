@@ -17,7 +17,7 @@ use super::history::{Action, FIRST_SECRET_REGISTER, History, Operation, Operatio
 use super::listeners::Listeners;
 use super::{ChaosPlan, ChaosTimeouts, FIRST_LISTENER_INDEX, version_order};
 use crate::api::Outcome;
-use crate::cluster::Cluster;
+use crate::cluster::{CLUSTER_TOKEN_ENV, Cluster};
 use crate::node::NodeSpec;
 use crate::secrets::checker::ResponseChecker;
 use crate::secrets::listeners::SecretListeners;
@@ -74,6 +74,7 @@ struct SharedState {
 pub(super) fn configure_node(spec: &mut NodeSpec) -> std::io::Result<()> {
     let settings = [
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
+        CLUSTER_TOKEN_ENV,
         // With an admin password set, the Raft status would otherwise require a login, which the harness does not send.
         ("RNACOS_ENABLE_ADMIN_AUTH", "false"),
     ];

@@ -23,7 +23,7 @@ use super::light_clients;
 use super::sdk_probes::{ProbeResults, SdkProbe};
 use super::well_behaved::SDK_TIMEOUT;
 use crate::api::{Client, GROUP, Outcome};
-use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
+use crate::cluster::{CLUSTER_TOKEN_ENV, Cluster, HEAL_TIMEOUT, START_TIMEOUT};
 use crate::node::NodeSpec;
 use crate::sdk::{self, SDKS};
 use crate::verdict::Report;
@@ -153,6 +153,7 @@ impl<'a> OverloadContext<'a> {
                 ("RNACOS_GRPC_TLS_KEY_FILE", &*key),
                 ("RNACOS_PEER_TLS", "off"),
                 ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
+                CLUSTER_TOKEN_ENV,
                 ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
             ],
             "proxy" => vec![("RNACOS_NAMING_KEEP_LOST", PROXY_ADDRESS)],

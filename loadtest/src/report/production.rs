@@ -58,7 +58,7 @@ async fn read_from_own_address(server: SocketAddr, number: u32, token: Option<St
     write_request(
         &mut request,
         "GET",
-        "loadtest",
+        "localhost",
         &format!("{CONFIGS_PATH}?dataId=a&group=g"),
     );
     let response = connection.exchange(&request).await?;

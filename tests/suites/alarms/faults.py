@@ -258,7 +258,9 @@ def certificates(lab: Testbed, **settings: str) -> Callable[[str], None]:
 
 def certificate_unchecked(lab: Testbed) -> None:
     """Nodes do not check each other's certificates, even with a CA for clients. Only the expiry is reported."""
-    use = certificates(lab, RNACOS_TLS_CLIENT_CA_FILE=str(lab.folder / "ours.pem"))
+    # The test and Prometheus have no client certificate, so they use plaintext.
+    plaintext = {"RNACOS_HTTP_TLS_REQUIRED": "false", "RNACOS_GRPC_TLS_REQUIRED": "false"}
+    use = certificates(lab, RNACOS_TLS_CLIENT_CA_FILE=str(lab.folder / "ours.pem"), **plaintext)
     use("foreign")
     lab.cluster.wait_healthy()
     lab.expect()

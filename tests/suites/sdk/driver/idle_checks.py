@@ -32,7 +32,7 @@ ANONYMOUS_REQUEST = r'denied request: GET .*client="" application="" user=""'
 MISSING_PEER = r"failed to connect to peer|the connection was closed during the handshake|failed to transfer leadership"
 ENDED_LOGIN = r"denied request|login failed user=applications"
 STEP_WARNINGS = {
-    "begin": (MISSING_PEER, r"anyone who can reach this machine", r"audit: local command"),
+    "begin": (MISSING_PEER, r"audit: local command"),
     "own-password": (ENDED_LOGIN,),
     "kill-node": (MISSING_PEER,),
     "restore": (MISSING_PEER,),

@@ -13,10 +13,9 @@ from idle_checks import list_lead
 from mock.access import ADMIN, ADMIN_PASSWORD
 from mock.serving import Mock
 from mock.versions import NACOS_2_5
-from testkit import PASSWORD, Api
+from testkit import AUTHENTICATION, PASSWORD, Api
 
 FIXTURES = testkit.ROOT / "tests/fixtures"
-AUTHENTICATION = "RNACOS_ENABLE_OPEN_API_AUTH"
 # The password of the administrator in `DUMP`.
 DUMP_PASSWORD = "correct-horse-9"
 DUMP = """
@@ -87,6 +86,8 @@ def r_nacos(cluster):
 
 def compatible_mode(cluster):
     """The variables of a Nacos container, whose database is imported at the first start."""
+    # This setting would take precedence over NACOS_AUTH_ENABLE. An empty value counts as unset.
+    cluster.configure(**{AUTHENTICATION: ""})
     cluster.start_first(
         RNACOS_NACOS_COMPAT="true",
         RNACOS_REQUIRE_VOLUME="false",

@@ -4,7 +4,7 @@ from .api import Api, Refused, Reply, send
 from .certificates import certificate
 from .checks import CheckFailed, WaitTimeout, check, equal, eventually, parallel, repeating, short, wait
 from .manual import blocks, page
-from .node import ADMIN, CLUSTER_TOKEN, LOGINS, PASSWORD, Cluster, Node, Server
+from .node import ADMIN, AUTHENTICATION, CLUSTER_TOKEN, LOGINS, PASSWORD, Cluster, Node, Server
 from .ports import GRPC_OFFSET, HOST, free_port
 from .process import Output, Process, Prometheus, execute
 from .suite import ROOT, TARGET, Case, Skipped, Suite, choose, parser
@@ -12,6 +12,7 @@ from .web import Relay, Request, TcpRelay, TcpServer, Web
 
 __all__ = [
     "ADMIN",
+    "AUTHENTICATION",
     "CLUSTER_TOKEN",
     "GRPC_OFFSET",
     "HOST",

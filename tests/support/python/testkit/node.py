@@ -11,9 +11,11 @@ from .ports import GRPC_OFFSET, HOST, free_port
 from .process import Output, Process, execute
 
 PASSWORD = "correct horse"
+# The setting that decides whether applications must log in.
+AUTHENTICATION = "RNACOS_ENABLE_OPEN_API_AUTH"
 # Settings for an administrator, for one whose login all clients need, and for nodes that authenticate each other.
 ADMIN = {"RNACOS_INIT_ADMIN_PASSWORD": PASSWORD}
-LOGINS = ADMIN | {"RNACOS_ENABLE_OPEN_API_AUTH": "true"}
+LOGINS = ADMIN | {AUTHENTICATION: "true"}
 CLUSTER_TOKEN = {"RNACOS_CLUSTER_TOKEN": "a secret of this test alone"}
 
 
@@ -33,6 +35,8 @@ class Node(Process, Api):
         self.log, self.grpc_port = self.folder / "server.log", self.port + GRPC_OFFSET
         self.address, self.peer_address = f"{host}:{self.port}", f"{host}:{self.grpc_port}"
         self.settings = {
+            # Without a choice, a node would serve no other address, host name or proxy.
+            AUTHENTICATION: "observe",
             "RNACOS_SDK_HOST": host,
             "RNACOS_HTTP_PORT": str(self.port),
             "RNACOS_GRPC_PORT": str(self.grpc_port),
