@@ -52,7 +52,7 @@ class Application:
     def start(self):
         """Starts the process, or replaces it by a new one."""
         self.end()
-        process = Client(self.sdk.command(self.scratch), self.scratch, self.site.environment)
+        process = self.site.start_process(self.sdk, self.scratch)
         self.run = Run("idle", self.sdk, self.site.cluster, process, self.site.patience, 0)
         self.run.login = {**self.site.login, **(self.site.tls if self.sdk.tls else {})}
         servers = self.site.cluster.addresses
@@ -183,6 +183,9 @@ class Site:
             require_logins(self)
         self.change("begin")
         self.start_applications()
+
+    def start_process(self, sdk, folder):
+        return Client(sdk.command(folder), folder, self.environment)
 
     def start_applications(self):
         """Starts or replaces all applications. After a restore, nodes refuse new subscribers at first."""

@@ -15,11 +15,16 @@ CLONE_NEWNET = 0x40000000
 DAY_S = 86_400
 
 
-def enter_network():
-    """Moves this thread, and the threads and processes that it starts, into a new network namespace with `HOSTS`."""
+def unshare_network():
+    """Moves this thread, and the threads and processes that it starts, into a new network namespace."""
     libc = ctypes.CDLL(None, use_errno=True)
     if libc.unshare(CLONE_NEWNET) != 0:
-        raise RuntimeError(f"--idle needs root for a network namespace: {os.strerror(ctypes.get_errno())}")
+        raise RuntimeError(f"a network namespace needs root: {os.strerror(ctypes.get_errno())}")
+
+
+def enter_network():
+    """Enters a new network namespace with `HOSTS`."""
+    unshare_network()
     execute("ip", "link", "add", "eth0", "type", "veth", "peer", "name", "peer0")
     for host in HOSTS.values():
         execute("ip", "address", "add", f"{host}/24", "dev", "eth0")

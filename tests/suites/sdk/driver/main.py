@@ -7,6 +7,7 @@ from pathlib import Path
 
 import apps
 import arrival
+import authentication_upgrade
 import broken
 import cases_ai
 import cases_apps
@@ -123,6 +124,13 @@ def arguments():
         metavar="BINARY",
         help="instead of cases: consumers follow through the upgrade of a cluster that this 0.7 binary has restored",
     )
+    parser.add_argument(
+        "--upgrade-open",
+        type=Path,
+        metavar="BINARY",
+        help="instead of cases: applications keep working while an open cluster of this 0.8 binary is upgraded, "
+        "and then requires logins",
+    )
     options = parser.parse_args()
     options.idles = options.idle is not None
     if options.idles and options.domain:
@@ -154,6 +162,9 @@ def main():
         elif options.upgrade_from:
             with suite.case("restored-upgrade") as case:
                 restored_upgrade.run(case, [sdk for sdk in ready if "naming" in sdk.domains], options)
+        elif options.upgrade_open:
+            with suite.case("authentication-upgrade") as case:
+                authentication_upgrade.run(case, [sdk for sdk in ready if "naming" in sdk.domains], options)
         elif options.idles:
             ordered = idle_steps.shuffled(cases, options.seed) if options.shuffle else cases
             idle.run(suite, ready, ordered, counts, options)

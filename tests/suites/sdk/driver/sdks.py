@@ -65,6 +65,9 @@ class Sdk:
     def build(self):
         raise NotImplementedError
 
+    def command(self, scratch):
+        raise NotImplementedError
+
     def run(self, *command, cwd=None):
         """Runs a step of the build. After the timeout it is killed with all its child processes."""
         process = Process(command, self.log, cwd=cwd)
