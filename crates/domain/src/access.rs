@@ -11,6 +11,7 @@ mod constant_time;
 mod external;
 mod jwt;
 mod login;
+mod logouts;
 mod password;
 mod renewal;
 mod resource;
@@ -25,8 +26,9 @@ pub use constant_time::constant_time_eq;
 pub use external::{Account, ExternalLogin, ExternalUser, LDAP_LOGIN_SOURCE, MAPPED_ROLES_MAX};
 pub use jwt::{Jwt, JwtHeader};
 pub use login::{Login, LoginStatus};
+pub use logouts::{LOGOUTS_MAX, Logout, LogoutChange, Logouts};
 pub use password::{PasswordError, PasswordHash};
-pub use renewal::{ConsoleSessionClaims, RevokedSessions};
+pub use renewal::ConsoleSessionClaims;
 pub use resource::{Action, Actions, Kind, Resource, is_secret_pattern, normalize_pattern, patterns_overlap};
 pub use signing_secrets::{
     CONFIGURED_SIGNING_SECRETS_MAX, RetiredSecret, SECRET_LENGTH_MAX, SigningSecretsChange, TokenSecrets,

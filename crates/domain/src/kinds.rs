@@ -104,6 +104,8 @@ kinds! {
     LoginSetting: "login settings",
     /// The secrets that sign login tokens.
     SigningSecret: "token signing secrets",
+    /// The logout of a console session.
+    Logout: "logouts",
     /// A row of the audit log.
     Audit: "audit log entries",
     /// A distributed lock.
@@ -201,8 +203,8 @@ pub enum CountLimit {
 
 use StoredKind::{
     Agent, ApprovalRule, Audit, ClientLimit, Config, Follow, Gray, History, Instance, Lock, LoginSetting,
-    McpServer, Membership, Namespace, NamespaceSetting, Override, Permission, Prompt, Proposal, Quota, Role,
-    Secret, Service, Session, SigningSecret, Skill, Switch, SyntaxRule, Token, User, Webhook,
+    Logout, McpServer, Membership, Namespace, NamespaceSetting, Override, Permission, Prompt, Proposal,
+    Quota, Role, Secret, Service, Session, SigningSecret, Skill, Switch, SyntaxRule, Token, User, Webhook,
 };
 
 impl StoredKind {
@@ -244,6 +246,7 @@ impl StoredKind {
             Token => Tables(&[t::TOKENS]),
             LoginSetting => Tables(&[t::AUTH_SETTINGS]),
             SigningSecret => Prefix(&[t::AUTH_SETTINGS], "secret"),
+            Logout => Tables(&[t::LOGOUTS]),
             Audit => Tables(&[t::AUDIT_RANGE, t::AUDIT]),
             Lock => Tables(&[t::LOCKS]),
             Follow => Tables(&[
@@ -261,7 +264,7 @@ impl StoredKind {
             Namespace | Config | Gray | History | McpServer | Agent | Prompt | Skill | Service | Instance
             | Override | Proposal | ApprovalRule | SyntaxRule | NamespaceSetting | Quota | Secret => true,
             Membership | Session | Switch | Webhook | ClientLimit | User | Role | Permission | Token
-            | LoginSetting | SigningSecret | Audit | Lock | Follow => false,
+            | LoginSetting | SigningSecret | Logout | Audit | Lock | Follow => false,
         }
     }
 
@@ -276,7 +279,7 @@ impl StoredKind {
             Lock => WriteAccess::Permitted(access::Kind::Lock),
             Membership | Namespace | ApprovalRule | SyntaxRule | Quota | Switch | Webhook | ClientLimit
             | User | Role | Permission | Token | LoginSetting | Follow => WriteAccess::Administrator,
-            Session | History | SigningSecret | Audit => WriteAccess::Server,
+            Session | History | SigningSecret | Logout | Audit => WriteAccess::Server,
         }
     }
 
@@ -332,7 +335,7 @@ impl StoredKind {
             ],
             Audit => &[A::AuditLost],
             // Not audited: the server or applications write these object kinds during normal operation.
-            Membership | Session | History | Instance | SigningSecret | Lock => &[],
+            Membership | Session | History | Instance | SigningSecret | Logout | Lock => &[],
         }
     }
 
@@ -344,7 +347,7 @@ impl StoredKind {
             Namespace | Prompt | Skill | Service | Override | ApprovalRule | SyntaxRule
             | NamespaceSetting | Quota | Switch | Webhook | ClientLimit | User | Role | Permission
             | Token | LoginSetting | Audit | Follow | Secret => Some(WebhookTopic::Administration),
-            Membership | Session | History | Instance | SigningSecret | Lock => None,
+            Membership | Session | History | Instance | SigningSecret | Logout | Lock => None,
         }
     }
 
@@ -354,7 +357,7 @@ impl StoredKind {
             Membership | Namespace | Config | Gray | History | McpServer | Agent | Prompt | Skill
             | Service | Instance | Override | Proposal | ApprovalRule | SyntaxRule | NamespaceSetting
             | Quota | Switch | Webhook | ClientLimit | Follow | Secret => BackupInclusion::All,
-            User | Role | Permission | Token | LoginSetting | SigningSecret | Audit => {
+            User | Role | Permission | Token | LoginSetting | SigningSecret | Logout | Audit => {
                 BackupInclusion::WithUsers
             }
             Session | Lock => BackupInclusion::None,
@@ -373,7 +376,9 @@ impl StoredKind {
             History | Audit => SecretRedaction::Part("credentials of a synced registry"),
             Membership | Session | Namespace | Config | Gray | McpServer | Agent | Prompt | Skill
             | Service | Instance | Override | Proposal | ApprovalRule | SyntaxRule | NamespaceSetting
-            | Quota | Switch | ClientLimit | Role | Permission | LoginSetting | Lock => SecretRedaction::None,
+            | Quota | Switch | ClientLimit | Role | Permission | LoginSetting | Logout | Lock => {
+                SecretRedaction::None
+            }
         }
     }
 
@@ -385,7 +390,7 @@ impl StoredKind {
             McpServer | Agent | Prompt | Skill => ApprovalScope::IfNamed,
             Membership | Session | History | Service | Instance | Override | Proposal | SyntaxRule
             | NamespaceSetting | Quota | Switch | Webhook | ClientLimit | User | Role | Permission
-            | Token | LoginSetting | SigningSecret | Audit | Lock | Follow => ApprovalScope::No,
+            | Token | LoginSetting | SigningSecret | Logout | Audit | Lock | Follow => ApprovalScope::No,
             // A new secret version takes effect only through a release of the configs that use it, and approval rules
             // apply to those configs.
             Secret => ApprovalScope::No,
@@ -399,6 +404,8 @@ impl StoredKind {
             Namespace | Config | Gray | History | McpServer | Agent | Prompt | Skill | Service | Instance
             | Override | Proposal | Webhook | ClientLimit | User | Role | Permission | Token | Audit
             | Lock | Follow | Secret => true,
+            // A logout adds a small row, but it revokes access.
+            Logout => true,
             // Objects of these kinds are small and are only ever replaced.
             Membership | Session | ApprovalRule | SyntaxRule | NamespaceSetting | Quota | Switch
             | LoginSetting | SigningSecret => false,
@@ -426,6 +433,7 @@ impl StoredKind {
             History => {
                 CountLimit::Fixed("`RNACOS_CONFIG_HISTORY_MAX` versions per config; the oldest is removed")
             }
+            Logout => CountLimit::Fixed("10,000 until they expire; the oldest sessions end at this limit"),
             Audit => CountLimit::Fixed("one million entries; the oldest entry is removed"),
             Namespace => count(crate::namespace::NAMESPACES_MAX, "namespaces", "delete one"),
             Gray => count(

@@ -20,6 +20,7 @@ mod local_commands;
 mod local_tokens;
 pub mod login_history;
 mod login_limiter;
+mod logouts;
 mod password_changes;
 pub mod password_login;
 mod password_verification;
@@ -40,6 +41,8 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
+
 pub use crate::base::caller::{ApiArea, Identity};
 use crate::base::caller::{Authorization, LoginRequirement};
 use crate::base::dependencies::SharedDependencies;
@@ -49,7 +52,7 @@ use crate::base::replicated_log::ReplicatedLog;
 use accounts::Accounts;
 pub use domain::access::AccessDenied;
 use domain::access::{
-    ADMINISTRATOR_ROLE, Action, Directory, Kind, Resource, TokenError, TokenHash, VisibilityFilter,
+    ADMINISTRATOR_ROLE, Action, Directory, Kind, Logouts, Resource, TokenError, TokenHash, VisibilityFilter,
     constant_time_eq,
 };
 use domain::state::{Feature, Reader};
@@ -80,6 +83,8 @@ pub struct Access {
     /// The access settings of this node.
     pub settings: settings::Access,
     tokens: TokenCache,
+    /// The logouts that were made below feature level 9.
+    unstored_logouts: Mutex<Logouts>,
     passwords: PasswordVerifier,
     failures: LoginFailureLimiter,
     /// Log of requests that were rejected, or would be if authentication were required.
@@ -134,6 +139,7 @@ impl Access {
             readiness: Arc::clone(&shared.readiness),
             read_index: ReadIndexBatcher::default(),
             tokens: TokenCache::new(Arc::clone(&shared.clock)),
+            unstored_logouts: Mutex::default(),
             passwords: PasswordVerifier::new(),
             failures: LoginFailureLimiter::new(settings.failures_per_minute),
             unauthorized_requests: UnauthorizedRequestLog::default(),

@@ -217,12 +217,12 @@ pub(super) enum PeerQuery {
         id: String,
     },
     /// Records console logouts, each with its session ID and the expiry of its last token as Unix time in
-    /// seconds. Returns null.
+    /// seconds. Returns null. Only sent below feature level 9.
     EndLogins {
         /// The sessions that were logged out.
         logins: Vec<(u64, u64)>,
     },
-    /// The console sessions that were logged out. Returns a list as in [`PeerQuery::EndLogins`].
+    /// The logouts that were made below feature level 9. Returns a list as in [`PeerQuery::EndLogins`].
     EndedLogins {},
     /// Dismisses the report that a service has lost all instances. Returns null.
     DismissLost(QueriedService),

@@ -433,6 +433,13 @@ pub struct ApiTokenRow {
     #[prost(string, tag = "5")]
     pub creator: ::prost::alloc::string::String,
 }
+/// A console session that was logged out. The key is the session ID, as a decimal number.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LogoutRow {
+    /// Time at which all tokens of the session have expired, in seconds since the epoch.
+    #[prost(uint64, tag = "1")]
+    pub until_s: u64,
+}
 /// Range of the audit log: exactly the rows `oldest..next` exist. Level 2.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuditHead {

@@ -361,7 +361,9 @@ pub(crate) async fn start_service_tasks(
     stopping.spawn_until_shutdown(async move { subscribers.collect_outage_details(&clients).await });
     let logins = Arc::clone(&services.access);
     let others = services.cluster.peers.clone();
-    stopping.spawn_until_shutdown(async move { logins.cluster_wide(&others).poll_logouts().await });
+    stopping.spawn_until_shutdown(async move {
+        logins.cluster_wide(&others).exchange_logouts_until_stored().await
+    });
     stopping.spawn_until_shutdown(restore_hidden_accounts(Arc::clone(&services.access)));
     stopping.spawn_until_shutdown(follow::loops::leader::run(Arc::clone(
         &services.migration.sync_dependencies,

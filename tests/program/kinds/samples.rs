@@ -139,6 +139,6 @@ pub(super) fn requests_for_kind(kind: StoredKind) -> SampleCrudRequests {
         ),
         // The server itself writes memberships, sessions, signing secrets and audit rows. The other kinds
         // would affect all later requests, or last only as long as a connection; separate tests write them.
-        K::Membership | K::Session | K::SigningSecret | K::Audit | K::LoginSetting | K::Follow | K::Lock => SampleCrudRequests::default(),
+        K::Membership | K::Session | K::SigningSecret | K::Logout | K::Audit | K::LoginSetting | K::Follow | K::Lock => SampleCrudRequests::default(),
     }
 }

@@ -129,44 +129,146 @@ async fn console_password_change_requires_old_password() {
     server.close().await;
 }
 
+const CLUSTER_SETTINGS: [(&str, &str); 3] = [
+    ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
+    ("RNACOS_TOKEN_SECRET_KEY", TOKEN_SIGNING_SECRET),
+    ("RNACOS_CLUSTER_TOKEN", "correct-horse-battery"),
+];
+
+async fn is_accepted(server: &TestServer, session: &str) -> bool {
+    let response = send_console_request(server, &format!("GET {SESSION_PATH}"), session, "").await;
+    response.data()["user"] == "nacos"
+}
+
+async fn log_out(server: &TestServer, session: &str) -> HttpResponse {
+    send_console_request(server, &format!("DELETE {SESSION_PATH}"), session, "").await
+}
+
 /// Behind a load balancer, a browser can reach any node.
 #[tokio::test(flavor = "multi_thread")]
-async fn ended_session_is_rejected_by_every_node() {
-    let settings = [
-        ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
-        ("RNACOS_TOKEN_SECRET_KEY", TOKEN_SIGNING_SECRET),
-        ("RNACOS_CLUSTER_TOKEN", "correct-horse-battery"),
-    ];
-    let first = TestServer::start_ready(&settings).await;
-    let joining = Node::joining(2, &first);
-    let second = joining.try_start_with(&settings).await.expect("it joins");
-    let used = format!("GET {SESSION_PATH}?active=true");
-    let is_renewed = async |server: &TestServer, session: &str| {
-        let response = send_console_request(server, &used, session, "").await;
-        let is_accepted = response.body.contains(r#""user":"nacos""#);
-        assert_eq!(response_cookie(&response).is_some(), is_accepted, "{response:?}");
-        is_accepted
-    };
+async fn logout_reaches_every_node_and_survives_a_restart_of_all() {
+    let founding = Node::with_empty_data_dir(1);
+    let first = founding
+        .try_start_with(&CLUSTER_SETTINGS)
+        .await
+        .expect("it starts");
     admin_token(&first).await;
+    let joining = Node::joining(2, &first);
+    let second = joining.try_start_with(&CLUSTER_SETTINGS).await.expect("it joins");
     admin_token(&second).await;
-    let session = expiring_session_cookie(&first).await;
-    assert!(is_renewed(&first, &session).await && is_renewed(&second, &session).await);
-    send_console_request(&second, &format!("DELETE {SESSION_PATH}"), &session, "").await;
-    assert!(!is_renewed(&second, &session).await && !is_renewed(&first, &session).await);
+    second.wait_for_feature_level("9").await;
+    let ended = expiring_session_cookie(&first).await;
+    let other = expiring_session_cookie(&first).await;
 
-    // A restarted node learns about the logout from the other nodes.
-    second.stop().await;
-    let second = joining.try_start_with(&settings).await.expect("it starts");
-    admin_token(&second).await;
-    // If the logout arrives during a request, that request is accepted but not renewed.
-    wait_until("it learns of the end", async || {
-        let response = send_console_request(&second, &used, &session, "").await;
-        response_cookie(&response).is_none()
+    log_out(&second, &ended).await.assert_ok();
+    assert!(!is_accepted(&second, &ended).await);
+    wait_until("node 1 applies the logout", async || {
+        !is_accepted(&first, &ended).await
     })
     .await;
-    assert!(!is_renewed(&second, &session).await);
+
     second.stop().await;
+    first.stop().await;
+    let (first, second) = tokio::join!(
+        founding.try_start_with(&CLUSTER_SETTINGS),
+        joining.try_start_with(&CLUSTER_SETTINGS)
+    );
+    let servers = [first.expect("it starts"), second.expect("it starts")];
+    for server in &servers {
+        wait_until("a session is accepted", async || {
+            is_accepted(server, &other).await
+        })
+        .await;
+        assert!(!is_accepted(server, &ended).await);
+    }
+    for server in servers {
+        server.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn logout_without_a_majority_fails_and_keeps_the_cookie() {
+    let first = TestServer::start_ready(&CLUSTER_SETTINGS).await;
+    let joining = Node::joining(2, &first);
+    let second = joining.try_start_with(&CLUSTER_SETTINGS).await.expect("it joins");
+    admin_token(&second).await;
+    second.wait_for_feature_level("9").await;
+    second
+        .wait_for_status("become a voter", |status| {
+            status.raft.configuration.voters.len() == 2
+        })
+        .await;
+    let session = expiring_session_cookie(&first).await;
+
+    second.stop().await;
+    let response = log_out(&first, &session).await;
+    assert!(response.status >= 500, "{response:?}");
+    assert_eq!(response_cookie(&response), None);
     first.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn logout_below_level_9_is_exchanged_and_stored_after_the_upgrade() {
+    let held = [&CLUSTER_SETTINGS[..], &[("RNACOS_FEATURE_LEVEL_MAX", "8")]].concat();
+    let founding = Node::with_empty_data_dir(1);
+    let first = founding.try_start_with(&held).await.expect("it starts");
+    admin_token(&first).await;
+    let joining = Node::joining(2, &first);
+    let second = joining.try_start_with(&held).await.expect("it joins");
+    admin_token(&second).await;
+    let ended = expiring_session_cookie(&first).await;
+    let other = expiring_session_cookie(&first).await;
+
+    log_out(&second, &ended).await.assert_ok();
+    assert!(!is_accepted(&second, &ended).await);
+    assert!(!is_accepted(&first, &ended).await);
+
+    // A restarted node learns about the logout from the other node.
+    second.stop().await;
+    let second = joining
+        .try_start_with(&CLUSTER_SETTINGS)
+        .await
+        .expect("it starts");
+    wait_until("a session is accepted", async || {
+        is_accepted(&second, &other).await
+    })
+    .await;
+    wait_until("node 2 fetches the logout", async || {
+        !is_accepted(&second, &ended).await
+    })
+    .await;
+
+    // The last restart raises the level. Once it is raised, nodes no longer poll their peers.
+    first.stop().await;
+    let first = founding
+        .try_start_with(&CLUSTER_SETTINGS)
+        .await
+        .expect("it starts");
+    first.wait_for_feature_level("9").await;
+    wait_until("a session is accepted", async || {
+        is_accepted(&first, &other).await
+    })
+    .await;
+    wait_until("the logout is stored", async || {
+        !is_accepted(&first, &ended).await
+    })
+    .await;
+
+    second.stop().await;
+    first.stop().await;
+    let (first, second) = tokio::join!(
+        founding.try_start_with(&CLUSTER_SETTINGS),
+        joining.try_start_with(&CLUSTER_SETTINGS)
+    );
+    let first = first.expect("it starts");
+    let second = second.expect("it starts");
+    wait_until("a session is accepted", async || {
+        is_accepted(&first, &other).await
+    })
+    .await;
+    assert!(!is_accepted(&first, &ended).await);
+    second.stop().await;
+    first.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

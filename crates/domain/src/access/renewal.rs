@@ -1,16 +1,11 @@
 //! Token renewal, which keeps a web console session alive while it is in use.
 
-use std::collections::HashMap;
-
 use serde::{Deserialize, Serialize};
 
 use super::login::{Login, LoginStatus};
+use super::logouts::Logout;
 use super::token::Claims;
 use super::user_store::User;
-
-/// Maximum number of logged-out sessions to track. Above this limit, the session whose tokens expire first is
-/// evicted.
-const REVOKED_SESSIONS_MAX: usize = 10_000;
 
 /// Maximum lifetime of a session even if it is in use, in seconds. A stolen cookie is useless afterwards.
 const SESSION_LIFETIME_S_MAX: u64 = 24 * 3600;
@@ -56,41 +51,15 @@ impl Claims {
             ..self.clone()
         })
     }
-}
 
-/// Console sessions whose users have logged out.
-#[derive(Debug, Default)]
-pub struct RevokedSessions {
-    /// Expiry of each session's last token, as Unix time in seconds, by session ID.
-    until_s: HashMap<u64, u64>,
-}
-
-impl RevokedSessions {
-    /// Records the logout of a session whose tokens expire at `until_s` at the latest.
-    pub fn record_logout(&mut self, login: u64, until_s: u64, now_s: u64) {
-        // The logout may already be recorded, because nodes exchange their lists of logged-out sessions.
-        if let Some(known) = self.until_s.get_mut(&login) {
-            *known = until_s.max(*known);
-            return;
-        }
-        self.until_s.retain(|_, until_s| *until_s > now_s);
-        if self.until_s.len() >= REVOKED_SESSIONS_MAX {
-            let first = self.until_s.iter().min_by_key(|(_, until_s)| **until_s);
-            if let Some(id) = first.map(|(id, _)| *id) {
-                self.until_s.remove(&id);
-            }
-        }
-        self.until_s.insert(login, until_s);
-    }
-
-    /// All logged-out sessions, each with the time until which it is tracked.
-    pub fn session_expiries(&self) -> impl Iterator<Item = (u64, u64)> {
-        self.until_s.iter().map(|(id, until_s)| (*id, *until_s))
-    }
-
-    /// Returns whether the session was logged out.
-    pub fn is_revoked(&self, login: ConsoleSessionClaims) -> bool {
-        self.until_s.contains_key(&login.id)
+    /// The logout that ends this token's session; `None` if it is not a console token. All tokens of a session yield
+    /// the same logout, so it also outlasts a token that another node renews in the meantime.
+    pub fn logout(&self) -> Option<Logout> {
+        let session = self.console?;
+        Some(Logout {
+            session: session.id,
+            until_s: self.expires_s.max(session.since_s + SESSION_LIFETIME_S_MAX),
+        })
     }
 }
 
@@ -179,21 +148,20 @@ mod tests {
     }
 
     #[test]
-    fn logouts_are_tracked_until_tokens_expire() {
-        let login = |id| ConsoleSessionClaims {
-            id,
-            since_s: 0,
-            password: 0,
+    fn logout_outlasts_every_token_of_its_session() {
+        let renewed = claims().renewed_claims(&user(), 1_060, 100).expect("it is due");
+        let expected = Logout {
+            session: 1,
+            until_s: 1_000 + SESSION_LIFETIME_S_MAX,
         };
-        let mut ended = RevokedSessions::default();
-        ended.record_logout(1, 100, 50);
-        assert!(ended.is_revoked(login(1)) && !ended.is_revoked(login(2)));
-        ended.record_logout(2, 200, 100);
-        assert!(!ended.is_revoked(login(1)) && ended.is_revoked(login(2)));
-        for id in 3..=REVOKED_SESSIONS_MAX as u64 + 2 {
-            ended.record_logout(id, 200 + id, 100);
-        }
-        assert_eq!(ended.session_expiries().count(), REVOKED_SESSIONS_MAX);
-        assert!(!ended.is_revoked(login(2)) && ended.is_revoked(login(3)));
+        assert_eq!(claims().logout(), Some(expected));
+        assert_eq!(renewed.logout(), Some(expected));
+
+        let long_lived = Claims {
+            expires_s: 9 * SESSION_LIFETIME_S_MAX,
+            ..claims()
+        };
+        let until_s = long_lived.logout().map(|logout| logout.until_s);
+        assert_eq!(until_s, Some(long_lived.expires_s));
     }
 }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use super::api_token::{ApiToken, TokenHash, token_name_from_user_name, token_user_name};
 use super::external::{Account, ExternalLogin, ExternalUser};
+use super::logouts::{Logout, LogoutChange, Logouts};
 use super::password::PasswordHash;
 use super::resource::{Action, Actions, Kind, Resource, normalize_pattern};
 use super::signing_secrets::{SigningSecretsChange, TokenSecrets};
@@ -166,6 +167,13 @@ pub enum DirectoryEdit {
         /// Whether to lock the user, which blocks logins and revokes its tokens.
         locked: bool,
     },
+    /// Ends a console session. Requires feature level 9.
+    LogOut {
+        /// The session, and how long its logout is kept.
+        logout: Logout,
+        /// Earlier logouts that have expired by this Unix time, in seconds, are deleted.
+        now_s: u64,
+    },
 }
 
 /// Reason why a change to users, roles or permissions is rejected. Nothing was changed.
@@ -235,6 +243,8 @@ pub enum DirectoryChange {
     Token(Arc<str>, Option<ApiToken>),
     /// The configured and retired token signing secrets.
     Secrets(Arc<TokenSecrets>),
+    /// The logout of a console session was added or deleted.
+    Logout(LogoutChange),
     /// The log index of the last change; see [`Directory::revision`].
     Revision(u64),
 }
@@ -266,6 +276,7 @@ pub struct Directory {
     /// Maps the hash of each API token to the user name that represents it; see
     /// [`api_token`](super::api_token).
     token_names: HashMap<TokenHash, Arc<str>>,
+    logouts: Arc<Logouts>,
     /// Names of the users with external accounts, by source and account ID.
     pub(super) accounts: HashMap<Arc<str>, Arc<UserNamesByAccountId>>,
 }
@@ -345,6 +356,10 @@ impl Directory {
             }
             DirectoryEdit::Link { user, account } => self.link_external_account(user, account, index),
             DirectoryEdit::LockUser { user, locked } => self.lock_user(user, *locked, index),
+            DirectoryEdit::LogOut { logout, now_s } => {
+                let changes = self.logouts.compute_changes(*logout, *now_s);
+                Ok(changes.into_iter().map(DirectoryChange::Logout).collect())
+            }
         }
     }
 
@@ -525,6 +540,7 @@ impl Directory {
             DirectoryChange::Secret(secret) => self.secret = Some(secret),
             DirectoryChange::Secrets(secrets) => self.secrets = secrets,
             DirectoryChange::LoginsRequired(required) => self.logins_required = required,
+            DirectoryChange::Logout(change) => Arc::make_mut(&mut self.logouts).apply_change(change),
             DirectoryChange::Revision(revision) => self.revision = revision,
             DirectoryChange::Token(name, Some(token)) => {
                 self.token_names.insert(token.hash, token_user_name(&name).into());
@@ -590,6 +606,11 @@ impl Directory {
     /// The configured and retired signing secrets, which are also accepted for token verification.
     pub fn secrets(&self) -> &Arc<TokenSecrets> {
         &self.secrets
+    }
+
+    /// The console sessions that were logged out.
+    pub fn logouts(&self) -> &Logouts {
+        &self.logouts
     }
 
     /// The user with this name.

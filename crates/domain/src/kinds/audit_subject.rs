@@ -67,6 +67,7 @@ impl<'a> AuditSubject<'a> {
             | K::Token
             | K::LoginSetting
             | K::SigningSecret
+            | K::Logout
             | K::Audit
             | K::Lock
             | K::Follow => within(None),

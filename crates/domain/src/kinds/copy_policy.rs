@@ -3,8 +3,9 @@
 
 use super::StoredKind::{
     self, Agent, ApprovalRule, Audit, ClientLimit, Config, Follow, Gray, History, Instance, Lock,
-    LoginSetting, McpServer, Membership, Namespace, NamespaceSetting, Override, Permission, Prompt, Proposal,
-    Quota, Role, Secret, Service, Session, SigningSecret, Skill, Switch, SyntaxRule, Token, User, Webhook,
+    LoginSetting, Logout, McpServer, Membership, Namespace, NamespaceSetting, Override, Permission, Prompt,
+    Proposal, Quota, Role, Secret, Service, Session, SigningSecret, Skill, Switch, SyntaxRule, Token, User,
+    Webhook,
 };
 
 /// An operation that copies the contents of a namespace.
@@ -138,7 +139,7 @@ impl StoredKind {
             | (Switch | Webhook | ClientLimit | Token | LoginSetting | Audit | Lock | Follow, _) => {
                 ClusterScoped
             }
-            (Membership | Session | SigningSecret, _) => Internal,
+            (Membership | Session | SigningSecret | Logout, _) => Internal,
         }
     }
 
@@ -151,8 +152,8 @@ impl StoredKind {
             Agent | Instance | Override => ObjectReferences::SameNamespace(Service),
             Permission | Webhook | Follow => ObjectReferences::Namespaces,
             Membership | Session | Namespace | Secret | Prompt | Skill | Service | NamespaceSetting
-            | Quota | Switch | ClientLimit | User | Role | Token | LoginSetting | SigningSecret | Audit
-            | Lock => ObjectReferences::None,
+            | Quota | Switch | ClientLimit | User | Role | Token | LoginSetting | SigningSecret | Logout
+            | Audit | Lock => ObjectReferences::None,
         }
     }
 }

@@ -49,6 +49,8 @@ pub(crate) const AUDIT: Table = Table(21);
 pub(crate) const LOCKS: Table = Table(22);
 /// API tokens.
 pub(crate) const TOKENS: Table = Table(23);
+/// Console sessions that were logged out.
+pub(crate) const LOGOUTS: Table = Table(24);
 /// The registry sync task.
 pub(crate) const SYNC_TASK: Table = Table(32);
 /// The sync state of each config, instance and namespace that is synced with a remote registry.

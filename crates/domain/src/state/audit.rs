@@ -489,6 +489,7 @@ fn describe_access_edit(edit: &DirectoryEdit, level: u32) -> Option<(Action, Str
         DirectoryEdit::InitSecret(_)
         | DirectoryEdit::ChangeSecrets(_)
         | DirectoryEdit::PruneSecrets(_)
+        | DirectoryEdit::LogOut { .. }
         | DirectoryEdit::AccountStatus { .. } => return None,
     })
 }

@@ -276,7 +276,8 @@ impl Command {
     /// The lowest feature level at which this command can be applied.
     fn required_feature_level(&self, author: Option<&Author>) -> u32 {
         if let Some(feature) = self
-            .level_8_feature()
+            .level_9_feature()
+            .or_else(|| self.level_8_feature())
             .or_else(|| self.level_7_feature())
             .or_else(|| self.level_6_feature())
         {
@@ -340,6 +341,13 @@ impl Command {
                 Feature::TimedMaintenance.level()
             }
             (None, _) => Feature::Core.level(),
+        }
+    }
+
+    fn level_9_feature(&self) -> Option<Feature> {
+        match self {
+            Command::Access(edit) if matches!(**edit, DirectoryEdit::LogOut { .. }) => Some(Feature::Logouts),
+            _ => None,
         }
     }
 

@@ -9,7 +9,7 @@
 //! |---|---|
 //! | configs and their gray versions | key, ID, MD5, secret versions, times, type, application, tags and encrypted data key |
 //! | namespaces, feature level, membership | all fields |
-//! | persistent instances; settings of services, clusters and instances; naming switches; users, roles, permissions, API tokens, access settings; locks; secrets | the stored row |
+//! | persistent instances; settings of services, clusters and instances; naming switches; users, roles, permissions, API tokens, logouts, access settings; locks; secrets | the stored row |
 //!
 //! The digest excludes history rows, the other attributes and the author of a config, and the outcomes of operations.
 //! It is always compared together with the checksum of the last applied entry (`DigestPoint`). That checksum depends on

@@ -86,6 +86,7 @@ features! {
     ExemptOwners = 8, "An instance that shared its address with another does not return from a node that is lost afterwards";
     ImportedAccounts = 9, "A repeated import can replace a password that an earlier import has set";
     BindingSwitch = 9, "The authentication switch applies to every node, whatever its settings";
+    Logouts = 9, "The logout of a console session survives a restart";
 }
 
 impl Feature {

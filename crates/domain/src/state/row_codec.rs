@@ -25,6 +25,7 @@
 //! | 21 audit | number | who changed what |
 //! | 22 locks | kind, 0, name | the holder and the waiters of a distributed lock |
 //! | 23 API tokens | name | a token for scripts and tools |
+//! | 24 logouts | session ID in decimal | the time until which the logout of a console session is kept |
 //! | 32 registry sync task | empty | the remote registry that is synced, and the progress |
 //! | 33 sync state records | kind, config key or service key, 0, endpoint | the sync state of one entry |
 //! | 34 mirrored instances | service key, 0, endpoint | a copy of a remote instance |

@@ -13,6 +13,7 @@ mod feature_level_5;
 mod history;
 mod kinds;
 mod limits;
+mod logouts;
 mod model;
 mod naming;
 mod prompts_and_skills;

@@ -115,6 +115,7 @@ fn get_session(call: Call<'_>) -> Result<HandlerOutput> {
     }))
 }
 
+/// Ends the session. If that fails, the browser keeps its cookie, so that the user can try again.
 fn logout(call: Call<'_>) -> Result<HandlerOutput> {
     let token = cookie::session_token(call.services, call.request).map(str::to_owned);
     let services = Arc::clone(call.services);
@@ -125,7 +126,7 @@ fn logout(call: Call<'_>) -> Result<HandlerOutput> {
                 .access
                 .cluster_wide(&services.cluster.peers)
                 .log_out(&token)
-                .await;
+                .await?;
         }
         let mut reply = dialect.success_reply(true);
         cookie::set_session_cookie(&services, "", 0, reply.headers_mut());

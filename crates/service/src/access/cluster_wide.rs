@@ -1,7 +1,4 @@
-//! Aggregates the login history and the unauthorized request log that each node keeps for its own clients, and
-//! propagates logouts to all nodes.
-
-use std::time::Duration;
+//! Aggregates the login history and the unauthorized request log that each node keeps for its own clients.
 
 use serde::Serialize;
 
@@ -9,12 +6,6 @@ use super::Access;
 use super::login_history::{self, LoginRecord};
 use super::unauthorized_requests::{UnauthorizedRequestSummary, sort_newest_and_truncate};
 use crate::peer_queries::{PeerQuerier, PeerQuery};
-
-/// Interval at which a node polls its peers for logouts, in case it missed any during a restart or partition.
-const LOGOUT_POLL_INTERVAL: Duration = Duration::from_secs(60);
-
-/// Initial polling interval, used until a peer responds, such as after startup.
-const INITIAL_LOGOUT_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Requests that would be rejected if logins were required, as recorded on all nodes in the last 24 hours.
 #[derive(Clone, Debug, Serialize, schemars::JsonSchema)]
@@ -79,41 +70,6 @@ impl ClusterAccess<'_> {
             observing: self.access.is_recording_unauthorized_requests(),
             silent,
             requests,
-        }
-    }
-
-    /// Logs out a console session. No reachable node renews its tokens afterwards.
-    pub async fn log_out(&self, token: &str) {
-        let Some(login) = self.access.console_session(token) else {
-            return;
-        };
-        self.access.record_logouts(&[login]);
-        self.peers
-            .broadcast(&PeerQuery::EndLogins { logins: vec![login] })
-            .await;
-    }
-
-    /// Periodically fetches the logouts that other nodes have handled. Never returns.
-    ///
-    /// # Cancel safety
-    /// Nothing is lost if the future is dropped.
-    pub async fn poll_logouts(&self) {
-        let mut pause = INITIAL_LOGOUT_POLL_INTERVAL;
-        loop {
-            let known = self
-                .peers
-                .query_connected::<Vec<(u64, u64)>>(&PeerQuery::EndedLogins {})
-                .await;
-            pause = if known.is_empty() {
-                // Back off: no peer responded, possibly because older versions reject this query.
-                (2 * pause).min(LOGOUT_POLL_INTERVAL)
-            } else {
-                LOGOUT_POLL_INTERVAL
-            };
-            for logins in known {
-                self.access.record_logouts(&logins);
-            }
-            tokio::time::sleep(pause).await;
         }
     }
 

@@ -3,14 +3,13 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use parking_lot::{Mutex, RwLock};
+use parking_lot::RwLock;
 use storage::RandomSeedHashBuilder;
 
 use super::{Access, AccessDenied};
 use crate::base::wall_clock::WallClock;
 use domain::access::{
-    Claims, ConsoleSessionClaims, Directory, Login, LoginStatus, RevokedSessions, TokenError, TokenKeys,
-    TokenSecrets,
+    Claims, ConsoleSessionClaims, Directory, Login, LoginStatus, Logout, TokenError, TokenKeys, TokenSecrets,
 };
 use engine::clock;
 
@@ -28,17 +27,14 @@ const CACHED_TOKENS_MAX: usize = 65_536;
 #[derive(Debug)]
 pub(super) struct TokenCache {
     cached_keys: RwLock<Option<CachedTokenKeys>>,
-    /// Console sessions that were logged out.
-    revoked_sessions: Mutex<RevokedSessions>,
     /// Tokens expire by the time of the cluster, so that a wrong clock on one node locks no client out.
-    clock: Arc<WallClock>,
+    pub(super) clock: Arc<WallClock>,
 }
 
 impl TokenCache {
     pub(super) fn new(clock: Arc<WallClock>) -> TokenCache {
         TokenCache {
             cached_keys: RwLock::default(),
-            revoked_sessions: Mutex::default(),
             clock,
         }
     }
@@ -76,7 +72,8 @@ struct VerifiedToken {
     user: Arc<str>,
     expires_s: u64,
     login: Login,
-    console: Option<ConsoleSessionClaims>,
+    /// The logout that would end the token; `None` outside the console.
+    logout: Option<Logout>,
 }
 
 impl Access {
@@ -108,8 +105,8 @@ impl Access {
             return Err(TokenError::Expired.into());
         }
         if checked
-            .console
-            .is_some_and(|login| self.tokens.revoked_sessions.lock().is_revoked(login))
+            .logout
+            .is_some_and(|logout| self.is_logged_out(logout, &directory))
         {
             return Err(TokenError::Expired.into());
         }
@@ -125,7 +122,7 @@ impl Access {
         }
     }
 
-    fn now_s(&self) -> u64 {
+    pub(super) fn now_s(&self) -> u64 {
         u64::try_from(self.tokens.clock.cluster_now_ms() / 1_000).unwrap_or(0)
     }
 
@@ -143,9 +140,9 @@ impl Access {
                 issued: claims.issued.min(latest),
                 ..claims.login()
             },
+            logout: claims.logout(),
             user: claims.user.into(),
             expires_s: claims.expires_s,
-            console: claims.console,
         };
         let mut kept = self.tokens.cached_keys.write();
         if let Some(kept) = kept.as_mut().filter(|kept| Arc::ptr_eq(&kept.keys, &keys)) {
@@ -204,31 +201,6 @@ impl Access {
         let lifetime_s = self.settings.console_ttl_s;
         let renewed = claims.renewed_claims(directory.user(&claims.user)?, now_s, lifetime_s.into())?;
         Some((keys.sign(&renewed), lifetime_s))
-    }
-
-    /// The console session that a token belongs to, and the expiry of its last token as Unix time in seconds.
-    pub(super) fn console_session(&self, token: &str) -> Option<(u64, u64)> {
-        let now_s = self.now_s();
-        let claims = self.current_token_keys()?.verify_token(token, now_s).ok()?;
-        // Assume the latest possible expiry, because another request may have just renewed the token.
-        let until_s = claims
-            .expires_s
-            .max(now_s + u64::from(self.settings.console_ttl_s));
-        Some((claims.console?.id, until_s))
-    }
-
-    /// Records console logouts: this node no longer accepts the tokens of those sessions.
-    pub(crate) fn record_logouts(&self, logins: &[(u64, u64)]) {
-        let mut ended = self.tokens.revoked_sessions.lock();
-        let now_s = self.now_s();
-        for (login, until_s) in logins {
-            ended.record_logout(*login, *until_s, now_s);
-        }
-    }
-
-    /// Console sessions that were logged out, for reporting to another node.
-    pub(crate) fn logouts(&self) -> Vec<(u64, u64)> {
-        self.tokens.revoked_sessions.lock().session_expiries().collect()
     }
 
     /// The keys that sign and verify tokens; `None` while there is no signing secret. When the signing secrets in the

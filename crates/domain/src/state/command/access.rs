@@ -6,7 +6,8 @@ use proto::command::access_edit::Edit as Wire;
 use super::CommandError;
 use crate::access::{
     Account, Actions, ApiToken, CONFIGURED_SIGNING_SECRETS_MAX, DirectoryEdit, ExternalLogin, ExternalUser,
-    MAPPED_ROLES_MAX, NAME_BYTES_MAX, PasswordHash, SECRET_LENGTH_MAX, SigningSecretsChange, TokenHash,
+    Logout, MAPPED_ROLES_MAX, NAME_BYTES_MAX, PasswordHash, SECRET_LENGTH_MAX, SigningSecretsChange,
+    TokenHash,
 };
 use crate::kinds::StoredKind;
 
@@ -32,6 +33,7 @@ pub(super) fn deleted_object_kind(edit: &DirectoryEdit) -> Option<StoredKind> {
         DirectoryEdit::Unbind { .. } | DirectoryEdit::DeleteRole(_) => Some(StoredKind::Role),
         DirectoryEdit::Revoke { .. } => Some(StoredKind::Permission),
         DirectoryEdit::RevokeToken(_) => Some(StoredKind::Token),
+        DirectoryEdit::LogOut { .. } => Some(StoredKind::Logout),
         _ => None,
     }
 }
@@ -100,6 +102,11 @@ pub(super) fn to_wire(edit: &DirectoryEdit) -> wire::AccessEdit {
         DirectoryEdit::LockUser { user, locked } => Wire::LockUser(wire::UserLock {
             user: user.to_string(),
             locked: *locked,
+        }),
+        DirectoryEdit::LogOut { logout, now_s } => Wire::Logout(wire::Logout {
+            session: logout.session,
+            until_s: logout.until_s,
+            now_s: *now_s,
         }),
     };
     wire::AccessEdit { edit: Some(edit) }
@@ -243,6 +250,13 @@ pub(super) fn from_wire(edit: wire::AccessEdit) -> Result<DirectoryEdit, Command
         Wire::LockUser(lock) => DirectoryEdit::LockUser {
             user: name_from_wire(lock.user)?,
             locked: lock.locked,
+        },
+        Wire::Logout(logout) => DirectoryEdit::LogOut {
+            logout: Logout {
+                session: logout.session,
+                until_s: logout.until_s,
+            },
+            now_s: logout.now_s,
         },
     })
 }

@@ -69,6 +69,7 @@ impl Reader {
             | K::Token
             | K::LoginSetting
             | K::SigningSecret
+            | K::Logout
             | K::Audit
             | K::Lock
             | K::Follow => 0,

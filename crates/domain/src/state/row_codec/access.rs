@@ -10,15 +10,15 @@ use storage::Table;
 
 use super::{RowError, row_error};
 use crate::access::{
-    Actions, ApiToken, DirectoryChange, ExternalUser, PasswordHash, RetiredSecret, TokenHash, TokenSecrets,
-    User,
+    Actions, ApiToken, DirectoryChange, ExternalUser, LogoutChange, PasswordHash, RetiredSecret, TokenHash,
+    TokenSecrets, User,
 };
 use crate::state::command::{account_from_wire, account_to_wire};
 
-pub(in crate::state) use crate::kinds::tables::{AUTH_SETTINGS, PERMISSIONS, ROLES, TOKENS, USERS};
+pub(in crate::state) use crate::kinds::tables::{AUTH_SETTINGS, LOGOUTS, PERMISSIONS, ROLES, TOKENS, USERS};
 
-/// The tables that store users, roles, permissions, API tokens and authentication settings.
-pub(in crate::state) const TABLES: [Table; 5] = [USERS, ROLES, PERMISSIONS, AUTH_SETTINGS, TOKENS];
+/// The tables that store users, roles, permissions, API tokens, logouts and authentication settings.
+pub(in crate::state) const TABLES: [Table; 6] = [USERS, ROLES, PERMISSIONS, AUTH_SETTINGS, TOKENS, LOGOUTS];
 
 const INITIALIZED_KEY: &str = "begun";
 const CLUSTER_SECRET_KEY: &str = "secret";
@@ -92,6 +92,12 @@ pub(in crate::state) fn encode_change(change: &DirectoryChange) -> (Table, Vec<u
                 row.encode_to_vec().into()
             });
             (TOKENS, name.as_bytes().to_vec(), row)
+        }
+        DirectoryChange::Logout(change) => {
+            let row = change
+                .until_s
+                .map(|until_s| wire::LogoutRow { until_s }.encode_to_vec().into());
+            (LOGOUTS, change.session.to_string().into_bytes(), row)
         }
     }
 }
@@ -172,6 +178,13 @@ pub(in crate::state) fn read(table: Table, key: &[u8], row: Bytes) -> Result<Dir
                 creator: row.creator.into(),
             };
             DirectoryChange::Token(part()?, Some(token))
+        }
+        LOGOUTS => {
+            let row = wire::LogoutRow::decode(row).map_err(row_error("logouts"))?;
+            DirectoryChange::Logout(LogoutChange {
+                session: key.parse().map_err(row_error("logouts"))?,
+                until_s: Some(row.until_s),
+            })
         }
         AUTH_SETTINGS if key == ADDITIONAL_SECRETS_KEY => {
             let row = wire::TokenSecretsRow::decode(row).map_err(row_error("token secrets"))?;

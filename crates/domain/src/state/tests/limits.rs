@@ -65,6 +65,7 @@ fn level_1_limits_are_unchanged() {
     }
     assert_eq!(RULE_VERSION, "1.0.0");
     assert_eq!(AUDIT_ROWS_MAX, 1_000_000, "feature level 2");
+    assert_eq!(crate::access::LOGOUTS_MAX, 10_000, "feature level 9");
 }
 
 #[test]
