@@ -41,6 +41,7 @@ pub(crate) async fn server_with_settings(directory: &MockLdapServer, more: &[(&s
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
         ("RNACOS_LOGIN_FAILURES_PER_MINUTE", "50"),
         ("RNACOS_LDAP_URL", url.as_str()),
+        ("RNACOS_LDAP_STARTTLS", "false"),
         ("RNACOS_LDAP_BIND_DN", mock_ldap::BIND_DN),
         ("RNACOS_LDAP_BIND_PASSWORD", mock_ldap::PASSWORD),
         ("RNACOS_LDAP_USER_BASE_DN", BASE_DN),
@@ -318,6 +319,7 @@ async fn first_administrator_must_be_local() {
     let url = format!("ldap://{}", directory.address);
     let settings = [
         ("RNACOS_LDAP_URL", url.as_str()),
+        ("RNACOS_LDAP_STARTTLS", "false"),
         ("RNACOS_LDAP_BIND_DN", mock_ldap::BIND_DN),
         ("RNACOS_LDAP_BIND_PASSWORD", mock_ldap::PASSWORD),
         ("RNACOS_LDAP_USER_BASE_DN", BASE_DN),
@@ -437,6 +439,7 @@ async fn ldap_login_works_beside_an_assigned_administrator() {
     let settings = [
         ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
         ("RNACOS_LDAP_URL", url.as_str()),
+        ("RNACOS_LDAP_STARTTLS", "false"),
         ("RNACOS_LDAP_BIND_DN", mock_ldap::BIND_DN),
         ("RNACOS_LDAP_BIND_PASSWORD", mock_ldap::PASSWORD),
         ("RNACOS_LDAP_USER_BASE_DN", BASE_DN),

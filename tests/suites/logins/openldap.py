@@ -85,6 +85,7 @@ def run(binary: Path, folder: Path, loadtest: Path | None) -> None:
         of_r_nacos = {
             "RNACOS_LDAP_ENABLE": "true",
             "RNACOS_LDAP_URL": "ldap://ldap.example.com",
+            "RNACOS_LDAP_STARTTLS": "false",
             "RNACOS_LDAP_USER_BASE_DN": directory.PEOPLE,
             "RNACOS_LDAP_USER_FILTER": "(&(objectClass=person)(uid=%s))",
             "RNACOS_LDAP_USER_DEFAULT_ROLE": "VISITOR",

@@ -813,8 +813,9 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_LDAP_STARTTLS",
         "ldap-starttls",
         "BOOL",
-        "false",
-        "Use StartTLS on `ldap://` connections before sending anything else.",
+        "none: required with `ldap://`",
+        "Use StartTLS on `ldap://` connections before sending anything else. With `false`, passwords are sent in \
+         plaintext.",
     ),
     define_setting(
         EXTERNAL_AUTH_HELP_GROUP,

@@ -63,11 +63,9 @@ impl Company {
         ldap.chain(oidc).any(|roles| roles.contains_role(role))
     }
 
-    /// Returns warnings if secrets are sent in plaintext.
+    /// Returns a warning if secrets are sent to the identity provider in plaintext.
     pub fn exposure(&self) -> impl Iterator<Item = String> {
-        let ldap = self.ldap.as_ref().and_then(Ldap::plaintext_warning);
-        let oidc = self.oidc.as_ref().and_then(Oidc::plaintext_warning);
-        ldap.into_iter().chain(oidc)
+        self.oidc.as_ref().and_then(Oidc::plaintext_warning).into_iter()
     }
 }
 

@@ -13,6 +13,7 @@ fn test_authenticator(directory: &MockLdapServer, more: &[(&str, &str)]) -> Ldap
     let url = format!("ldap://{}", directory.address);
     let settings = [
         ("RNACOS_LDAP_URL", url.as_str()),
+        ("RNACOS_LDAP_STARTTLS", "false"),
         ("RNACOS_LDAP_USER_BASE_DN", BASE_DN),
         ("RNACOS_LDAP_GROUP_BASE_DN", "ou=groups,dc=example,dc=com"),
         (
@@ -347,6 +348,7 @@ async fn r_nacos_settings_find_entries_by_uid_or_cn() {
     for filter in ["(uid=%s)", "(cn=%s)"] {
         let theirs = [
             ("RNACOS_LDAP_URL", &*url),
+            ("RNACOS_LDAP_STARTTLS", "false"),
             ("RNACOS_LDAP_USER_BASE_DN", BASE_DN),
             ("RNACOS_LDAP_USER_FILTER", filter),
         ];

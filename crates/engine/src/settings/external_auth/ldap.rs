@@ -104,14 +104,6 @@ impl Ldap {
             (login, &self.user_base, groups, roles, &self.roles.of_all)
         )
     }
-
-    /// Returns a warning if passwords are sent in plaintext.
-    pub fn plaintext_warning(&self) -> Option<String> {
-        let url = self.urls.iter().find(|url| !url.is_tls && !self.starttls)?;
-        Some(format!(
-            "passwords are sent to the LDAP server {url} in plaintext: use ldaps://, or set {STARTTLS_SETTING}=true"
-        ))
-    }
 }
 
 /// The unparsed values of the LDAP settings. All are read on every start, so that `--print-settings` shows them.
@@ -203,6 +195,14 @@ pub(super) fn read(sources: &mut Sources) -> Option<Ldap> {
             STARTTLS_SETTING,
             "ldaps:// connections already use TLS: use ldap://, or remove this setting",
         );
+    }
+    let plain_url = urls.iter().find(|url| !url.is_tls);
+    if let Some(url) = plain_url.filter(|_| texts.starttls.is_none()) {
+        let choice = format!(
+            "this setting is required for {url}: set it to true to encrypt the connection, or to false to send \
+             passwords in plaintext"
+        );
+        sources.report_error(STARTTLS_SETTING, &choice);
     }
     let is_clear = |url: &LdapUrl| !url.is_tls && !starttls;
     if texts.ca_file.is_some() && urls.iter().any(is_clear) {

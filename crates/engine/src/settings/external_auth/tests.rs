@@ -29,7 +29,6 @@ fn ldap_needs_three_settings_and_has_defaults() {
         .ldap
         .unwrap();
     assert_eq!(ldap.urls[0].to_string(), "ldaps://ldap.example.com:636");
-    assert_eq!(ldap.plaintext_warning(), None);
     assert!(matches!(&ldap.login, LdapLogin::Search { filter, .. } if filter == "(uid=%s)"));
     assert!(!format!("{ldap:?}").contains("hunter2"));
     let without_account = [LDAP_SETTINGS_FIXTURE[0], LDAP_SETTINGS_FIXTURE[3]];
@@ -38,12 +37,30 @@ fn ldap_needs_three_settings_and_has_defaults() {
     assert!(matches!(&ldap.login, LdapLogin::Direct { dns, .. } if *dns == both));
     let several = [
         ("RNACOS_LDAP_URL", "ldap://a, ldap://[::1]:1389"),
+        ("RNACOS_LDAP_STARTTLS", "false"),
         LDAP_SETTINGS_FIXTURE[3],
     ];
     let ldap = external_auth_settings(&several).unwrap().ldap.unwrap();
     let urls: Vec<_> = ldap.urls.iter().map(ToString::to_string).collect();
     assert_eq!(urls, ["ldap://a:389", "ldap://[::1]:1389"]);
-    assert!(ldap.plaintext_warning().is_some());
+}
+
+#[test]
+fn ldap_url_without_tls_needs_a_choice_about_starttls() {
+    for urls in ["ldap://a", "ldaps://a,ldap://b"] {
+        let (names, text) = setting_errors(&[("RNACOS_LDAP_URL", urls), LDAP_SETTINGS_FIXTURE[3]]);
+        assert_eq!(names, ["RNACOS_LDAP_STARTTLS"], "{text}");
+    }
+    for (choice, starttls) in [("true", true), ("false", false)] {
+        let settings = [
+            ("RNACOS_LDAP_URL", "ldap://a"),
+            ("RNACOS_LDAP_STARTTLS", choice),
+            LDAP_SETTINGS_FIXTURE[3],
+        ];
+        let company = external_auth_settings(&settings).unwrap();
+        assert_eq!(company.exposure().next(), None);
+        assert_eq!(company.ldap.unwrap().starttls, starttls);
+    }
 }
 
 #[test]
@@ -109,6 +126,7 @@ fn r_nacos_variables_keep_their_meaning() {
     let theirs = [
         ("RNACOS_LDAP_ENABLE", "true"),
         ("RNACOS_LDAP_URL", "ldap://localhost:3890"),
+        ("RNACOS_LDAP_STARTTLS", "false"),
         ("RNACOS_LDAP_USER_BASE_DN", "ou=people,dc=example,dc=com"),
         ("RNACOS_LDAP_USER_FILTER", "(&(objectClass=person)(cn=%s))"),
         ("RNACOS_LDAP_USER_DEVELOPER_GROUP", "dev,qa"),
