@@ -482,3 +482,19 @@ async fn account_that_was_hidden_temporarily_gets_its_token_back() {
     login_token(&test_server, "ann", "one").await;
     test_server.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn token_without_permissions_expires_soon_during_an_outage() {
+    let directory = MockLdapServer::start_with_entries(&[ldap_account("ann", "one", "ops")]).await;
+    let server = server_with_settings(&directory, &[("RNACOS_ENABLE_OPEN_API_AUTH", "false")]).await;
+    let placeholder_ttl = async |password| {
+        let body = log_in(&server, "ann", password).await.assert_ok().json();
+        assert_eq!(body["accessToken"], "AUTH_DISABLED");
+        body["tokenTtl"].clone()
+    };
+    assert_eq!(placeholder_ttl("wrong").await, 600);
+
+    directory.stop().await;
+    assert_eq!(placeholder_ttl("one").await, 10);
+    server.close().await;
+}

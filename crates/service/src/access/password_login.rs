@@ -17,6 +17,8 @@ const PLACEHOLDER_TOKEN: &str = "AUTH_DISABLED";
 /// Time for which clients keep the placeholder token, in seconds. It is short, so that they log in soon after logins
 /// become required.
 const PLACEHOLDER_TOKEN_TTL_S: u32 = 600;
+/// The same after a temporary failure, such as an LDAP outage, so that the client soon gets a real token.
+const PLACEHOLDER_TOKEN_RETRY_TTL_S: u32 = 10;
 
 /// How long a login waits, after the first start, for the leader to store the first administrator and the token secret.
 /// The next constant is the polling interval.
@@ -60,7 +62,7 @@ impl Access {
             // A person logs in again to get new roles. The cache is for applications, which log in by the thousand.
             self.expire_cached_ldap_login(user, password);
         }
-        let known = match self.check_password(user, password, from).await {
+        let issued = match self.check_password(user, password, from).await {
             Ok(user) if strict && self.is_console_login_denied(&Identity::User(Arc::clone(&user))) => {
                 return Err(AccessDenied::OnlyForApplications);
             }
@@ -68,21 +70,15 @@ impl Access {
                 self.logins.record(LoginResult::LoggedIn, &user, from);
                 self.wait_for_bootstrap_condition(|access| access.current_token_keys().is_some())
                     .await;
-                self.issue_token(&user, strict).map(|token| (user, token))
+                let token = self.issue_token(&user, strict);
+                token.map(|token| (user, token)).ok_or(AccessDenied::Starting)
             }
-            Err(denied) if strict || self.requires_auth(ApiArea::Applications) => return Err(denied),
-            Err(_) => None,
+            Err(denied) => Err(denied),
         };
-        let Some((user, (token, ttl_s))) = known else {
-            if strict || self.requires_auth(ApiArea::Applications) {
-                return Err(AccessDenied::Starting);
-            }
-            return Ok(LoginGrant {
-                user: user.to_owned(),
-                token: PLACEHOLDER_TOKEN.to_owned(),
-                ttl_s: PLACEHOLDER_TOKEN_TTL_S,
-                is_administrator: false,
-            });
+        let (user, (token, ttl_s)) = match issued {
+            Ok(issued) => issued,
+            Err(denied) if strict || self.requires_auth(ApiArea::Applications) => return Err(denied),
+            Err(denied) => return Ok(placeholder_grant(user, denied)),
         };
         Ok(LoginGrant {
             is_administrator: self.user_directory().is_administrator(&user),
@@ -197,6 +193,21 @@ impl<'a> Credentials<'a> {
     pub fn user_and_password(user: Option<&'a str>, password: Option<&'a str>) -> Option<(&'a str, &'a str)> {
         user.filter(|user| !user.is_empty())
             .zip(password.filter(|password| !password.is_empty()))
+    }
+}
+
+/// The result of a failed login while applications need no authentication.
+fn placeholder_grant(user: &str, denied: AccessDenied) -> LoginGrant {
+    let ttl_s = if denied.is_temporary() {
+        PLACEHOLDER_TOKEN_RETRY_TTL_S
+    } else {
+        PLACEHOLDER_TOKEN_TTL_S
+    };
+    LoginGrant {
+        user: user.to_owned(),
+        token: PLACEHOLDER_TOKEN.to_owned(),
+        ttl_s,
+        is_administrator: false,
     }
 }
 
