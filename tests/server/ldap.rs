@@ -473,8 +473,7 @@ async fn account_that_was_hidden_temporarily_gets_its_token_back() {
         all_entries = entries.clone();
         entries.retain(|entry| !entry.dn.starts_with("uid=ann"));
     });
-    let login = test_server.post(LOGIN_PATH, "username=ann&password=one");
-    assert_eq!(login.header("x-rnacos-console", 1).await.status, 403);
+    assert_eq!(log_in(&test_server, "ann", "wrong").await.status, 403);
     wait_until("the token is rejected", async || is_rejected().await).await;
 
     directory.modify_entries(|entries| *entries = all_entries);

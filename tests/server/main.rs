@@ -29,6 +29,7 @@ mod http_tls;
 mod importing;
 mod large_responses;
 mod ldap;
+mod ldap_lookups;
 mod library;
 mod listener;
 mod metrics;

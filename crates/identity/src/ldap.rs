@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `query` | queries the directory: finds the entry and verifies the password |
 //! | `groups` | reads the groups of the entry |
+//! | `lookup` | finds accounts by their IDs, to detect those that were deleted or disabled |
 //! | `connection` | a connection to one server |
 //! | `cache` | caches results, so that an application with many processes causes one query |
 //! | `single_flight` | makes identical queries wait for the first one, whose result they then find in the cache |
@@ -13,6 +14,7 @@ mod cache;
 mod connection;
 mod dn;
 mod groups;
+mod lookup;
 mod query;
 mod single_flight;
 
@@ -22,8 +24,10 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout_at};
+use tokio_util::task::AbortOnDropHandle;
 
 use self::cache::{Cache, CachedResult};
+pub use self::lookup::{AccountState, FoundAccounts};
 use self::query::{LdapClient, LdapQueryError, LdapQueryResult};
 use self::single_flight::SingleFlight;
 use crate::SetupError;
@@ -147,6 +151,24 @@ impl LdapAuthenticator {
                 Ok(self.fallback_outcome(user, password))
             }
         }
+    }
+
+    /// True if a service account is configured, which [`LdapAuthenticator::look_up_accounts`] needs.
+    pub fn has_service_account(&self) -> bool {
+        self.directory.has_service_account()
+    }
+
+    /// Looks up accounts by their IDs. An account that is not in the result was deleted, is hidden from the service
+    /// account, or no longer matches the user filter.
+    ///
+    /// # Errors
+    /// No server has given a complete response. This has no effect on logins.
+    pub async fn look_up_accounts(&self, ids: Vec<String>) -> Result<FoundAccounts, String> {
+        let directory = Arc::clone(&self.directory);
+        // The LDAP library panics on some malformed responses. That must abort only this lookup.
+        let lookup = tokio::task::spawn(async move { directory.look_up_accounts(&ids).await });
+        let response = AbortOnDropHandle::new(lookup).await;
+        response.unwrap_or_else(|_| Err("malformed response".to_owned()))
     }
 
     /// True if the result for these credentials is cached, so that no LDAP query is needed.

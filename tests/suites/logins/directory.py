@@ -105,6 +105,11 @@ class Slapd(testkit.Process):
         self.wait_listening(389, 30)
         testkit.execute("ldapadd", "-x", "-H", URL, "-D", ADMIN, "-w", SECRET, stdin="".join(groups))
 
+    def move_user(self, dn: str, parent: str) -> None:
+        """Moves an entry, which keeps its ID."""
+        name_in_parent = dn.split(",")[0]
+        testkit.execute("ldapmodrdn", "-x", "-H", URL, "-D", ADMIN, "-w", SECRET, "-s", parent, dn, name_in_parent)
+
     def request_count(self) -> int:
         """Number of binds and searches so far."""
         return len(re.findall('" method=| SRCH base=', self.logged))

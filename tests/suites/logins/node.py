@@ -1,11 +1,16 @@
 """A node with authentication, and the settings from the manual."""
 
+import json
 import re
 import tempfile
 from pathlib import Path
 from typing import Any, Self
 
 import testkit
+
+# Only a debug build has the short interval between LDAP lookups. A release build needs two minutes.
+SHORT_TIMERS = {"SHORT_TIMERS_FOR_TESTS": "1"}
+LOOKUP_S = 150
 
 
 def documented_settings(heading: str, folder: Path, secret: str) -> dict[str, str]:
@@ -34,6 +39,16 @@ class Node(testkit.Node):
     def expect_login(self, user: str, password: str, status: int) -> None:
         reply = testkit.send("POST", f"{self.url}/nacos/v1/auth/login", {"username": user, "password": password})
         testkit.equal(reply.status, status, f"status of the login of {user} with {password!r} ({reply.text})")
+
+    def login_token(self, user: str, password: str) -> str:
+        reply = testkit.send("POST", f"{self.url}/nacos/v1/auth/login", {"username": user, "password": password})
+        return str(json.loads(reply.text)["accessToken"])
+
+    def until_token_is(self, token: str, accepted: bool) -> None:
+        """Waits for a round of LDAP lookups to change the status of an administrator's token."""
+        url = f"{self.url}/nacos/v1/cs/configs?dataId=none&group=g&accessToken={token}"
+        status = 404 if accepted else 403
+        self.wait(f"the token gets status {status}", lambda: testkit.send("GET", url).status == status, LOOKUP_S)
 
     def listed_user(self, name: str) -> Any:
         """A user as the console lists it."""

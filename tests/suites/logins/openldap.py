@@ -5,7 +5,7 @@ from pathlib import Path
 
 import directory
 import testkit
-from node import Node, documented_settings
+from node import SHORT_TIMERS, Node, documented_settings
 
 FLEET = 500
 ROUNDS = 10
@@ -55,6 +55,18 @@ def check_mass_logins(node: Node, slapd: directory.Slapd, loadtest: Path) -> Non
     assert slower <= SLOWER, f"other reads take {slower:.1f} times as long as with local accounts"
 
 
+def check_account_lookups(node: Node, slapd: directory.Slapd) -> None:
+    """An account that leaves the base of users loses its token without a login, and gets it back when it returns."""
+    staying = node.login_token("u00020", directory.password("u00020"))
+    leaving = node.login_token("u00021", directory.password("u00021"))
+    node.until_token_is(leaving, accepted=True)
+    slapd.move_user(directory.name("u00021"), directory.BASE)
+    node.until_token_is(leaving, accepted=False)
+    node.until_token_is(staying, accepted=True)
+    slapd.move_user(f"uid=u00021,{directory.BASE}", directory.PEOPLE)
+    node.until_token_is(leaving, accepted=True)
+
+
 def check_ldap_outage(node: Node, slapd: directory.Slapd) -> None:
     """While the LDAP server is down, recently authenticated users and local users can still log in."""
     slapd.stop()
@@ -96,6 +108,9 @@ def run(binary: Path, folder: Path, loadtest: Path | None) -> None:
             assert node.roles_after_login("u00001", directory.password("u00001")) == []
             node.until_logged("RNACOS_LDAP_GROUP_BASE_DN is ou=teams")
         print("OpenLDAP: the variables of r-nacos work, and the log reports a wrong base")
+        with Node(binary, folder, manual | SHORT_TIMERS | {"RNACOS_LDAP_USER_DEFAULT_ROLE": "MANAGER"}) as node:
+            check_account_lookups(node, slapd)
+        print("OpenLDAP: a missing account loses its token until it returns")
         with Node(binary, folder, manual) as node:
             check_user_logins(node)
             print("OpenLDAP, as in the manual: users log in")

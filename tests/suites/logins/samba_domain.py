@@ -8,7 +8,7 @@ from pathlib import Path
 
 import testkit
 from directory import entry
-from node import Node, documented_settings
+from node import SHORT_TIMERS, Node, documented_settings
 
 DOMAIN = "DC=corp,DC=example,DC=com"
 GROUPS = f"OU=Groups,{DOMAIN}"
@@ -90,6 +90,21 @@ def check_user_logins(node: Node, roles: dict[str, list[str]]) -> None:
     node.hides(SECRET)
 
 
+def check_account_lookups(node: Node, authority: Path) -> None:
+    """A disabled or expired account loses its token without a login, and gets it back when that is undone."""
+    token = node.login_token("alone", SECRET)
+    modify = ["ldapmodify", "-x", "-H", f"ldaps://{testkit.HOST}", "-D", "Administrator@corp.example.com", "-w", SECRET]
+    for attribute, value, accepted in (
+        ("userAccountControl", DISABLED, False),
+        ("userAccountControl", NORMAL, True),
+        ("accountExpires", 132_000_000_000_000_000, False),
+        ("accountExpires", 0, True),
+    ):
+        change = f"dn: CN=alone,CN=Users,{DOMAIN}\nchangetype: modify\nreplace: {attribute}\n{attribute}: {value}\n"
+        testkit.execute(*modify, stdin=change, env=os.environ | {"LDAPTLS_CACERT": str(authority)})
+        node.until_token_is(token, accepted)
+
+
 def run(binary: Path, folder: Path) -> None:
     testkit.certificate(folder, "tls", f"DNS:dc1.corp.example.com,DNS:dc2.corp.example.com,IP:{testkit.HOST}", "ca")
     authority = folder / "ca.pem"
@@ -115,6 +130,10 @@ def run(binary: Path, folder: Path) -> None:
         with Node(binary, folder, second | more) as node:
             check_user_logins(node, {"ann": ["ROLE_ADMIN", "shop"], "bob": ["shop"], "alone": []})
         print(f"Samba, StartTLS: groups by their names, outside the base, and among {MANY} others")
+
+        with Node(binary, folder, second | SHORT_TIMERS | {"RNACOS_LDAP_USER_DEFAULT_ROLE": "MANAGER"}) as node:
+            check_account_lookups(node, authority)
+        print("Samba: a disabled or expired account loses its token until it is enabled")
 
         with Node(binary, folder, second | {"RNACOS_LDAP_USER_BASE_DN": f"OU=People,{DOMAIN}"}) as node:
             node.expect_login("ann", SECRET, 503)

@@ -632,6 +632,8 @@ export const server: Record<string, string> = {
   'the console and its API': '控制台及其 API',
   'the public entries of the AI registry': 'AI 注册中心的公开条目',
   'DNS lookups of instances': 'DNS 查询实例',
+  'the LDAP server finds none of the linked accounts, so rnacos does not revoke their access: check RNACOS_LDAP_USER_BASE_DN, RNACOS_LDAP_USER_FILTER and the permissions of the service account, or delete the users whose accounts no longer exist':
+    'LDAP 服务器中找不到任何已关联的账号，因此 rnacos 不会收回它们的访问权限：请检查 RNACOS_LDAP_USER_BASE_DN、RNACOS_LDAP_USER_FILTER 和服务账号的权限，或删除账号已不存在的用户',
   'administrator {} has a publicly known password, so anyone can log in as this user: change it in the console, or with `rnacos user reset-password {}`':
     '管理员 {1} 使用了众所周知的密码，任何人都能以该用户身份登录：请在控制台中修改密码，或执行 rnacos user reset-password {2}',
   'RNACOS_ENABLE_OPEN_API_AUTH is set on node {} and overrides the cluster-wide authentication setting: unset the variable and restart that node':

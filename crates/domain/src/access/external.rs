@@ -40,7 +40,7 @@ pub struct ExternalUser {
     pub groups_missing: bool,
     /// Time of the latest stored login, as Unix time in milliseconds; 0 before the first login.
     pub login_ms: i64,
-    /// Whether the LDAP server has reported the account as deleted or disabled since the last login. Requires
+    /// Whether the LDAP server has reported the account as deleted or disabled, and not as enabled since. Requires
     /// feature level 4.
     pub is_deactivated: bool,
 }

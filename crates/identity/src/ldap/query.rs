@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use futures_util::future::BoxFuture;
 use ldap3::{Scope, SearchEntry, SearchOptions, dn_escape, ldap_escape, parse_filter};
 use tokio::sync::Semaphore;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::connection::{
@@ -21,6 +21,7 @@ use super::connection::{
     describe_error, describe_result,
 };
 use super::groups::{ConfiguredGroups, MEMBER_OF};
+use super::lookup::{FoundAccounts, REQUEST_TIMEOUT, accounts_filter, find_accounts};
 use crate::SetupError;
 use client::http::{Tls, TlsFiles, first_successful_attempt};
 use domain::access::{Account, ExternalLogin, ExternalUser, LDAP_LOGIN_SOURCE};
@@ -151,6 +152,40 @@ impl LdapClient {
                 LdapQueryError::Unavailable(reason)
             }
         })
+    }
+
+    pub(super) fn has_service_account(&self) -> bool {
+        matches!(self.settings.login, LdapLogin::Search { .. })
+    }
+
+    /// Looks up accounts by their IDs, on the first server that responds for all of them.
+    pub(super) async fn look_up_accounts(&self, ids: &[String]) -> LdapCallResult<FoundAccounts> {
+        let LdapLogin::Search { filter, .. } = &self.settings.login else {
+            return Err("RNACOS_LDAP_BIND_DN is not set".to_owned());
+        };
+        let mut servers: Vec<_> = self.settings.urls.iter().collect();
+        servers.rotate_left(self.preferred_server.load(Ordering::Relaxed));
+
+        let mut failures = Vec::new();
+        for url in servers {
+            match self.look_up_on_server(url, filter, ids).await {
+                Ok(found) => return Ok(found),
+                Err(reason) => failures.push(format!("{url}: {reason}")),
+            }
+        }
+        Err(failures.join("; "))
+    }
+
+    async fn look_up_on_server(
+        &self,
+        url: &LdapUrl,
+        filter: &str,
+        ids: &[String],
+    ) -> LdapCallResult<FoundAccounts> {
+        let mut connection = Connection::open(url, self.settings.starttls, self.tls.as_ref()).await?;
+        let bound = timeout(REQUEST_TIMEOUT, self.bind_service_account(&mut connection)).await;
+        bound.map_err(|_| "request timed out".to_owned())??;
+        find_accounts(&mut connection, &self.settings.user_base, filter, ids).await
     }
 
     /// Queries the servers in order. If one does not respond within its part of the timeout, the next one is queried in
@@ -286,17 +321,7 @@ impl LdapClient {
         let Some(id) = id else {
             return Ok(LdapQueryResult::Refused);
         };
-        let is_guid = id.len() == 32 && id.bytes().all(|digit| digit.is_ascii_hexdigit());
-        let mut by_id = format!("({ENTRY_UUID}={})", ldap_escape(id));
-        if is_guid {
-            let bytes = id
-                .as_bytes()
-                .chunks(2)
-                .map(|pair| format!("\\{}", String::from_utf8_lossy(pair)));
-            by_id = format!("(|{by_id}({OBJECT_GUID}={}))", bytes.collect::<String>());
-        }
-        // Also apply the configured user filter, because it may exclude disabled accounts.
-        let filter = format!("(&{by_id}{})", wildcard_user_filter(filter));
+        let filter = accounts_filter(&[id], filter);
         let search = connection.ldap.search(
             &self.settings.user_base,
             Scope::Subtree,
@@ -418,16 +443,6 @@ fn name_attributes(pattern: &str) -> Vec<&str> {
         name.split([':', '~']).next().unwrap_or_default().trim()
     });
     names.collect()
-}
-
-/// Turns a user filter into one that matches any name.
-fn wildcard_user_filter(filter: &str) -> String {
-    let filter = filter.replace("%s", "*");
-    if filter.starts_with('(') {
-        filter
-    } else {
-        format!("({filter})")
-    }
 }
 
 /// Verifies a password by binding. `None` if the directory accepts it.

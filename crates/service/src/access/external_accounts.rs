@@ -8,6 +8,7 @@
 use std::collections::VecDeque;
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use identity::SetupError;
 use identity::ldap::{LdapAuthenticator, LdapOutcome};
@@ -15,6 +16,7 @@ use identity::oidc::OidcAuthenticator;
 use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 
+use super::account_lookups::log_account_status;
 use super::accounts::check_name;
 use super::login_history::LoginResult;
 use super::password_login::local_password_hash;
@@ -42,6 +44,8 @@ pub struct ExternalAuthenticator {
     /// External accounts that could not log in, because another user has their name.
     unlinked_accounts: Mutex<VecDeque<UnlinkedAccount>>,
     removed_accounts: RemovedAccounts,
+    /// Whether the last round of LDAP lookups on this node has found no account at all.
+    pub(super) finds_no_account: AtomicBool,
 }
 
 /// An external account that cannot log in, because another user has its name. An administrator can link the two.
@@ -78,6 +82,7 @@ impl ExternalAuthenticator {
                 .transpose()?,
             unlinked_accounts: Mutex::default(),
             removed_accounts: RemovedAccounts::default(),
+            finds_no_account: AtomicBool::new(false),
         })
     }
 
@@ -187,12 +192,15 @@ impl Access {
                 Ok(verdict @ (LdapOutcome::Refused | LdapOutcome::AccountRemoved)) => {
                     if let (LdapOutcome::AccountRemoved, Some(known)) = (verdict, &known) {
                         self.accounts.record_account_status(&known.account, None);
-                        self.external_auth.removed_accounts.record(RevealingLogin {
-                            account_id: Arc::clone(&known.account.id),
-                            user: user.to_owned(),
-                            password: settings::Secret::new(password.to_owned()),
-                            from,
-                        });
+                        log_account_status(user, true);
+                        if !ldap.has_service_account() {
+                            self.external_auth.removed_accounts.record(RevealingLogin {
+                                account_id: Arc::clone(&known.account.id),
+                                user: user.to_owned(),
+                                password: settings::Secret::new(password.to_owned()),
+                                from,
+                            });
+                        }
                     }
                     if is_new {
                         // Verify a dummy hash, to take as long as a wrong local password. Otherwise the timing would
@@ -235,7 +243,7 @@ impl Access {
             .await
         {
             Ok(LdapOutcome::Authenticated(_)) => {
-                tracing::info!(target: "rnacos::audit", user = login.user, "the LDAP server accepts this account again");
+                log_account_status(&login.user, false);
                 false
             }
             Ok(LdapOutcome::AccountRemoved | LdapOutcome::Unavailable) | Err(AccessDenied::NotStored) => true,
@@ -345,11 +353,15 @@ impl Access {
     }
 }
 
-/// Restores the LDAP accounts that the directory has hidden only temporarily. Runs until its task is stopped.
-pub async fn restore_hidden_accounts(access: Arc<Access>) {
+/// Keeps the status of linked LDAP accounts up to date. Runs until its task is stopped.
+pub async fn track_ldap_accounts(access: Arc<Access>) {
     let Some(ldap) = &access.external_auth.ldap else {
         return;
     };
+    if ldap.has_service_account() {
+        return access.look_up_accounts_periodically(ldap).await;
+    }
+
     let removed = &access.external_auth.removed_accounts;
     loop {
         for (login, end) in removed.take_due().await {

@@ -1,8 +1,7 @@
-//! LDAP accounts that the directory reports as deleted or disabled.
+//! LDAP accounts that a login has revealed as disabled, if there is no service account to look them up.
 //!
-//! Such an account loses its logins at once. But a directory also omits an entry while an access rule is wrong, or
-//! while a replica is being refilled, and running applications do not log in again for hours. So this node repeats the
-//! login that revealed the removal. If the directory accepts it, the account and its logins are valid again.
+//! Such an account loses its logins at once. But it may be enabled again, and running applications do not log in again
+//! for hours. So this node repeats that login. If the directory accepts it, the account and its logins are valid again.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -35,10 +34,6 @@ pub(super) struct RemovedAccounts(Mutex<BTreeMap<Arc<str>, (RevealingLogin, Inst
 
 impl RemovedAccounts {
     pub(super) fn record(&self, login: RevealingLogin) {
-        tracing::warn!(
-            target: "rnacos::audit", user = login.user,
-            "the LDAP server reports this account as deleted or disabled; its logins are no longer valid"
-        );
         self.repeat_until(login, clock::now() + RETRY_PERIOD);
     }
 

@@ -64,6 +64,7 @@ impl AccessNotices {
         };
         let administrators = self.access.public_passwords.administrators();
         notices.extend(administrators.iter().map(|name| public_password_notice(name)));
+        notices.extend(self.access.finds_no_ldap_account().then(no_ldap_account_notice));
         notices
     }
 
@@ -95,6 +96,17 @@ fn public_password_notice(name: &str) -> Notice {
             "administrator {name} has a publicly known password, so anyone can log in as this user: change it in the \
              console, or with `rnacos user reset-password {name}`"
         ),
+        is_problem: false,
+        is_node_specific: false,
+    }
+}
+
+fn no_ldap_account_notice() -> Notice {
+    Notice {
+        message: "the LDAP server finds none of the linked accounts, so rnacos does not revoke their access: check \
+                  RNACOS_LDAP_USER_BASE_DN, RNACOS_LDAP_USER_FILTER and the permissions of the service account, or delete \
+                  the users whose accounts no longer exist"
+            .to_owned(),
         is_problem: false,
         is_node_specific: false,
     }

@@ -17,6 +17,9 @@ pub const PASSWORD: &str = "secret of rnacos";
 /// Every bind to an entry with this password fails with result code 80, as if the password backend were unavailable.
 pub const UNAVAILABLE_BACKEND_PASSWORD: &str = "{SASL}";
 
+/// Every bind to an entry with this password fails as that of a disabled account in Active Directory.
+pub const DISABLED_PASSWORD: &str = "{DISABLED}";
+
 /// An LDAP entry: its DN, password and attributes.
 #[derive(Clone, Debug)]
 pub struct MockEntry {
@@ -159,6 +162,12 @@ fn bind(request: &[u8], shared: &MockLdapState) -> Vec<u8> {
     let (dn, password) = (decode_string(fields[1].1), decode_string(fields[2].1));
     let entries = shared.entries.lock().unwrap();
     let is_correct = |entry: &MockEntry| entry.dn == dn && entry.password == password;
+    if entries
+        .iter()
+        .any(|entry| entry.dn == dn && entry.password == DISABLED_PASSWORD)
+    {
+        return encode_result(0x61, 49, "AcceptSecurityContext error, data 533");
+    }
     let code = if password.is_empty() || entries.iter().any(is_correct) {
         0
     } else if entries
@@ -169,7 +178,7 @@ fn bind(request: &[u8], shared: &MockLdapState) -> Vec<u8> {
     } else {
         49
     };
-    encode_result(0x61, code)
+    encode_result(0x61, code, "")
 }
 
 fn search(request: &[u8], shared: &MockLdapState) -> Vec<Vec<u8>> {
@@ -212,7 +221,7 @@ fn search(request: &[u8], shared: &MockLdapState) -> Vec<Vec<u8>> {
         (false, true) => 32,
         _ => 0,
     };
-    responses.push(encode_result(0x65, code));
+    responses.push(encode_result(0x65, code, ""));
     responses
 }
 
@@ -289,13 +298,13 @@ fn has_member(group: &MockEntry, member: &str, all: &[MockEntry], steps: u8) -> 
     })
 }
 
-fn encode_result(kind: u8, code: u8) -> Vec<u8> {
+fn encode_result(kind: u8, code: u8, message: &str) -> Vec<u8> {
     encode_tlv(
         kind,
         &[
             encode_tlv(0x0a, &[code]),
             encode_tlv(0x04, b""),
-            encode_tlv(0x04, b""),
+            encode_tlv(0x04, message.as_bytes()),
         ]
         .concat(),
     )

@@ -1,0 +1,155 @@
+//! The leader periodically looks up every linked LDAP account by its ID, with the service account.
+//!
+//! An account that is missing or disabled loses its logins. It gets them back when a lookup finds it again, because a
+//! directory also omits an entry while an access rule is wrong, or while a replica is being refilled.
+
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use identity::ldap::{AccountState, LdapAuthenticator};
+
+use super::Access;
+use crate::base::error_mapping::unexpected_outcome_error;
+use crate::base::failure_log::FailureLog;
+use domain::access::{Directory, DirectoryEdit, ExternalLogin, ExternalUser, LDAP_LOGIN_SOURCE};
+use domain::state::{Command, Feature, Outcome};
+use domain::test_timers;
+use engine::clock;
+use engine::consensus::ProposeError;
+use engine::error::Result;
+
+/// Pause between two rounds of lookups.
+const LOOKUP_INTERVAL: Duration = Duration::from_mins(2);
+
+impl Access {
+    /// Whether this node is the leader, and its last round of lookups has found no account at all.
+    pub(crate) fn finds_no_ldap_account(&self) -> bool {
+        self.external_auth.finds_no_account.load(Relaxed) && self.log.consensus().status().leads()
+    }
+
+    /// Runs the rounds of lookups while this node is the leader. Never returns.
+    pub(super) async fn look_up_accounts_periodically(&self, ldap: &LdapAuthenticator) {
+        let failures = FailureLog::new("checking for deleted and disabled LDAP accounts");
+        loop {
+            tokio::time::sleep(test_timers::select(LOOKUP_INTERVAL, Duration::from_secs(1))).await;
+            let ids = linked_account_ids(&self.user_directory());
+            let leads = self.log.consensus().status().leads();
+            if leads && !ids.is_empty() && self.state.has_feature(Feature::AccessRevisions) {
+                failures.record_result(self.look_up_accounts(ldap, &ids).await);
+            } else {
+                self.external_auth.finds_no_account.store(false, Relaxed);
+            }
+        }
+    }
+
+    async fn look_up_accounts(
+        &self,
+        ldap: &LdapAuthenticator,
+        ids: &[String],
+    ) -> std::result::Result<(), String> {
+        let found = ldap.look_up_accounts(ids.to_vec()).await?;
+        self.external_auth
+            .finds_no_account
+            .store(found.is_empty(), Relaxed);
+        // A wrong base, filter or access rule is more likely than the deletion of all accounts.
+        if found.is_empty() {
+            return Ok(());
+        }
+
+        // A failure must not keep the remaining accounts from being revoked.
+        let mut result = Ok(());
+        for id in ids {
+            let is_deactivated = match found.get(id) {
+                None | Some(AccountState::Disabled) => true,
+                Some(AccountState::Enabled) => false,
+                Some(AccountState::Unknown) => continue,
+            };
+            if !self.log.consensus().status().leads() {
+                break;
+            }
+            result = result.and(self.store_account_status(id, is_deactivated).await);
+        }
+        result.map_err(|error| error.to_string())
+    }
+
+    async fn store_account_status(&self, id: &str, is_deactivated: bool) -> Result<()> {
+        let deadline = clock::now() + self.log.write_timeout();
+        loop {
+            let directory = self.user_directory();
+            let Some((user, edit)) = status_edit(&directory, id, is_deactivated) else {
+                return Ok(());
+            };
+
+            // IMPORTANT: the revision keeps the edit from recreating a deleted user, or from reverting newer roles.
+            let revision = Some(directory.revision());
+            let command = Command::Access(Box::new(edit));
+            let consensus = self.log.consensus();
+            match consensus
+                .propose_with_access_revision(None, revision, &command, deadline)
+                .await?
+            {
+                Outcome::AccessDone => {
+                    log_account_status(user, is_deactivated);
+                    return Ok(());
+                }
+                Outcome::AccessOutdated if clock::now() < deadline => {}
+                Outcome::AccessOutdated => return Err(ProposeError::Overloaded.into()),
+                other => return Err(unexpected_outcome_error(other)),
+            }
+        }
+    }
+}
+
+/// Logs that the LDAP account of a user has lost its logins, or has got them back.
+pub(super) fn log_account_status(user: &str, is_deactivated: bool) {
+    if is_deactivated {
+        tracing::warn!(
+            target: "rnacos::audit", user,
+            "the LDAP server reports this account as deleted or disabled; its logins are no longer valid"
+        );
+    } else {
+        tracing::info!(target: "rnacos::audit", user, "the LDAP server accepts this account again");
+    }
+}
+
+fn linked_account_ids(directory: &Directory) -> Vec<String> {
+    let linked = directory.users().filter_map(|(_, user)| user.external.as_ref());
+    linked
+        .filter(|external| &*external.account.source == LDAP_LOGIN_SOURCE)
+        .map(|external| external.account.id.to_string())
+        .collect()
+}
+
+/// The user of an account, and the edit that stores this status; `None` if there is nothing to change.
+fn status_edit<'d>(
+    directory: &'d Directory,
+    id: &str,
+    is_deactivated: bool,
+) -> Option<(&'d str, DirectoryEdit)> {
+    let name = directory.user_for_external_account(LDAP_LOGIN_SOURCE, id)?;
+    let user = directory.user(name)?;
+    let stored = user.external.as_deref()?;
+    if stored.is_deactivated == is_deactivated {
+        return None;
+    }
+
+    let edit = if is_deactivated {
+        DirectoryEdit::AccountStatus {
+            account: stored.account.clone(),
+            login_ms: None,
+        }
+    } else if user.locked {
+        // The state rejects the login of a locked user. The first round after an unlock stores it.
+        return None;
+    } else {
+        // Storing the last login again keeps its time and its roles.
+        DirectoryEdit::ExternalLogin(ExternalLogin {
+            user: name.as_ref().into(),
+            external: ExternalUser {
+                is_deactivated: false,
+                ..stored.clone()
+            },
+        })
+    };
+    Some((name, edit))
+}
