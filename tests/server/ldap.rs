@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use client::{AuthListKind, Client, Credentials, TlsFiles, Transport};
 use domain::access::PasswordHash;
 use engine::local_command::LocalCommand;
 use proto::nacos::config::ConfigQueryRequest;
@@ -495,5 +496,41 @@ async fn token_without_permissions_expires_soon_during_an_outage() {
 
     directory.stop().await;
     assert_eq!(placeholder_ttl("one").await, 10);
+    server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn list_of_roles_includes_members_from_groups() {
+    let accounts = [
+        ldap_account("ann", "one", "ops"),
+        ldap_account("bob", "two", "shop"),
+    ];
+    let directory = MockLdapServer::start_with_entries(&accounts).await;
+    let server = start_ldap_auth_server(&directory).await;
+    let admin = access_token_for(&server, "nacos").await;
+    login_token(&server, "ann", "one").await;
+    login_token(&server, "bob", "two").await;
+    let assigned = post_with_token(&server, "/nacos/v1/auth/roles", "role=shop&username=bob", &admin);
+    assigned.await.assert_ok();
+
+    let page = get_data(&server, "/nacos/v3/auth/role/list?pageNo=1&pageSize=9", &admin).await;
+    let expected = json!([
+        {"role": "ROLE_ADMIN", "username": "ann", "mapped": true},
+        {"role": "shop", "username": "bob"},
+        {"role": "ROLE_ADMIN", "username": "nacos"},
+    ]);
+    assert_eq!(page["pageItems"], expected);
+    let output = format!("{:?}", server.run_local_command(LocalCommand::Roles).await);
+    assert!(output.contains("ROLE_ADMIN ann"), "{output}");
+
+    // Imports and exports must not turn a mapped role into an assigned one.
+    let url = format!("http://{}", server.address());
+    let login = Credentials::Password("nacos".to_owned(), vec![PASSWORD.to_owned()]);
+    let transport = Transport::new(&url, login, &TlsFiles::default()).expect("a URL");
+    let copied = Client::new(transport)
+        .fetch_auth_list(AuthListKind::Roles)
+        .await
+        .expect("a list");
+    assert_eq!(copied, expected.as_array().expect("rows")[1..]);
     server.close().await;
 }

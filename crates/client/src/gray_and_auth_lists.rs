@@ -117,7 +117,8 @@ impl Client {
         }
     }
 
-    /// All rows of a list of users, roles or permissions.
+    /// All rows of a list of users, roles or permissions. Roles that are mapped from SSO or LDAP groups are omitted,
+    /// because a copy of such a row would keep the role after the user has left the group.
     ///
     /// # Errors
     /// The server does not have the list, rejects the request or does not respond.
@@ -142,6 +143,7 @@ impl Client {
                 break;
             }
         }
+        found.retain(|row| row["mapped"] != true);
         Ok(found)
     }
 }

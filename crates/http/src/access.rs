@@ -339,10 +339,14 @@ fn list_users(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn list_roles(call: Call<'_>) -> Result<HandlerOutput> {
     paginated_list_reply(call, |access, wanted, page| {
-        access
-            .accounts
-            .role_bindings(wanted, page)
-            .map(|(role, user)| json!({"role": role, "username": user}))
+        access.accounts.role_members(wanted, page).map(|member| {
+            // Rows of assigned roles have only the fields of Nacos.
+            if member.is_mapped {
+                json!({"role": member.role, "username": member.user, "mapped": true})
+            } else {
+                json!({"role": member.role, "username": member.user})
+            }
+        })
     })
 }
 
@@ -414,10 +418,10 @@ fn search_role_names(call: Call<'_>) -> Result<HandlerOutput> {
         .services
         .access
         .accounts
-        .role_bindings(&wanted, autocomplete_page_request())
+        .role_members(&wanted, autocomplete_page_request())
         .items
         .into_iter()
-        .map(|(role, _)| role)
+        .map(|member| member.role)
         .collect();
     names.sort_unstable();
     names.dedup();

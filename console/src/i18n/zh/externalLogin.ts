@@ -1,6 +1,7 @@
 /** SSO and LDAP logins. */
 export const company: Record<string, string> = {
   'External account linked': '关联企业账号',
+  'From a group': '来自用户组',
   'From groups: {{roles}}': '来自用户组：{{roles}}',
   'This user will log in with the SSO or LDAP account. The local password is deleted, so applications that use it are rejected.':
     '之后该用户使用企业账号登录。此处的密码会被删除，使用该密码的应用会被拒绝。',

@@ -28,9 +28,12 @@ const PAGES_MAX = 20;
 
 type Grant = { role: string; resource: string; action: string };
 
+/** `mapped` is set if the user has the role only through an SSO or LDAP group. */
+type Member = { role: string; username: string; mapped?: boolean };
+
 interface Role {
   name: string;
-  users: string[];
+  users: Member[];
   permissions: Grant[];
 }
 
@@ -58,13 +61,13 @@ async function allOf<Row>(path: string, part: string): Promise<{ rows: Row[]; is
 /** The server has one list of who has which role, and one of permissions. */
 async function rolesNamed(part: string): Promise<{ roles: Role[]; isWhole: boolean }> {
   const [given, granted] = await Promise.all([
-    allOf<{ role: string; username: string }>('v3/auth/role/list', part),
+    allOf<Member>('v3/auth/role/list', part),
     allOf<Grant>('v3/auth/permission/list', part),
   ]);
   const roles = new Map<string, Role>();
   const named = (name: string): Role =>
     roles.get(name) ?? roles.set(name, { name, users: [], permissions: [] }).get(name)!;
-  for (const { role, username } of given.rows) named(role).users.push(username);
+  for (const member of given.rows) named(member.role).users.push(member);
   for (const { role, resource, action } of granted.rows) named(role).permissions.push({ role, resource, action });
   return {
     roles: [...roles.values()].sort((one, other) => one.name.localeCompare(other.name)),
@@ -142,20 +145,21 @@ function RoleRow({ role: { name: role, users, permissions }, onAsk }: { role: Ro
     </button>
   );
   const isAdministrators = role === ADMINISTRATORS;
+  const revocation = ({ username, mapped }: Member): ReactNode => {
+    if (mapped) return <span className="second">{t('From a group')}</span>;
+    // Administrators who give up their own role could not undo that.
+    if (isAdministrators) return asking(t('Revoke…'), { what: 'dismiss', role, username });
+    return <RevokeAtOnce role={role} username={username} />;
+  };
   return (
     <tr>
       <th scope="row">{role}</th>
       <td>
         <Some
-          all={users.map(username => (
-            <li key={username}>
-              <Link to={`/access/effective?user=${encodeURIComponent(username)}`}>{username}</Link>
-              {/* Administrators who give up their own role could not undo that. */}
-              {isAdministrators ? (
-                asking(t('Revoke…'), { what: 'dismiss', role, username })
-              ) : (
-                <RevokeAtOnce role={role} username={username} />
-              )}
+          all={users.map(member => (
+            <li key={member.username}>
+              <Link to={`/access/effective?user=${encodeURIComponent(member.username)}`}>{member.username}</Link>
+              {revocation(member)}
             </li>
           ))}
         />

@@ -60,6 +60,17 @@ impl AccessFilter<'_> {
     }
 }
 
+/// A user who has a role.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RoleMember {
+    /// Name of the role.
+    pub role: String,
+    /// Name of the user.
+    pub user: String,
+    /// Whether the user has the role only through an SSO or LDAP group.
+    pub is_mapped: bool,
+}
+
 /// A permission of a role, as specified by a client.
 #[derive(Clone, Copy, Debug)]
 pub struct RolePermission<'a> {
@@ -309,14 +320,19 @@ impl Accounts {
         )
     }
 
-    /// A page of bindings, each a role and a user.
-    pub fn role_bindings(&self, wanted: &AccessFilter<'_>, page: PageRequest) -> Page<(String, String)> {
+    /// A page of the members of roles, ordered by user. It includes the roles that are mapped from groups.
+    pub fn role_members(&self, wanted: &AccessFilter<'_>, page: PageRequest) -> Page<RoleMember> {
         let directory = self.state.access_directory();
-        let is_wanted = |(role, user): &(&str, &str)| {
-            wanted.matches(wanted.role, role) && wanted.matches(wanted.user, user)
-        };
-        let owned = |(role, user): (&str, &str)| (role.to_owned(), user.to_owned());
-        paginate(page, directory.role_bindings().filter(is_wanted).map(owned))
+        let users = directory.users().map(|(name, _)| name);
+        let members = users
+            .filter(|user| wanted.matches(wanted.user, user))
+            .flat_map(|user| directory.user_roles(user).map(move |role| (role, user)))
+            .filter(|(role, _)| wanted.matches(wanted.role, role));
+        paginate(page, members).map(|(role, user)| RoleMember {
+            role: role.to_owned(),
+            user: user.to_owned(),
+            is_mapped: !directory.has_binding(user, role),
+        })
     }
 
     /// A page of permissions, each with role, resource and actions.

@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use serde_json::json;
 
-use super::accounts::{AccessChange, AccessFilter, ChangeEffect, RolePermission};
+use super::accounts::{AccessChange, AccessFilter, ChangeEffect, RoleMember, RolePermission};
 use super::password_login::local_password_hash;
 use super::{Access, ApiArea, Identity};
 use crate::base::caller::Caller;
@@ -77,8 +77,8 @@ impl Access {
             LocalCommand::PasswordHash { user } => return Ok(self.stored_password_hash(user).await),
             LocalCommand::Ticket => return Ok(vec![self.local_tokens.issue()]),
             LocalCommand::Users => return Ok(self.format_user_list()),
-            LocalCommand::Roles => return Ok(self.format_role_bindings(false)),
-            LocalCommand::RolesAsJson => return Ok(self.format_role_bindings(true)),
+            LocalCommand::Roles => return Ok(self.format_role_members(false)),
+            LocalCommand::RolesAsJson => return Ok(self.format_role_members(true)),
             LocalCommand::Permissions => return Ok(self.format_permissions(false)),
             LocalCommand::PermissionsAsJson => return Ok(self.format_permissions(true)),
         };
@@ -123,8 +123,8 @@ impl Access {
             }
             LocalCommand::Bind { role, .. } if role != ADMINISTRATOR_ROLE => {
                 let directory = self.state.access_directory();
-                let is_new = directory.users_with_role(role).next().is_none()
-                    && directory.role_permissions(role).next().is_none();
+                let has_members = directory.users().any(|(user, _)| directory.has_role(user, role));
+                let is_new = !has_members && directory.role_permissions(role).next().is_none();
                 is_new.then(|| new_role_warning(role))
             }
             _ => None,
@@ -151,13 +151,13 @@ impl Access {
             .await
     }
 
-    fn format_role_bindings(&self, is_json: bool) -> Vec<String> {
+    fn format_role_members(&self, is_json: bool) -> Vec<String> {
         let all = self
             .accounts
-            .role_bindings(&AccessFilter::default(), UNLIMITED_PAGE)
+            .role_members(&AccessFilter::default(), UNLIMITED_PAGE)
             .items
             .into_iter();
-        let line = |(role, user)| {
+        let line = |RoleMember { role, user, .. }| {
             if is_json {
                 json!({"role": role, "user": user}).to_string()
             } else {
