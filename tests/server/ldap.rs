@@ -446,7 +446,6 @@ async fn ldap_login_works_beside_an_assigned_administrator() {
         ("RNACOS_LDAP_USER_BASE_DN", BASE_DN),
     ];
     let test_server = TestServer::start_ready(&settings).await;
-    test_server.wait_for_feature_level("8").await;
     let hash = PasswordHash::from_password(PASSWORD).expect("a hash");
     let add = LocalCommand::AddUser {
         user: "ops".to_owned(),

@@ -8,7 +8,7 @@
 //! An empty state has no users and no rules, and would allow everything. So until the state is loaded, every area
 //! requires a login, and no credentials are valid except those of a local command.
 
-mod account_lookups;
+pub mod account_lookups;
 pub mod accounts;
 pub mod api_tokens;
 pub mod audit;

@@ -15,7 +15,8 @@ use crate::server::membership::repair;
 use crate::server::tasks::retention::RetentionTask;
 use crate::server::tasks::{backups, clock_watch, local_commands, offline_expiry, reclaim_space};
 use crate::service::access::Access;
-use crate::service::access::external_accounts::{ExternalAuthenticator, track_ldap_accounts};
+use crate::service::access::account_lookups;
+use crate::service::access::external_accounts::{ExternalAuthenticator, restore_enabled_accounts};
 use crate::service::ai::{self, AiRegistry};
 use crate::service::backup::Backups;
 use crate::service::base::node::ThisNode;
@@ -364,7 +365,8 @@ pub(crate) async fn start_service_tasks(
     stopping.spawn_until_shutdown(async move {
         logins.cluster_wide(&others).exchange_logouts_until_stored().await
     });
-    stopping.spawn_until_shutdown(track_ldap_accounts(Arc::clone(&services.access)));
+    stopping.spawn_until_shutdown(account_lookups::run(Arc::clone(&services.access)));
+    stopping.spawn_until_shutdown(restore_enabled_accounts(Arc::clone(&services.access)));
     stopping.spawn_until_shutdown(follow::loops::leader::run(Arc::clone(
         &services.migration.sync_dependencies,
     )));

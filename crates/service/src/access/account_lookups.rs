@@ -3,12 +3,14 @@
 //! An account that is missing or disabled loses its logins. It gets them back when a lookup finds it again, because a
 //! directory also omits an entry while an access rule is wrong, or while a replica is being refilled.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use identity::ldap::{AccountState, LdapAuthenticator};
 
 use super::Access;
+use super::external_accounts::log_account_status;
 use crate::base::error_mapping::unexpected_outcome_error;
 use crate::base::failure_log::FailureLog;
 use domain::access::{Directory, DirectoryEdit, ExternalLogin, ExternalUser, LDAP_LOGIN_SOURCE};
@@ -21,25 +23,29 @@ use engine::error::Result;
 /// Pause between two rounds of lookups.
 const LOOKUP_INTERVAL: Duration = Duration::from_mins(2);
 
+/// Runs the rounds of lookups while this node is the leader. Returns only if there is no LDAP service account.
+pub async fn run(access: Arc<Access>) {
+    let ldap = access.external_auth.ldap.as_ref();
+    let Some(ldap) = ldap.filter(|ldap| ldap.has_service_account()) else {
+        return;
+    };
+    let failures = FailureLog::new("checking for deleted and disabled LDAP accounts");
+    loop {
+        tokio::time::sleep(test_timers::select(LOOKUP_INTERVAL, Duration::from_secs(1))).await;
+        let ids = linked_account_ids(&access.user_directory());
+        let leads = access.log.consensus().status().leads();
+        if leads && !ids.is_empty() && access.state.has_feature(Feature::AccessRevisions) {
+            failures.record_result(access.look_up_accounts(ldap, &ids).await);
+        } else {
+            access.external_auth.finds_no_account.store(false, Relaxed);
+        }
+    }
+}
+
 impl Access {
     /// Whether this node is the leader, and its last round of lookups has found no account at all.
     pub(crate) fn finds_no_ldap_account(&self) -> bool {
         self.external_auth.finds_no_account.load(Relaxed) && self.log.consensus().status().leads()
-    }
-
-    /// Runs the rounds of lookups while this node is the leader. Never returns.
-    pub(super) async fn look_up_accounts_periodically(&self, ldap: &LdapAuthenticator) {
-        let failures = FailureLog::new("checking for deleted and disabled LDAP accounts");
-        loop {
-            tokio::time::sleep(test_timers::select(LOOKUP_INTERVAL, Duration::from_secs(1))).await;
-            let ids = linked_account_ids(&self.user_directory());
-            let leads = self.log.consensus().status().leads();
-            if leads && !ids.is_empty() && self.state.has_feature(Feature::AccessRevisions) {
-                failures.record_result(self.look_up_accounts(ldap, &ids).await);
-            } else {
-                self.external_auth.finds_no_account.store(false, Relaxed);
-            }
-        }
     }
 
     async fn look_up_accounts(
@@ -97,18 +103,6 @@ impl Access {
                 other => return Err(unexpected_outcome_error(other)),
             }
         }
-    }
-}
-
-/// Logs that the LDAP account of a user has lost its logins, or has got them back.
-pub(super) fn log_account_status(user: &str, is_deactivated: bool) {
-    if is_deactivated {
-        tracing::warn!(
-            target: "rnacos::audit", user,
-            "the LDAP server reports this account as deleted or disabled; its logins are no longer valid"
-        );
-    } else {
-        tracing::info!(target: "rnacos::audit", user, "the LDAP server accepts this account again");
     }
 }
 

@@ -16,7 +16,6 @@ use identity::oidc::OidcAuthenticator;
 use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 
-use super::account_lookups::log_account_status;
 use super::accounts::check_name;
 use super::login_history::LoginResult;
 use super::password_login::local_password_hash;
@@ -39,7 +38,7 @@ const LOGIN_RECORD_INTERVAL_MS: i64 = 3_600_000;
 /// Authenticates external accounts through LDAP and SSO.
 #[derive(Debug, Default)]
 pub struct ExternalAuthenticator {
-    ldap: Option<LdapAuthenticator>,
+    pub(super) ldap: Option<LdapAuthenticator>,
     pub(super) oidc: Option<OidcAuthenticator>,
     /// External accounts that could not log in, because another user has their name.
     unlinked_accounts: Mutex<VecDeque<UnlinkedAccount>>,
@@ -353,15 +352,12 @@ impl Access {
     }
 }
 
-/// Keeps the status of linked LDAP accounts up to date. Runs until its task is stopped.
-pub async fn track_ldap_accounts(access: Arc<Access>) {
-    let Some(ldap) = &access.external_auth.ldap else {
+/// Restores the LDAP accounts that are enabled again, if there is no service account. Runs until its task is stopped.
+pub async fn restore_enabled_accounts(access: Arc<Access>) {
+    let ldap = access.external_auth.ldap.as_ref();
+    let Some(ldap) = ldap.filter(|ldap| !ldap.has_service_account()) else {
         return;
     };
-    if ldap.has_service_account() {
-        return access.look_up_accounts_periodically(ldap).await;
-    }
-
     let removed = &access.external_auth.removed_accounts;
     loop {
         for (login, end) in removed.take_due().await {
@@ -369,6 +365,18 @@ pub async fn track_ldap_accounts(access: Arc<Access>) {
                 removed.repeat_until(login, end);
             }
         }
+    }
+}
+
+/// Logs that the LDAP account of a user has lost its logins, or has got them back.
+pub(super) fn log_account_status(user: &str, is_deactivated: bool) {
+    if is_deactivated {
+        tracing::warn!(
+            target: "rnacos::audit", user,
+            "the LDAP server reports this account as deleted or disabled; its logins are no longer valid"
+        );
+    } else {
+        tracing::info!(target: "rnacos::audit", user, "the LDAP server accepts this account again");
     }
 }
 
