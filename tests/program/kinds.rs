@@ -16,7 +16,8 @@ use domain::kinds::{
 };
 use domain::model::ConfigKey;
 use serde_json::json;
-use support::accounts::{assert_matches_fixture, create_user};
+use support::accounts::{assert_matches_fixture, create_user, login_form};
+use support::test_server::TestServer;
 use support::wait::wait_until;
 
 use sample_server::{FIRST_SAMPLE_VERSION, RequestResult, SampleObject, SampleServer};
@@ -301,9 +302,26 @@ async fn full_disk_rejects_writes_and_accepts_deletions() {
     site.server.close().await;
 }
 
+/// Stores the logout of a console session.
+async fn log_in_and_out(server: &TestServer) {
+    let login = server.post("/nacos/v3/auth/user/login", &login_form("nacos"));
+    let response = login.header("x-rnacos-console", 1).await.assert_ok();
+    let cookie = response
+        .header("set-cookie")
+        .and_then(|cookie| cookie.split(';').next());
+
+    let logout = server.delete("/nacos/v3/console/rnacos/session");
+    let logout = logout.header("x-rnacos-console", 1);
+    logout
+        .header("cookie", cookie.expect("a cookie"))
+        .await
+        .assert_ok();
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn backups_contain_declared_object_types() {
     let (site, mut table) = (server_with_samples().await, ResultTable::default());
+    log_in_and_out(&site.server).await;
     let dir = tempfile::tempdir().expect("a directory");
     for (way, flag, has_users, has_secrets) in [
         ("backup", "", true, true),
