@@ -36,7 +36,7 @@ fn main() -> ExitCode {
         StartupAction::Server(loaded) => serve(*loaded, run),
         StartupAction::Dev(loaded, dev) => {
             let code = serve(*loaded, async |_, program| {
-                run_dev(&dev, program).await.map(|()| ExitCode::SUCCESS)
+                Box::pin(run_dev(&dev, program)).await.map(|()| ExitCode::SUCCESS)
             });
             dev.delete_data_dir().map_or_else(report_failure, |()| code)
         }
