@@ -34,9 +34,9 @@ pub mod settings {
     #[cfg(feature = "cli")]
     pub use cli::invocation::{Action, ArgumentsError as Refusal, Invocation, from_process, read};
     pub use engine::settings::{
-        Access, Backups, CONTENT_BYTES_MAX, Cluster, Company, Config, Consistency, Dns, GRPC_PORT_OFFSET,
-        Guarded, HealthChecks, LogFormat, Mistake, Mistakes, Naming, Network, Operation, SETTINGS, Secret,
-        Setting, Settings, Storage, ValueSource, find,
+        Access, Backups, CONTENT_BYTES_MAX, Cluster, Company, Config, Consistency, Dns, Exposure,
+        GRPC_PORT_OFFSET, Guarded, HealthChecks, LogFormat, Mistake, Mistakes, Naming, Network, Operation,
+        SETTINGS, Secret, Setting, Settings, Storage, ValueSource, find,
     };
     // Alias for compatibility with version 0.1.
     #[doc(hidden)]

@@ -190,7 +190,7 @@ impl Access {
 
     /// Whether applications must log in even if the applied state has the switch off.
     fn always_requires_application_logins(&self) -> bool {
-        self.is_required_by_setting()
+        self.settings.requires_logins()
             || self.settings.exposure == Exposure::BySwitch
             || self.readiness.may_have_unapplied_switch()
     }

@@ -11,7 +11,7 @@ use crate::server::run_blocking;
 use crate::service::base::readiness::{OwnState, Readiness};
 use domain::state::Reader;
 use engine::cluster::NodeDescription;
-use engine::settings::{Exposure, Guarded, Settings, choice_required_message};
+use engine::settings::{Exposure, Settings, choice_required_message};
 
 const SWITCH_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -33,7 +33,7 @@ pub(crate) async fn of_initialized_node(settings: &Settings) -> anyhow::Result<E
 pub(super) fn check_new_member(settings: &Settings) -> anyhow::Result<()> {
     let cluster = &settings.cluster;
     let has_peers = cluster.join_address.is_some() || cluster.members.len() > 1;
-    let requires_logins = settings.access.applications == Some(Guarded::Always);
+    let requires_logins = settings.access.requires_logins();
     ensure!(
         !has_peers || !requires_logins || cluster.token.is_some(),
         TOKEN_REQUIRED_MESSAGE
@@ -75,8 +75,7 @@ pub(crate) async fn check_stored_state(
         bail!(choice_required_message(&problem));
     }
 
-    let requires_logins =
-        settings.access.applications == Some(Guarded::Always) || is_switched_on == Some(true);
+    let requires_logins = settings.access.requires_logins() || is_switched_on == Some(true);
     let membership = opened.recovered.configurations.last();
     let has_peers = membership.is_some_and(|(_, configuration)| configuration.members.len() > 1);
     ensure!(

@@ -86,9 +86,14 @@ pub enum ClientAuthentication {
 }
 
 impl Access {
+    /// Whether applications must log in, whatever the cluster-wide switch says.
+    pub fn requires_logins(&self) -> bool {
+        self.applications == Some(Guarded::Always)
+    }
+
     /// What these settings decide about client authentication.
     pub fn client_authentication(&self) -> ClientAuthentication {
-        if self.applications == Some(Guarded::Always) {
+        if self.requires_logins() {
             ClientAuthentication::Required
         } else {
             ClientAuthentication::BySwitch

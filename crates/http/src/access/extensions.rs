@@ -71,7 +71,7 @@ fn get_auth_required(call: Call<'_>) -> Result<HandlerOutput> {
     let access = &call.services.access;
     call.reply(AuthRequirementJson {
         required: access.requires_auth(ApiArea::Applications),
-        set_by_environment: access.is_required_by_setting(),
+        set_by_environment: access.settings.requires_logins(),
     })
 }
 

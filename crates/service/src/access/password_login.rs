@@ -10,7 +10,6 @@ use super::{Access, AccessDenied, ApiArea, Credentials, Identity};
 use domain::access::{Directory, PasswordHash};
 use engine::clock;
 use engine::error::{Error, Result};
-use engine::settings::Guarded;
 
 /// Placeholder token returned while applications need no authentication (nacos-protocol.md, "Authentication").
 const PLACEHOLDER_TOKEN: &str = "AUTH_DISABLED";
@@ -180,11 +179,6 @@ impl Access {
             Err(AccessDenied::NoUser) => Err(Error::Invalid("the current password is incorrect".to_owned())),
             Err(denied) => Err(denied.into()),
         }
-    }
-
-    /// True if this node's settings require logins, whatever the cluster-wide switch says.
-    pub fn is_required_by_setting(&self) -> bool {
-        self.settings.applications == Some(Guarded::Always)
     }
 }
 

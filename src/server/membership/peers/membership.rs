@@ -9,7 +9,6 @@ use domain::model::address::is_loopback;
 use engine::clock;
 use engine::cluster::{CallRejectionReason, CallReply, MembershipChange, PeerIdentity};
 use engine::consensus::{Handle, NodeStatus};
-use engine::settings::Guarded;
 
 /// Timeout for applying a membership change. When it expires, the result is unknown.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -161,8 +160,7 @@ impl AttachedRaftCore {
             return None;
         }
         let directory = self.reader.access_directory();
-        let requires_logins =
-            self.access.applications == Some(Guarded::Always) || directory.requires_authentication();
+        let requires_logins = self.access.requires_logins() || directory.requires_authentication();
         let is_extended = members.len() == 1 && !members.contains_key(&member.id);
         (requires_logins || (is_extended && directory.has_administrator())).then(|| {
             "this node stores user credentials or requires logins, and has no cluster token, so it rejects joining nodes: set the same \
