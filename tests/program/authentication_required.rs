@@ -8,6 +8,7 @@ mod node_states;
 
 use std::net::Ipv4Addr;
 use std::path::Path;
+use std::process::Command;
 
 use hickory_proto::op::ResponseCode;
 use tempfile::TempDir;
@@ -73,15 +74,20 @@ impl Site {
         self.directory.path()
     }
 
-    /// Starts the node, and requires authentication before anything else happens.
-    fn start(&self) -> Node {
+    /// A command with the environment of the node.
+    fn command(&self) -> Command {
         let mut command = operator_command(self.path());
         if self.requirement == Requirement::NacosVariable {
             command
                 .env("BASE_DIR", self.path())
                 .env("NACOS_AUTH_ENABLE", "true");
         }
-        let node = Node::start_with_command(command, self.http, &self.path().join("log")).ready();
+        command
+    }
+
+    /// Starts the node, and requires authentication before anything else happens.
+    fn start(&self) -> Node {
+        let node = Node::start_with_command(self.command(), self.http, &self.path().join("log")).ready();
         node.wait_for_feature_level();
         if self.requirement == Requirement::Switch {
             let switch = "/nacos/v3/console/rnacos/access/required?required=true&force=true";
@@ -98,7 +104,7 @@ impl Site {
 
     #[track_caller]
     fn run(&self, line: &str) -> String {
-        run_successfully(operator_command(self.path()).args(line.split(' ')))
+        run_successfully(self.command().args(line.split(' ')))
     }
 
     fn try_run(&self, line: &str) -> Result<String, String> {

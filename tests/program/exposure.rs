@@ -32,9 +32,9 @@ impl Addresses {
 }
 
 /// Runs `start` with each setting and each kind of address. `without_setting` has the outcomes for loopback and for
-/// other addresses.
-fn check(is_switched_on: bool, without_setting: [Outcome; 2], start: impl Fn(&str) -> Outcome) {
-    for addresses in [Loopback, PeerAddress, Image, NacosMode] {
+/// other addresses. The kinds of address run in parallel, because a restored node waits before it is ready.
+fn check(is_switched_on: bool, without_setting: [Outcome; 2], start: impl Fn(&str) -> Outcome + Sync) {
+    let check_settings = &|addresses: Addresses| {
         for setting in SETTINGS {
             let expected = match (setting, addresses) {
                 ("", Loopback) => without_setting[0],
@@ -45,7 +45,12 @@ fn check(is_switched_on: bool, without_setting: [Outcome; 2], start: impl Fn(&st
             let settings = format!("RNACOS_ENABLE_OPEN_API_AUTH={setting}\n{}", addresses.settings());
             assert_eq!(start(&settings), expected, "{setting:?} with {addresses:?}");
         }
-    }
+    };
+    std::thread::scope(|scope| {
+        for addresses in [Loopback, PeerAddress, Image, NacosMode] {
+            scope.spawn(move || check_settings(addresses));
+        }
+    });
 }
 
 /// Checks a copy of the data directory of `original` for each case.
@@ -66,7 +71,11 @@ fn check_restores(is_switched_on: bool, without_setting: [Outcome; 2]) {
     check(is_switched_on, without_setting, |settings| {
         let site = Site::new(settings);
         match site.run(&format!("restore {}", backup.display())) {
-            Ok(_) => site.outcome(),
+            Ok(report) => {
+                let outcome = site.outcome();
+                assert_eq!(report.contains("need no login"), outcome == Open, "{report}");
+                outcome
+            }
             Err(message) => {
                 assert!(!site.path().join("db").exists(), "{message}");
                 Outcome::from_refusal(&message)

@@ -161,7 +161,7 @@ fn restore_and_status_report_what_does_not_run() {
     );
 
     // The node advertises an address that is not loopback, and has no cluster token.
-    let settings = "RNACOS_BACKUP_DIR=file/backups\nRNACOS_RAFT_NODE_ADDR=192.0.2.1:9848\n";
+    let settings = "RNACOS_BACKUP_DIR=file/backups\nRNACOS_RAFT_NODE_ADDR=192.0.2.1:9848\nRNACOS_ENABLE_OPEN_API_AUTH=false\n";
     let node = Node::start_with_settings(dir, settings).ready();
     node.wait_for_log(0, "failed to create backup");
     let status = wait_until_blocking("a successful status", || {

@@ -181,7 +181,7 @@ fn password_stored_with_quotes_keeps_quotes() {
 }
 
 #[test]
-fn nacos_auth_variables_block_startup_only_for_new_clusters() {
+fn nacos_auth_variable_without_an_effect_starts_no_open_node() {
     let unpacked = unpack_release_fixture(OLD_RELEASE_COMMIT);
     let dir = unpacked.path().join("one");
     // The recorded node enables authentication with the rnacos setting, which would take precedence over the Nacos
@@ -194,25 +194,11 @@ fn nacos_auth_variables_block_startup_only_for_new_clusters() {
     let sentence = "NACOS_AUTH_ENABLE=true has no effect: set RNACOS_ENABLE_OPEN_API_AUTH=true";
     assert!(reason.contains(sentence), "{reason}");
 
-    for _ in 0..2 {
-        let (mut program, http) = server_command(&dir, &environment);
-        program.env("RUST_LOG", "warn");
-        let address = program
-            .get_envs()
-            .find(|(name, _)| *name == "RNACOS_RAFT_NODE_ADDR");
-        let address = address
-            .and_then(|(_, value)| value?.to_str())
-            .expect("an address")
-            .to_owned();
-        let node = Node::start_with_command(program, http, &dir.join("log")).ready();
-        let mut status = rnacos_command(&dir);
-        let status = status.args(["-e", "env1", "cluster", "status", "--at", &address]);
-        let status = run_and_capture_output(status).stdout;
-        let status = String::from_utf8(status).expect("text");
-        assert!(status.contains(sentence), "{status}");
-        node.stop();
-        assert!(read_log(&dir).contains(sentence));
-    }
+    let reason = start_expecting_error(&dir, &environment);
+    assert!(
+        reason.contains("Choose whether applications must log in"),
+        "{reason}"
+    );
 }
 
 #[test]

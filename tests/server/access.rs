@@ -513,7 +513,10 @@ async fn cluster_with_users_requires_token_to_join() {
     let server = server_with_auth().await;
     let node = Node::joining(2, &server);
     let dir = node.data_dir().join("deep").join("db");
-    let settings = [("RNACOS_DATA_DIR", dir.to_str().expect("a path"))];
+    let settings = [
+        ("RNACOS_DATA_DIR", dir.to_str().expect("a path")),
+        ("RNACOS_ENABLE_OPEN_API_AUTH", "false"),
+    ];
     let joined = node.try_start_with(&settings).await;
     let Err(rejection) = joined.map(drop) else {
         panic!("it has joined");

@@ -1,7 +1,7 @@
 //! Routes that take the address of an instance or a client accept every equivalent IP notation. URLs that the
 //! server generates keep the path prefix of a reverse proxy.
 
-use support::test_server::TestServer;
+use support::test_server::{OPEN_TO_OTHER_MACHINES, TestServer};
 
 const IPV6_LONG_FORM: &str = "%5Bfd00:0:0:0:0:0:0:A%5D";
 
@@ -42,7 +42,7 @@ async fn routes_find_instance_by_any_address_notation() {
 
 #[tokio::test]
 async fn beta_version_matches_client_in_any_address_notation() {
-    let server = TestServer::start_ready(&[]).await;
+    let server = TestServer::start_ready(&[OPEN_TO_OTHER_MACHINES]).await;
     let config = "/v1/cs/configs?dataId=a&group=g";
     server.post(config, "content=formal").await;
     for ips in ["fd00:0:0:0:0:0:0:a", "[FD00::A]"] {

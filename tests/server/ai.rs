@@ -346,7 +346,7 @@ async fn skill_description_comes_from_served_version() {
     assert_eq!(found().await["description"], "second");
     change("POST", "offline", "0.0.2").await;
     assert_eq!(found().await["description"], "first");
-    assert_eq!(found().await["source"], "http://x/nacos/registry/public");
+    assert_eq!(found().await["source"], "http://localhost/nacos/registry/public");
     server.close().await;
 }
 
@@ -684,7 +684,7 @@ async fn skills_are_found_by_keywords() {
     };
     let found = search("Folder tidies").await;
     assert_eq!(found["skills"][0]["name"], "tidy-up", "{found}");
-    assert_eq!(found["skills"][0]["source"], "http://x/registry/public");
+    assert_eq!(found["skills"][0]["source"], "http://localhost/registry/public");
     assert_eq!(search("tidy cars").await["skills"], json!([]));
     server.close().await;
 }

@@ -1,6 +1,6 @@
 //! Cross-site requests cannot write to a server that has authentication disabled.
 
-use support::test_server::TestServer;
+use support::test_server::{OPEN_TO_OTHER_MACHINES, TestServer};
 
 async fn publish(server: &TestServer, headers: &str) -> u16 {
     let target = "/nacos/v1/cs/configs?dataId=a&group=g&content=1";
@@ -13,7 +13,11 @@ async fn publish(server: &TestServer, headers: &str) -> u16 {
 
 #[tokio::test]
 async fn cross_site_writes_are_rejected() {
-    let server = TestServer::start_ready(&[("RNACOS_HTTP_ALLOWED_ORIGINS", "https://tools.example")]).await;
+    let server = TestServer::start_ready(&[
+        OPEN_TO_OTHER_MACHINES,
+        ("RNACOS_HTTP_ALLOWED_ORIGINS", "https://tools.example"),
+    ])
+    .await;
     for (headers, status) in [
         (
             "host: a:8848; origin: https://other.example; sec-fetch-site: cross-site",
@@ -54,7 +58,11 @@ async fn cross_site_writes_are_rejected() {
 
 #[tokio::test]
 async fn public_host_names_must_be_allowed() {
-    let server = TestServer::start_ready(&[("RNACOS_HTTP_ALLOWED_HOSTS", "nacos.example")]).await;
+    let server = TestServer::start_ready(&[
+        OPEN_TO_OTHER_MACHINES,
+        ("RNACOS_HTTP_ALLOWED_HOSTS", "nacos.example"),
+    ])
+    .await;
     for host in [
         "nacos.example:80",
         "localhost:8848",

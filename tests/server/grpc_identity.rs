@@ -359,7 +359,9 @@ async fn same_password_disturbs_no_application() {
 #[tokio::test(flavor = "multi_thread")]
 async fn same_password_ends_the_kept_logins_of_the_previous_one() {
     let server = server_with_auth().await;
-    server.wait_for_feature_level("8").await;
+    server
+        .wait_for_feature_level(&domain::state::FEATURE_LEVEL_MAX.to_string())
+        .await;
     let admin = access_token_for(&server, "nacos").await;
     let old = create_user(&server, &admin, "reader", "dev:*:*", "r").await;
     set_password(&server, &admin, "another-horse", "&keepTokens=true").await;
@@ -411,7 +413,6 @@ async fn suspended_client_appears_among_listeners_and_rejected_clients() {
 #[tokio::test(flavor = "multi_thread")]
 async fn login_from_before_the_first_administrator_counts_once_auth_is_enabled() {
     let server = TestServer::start_ready(&[]).await;
-    server.wait_for_feature_level("8").await;
     let hash = PasswordHash::from_password(PASSWORD).expect("a hash");
     let add_user = async |user: &str, role: &str| {
         let user = user.to_owned();

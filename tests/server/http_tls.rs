@@ -16,7 +16,7 @@ use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
-use support::certificates::{CertificateAuthority, CertificateFiles, CertificateSpec};
+use support::certificates::{CertificateAuthority, CertificateFiles, CertificateSpec, PLAINTEXT_ALLOWED};
 use support::grpc_client::{CallOutcome, Client, encode_grpc_frame};
 use support::http::exchange;
 use support::test_server::{CONSOLE_AUTH_DISABLED, TestServer};
@@ -98,7 +98,12 @@ async fn one_port_serves_tls_and_plaintext() {
 #[tokio::test(flavor = "multi_thread")]
 async fn client_certificate_is_required_if_configured() {
     let authorities = fixture_path("second.cert.pem").display().to_string();
-    let server = start_server(&[("RNACOS_TLS_CLIENT_CA_FILE", &authorities)]).await;
+    let server = start_server(&[
+        ("RNACOS_TLS_CLIENT_CA_FILE", &authorities),
+        PLAINTEXT_ALLOWED[0],
+        PLAINTEXT_ALLOWED[1],
+    ])
+    .await;
     assert_eq!(
         send_tls_request(&server, Some("second"))
             .await
@@ -140,6 +145,8 @@ async fn grpc_port_requires_client_certificate_for_any_server_name() {
         (certificate.0, &certificate.1),
         (key.0, &key.1),
         ("RNACOS_TLS_CLIENT_CA_FILE", &authorities),
+        PLAINTEXT_ALLOWED[0],
+        PLAINTEXT_ALLOWED[1],
     ])
     .await;
     for name in ["localhost", "rnacos"] {
@@ -181,6 +188,8 @@ async fn expiry_of_each_certificate_is_reported() {
             (certificate.0, &certificate.1),
             (key.0, &key.1),
             ("RNACOS_TLS_CLIENT_CA_FILE", &clients),
+            PLAINTEXT_ALLOWED[0],
+            PLAINTEXT_ALLOWED[1],
             CONSOLE_AUTH_DISABLED,
         ])
         .await;
@@ -282,6 +291,23 @@ fn invalid_tls_files_are_explained() {
         assert!(
             error.contains(expected) && error.contains("tests/fixtures/tls/"),
             "{error}"
+        );
+    }
+}
+
+#[test]
+fn client_ca_needs_a_decision_about_plaintext_on_both_ports() {
+    let base = [
+        ("RNACOS_GRPC_TLS_CERT_FILE", "server.pem"),
+        ("RNACOS_GRPC_TLS_KEY_FILE", "server.key"),
+        ("RNACOS_TLS_CLIENT_CA_FILE", "clients.pem"),
+    ];
+    let [grpc, http] = PLAINTEXT_ALLOWED;
+    for (given, missing) in [(grpc, http), (http, grpc)] {
+        let errors = engine::settings::Settings::with(&[&base[..], &[given]].concat()).expect_err("an error");
+        assert_eq!(
+            Vec::from_iter(errors.0.iter().map(|error| &error.name)),
+            [missing.0]
         );
     }
 }

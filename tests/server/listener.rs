@@ -10,7 +10,7 @@ use self::helpers::{
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use support::cluster::Node;
-use support::test_server::TestServer;
+use support::test_server::{OPEN_TO_OTHER_MACHINES, TestServer};
 use support::wait::wait_until;
 
 /// A long poll that misses the change times out with an empty result, so the test cannot pass by accident.
@@ -72,7 +72,7 @@ async fn every_namespace_spelling_is_accepted_and_echoed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn gray_versions_wake_only_matching_clients() {
-    let node = TestServer::start(&[]).await;
+    let node = TestServer::start(&[OPEN_TO_OTHER_MACHINES]).await;
     let client = Client::new(&node);
     client.publish("", "a", "1").await;
     let chosen = client.with_header("x-forwarded-for", "10.0.0.1");
@@ -183,7 +183,7 @@ async fn no_update_is_lost_under_concurrent_publishes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn listeners_and_their_configs_are_reported() {
-    let node = TestServer::start(&[]).await;
+    let node = TestServer::start(&[OPEN_TO_OTHER_MACHINES]).await;
     let client = Client::new(&node).with_header("x-forwarded-for", "10.0.0.7");
     client.publish("", "a", "1").await;
     let poll =

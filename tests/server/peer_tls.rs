@@ -1,9 +1,9 @@
-//! Nodes use TLS with each other, and plaintext with nodes that have no certificate yet. Neither client certificate
+//! Nodes use TLS with each other, also without a certificate. Neither client certificate
 //! settings nor a failed renewal partitions the cluster.
 
 use support::wait::wait_until;
 
-use support::certificates::{CertificateAuthority, CertificateFiles, CertificateSpec};
+use support::certificates::{CertificateAuthority, CertificateFiles, CertificateSpec, PLAINTEXT_ALLOWED};
 use support::cluster::Node;
 use support::test_server::{CONSOLE_AUTH_DISABLED, TestServer};
 use tempfile::TempDir;
@@ -72,30 +72,25 @@ async fn nodes_requiring_tls_form_cluster() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn certificates_are_rolled_out_node_by_node() {
-    let (_folder, files) = create_certificate(CertificateSpec::default());
-    let files = files.settings();
-    let without = Node::with_empty_data_dir(1)
+async fn node_without_a_certificate_generates_one() {
+    let first = Node::with_empty_data_dir(1)
         .try_start_with(&[CLUSTER_TOKEN_SETTING])
         .await
         .expect("a node");
-    let rejection = Node::joining(2, &without)
-        .try_start_with(&tls_settings(&files, "require"))
-        .await
-        .err();
-    let rejection = format!("{:#}", rejection.expect("joining in clear text fails"));
-    assert!(rejection.contains("does not accept TLS"), "{rejection}");
-    let with = Node::joining(2, &without)
-        .try_start_with(&tls_settings(&files, "prefer"))
-        .await;
-    let with = with.expect("it joins");
-    assert_replicates(&without, &with, "1").await;
-    wait_for_metric(&with, "rnacos_peer_clear_text{peer=\"1\"} 0").await;
-    let none = [CLUSTER_TOKEN_SETTING, ("RNACOS_PEER_TLS", "require")];
-    let none = Node::joining(3, &without).try_start_with(&none).await.err();
-    assert!(format!("{:#}", none.expect("an error")).contains("RNACOS_GRPC_TLS_CERT_FILE"));
-    with.stop().await;
-    without.stop().await;
+    let requiring = [CLUSTER_TOKEN_SETTING, ("RNACOS_PEER_TLS", "require")];
+    let second = Node::joining(2, &first).try_start_with(&requiring).await;
+    let second = second.expect("it joins");
+    assert_replicates(&first, &second, "1").await;
+    wait_for_metric(&first, "rnacos_peer_clear_text{peer=\"2\"} 0").await;
+
+    let plaintext = [CLUSTER_TOKEN_SETTING, ("RNACOS_PEER_TLS", "off")];
+    let third = Node::joining(3, &first).try_start_with(&plaintext).await;
+    let third = third.expect("it joins");
+    assert_replicates(&first, &third, "2").await;
+    wait_for_metric(&first, "rnacos_peer_clear_text{peer=\"3\"} 1").await;
+    for node in [third, second, first] {
+        node.stop().await;
+    }
 }
 
 /// Regardless of the node certificates, a CA certificate for clients does not partition the cluster.
@@ -128,6 +123,7 @@ async fn client_certificate_rules_do_not_apply_to_peers() {
             let files = files.settings();
             let mut settings = tls_settings(&files, mode);
             settings.push(("RNACOS_TLS_CLIENT_CA_FILE", &clients));
+            settings.extend(PLAINTEXT_ALLOWED);
             let one = Node::with_empty_data_dir(1)
                 .try_start_with(&settings)
                 .await

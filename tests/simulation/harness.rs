@@ -152,7 +152,7 @@ pub(crate) async fn exchange(connection: DuplexStream, mut request: Request<Byte
     *request.uri_mut() = format!("/nacos{}", request.uri()).parse().expect("a path");
     request
         .headers_mut()
-        .insert("host", "rnacos".parse().expect("a host"));
+        .insert("host", "localhost".parse().expect("a host"));
     let handshake = hyper::client::conn::http1::handshake(TokioIo::new(connection)).await;
     let (mut sender, connection) = handshake.expect("a connection");
     tokio::spawn(connection);

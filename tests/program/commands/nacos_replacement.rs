@@ -23,6 +23,7 @@ fn initial_data_is_imported_completely_and_only_once() {
             ("RNACOS_INIT_DATA", "dump.sql"),
             ("RNACOS_SDK_HOST", "127.0.0.1"),
             ("RNACOS_GRPC_PORT", "0"),
+            ("NACOS_AUTH_ENABLE", "false"),
             ("NACOS_CONSOLE_PORT", "0"),
             ("NACOS_APPLICATION_PORT", &port.to_string()),
             ("SERVER_SERVLET_CONTEXTPATH", "/registry"),

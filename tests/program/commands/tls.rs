@@ -35,9 +35,10 @@ fn cli_presents_client_certificate() {
     // Clients derive the gRPC port from the HTTP port.
     let port = ports::next_free_port();
     let ports = format!("RNACOS_HTTP_PORT={port}\nRNACOS_GRPC_PORT={}", port + 1000);
+    let plaintext = "RNACOS_HTTP_TLS_REQUIRED=false\nRNACOS_GRPC_TLS_REQUIRED=false";
     write_settings(
         dir,
-        &format!("{settings}RNACOS_TLS_CLIENT_CA_FILE={trusted}\n{ports}\n"),
+        &format!("{settings}RNACOS_TLS_CLIENT_CA_FILE={trusted}\n{plaintext}\n{ports}\n"),
     );
     let node = Node::start(dir, "env", port).ready();
     let url = format!("https://127.0.0.1:{port}");

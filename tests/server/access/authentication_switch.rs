@@ -1,4 +1,4 @@
-//! The cluster-wide authentication switch, beside nodes whose settings override it.
+//! The cluster-wide authentication switch, beside the settings of the nodes.
 
 use support::accounts::{PASSWORD, admin_token};
 use support::cluster::Node;
@@ -25,8 +25,8 @@ async fn wait_for_notice(server: &TestServer, admin: &str, text: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn switch_is_refused_while_a_node_would_stay_open() {
-    let first = TestServer::start_ready(&COMMON_SETTINGS).await;
+async fn switch_also_applies_to_a_node_that_does_not_record_its_clients() {
+    let first = TestServer::start_ready(&settings_with_auth("observe")).await;
     let admin = admin_token(&first).await;
     let joining = Node::joining(2, &first);
     let second = joining
@@ -40,30 +40,29 @@ async fn switch_is_refused_while_a_node_would_stay_open() {
         .token(&admin)
         .await;
     assert!(
-        refused.status == 400 && refused.body.contains("is set on node 2"),
+        refused.status == 400 && refused.body.contains("node 2 cannot tell"),
         "{refused:?}"
     );
     let forced = first.put(&format!("{SWITCH_PATH}?required=true&force=true"));
-    let forced = forced.token(&admin).await.assert_ok();
-    let warning = forced.header("x-rnacos-warning").expect("a warning");
-    assert!(warning.contains("is set on node 2"), "{warning}");
-    wait_for_notice(
-        &first,
-        &admin,
-        "node 2: client authentication is enabled for the cluster, but",
-    )
+    forced.token(&admin).await.assert_ok();
+    wait_until("the other node requires a login", async || {
+        second.get(CONFIG_PATH).await.status == 403
+    })
     .await;
     second.stop().await;
     first.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn setting_is_replaced_by_the_switch_without_opening_a_node() {
+async fn node_that_differs_is_reported_until_the_switch_closes_it() {
     let first = TestServer::start_ready(&settings_with_auth("true")).await;
     let admin = admin_token(&first).await;
     assert_eq!(first.get(CONFIG_PATH).await.status, 403);
     let joining = Node::joining(2, &first);
-    let second = joining.try_start_with(&COMMON_SETTINGS).await.expect("it joins");
+    let second = joining
+        .try_start_with(&settings_with_auth("observe"))
+        .await
+        .expect("it joins");
     wait_for_notice(
         &first,
         &admin,

@@ -10,6 +10,12 @@ use rcgen::{
 
 const DAY: Duration = Duration::from_secs(24 * 3_600);
 
+/// Settings with which a server that verifies client certificates also serves plaintext.
+pub const PLAINTEXT_ALLOWED: [(&str, &str); 2] = [
+    ("RNACOS_GRPC_TLS_REQUIRED", "false"),
+    ("RNACOS_HTTP_TLS_REQUIRED", "false"),
+];
+
 /// A certificate authority.
 pub struct CertificateAuthority {
     issuer: Issuer<'static, KeyPair>,

@@ -15,6 +15,9 @@ use tokio::net::TcpStream;
 /// With this setting, the routes of the console need no login.
 pub const CONSOLE_AUTH_DISABLED: (&str, &str) = ("RNACOS_ENABLE_CONSOLE_AUTH", "false");
 
+/// With this setting, a server is not a local node, so it accepts forwarding headers and any host name.
+pub const OPEN_TO_OTHER_MACHINES: (&str, &str) = ("RNACOS_ENABLE_OPEN_API_AUTH", "false");
+
 /// A server with its own data directory, and functions to send requests to it.
 pub struct TestServer {
     server: Server,

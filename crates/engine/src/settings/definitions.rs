@@ -774,7 +774,8 @@ pub const SETTINGS: &[Setting] = &[
         "password-policy",
         "default|none",
         "default",
-        "Policy for new passwords. `default`: at least 8 characters, and not one of ten well-known passwords.",
+        "Policy for new passwords. `default`: at least 8 characters, and not one of ten well-known passwords. \
+         `none` also lets an import create an administrator with a publicly known password.",
     ),
     define_setting(
         ACCESS_HELP_GROUP,

@@ -314,27 +314,17 @@ fn unsubstituted_variables_are_reported() {
 }
 
 #[test]
-fn listening_on_all_interfaces_adds_warning_to_printed_settings() {
-    let printed = |arguments: &[&str]| load_settings(arguments, &[], "").unwrap().printed;
-    let open = printed(&[]);
-    let conditional = "\n# warning: unless the cluster-wide switch requires a login, anyone who can reach";
-    assert!(open.contains(conditional), "{open}");
-    let observing = printed(&["--enable-open-api-auth", "observe"]);
-    assert!(
-        observing.contains("\n# warning: anyone who can reach"),
-        "{observing}"
-    );
-    assert!(!printed(&["--sdk-host", "10.0.0.1"]).contains("warning"));
-    // The output shows the computed defaults, not their descriptions.
-    assert!(open.contains("# RNACOS_GRPC_PORT: 9848 (default)\n"), "{open}");
-    assert!(
-        open.contains("# RNACOS_RAFT_AUTO_INIT: true (default)\n"),
-        "{open}"
-    );
-    assert!(
-        open.contains("# RNACOS_RAFT_NODE_ADDR: 127.0.0.1:9848 (default)\n"),
-        "{open}"
-    );
+fn printed_settings_show_computed_defaults() {
+    let printed = load_settings(&[], &[], "").unwrap().printed;
+    for line in [
+        "# RNACOS_SDK_HOST: 127.0.0.1 (default)\n",
+        "# RNACOS_GRPC_PORT: 9848 (default)\n",
+        "# RNACOS_RAFT_AUTO_INIT: true (default)\n",
+        "# RNACOS_RAFT_NODE_ADDR: 127.0.0.1:9848 (default)\n",
+    ] {
+        assert!(printed.contains(line), "{printed}");
+    }
+    assert!(!printed.contains("warning"), "{printed}");
 }
 
 #[test]

@@ -44,7 +44,7 @@ const LINGER_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum number of bytes read while lingering. A client that sends more gets a reset.
 const LINGER_BYTES_MAX: usize = 4 << 20;
 /// Dummy request passed to hyper in place of a rejected one. The handler detects the rejection through [`LongQuery`].
-const PLACEHOLDER_REQUEST: &[u8] = b"POST / HTTP/1.1\r\nhost: -\r\nconnection: close\r\n\r\n";
+const PLACEHOLDER_REQUEST: &[u8] = b"POST / HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n";
 
 /// Number of long request lines that are being read in this process.
 static LONG_LINES_IN_PROGRESS: AtomicUsize = AtomicUsize::new(0);

@@ -21,6 +21,11 @@ fn load(variables: &str, files: &[(&str, &str)]) -> LoadedSettings {
     .unwrap()
 }
 
+/// Loads the settings of a container that has chosen to require no logins.
+fn load_open(variables: &str, files: &[(&str, &str)]) -> LoadedSettings {
+    load(&format!("NACOS_AUTH_ENABLE=false {variables}"), files)
+}
+
 #[test]
 fn each_source_overrides_the_previous_ones() {
     let file = [(
@@ -71,7 +76,7 @@ fn default_console_port_yields_to_the_other_ports() {
 
 #[test]
 fn first_start_without_a_database_is_reported() {
-    let is_reported = |variables, files: &[_]| load(variables, files).printed.contains("starts empty");
+    let is_reported = |variables, files: &[_]| load_open(variables, files).printed.contains("starts empty");
     assert!(is_reported("", &[VOLUME]));
     assert!(!is_reported("RNACOS_INIT_DATA=none", &[VOLUME]));
     assert!(!is_reported("", &[VOLUME, ("FORMAT", "")]));
@@ -118,16 +123,11 @@ fn url_without_a_platform_is_used_only_in_cluster_mode() {
 
 #[test]
 fn unsafe_starts_are_refused_until_the_named_setting_is_added() {
-    let refusal = |variables: &str, files: &[_]| load(variables, files).settings.cluster.start_refusal;
+    let refusal = |variables: &str, files: &[_]| load_open(variables, files).settings.cluster.start_refusal;
     let derby = ("derby-data", "");
     let members = ("cluster.conf", "# nodes\na:8848\nb\n");
     for (variables, files, remedy) in [
         ("", &[][..], "RNACOS_REQUIRE_VOLUME=false"),
-        (
-            "NACOS_AUTH_TOKEN=a JAVA_OPT_EXT=-Dnacos.core.auth.enabled=false",
-            &[VOLUME],
-            "NACOS_AUTH_ENABLE=true",
-        ),
         (
             "JAVA_OPT_EXT=--spring.config.location=/a.properties",
             &[VOLUME],
@@ -158,16 +158,29 @@ fn unsafe_starts_are_refused_until_the_named_setting_is_added() {
 }
 
 #[test]
+fn token_key_is_no_choice_of_client_authentication() {
+    let refusal = |variables: &str| load(variables, &[VOLUME]).settings.cluster.start_refusal;
+    for variables in ["", "NACOS_AUTH_TOKEN=a"] {
+        assert!(
+            refusal(variables)
+                .unwrap()
+                .contains("NACOS_AUTH_ENABLE is not set")
+        );
+        assert_eq!(refusal(&format!("{variables} NACOS_AUTH_ENABLE=true")), None);
+    }
+}
+
+#[test]
 fn temporary_volume_is_refused_only_for_initial_data() {
     for mount in [
         "2 1 8:1 /pods/a/volumes/kubernetes.io~empty-dir/data /home/nacos/data rw - ext4 /dev/a rw",
         "2 1 0:9 / /home/nacos/data rw shared:1 - tmpfs tmpfs rw",
     ] {
         let files = [("mountinfo", mount)];
-        let empty = load("MODE=standalone", &files);
+        let empty = load_open("MODE=standalone", &files);
         assert!(empty.printed.contains("temporary volume"), "{}", empty.printed);
         assert_eq!(empty.settings.cluster.start_refusal, None);
-        let importing = load("MODE=standalone RNACOS_INIT_DATA=dump.sql", &files);
+        let importing = load_open("MODE=standalone RNACOS_INIT_DATA=dump.sql", &files);
         assert!(
             importing
                 .settings
@@ -216,23 +229,19 @@ fn dropped_protection_prevents_only_the_creation_of_a_cluster() {
         ),
         ("nacos.remote.peer.rpc.tls.enableTls=true", "RNACOS_PEER_TLS"),
         (
-            "nacos.plugin.auth.nacos.token.secret.key=a",
-            "RNACOS_ENABLE_OPEN_API_AUTH",
-        ),
-        (
             "nacos.plugin.datasource-dialect.type=postgresql",
             "RNACOS_INIT_DATA",
         ),
     ] {
         let file = ("application.properties", properties);
-        let new = load("MODE=standalone", &[VOLUME, file]).settings;
+        let new = load_open("MODE=standalone", &[VOLUME, file]).settings;
         assert!(
             new.cluster.start_refusal.unwrap().contains(remedy),
             "{properties}"
         );
 
-        let with_data = load("MODE=standalone", &[VOLUME, file, ("FORMAT", "")]);
-        let joining = load(
+        let with_data = load_open("MODE=standalone", &[VOLUME, file, ("FORMAT", "")]);
+        let joining = load_open(
             "RNACOS_RAFT_NODE_ID=2 RNACOS_RAFT_JOIN_ADDR=127.0.0.1:9849",
             &[VOLUME, file],
         );
@@ -251,7 +260,7 @@ fn dropped_protection_prevents_only_the_creation_of_a_cluster() {
 fn properties_without_an_effect_in_nacos_are_accepted() {
     let properties = "server.address=0.0.0.0\nnacos.remote.grpc.listen.ip=::\nserver.ssl.enabled=false\n\
         server.ssl.key-store=a.p12\nserver.ssl.client-auth=need\nnacos.remote.server.rpc.tls.mutualAuthEnable=true";
-    let settings = load(
+    let settings = load_open(
         "MODE=standalone",
         &[VOLUME, ("application.properties", properties)],
     )
@@ -261,7 +270,7 @@ fn properties_without_an_effect_in_nacos_are_accepted() {
         (None, Vec::new())
     );
 
-    let replaced = load(
+    let replaced = load_open(
         "MODE=standalone SERVER_ADDRESS=127.0.0.1 RNACOS_SDK_HOST=0.0.0.0",
         &[VOLUME],
     );
