@@ -90,6 +90,34 @@ async fn missing_or_disabled_account_loses_its_access_until_it_is_found_again() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn lookup_restores_a_disabled_login_only_if_it_has_seen_the_account_disabled() {
+    let directory = MockLdapServer::start_with_entries(&[account("ann")]).await;
+    let server = server_with_settings(&directory, &[]).await;
+    let ann = login_token(&server, "ann", "right").await;
+
+    // The service account may not read nsAccountLock.
+    let mut disabled = ldap_account("ann", DISABLED_PASSWORD, "ops");
+    set_accounts(&directory, &[disabled.clone()]);
+    let login = server.post("/nacos/v1/auth/login", "username=ann&password=right");
+    assert_eq!(login.header("x-rnacos-console", 1).await.status, 403);
+    wait_until("the token is rejected", async || {
+        !is_accepted(&server, &ann).await
+    })
+    .await;
+    wait_for_complete_round(&directory).await;
+    assert!(!is_accepted(&server, &ann).await);
+
+    disabled
+        .attributes
+        .push(("nsAccountLock".to_owned(), "true".to_owned()));
+    set_accounts(&directory, &[disabled]);
+    wait_for_complete_round(&directory).await;
+    set_accounts(&directory, &[account("ann")]);
+    wait_until("the token is accepted", async || is_accepted(&server, &ann).await).await;
+    server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn accounts_are_looked_up_in_several_searches() {
     let names: Vec<_> = (100..160).map(|number| format!("u{number}")).collect();
     let all: Vec<_> = names.iter().map(|name| account(name)).collect();

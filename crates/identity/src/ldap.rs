@@ -65,8 +65,10 @@ pub enum LdapOutcome {
     Authenticated(Box<str>),
     /// The credentials are invalid.
     Refused,
-    /// The LDAP server has just reported that the account previously known under this user name is deleted or disabled.
+    /// The LDAP server has just reported that the account previously known under this user name is missing.
     AccountRemoved,
+    /// The LDAP server has just rejected the login of that account, because it is disabled.
+    AccountDisabled,
     /// The LDAP server is unresponsive, and has never verified these credentials.
     Unavailable,
 }
@@ -131,14 +133,13 @@ impl LdapAuthenticator {
                 self.cache.lock().insert_valid(user, password, &id, clock::now());
                 Ok(LdapOutcome::Authenticated(id))
             }
-            Ok(rejection @ (LdapQueryResult::Refused | LdapQueryResult::AccountRemoved)) => {
+            Ok(rejection) => {
                 self.record_success();
                 self.cache.lock().insert_invalid(user, password, clock::now());
-                let is_gone = id.is_some() && rejection == LdapQueryResult::AccountRemoved;
-                Ok(if is_gone {
-                    LdapOutcome::AccountRemoved
-                } else {
-                    LdapOutcome::Refused
+                Ok(match (rejection, id) {
+                    (LdapQueryResult::AccountRemoved, Some(_)) => LdapOutcome::AccountRemoved,
+                    (LdapQueryResult::AccountDisabled, Some(_)) => LdapOutcome::AccountDisabled,
+                    _ => LdapOutcome::Refused,
                 })
             }
             Err(LdapQueryError::Busy) => Ok(self.fallback_outcome(user, password)),

@@ -337,6 +337,7 @@ impl OidcAuthenticator {
                 groups_missing: is_missing,
                 login_ms: clock::wall_ms(),
                 is_deactivated: false,
+                is_login_disabled: false,
             },
         })
     }

@@ -677,6 +677,9 @@ pub struct CompanyAnswer {
     /// Time of a login, ms since the epoch. Absent: the account is gone or disabled.
     #[prost(int64, optional, tag = "2")]
     pub login_ms: ::core::option::Option<i64>,
+    /// The directory has rejected a login as that of a disabled account. Level 9.
+    #[prost(bool, tag = "3")]
+    pub login_disabled: bool,
 }
 /// Links a user to an external account.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

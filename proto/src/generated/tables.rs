@@ -380,6 +380,9 @@ pub struct CompanyRow {
     /// The directory has since reported that the account is deleted or disabled. Level 4.
     #[prost(bool, tag = "5")]
     pub has_left: bool,
+    /// Only a rejected login has shown that the account is disabled. Level 9.
+    #[prost(bool, tag = "6")]
+    pub login_disabled: bool,
 }
 /// A setting of access control. Level 2.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -43,6 +43,9 @@ pub struct ExternalUser {
     /// Whether the LDAP server has reported the account as deleted or disabled, and not as enabled since. Requires
     /// feature level 4.
     pub is_deactivated: bool,
+    /// Whether the account is deactivated because of a rejected login, which no lookup has confirmed. Requires feature
+    /// level 9.
+    pub is_login_disabled: bool,
 }
 
 /// A login with an external account.
@@ -134,16 +137,38 @@ impl Directory {
         account: &Account,
         login_ms: Option<i64>,
     ) -> Result<Vec<DirectoryChange>, DirectoryError> {
+        self.update_external_user(account, |external| match login_ms {
+            Some(login_ms) => external.login_ms = external.login_ms.max(login_ms),
+            None => {
+                external.is_deactivated = true;
+                external.is_login_disabled = false;
+            }
+        })
+    }
+
+    /// Records that the directory has rejected a login as that of a disabled account.
+    pub(super) fn record_disabled_login(
+        &self,
+        account: &Account,
+    ) -> Result<Vec<DirectoryChange>, DirectoryError> {
+        self.update_external_user(account, |external| {
+            external.is_deactivated = true;
+            external.is_login_disabled = true;
+        })
+    }
+
+    fn update_external_user(
+        &self,
+        account: &Account,
+        update: impl FnOnce(&mut ExternalUser),
+    ) -> Result<Vec<DirectoryChange>, DirectoryError> {
         let name = self.user_for_external_account(&account.source, &account.id);
         let (name, before) = name
             .and_then(|name| self.user_with_name(name))
             .ok_or(DirectoryError::NoUser)?;
         let mut after = User::clone(before);
-        if let Some(company) = after.external.as_mut().map(Arc::make_mut) {
-            match login_ms {
-                Some(login_ms) => company.login_ms = company.login_ms.max(login_ms),
-                None => company.is_deactivated = true,
-            }
+        if let Some(external) = after.external.as_mut().map(Arc::make_mut) {
+            update(external);
         }
         Ok(vec![DirectoryChange::User(Arc::clone(name), Some(after))])
     }
@@ -169,6 +194,7 @@ impl Directory {
             groups_missing: false,
             login_ms: 0,
             is_deactivated: false,
+            is_login_disabled: false,
         };
         let after = User {
             password: PasswordHash::placeholder(),

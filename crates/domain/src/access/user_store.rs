@@ -160,6 +160,8 @@ pub enum DirectoryEdit {
         /// Login time, as Unix time in milliseconds; `None` if the account is deleted or disabled.
         login_ms: Option<i64>,
     },
+    /// Deactivates an account whose login the directory has rejected as disabled. Requires feature level 9.
+    LoginDisabled(Account),
     /// Locks or unlocks a user.
     LockUser {
         /// Name of the user to lock or unlock.
@@ -354,6 +356,7 @@ impl Directory {
             DirectoryEdit::AccountStatus { account, login_ms } => {
                 self.record_account_status(account, *login_ms)
             }
+            DirectoryEdit::LoginDisabled(account) => self.record_disabled_login(account),
             DirectoryEdit::Link { user, account } => self.link_external_account(user, account, index),
             DirectoryEdit::LockUser { user, locked } => self.lock_user(user, *locked, index),
             DirectoryEdit::LogOut { logout, now_s } => {

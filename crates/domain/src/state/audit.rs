@@ -490,6 +490,7 @@ fn describe_access_edit(edit: &DirectoryEdit, level: u32) -> Option<(Action, Str
         | DirectoryEdit::ChangeSecrets(_)
         | DirectoryEdit::PruneSecrets(_)
         | DirectoryEdit::LogOut { .. }
+        | DirectoryEdit::LoginDisabled(_)
         | DirectoryEdit::AccountStatus { .. } => return None,
     })
 }

@@ -347,6 +347,9 @@ impl Command {
     fn level_9_feature(&self) -> Option<Feature> {
         match self {
             Command::Access(edit) if matches!(**edit, DirectoryEdit::LogOut { .. }) => Some(Feature::Logouts),
+            Command::Access(edit) if matches!(**edit, DirectoryEdit::LoginDisabled(_)) => {
+                Some(Feature::DisabledLogins)
+            }
             _ => None,
         }
     }

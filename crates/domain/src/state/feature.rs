@@ -87,6 +87,7 @@ features! {
     ImportedAccounts = 9, "A repeated import can replace a password that an earlier import has set";
     BindingSwitch = 9, "The authentication switch applies to every node, whatever its settings";
     Logouts = 9, "The logout of a console session survives a restart";
+    DisabledLogins = 9, "An LDAP lookup that cannot see that an account is disabled does not restore its access";
 }
 
 impl Feature {

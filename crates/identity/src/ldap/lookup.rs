@@ -32,8 +32,10 @@ const ACCOUNT_LOCK: &str = "nsAccountLock";
 /// What the directory reports about an account that it has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AccountState {
-    /// Nothing shows that the account is disabled.
+    /// The flags of the account show that it is enabled.
     Enabled,
+    /// Nothing shows that the account is disabled. An attribute that the service account may not read looks the same.
+    Unmarked,
     /// The account is disabled or has expired.
     Disabled,
     /// The service account may not read whether the account is disabled.
@@ -121,7 +123,9 @@ fn account_state(entry: &Entry) -> AccountState {
 
     // Every user of Active Directory has both attributes.
     let is_active_directory = entry.id_from_attribute(OBJECT_GUID).is_some();
-    if is_active_directory && (flags.is_none() || expires.is_none()) {
+    if !is_active_directory {
+        AccountState::Unmarked
+    } else if flags.is_none() || expires.is_none() {
         AccountState::Unknown
     } else {
         AccountState::Enabled
@@ -144,12 +148,12 @@ mod tests {
 
     #[test]
     fn state_is_read_from_the_attributes_of_each_directory() {
-        use AccountState::{Disabled, Enabled, Unknown};
+        use AccountState::{Disabled, Enabled, Unknown, Unmarked};
         let guid = (OBJECT_GUID, "1");
         let normal = (USER_ACCOUNT_CONTROL, "512");
         let never = (ACCOUNT_EXPIRES, "9223372036854775807");
         for (attributes, expected) in [
-            (vec![(ENTRY_UUID, "1")], Enabled),
+            (vec![(ENTRY_UUID, "1")], Unmarked),
             (vec![(ENTRY_UUID, "1"), (ACCOUNT_LOCK, "TRUE")], Disabled),
             (vec![guid, normal, never], Enabled),
             (vec![guid, normal, (ACCOUNT_EXPIRES, "0")], Enabled),

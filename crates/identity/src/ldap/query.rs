@@ -52,8 +52,10 @@ pub(super) enum LdapQueryResult {
     Authenticated(ExternalLogin),
     /// The credentials are invalid.
     Refused,
-    /// The account previously known under this user name is deleted or disabled.
+    /// The account previously known under this user name is missing.
     AccountRemoved,
+    /// The directory has rejected the login, because the account is disabled.
+    AccountDisabled,
 }
 
 /// Reason why a query has no result.
@@ -396,6 +398,7 @@ impl LdapClient {
                 groups_missing: false,
                 login_ms: clock::wall_ms(),
                 is_deactivated: false,
+                is_login_disabled: false,
             },
         })
     }
@@ -466,7 +469,7 @@ async fn bind(
             .iter()
             .any(|text| bound.text.contains(text)) =>
         {
-            Ok(Some(LdapQueryResult::AccountRemoved))
+            Ok(Some(LdapQueryResult::AccountDisabled))
         }
         _ => Ok(Some(LdapQueryResult::Refused)),
     }

@@ -65,26 +65,22 @@ impl Access {
         // A failure must not keep the remaining accounts from being revoked.
         let mut result = Ok(());
         for id in ids {
-            let is_deactivated = match found.get(id) {
-                None | Some(AccountState::Disabled) => true,
-                Some(AccountState::Enabled) => false,
-                Some(AccountState::Unknown) => continue,
-            };
             if !self.log.consensus().status().leads() {
                 break;
             }
-            result = result.and(self.store_account_status(id, is_deactivated).await);
+            result = result.and(self.store_account_status(id, found.get(id).copied()).await);
         }
         result.map_err(|error| error.to_string())
     }
 
-    async fn store_account_status(&self, id: &str, is_deactivated: bool) -> Result<()> {
+    async fn store_account_status(&self, id: &str, found: Option<AccountState>) -> Result<()> {
         let deadline = clock::now() + self.log.write_timeout();
         loop {
             let directory = self.user_directory();
-            let Some((user, edit)) = status_edit(&directory, id, is_deactivated) else {
+            let Some((user, edit)) = status_edit(&directory, id, found) else {
                 return Ok(());
             };
+            let is_deactivated = matches!(edit, DirectoryEdit::AccountStatus { .. });
 
             // IMPORTANT: the revision keeps the edit from recreating a deleted user, or from reverting newer roles.
             let revision = Some(directory.revision());
@@ -114,18 +110,23 @@ fn linked_account_ids(directory: &Directory) -> Vec<String> {
         .collect()
 }
 
-/// The user of an account, and the edit that stores this status; `None` if there is nothing to change.
+/// The user of an account, and the edit that stores the result of its lookup; `None` if there is nothing to change.
 fn status_edit<'d>(
     directory: &'d Directory,
     id: &str,
-    is_deactivated: bool,
+    found: Option<AccountState>,
 ) -> Option<(&'d str, DirectoryEdit)> {
     let name = directory.user_for_external_account(LDAP_LOGIN_SOURCE, id)?;
     let user = directory.user(name)?;
     let stored = user.external.as_deref()?;
-    if stored.is_deactivated == is_deactivated {
-        return None;
-    }
+    let is_deactivated = match found {
+        None if !stored.is_deactivated => true,
+        Some(AccountState::Disabled) if !stored.is_deactivated || stored.is_login_disabled => true,
+        Some(AccountState::Enabled) if stored.is_deactivated => false,
+        // IMPORTANT: a lookup that has not seen the account disabled cannot tell that it is enabled again.
+        Some(AccountState::Unmarked) if stored.is_deactivated && !stored.is_login_disabled => false,
+        _ => return None,
+    };
 
     let edit = if is_deactivated {
         DirectoryEdit::AccountStatus {
@@ -141,6 +142,7 @@ fn status_edit<'d>(
             user: name.as_ref().into(),
             external: ExternalUser {
                 is_deactivated: false,
+                is_login_disabled: false,
                 ..stored.clone()
             },
         })

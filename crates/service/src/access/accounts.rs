@@ -399,12 +399,24 @@ impl Accounts {
     /// Stores the last login time of an external account, for later permission checks of proposals; `None`
     /// records that the account no longer exists. The login does not wait for this write.
     pub(super) fn record_account_status(&self, account: &Account, login_ms: Option<i64>) {
-        if !self.state.has_feature(Feature::AccountStatus) {
-            return;
+        if self.state.has_feature(Feature::AccountStatus) {
+            let account = account.clone();
+            self.store_in_background(DirectoryEdit::AccountStatus { account, login_ms });
         }
+    }
+
+    /// Stores that the directory has rejected a login as that of a disabled account. The login does not wait for this.
+    pub(super) fn record_disabled_login(&self, account: &Account) {
+        if self.state.has_feature(Feature::DisabledLogins) {
+            self.store_in_background(DirectoryEdit::LoginDisabled(account.clone()));
+        } else {
+            self.record_account_status(account, None);
+        }
+    }
+
+    fn store_in_background(&self, status: DirectoryEdit) {
         let log = self.log.clone();
-        let account = account.clone();
-        let command = Command::Access(Box::new(DirectoryEdit::AccountStatus { account, login_ms }));
+        let command = Command::Access(Box::new(status));
         self.stopping.spawn_until_shutdown(async move {
             let deadline = clock::now() + log.write_timeout();
             if let Err(error) = log.consensus().propose(command, deadline).await {

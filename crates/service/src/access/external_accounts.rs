@@ -188,9 +188,17 @@ impl Access {
             match ldap.check_credentials(user, password, id, enter).await {
                 Err(denied) => return Some(Err(denied)),
                 Ok(LdapOutcome::Unavailable) => return Some(Err(AccessDenied::ProviderUnavailable)),
-                Ok(verdict @ (LdapOutcome::Refused | LdapOutcome::AccountRemoved)) => {
-                    if let (LdapOutcome::AccountRemoved, Some(known)) = (verdict, &known) {
-                        self.accounts.record_account_status(&known.account, None);
+                Ok(
+                    verdict @ (LdapOutcome::Refused
+                    | LdapOutcome::AccountRemoved
+                    | LdapOutcome::AccountDisabled),
+                ) => {
+                    if let Some(known) = known.as_ref().filter(|_| verdict != LdapOutcome::Refused) {
+                        if verdict == LdapOutcome::AccountDisabled {
+                            self.accounts.record_disabled_login(&known.account);
+                        } else {
+                            self.accounts.record_account_status(&known.account, None);
+                        }
                         log_account_status(user, true);
                         if !ldap.has_service_account() {
                             self.external_auth.removed_accounts.record(RevealingLogin {
@@ -245,7 +253,8 @@ impl Access {
                 log_account_status(&login.user, false);
                 false
             }
-            Ok(LdapOutcome::AccountRemoved | LdapOutcome::Unavailable) | Err(AccessDenied::NotStored) => true,
+            Ok(LdapOutcome::AccountRemoved | LdapOutcome::AccountDisabled | LdapOutcome::Unavailable)
+            | Err(AccessDenied::NotStored) => true,
             Ok(LdapOutcome::Refused) | Err(_) => false,
         }
     }

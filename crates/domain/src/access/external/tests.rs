@@ -42,6 +42,7 @@ fn external_login_edit(user: &str, id: &str, roles: &[&str]) -> DirectoryEdit {
             groups_missing: false,
             login_ms: 5,
             is_deactivated: false,
+            is_login_disabled: false,
         },
     })
 }

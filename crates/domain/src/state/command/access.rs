@@ -29,6 +29,7 @@ pub(super) fn deleted_object_kind(edit: &DirectoryEdit) -> Option<StoredKind> {
     match edit {
         DirectoryEdit::DeleteUser(_)
         | DirectoryEdit::LockUser { locked: true, .. }
+        | DirectoryEdit::LoginDisabled(_)
         | DirectoryEdit::AccountStatus { login_ms: None, .. } => Some(StoredKind::User),
         DirectoryEdit::Unbind { .. } | DirectoryEdit::DeleteRole(_) => Some(StoredKind::Role),
         DirectoryEdit::Revoke { .. } => Some(StoredKind::Permission),
@@ -94,6 +95,12 @@ pub(super) fn to_wire(edit: &DirectoryEdit) -> wire::AccessEdit {
         DirectoryEdit::AccountStatus { account, login_ms } => Wire::CompanyAnswer(wire::CompanyAnswer {
             account: Some(account_to_wire(account)),
             login_ms: *login_ms,
+            login_disabled: false,
+        }),
+        DirectoryEdit::LoginDisabled(account) => Wire::CompanyAnswer(wire::CompanyAnswer {
+            account: Some(account_to_wire(account)),
+            login_ms: None,
+            login_disabled: true,
         }),
         DirectoryEdit::Link { user, account } => Wire::Link(wire::CompanyLink {
             user: user.to_string(),
@@ -180,6 +187,7 @@ fn external_login_from_wire(login: wire::CompanyLogin) -> Result<ExternalLogin, 
             groups_missing: login.lacks_groups,
             login_ms: login.now_ms,
             is_deactivated: false,
+            is_login_disabled: false,
         },
     })
 }
@@ -239,6 +247,9 @@ pub(super) fn from_wire(edit: wire::AccessEdit) -> Result<DirectoryEdit, Command
         }),
         Wire::ForgetSecrets(now_s) => DirectoryEdit::PruneSecrets(now_s),
         Wire::CompanyLogin(login) => DirectoryEdit::ExternalLogin(external_login_from_wire(login)?),
+        Wire::CompanyAnswer(response) if response.login_disabled => {
+            DirectoryEdit::LoginDisabled(account_from_wire(response.account)?)
+        }
         Wire::CompanyAnswer(response) => DirectoryEdit::AccountStatus {
             account: account_from_wire(response.account)?,
             login_ms: response.login_ms,
@@ -369,6 +380,7 @@ mod tests {
                     groups_missing: true,
                     login_ms: 12,
                     is_deactivated: false,
+                    is_login_disabled: false,
                 },
             }),
             DirectoryEdit::Link {

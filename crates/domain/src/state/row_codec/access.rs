@@ -109,6 +109,7 @@ fn user_row(user: &User) -> Bytes {
         lacks_groups: company.groups_missing,
         login_ms: company.login_ms,
         has_left: company.is_deactivated,
+        login_disabled: company.is_login_disabled,
     });
     let row = wire::UserRow {
         password: user.password.expose().into(),
@@ -129,6 +130,7 @@ fn read_user(row: Bytes) -> Result<User, RowError> {
             groups_missing: external.lacks_groups,
             login_ms: external.login_ms,
             is_deactivated: external.has_left,
+            is_login_disabled: external.login_disabled,
         })),
         None => None,
     };

@@ -317,6 +317,7 @@ fn external_roles_expire_after_30_days_or_on_deactivation() {
             groups_missing: false,
             login_ms: 1,
             is_deactivated: false,
+            is_login_disabled: false,
         },
     });
     let answer = |login_ms| AccessEdit::AccountStatus {
