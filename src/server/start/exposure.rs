@@ -19,6 +19,9 @@ const TOKEN_REQUIRED_MESSAGE: &str = "a cluster of several nodes that requires l
      any user of this machine could otherwise add a node and read all data: stop all nodes, set the same \
      RNACOS_CLUSTER_TOKEN on each, and start them again";
 
+const ROLLOUT_HINT: &str = "If running applications do not log in yet, `true` cuts them off. Set \
+     RNACOS_ENABLE_OPEN_API_AUTH=observe instead, and then follow docs/guides/authentication-rollout.md";
+
 /// The exposure of a node whose data directory is initialized.
 pub(crate) async fn of_initialized_node(settings: &Settings) -> anyhow::Result<Exposure> {
     let dir = settings.storage.dir.clone();
@@ -48,7 +51,7 @@ pub(super) fn check_new_member(settings: &Settings) -> anyhow::Result<()> {
 pub(crate) fn after_joining(settings: &Settings, member: &NodeDescription) -> Result<Exposure, String> {
     match Exposure::of(settings, member.is_local) {
         Exposure::BySwitch if member.is_switched_on != Some(true) => {
-            let problem = "this node cannot join the cluster, because it would serve other machines, and the authentication switch is not on";
+            let problem = "this node cannot join the cluster, because it would serve other machines, and the member does not report that the authentication switch is on";
             Err(choice_required_message(problem))
         }
         exposure => Ok(exposure),
@@ -71,7 +74,7 @@ pub(crate) async fn check_stored_state(
              other machines may depend on it",
             settings.storage.dir.display()
         );
-        bail!(choice_required_message(&problem));
+        bail!("{}\n{ROLLOUT_HINT}", choice_required_message(&problem));
     }
 
     let requires_logins = settings.access.requires_logins() || is_switched_on == Some(true);

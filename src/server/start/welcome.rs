@@ -41,6 +41,17 @@ fn log_setup_code(access: &Access, url: &str) {
     );
 }
 
+pub(super) fn log_if_switch_overrides_setting(access: &Access) {
+    let is_open_by_setting =
+        access.settings.exposure == Exposure::BySetting && !access.settings.requires_logins();
+    if is_open_by_setting && access.requires_auth(ApiArea::Applications) {
+        tracing::info!(
+            "applications must log in although RNACOS_ENABLE_OPEN_API_AUTH is not true, because the authentication \
+             switch is on (docs/guides/client-authentication.md)"
+        );
+    }
+}
+
 pub(super) fn log_who_is_served(access: &Access) {
     let describe = |area| {
         if access.requires_auth(area) {

@@ -218,6 +218,7 @@ export const access: Record<string, string> = {
   'Granted {{user}} read access to {{place}}.': '已授予 {{user}} 对 {{place}} 的读权限。',
   'Granted {{user}} read and write access to {{place}}.': '已授予 {{user}} 对 {{place}} 的读写权限。',
   'Added the permission to role {{role}}.': '已为角色 {{role}} 添加权限。',
+  'Disable it although a node does not respond': '即使有节点没有响应也关闭',
   'Enable it although a node did not report its clients': '即使有节点未上报客户端，也要开启',
   'A local password unlinks this SSO or LDAP account, and removes the roles from its groups.':
     '设置本地密码会解除与该 SSO 或 LDAP 账号的关联，并移除来自其用户组的角色。',

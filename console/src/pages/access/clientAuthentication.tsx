@@ -162,6 +162,12 @@ export function ClientAuthentication() {
                     : t('Also reject the clients on this list')}
                 </label>
               )}
+              {found.required && found.silent.length > 0 && (
+                <label className="pick">
+                  <input type="checkbox" name="force" />
+                  {t('Disable it although a node does not respond')}
+                </label>
+              )}
             </FormDialog>
           )}
         </>

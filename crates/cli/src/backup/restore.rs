@@ -66,6 +66,10 @@ pub(crate) async fn restore(command: &RestoreCommand, settings: &Settings) -> Co
         report.push_str(
             "\nThe node serves only this machine, unless it is started with RNACOS_ENABLE_OPEN_API_AUTH",
         );
+    } else if exposure == Exposure::BySwitch {
+        report.push_str(
+            "\nThe node serves other machines and requires logins, because the authentication switch is on in this backup",
+        );
     } else if !counts.is_authentication_switched_on && !settings.access.requires_logins() {
         report.push_str(
             "\nApplications need no login, because the authentication switch is off in this backup. To require one, \
