@@ -30,6 +30,6 @@ test('a service shows its DNS name, and the list marks those without one', async
   await at.server.register('pay.default_group', '10.9.0.2');
   await go(page, 'service/public/DEFAULT_GROUP/pay.default_group');
   await page.getByText('This is not a valid host name').waitFor();
-  await page.getByText('Its short name resolves to another service.').waitFor();
+  await page.getByText('Its short name also matches another service.').waitFor();
   assert.deepEqual(wrong, []);
 });
