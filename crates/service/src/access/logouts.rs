@@ -18,10 +18,7 @@ use engine::error::Result;
 /// Interval at which a node polls its peers for unstored logouts, in case it missed any during a restart or partition.
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Initial polling interval, used until a peer responds, such as after startup.
-const INITIAL_POLL_INTERVAL: Duration = Duration::from_secs(2);
-
-/// Interval at which a node checks whether it can store its unstored logouts.
+/// Interval at which a node checks whether it can store its unstored logouts, and polls until a peer responds.
 const STORE_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 impl ClusterAccess<'_> {
@@ -50,16 +47,10 @@ impl ClusterAccess<'_> {
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
     pub async fn exchange_logouts_until_stored(&self) {
-        let mut pause = INITIAL_POLL_INTERVAL;
         let mut next_poll = clock::now();
         while !self.access.can_store_logouts() {
-            if next_poll <= clock::now() {
-                pause = if self.fetch_unstored_logouts().await {
-                    POLL_INTERVAL
-                } else {
-                    (2 * pause).min(POLL_INTERVAL)
-                };
-                next_poll = clock::now() + pause;
+            if next_poll <= clock::now() && self.fetch_unstored_logouts().await {
+                next_poll = clock::now() + POLL_INTERVAL;
             }
             tokio::time::sleep(STORE_CHECK_INTERVAL).await;
         }
