@@ -51,7 +51,8 @@ pub(super) fn check_new_member(settings: &Settings) -> anyhow::Result<()> {
 pub(crate) fn after_joining(settings: &Settings, member: &NodeDescription) -> Result<Exposure, String> {
     match Exposure::of(settings, member.is_local) {
         Exposure::BySwitch if member.is_switched_on != Some(true) => {
-            let problem = "this node cannot join the cluster, because it would serve other machines, and the member does not report that the authentication switch is on";
+            let problem = "this node cannot join the cluster, because it would serve other machines, and the \
+                 member does not report that the authentication switch is on";
             Err(choice_required_message(problem))
         }
         exposure => Ok(exposure),

@@ -1,4 +1,4 @@
-//! What the data directory of a starting node says about the cluster, before the node has contacted a peer.
+//! Reads the cluster state in the data directory of a starting node, before the node has contacted a peer.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -53,7 +53,8 @@ fn last_switch_change(log: &LogReader, applied: Index, last: Index) -> anyhow::R
         for entry in log.entries(position.next()..last.next(), BATCH_BYTES_MAX)? {
             position = entry.index();
             if entry.kind == EntryKind::Command
-                && let Ok(Command::Access(edit)) = Envelope::decode(&entry.payload).and_then(|it| it.command)
+                && let Ok(Command::Access(edit)) =
+                    Envelope::decode(&entry.payload).and_then(|envelope| envelope.command)
                 && let DirectoryEdit::RequireLogins(is_required) = *edit
             {
                 found = Some(is_required);

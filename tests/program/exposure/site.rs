@@ -21,7 +21,7 @@ pub(super) const SWITCH: &str = "/nacos/v3/console/rnacos/access/required";
 /// Names a binary of version 0.8. Without it, this version stands in, held at the feature level of 0.8.
 const PREVIOUS_BINARY_VARIABLE: &str = "PREVIOUS_BINARY";
 
-/// What another machine gets.
+/// The response to another machine.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Outcome {
     /// The node does not start, and asks for the choice.

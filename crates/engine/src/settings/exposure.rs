@@ -14,7 +14,7 @@ pub(super) const IMAGE_VARIABLE: &str = "RNACOS_CONTAINER_IMAGE";
 /// Whom a node serves, and on what grounds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exposure {
-    /// Only this machine, because no choice was made.
+    /// Only this machine, because the operator has not chosen.
     Local,
     /// Any machine, because `RNACOS_ENABLE_OPEN_API_AUTH` is set.
     BySetting,
@@ -55,7 +55,11 @@ impl Settings {
         if network.host.is_unspecified() {
             network.host = loopback;
         }
-        if let Some(console) = network.console.as_mut().filter(|it| it.ip().is_unspecified()) {
+        if let Some(console) = network
+            .console
+            .as_mut()
+            .filter(|console| console.ip().is_unspecified())
+        {
             console.set_ip(loopback);
         }
     }
@@ -101,8 +105,8 @@ pub(super) fn find_nonlocal_reason(
 
     let listen_hosts = [
         ("RNACOS_SDK_HOST", Some(network.host)),
-        ("RNACOS_CONSOLE_HOST", network.console.map(|it| it.ip())),
-        ("RNACOS_DNS_HOST", dns.map(|it| it.address.ip())),
+        ("RNACOS_CONSOLE_HOST", network.console.map(|console| console.ip())),
+        ("RNACOS_DNS_HOST", dns.map(|dns| dns.address.ip())),
     ];
     let listen_hosts = listen_hosts.into_iter().filter(|(name, _)| sources.is_set(name));
     let listen_hosts = listen_hosts.filter_map(|(name, host)| Some((name, host?.to_string())));
@@ -111,13 +115,13 @@ pub(super) fn find_nonlocal_reason(
     let join = cluster
         .join_address
         .iter()
-        .map(|it| ("RNACOS_RAFT_JOIN_ADDR", it));
-    let members = cluster.members.iter().map(|it| ("RNACOS_RAFT_MEMBERS", it));
+        .map(|peer| ("RNACOS_RAFT_JOIN_ADDR", peer));
+    let members = cluster.members.iter().map(|peer| ("RNACOS_RAFT_MEMBERS", peer));
     let peers = own.into_iter().chain(join).chain(members);
     let peers = peers.map(|(name, peer)| (name, peer.clone()));
 
     let (name, found) = listen_hosts
         .chain(peers)
-        .find(|(_, it)| !address::is_loopback(it))?;
+        .find(|(_, host)| !address::is_loopback(host))?;
     Some(format!("{name} has the address {found}"))
 }

@@ -29,7 +29,7 @@ const MS_FROM_1601_TO_1970: i64 = 11_644_473_600_000;
 /// `true` for a disabled account in 389 Directory Server.
 const ACCOUNT_LOCK: &str = "nsAccountLock";
 
-/// What the directory reports about an account that it has.
+/// The state of an account that the directory has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AccountState {
     /// The flags of the account show that it is enabled.

@@ -27,7 +27,7 @@ const REVOKED_REASON: &str =
 const LEFT_OUT_REASON: &str =
     "not imported because it belongs to an administrator with a publicly known password";
 
-/// What the users, roles and permissions of one import need to know about each other.
+/// State that the users, roles and permissions of one import share.
 #[derive(Debug, Default)]
 pub struct AccountImportState {
     /// The users that a dry run would have written.
