@@ -36,9 +36,13 @@ pub(crate) async fn of_initialized_node(settings: &Settings) -> anyhow::Result<E
 pub(super) fn check_new_member(settings: &Settings) -> anyhow::Result<()> {
     let cluster = &settings.cluster;
     let has_peers = cluster.join_address.is_some() || cluster.members.len() > 1;
-    let requires_logins = settings.access.requires_logins();
+    check_cluster_token(settings, has_peers, false)
+}
+
+fn check_cluster_token(settings: &Settings, has_peers: bool, is_switched_on: bool) -> anyhow::Result<()> {
+    let requires_logins = settings.access.requires_logins() || is_switched_on;
     ensure!(
-        !has_peers || !requires_logins || cluster.token.is_some(),
+        !has_peers || !requires_logins || settings.cluster.token.is_some(),
         TOKEN_REQUIRED_MESSAGE
     );
     Ok(())
@@ -78,13 +82,9 @@ pub(crate) async fn check_stored_state(
         bail!("{}\n{ROLLOUT_HINT}", choice_required_message(&problem));
     }
 
-    let requires_logins = settings.access.requires_logins() || is_switched_on == Some(true);
     let membership = opened.recovered.configurations.last();
     let has_peers = membership.is_some_and(|(_, configuration)| configuration.members.len() > 1);
-    ensure!(
-        !has_peers || !requires_logins || settings.cluster.token.is_some(),
-        TOKEN_REQUIRED_MESSAGE
-    );
+    check_cluster_token(settings, has_peers, is_switched_on == Some(true))?;
 
     let dir = settings.storage.dir.clone();
     Ok(run_blocking(move || Marker::Local.set(&dir, exposure == Exposure::Local)).await??)
