@@ -84,7 +84,7 @@ pub struct Access {
     /// The access settings of this node.
     pub settings: settings::Access,
     tokens: TokenCache,
-    /// The logouts that were made below feature level 9.
+    /// The logouts from below feature level 9.
     unstored_logouts: Mutex<Logouts>,
     passwords: PasswordVerifier,
     failures: LoginFailureLimiter,

@@ -222,7 +222,7 @@ pub(super) enum PeerQuery {
         /// The sessions that were logged out.
         logins: Vec<(u64, u64)>,
     },
-    /// The logouts that were made below feature level 9. Returns a list as in [`PeerQuery::EndLogins`].
+    /// The logouts from below feature level 9. Returns a list as in [`PeerQuery::EndLogins`].
     EndedLogins {},
     /// Dismisses the report that a service has lost all instances. Returns null.
     DismissLost(QueriedService),
