@@ -58,7 +58,9 @@ class Client(Process):
 
     def finish(self, number, within=30):
         if not self.wait_for(lambda: self.answered(number), within):
-            raise ClientUnavailable("the client program ended" if self._ended else f"no answer within {within} s")
+            if self._ended:
+                raise ClientUnavailable(f"the client program ended: {self.log.read_text(errors='replace')[:300]}")
+            raise ClientUnavailable(f"no answer within {within} s")
         answer = self._answers.pop(number)
         if "error" in answer:
             raise SdkError(answer["error"])

@@ -83,7 +83,21 @@ func main() {
 	}
 }
 
+// The SDK keeps its clients in a global map, and closing one writes to that map without a lock. Go ends a program that
+// accesses a map during a write, so a client is closed while no other is created or closed.
+var lifecycle sync.RWMutex
+
+func closeClient(client interface{ CloseClient() }) {
+	lifecycle.Lock()
+	defer lifecycle.Unlock()
+	client.CloseClient()
+}
+
 func run(c *command) (any, error) {
+	if c.Op == "connect" {
+		lifecycle.RLock()
+		defer lifecycle.RUnlock()
+	}
 	if c.Op == "connect" && c.Domain == "naming" {
 		return true, connectNaming(c)
 	}
@@ -133,7 +147,7 @@ func run(c *command) (any, error) {
 		}
 		return true, client.ListenConfig(param)
 	case "close":
-		client.CloseClient()
+		closeClient(client)
 		return true, nil
 	}
 	return nil, errors.New("unsupported: " + c.Op)

@@ -108,7 +108,7 @@ func runNaming(client naming_client.INamingClient, c *command) (any, error) {
 		})
 		return map[string]any{"count": found.Count, "names": found.Doms}, err
 	case "close":
-		client.CloseClient()
+		closeClient(client)
 		return true, nil
 	}
 	return nil, errors.New("unsupported: " + c.Op)
