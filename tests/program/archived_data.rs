@@ -6,6 +6,8 @@
 //!
 //! Tests start in alphabetical order. These mostly wait for restarted registries, so they should start first.
 
+mod unequal_logs;
+
 use std::fs;
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};

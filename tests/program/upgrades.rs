@@ -42,7 +42,7 @@ fn start_expecting_error(dir: &Path, environment: &[(&str, &str)]) -> String {
     String::from_utf8(output.stderr).expect("text")
 }
 
-fn recorded_responses(dir: &Path) -> Value {
+pub(crate) fn recorded_responses(dir: &Path) -> Value {
     let stored = fs::read_to_string(dir.join("answers.json")).expect("answers");
     serde_json::from_str(&stored).expect("JSON")
 }

@@ -1,7 +1,7 @@
 //! The requests recorded against the released versions, and the comparison of their responses.
 
 mod feature_levels;
-pub(super) mod permissions;
+pub(crate) mod permissions;
 
 use serde_json::{Map, Value, json};
 
