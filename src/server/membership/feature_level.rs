@@ -5,6 +5,10 @@
 //! version, the leader raises the level with a logged command. After that, an older version fails to start with this
 //! data, reports why, and cannot join the cluster. The level can never be lowered.
 //!
+//! [`FEATURE_LEVEL_FLOOR`] needs only a majority: the handshake rejects every node that does not support it, so an
+//! absent member can return only with a binary that does. Until a node has applied that level, it serves nothing, and
+//! its [`ServiceTasks`] wait. Each node thus applies old entries with their old effect, and all switch at one entry.
+//!
 //! An operator can limit the level (`RNACOS_FEATURE_LEVEL_MAX`). The node then announces this limit in its handshakes,
 //! so that no leader raises the level further while the node is a member.
 //!
@@ -15,12 +19,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
+use tokio::sync::watch;
+
 use super::peers::PeerHandler;
 use crate::service::base::failure_log::FailureLog;
-use domain::state::{Command, FEATURE_LEVEL_MIN, Outcome, Reader};
+use domain::state::{Command, FEATURE_LEVEL_FLOOR, FEATURE_LEVEL_MIN, Outcome, Reader};
 use engine::clock;
 use engine::consensus::{Handle, NodeStatus};
 use engine::settings::Cluster;
+use engine::shutdown::Shutdown;
 
 /// Interval between checks whether the feature level can be raised. It only affects how soon new features
 /// become available.
@@ -35,6 +43,9 @@ const STARTUP_PHASE_DURATION: Duration = Duration::from_secs(10);
 
 /// Timeout for applying the command that raises the feature level. When it expires, the next check retries.
 const FEATURE_LEVEL_RAISE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Interval between the warnings of a node that cannot reach [`FEATURE_LEVEL_FLOOR`].
+const EXPLANATION_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The highest feature level that this node allows: the level that its binary supports, or the operator's
 /// limit.
@@ -70,8 +81,7 @@ pub(crate) async fn raise_feature_level(
         })
         .await;
         let level = reader.feature_level();
-        let Some(next) =
-            common_feature_level(&handle.status(), &peers, supported).filter(|next| *next > level)
+        let Some(next) = reachable_level(&handle.status(), &peers, supported).filter(|next| *next > level)
         else {
             continue;
         };
@@ -88,7 +98,7 @@ pub(crate) async fn raise_feature_level(
                 tracing::info!(
                     from = level,
                     to = reached,
-                    "raised the feature level because all members support it; older versions can no longer be members"
+                    "raised the feature level; older versions can no longer be members"
                 );
             }
             Some(other) => tracing::warn!(outcome = ?other, "failed to raise the feature level"),
@@ -97,11 +107,17 @@ pub(crate) async fn raise_feature_level(
     }
 }
 
-/// The highest feature level supported by all members. `None` if this node is not the leader, if a member is
-/// unresponsive or has not connected yet, or if a membership change is in progress.
+/// The level to which this node may raise the cluster. `None` if it is not the leader.
+fn reachable_level(status: &NodeStatus, peers: &PeerHandler, supported: u32) -> Option<u32> {
+    let common = || common_feature_level(status, peers, supported).unwrap_or(FEATURE_LEVEL_FLOOR);
+    status.leads().then(common)
+}
+
+/// The highest feature level supported by all members. `None` if a member is unresponsive or has not connected yet, or
+/// if a membership change is in progress.
 fn common_feature_level(status: &NodeStatus, peers: &PeerHandler, supported: u32) -> Option<u32> {
     let configuration = &status.raft.configuration;
-    if !status.leads() || configuration.is_joint() {
+    if configuration.is_joint() {
         return None;
     }
     let others = configuration
@@ -117,6 +133,55 @@ fn common_feature_level(status: &NodeStatus, peers: &PeerHandler, supported: u32
         level = level.min(peers.feature_level(member)?);
     }
     Some(level)
+}
+
+/// Spawns the tasks that read or change the state, and holds them back until it has [`FEATURE_LEVEL_FLOOR`]. An older
+/// state lacks rows that they rely on: the sync, for example, would find no bases and overwrite the remote registry.
+#[derive(Clone, Debug)]
+pub(crate) struct ServiceTasks {
+    level: watch::Receiver<u32>,
+    shutdown: Shutdown,
+}
+
+impl ServiceTasks {
+    /// `level` is the feature level of the local state. The tasks stop at the signal `shutdown`.
+    pub(crate) fn new(level: watch::Receiver<u32>, shutdown: &Shutdown) -> ServiceTasks {
+        ServiceTasks {
+            level,
+            shutdown: shutdown.clone(),
+        }
+    }
+
+    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        let mut level = self.level.clone();
+        let task: BoxFuture<'static, ()> = Box::pin(task);
+        self.shutdown.spawn_until_shutdown(async move {
+            if level
+                .wait_for(|level| *level >= FEATURE_LEVEL_FLOOR)
+                .await
+                .is_ok()
+            {
+                task.await;
+            }
+        });
+    }
+}
+
+/// Tells the operator why a node with the data of an older release stays unready.
+pub(crate) async fn explain_wait_for_majority(handle: Handle, reader: Arc<Reader>) {
+    loop {
+        tokio::time::sleep(EXPLANATION_INTERVAL).await;
+        let level = reader.feature_level();
+        if level >= FEATURE_LEVEL_FLOOR {
+            return;
+        }
+        if handle.status().raft.leader.is_none() {
+            tracing::warn!(
+                "the data of this node is at feature level {level}, so it serves nothing until a majority of the \
+                 members runs this version and has raised the level to {FEATURE_LEVEL_FLOOR}: start the other nodes"
+            );
+        }
+    }
 }
 
 #[cfg(test)]
@@ -212,21 +277,23 @@ mod tests {
     }
 
     #[test]
-    fn raising_level_requires_leader_and_all_members() {
-        let peers = PeerHandler::new(LocalIdentity::new(test_identity(1, 1, 2)));
-        connect_peer(&peers, 2, 2, 2);
-        connect_peer(&peers, 3, 3, 2);
-        assert_eq!(common_feature_level(&leader_status(None), &peers, 2), Some(2));
+    fn leader_needs_all_members_only_above_floor() {
+        let next = FEATURE_LEVEL_FLOOR + 1;
+        let peers = PeerHandler::new(LocalIdentity::new(test_identity(1, 1, next)));
+        let level = |status: &NodeStatus| reachable_level(status, &peers, next);
+        connect_peer(&peers, 2, 2, next);
+        connect_peer(&peers, 3, 3, next);
+        assert_eq!(level(&leader_status(None)), Some(next));
         assert_eq!(
-            common_feature_level(&leader_status(Some(3)), &peers, 2),
-            None,
+            level(&leader_status(Some(3))),
+            Some(FEATURE_LEVEL_FLOOR),
             "a silent one"
         );
         let mut following = leader_status(None);
         following.raft.role = RoleKind::Follower;
-        assert_eq!(common_feature_level(&following, &peers, 2), None);
+        assert_eq!(level(&following), None);
         let mut joint = leader_status(None);
         joint.raft.configuration.outgoing = [NodeId(1)].into();
-        assert_eq!(common_feature_level(&joint, &peers, 2), None);
+        assert_eq!(level(&joint), Some(FEATURE_LEVEL_FLOOR));
     }
 }

@@ -9,7 +9,7 @@ use raft::{Configuration, NodeId};
 use crate::server::run_blocking;
 use crate::service::follow::loops::pending_changes::LocalChanges;
 use crate::service::naming::lost_services::UnavailableServices;
-use domain::state::{Event, Feature, Reader};
+use domain::state::{Event, Reader};
 use engine::capacity::Capacity;
 use engine::consensus::Handle;
 use engine::discovery::{Discovery, DiscoveryParams, RegistryEventCallback};
@@ -57,20 +57,13 @@ pub(crate) fn notify_observers(
     })
 }
 
-/// Tells the service registry what all members support.
-pub(crate) fn apply_feature_level(discovery: &Discovery, state: &Reader) {
-    discovery.set_peers_exempt_owners(state.has_feature(Feature::ExemptOwners));
-}
-
 /// Passes replicated naming changes to the service registry. Called on the Raft apply thread, in log order.
-pub(crate) fn on_change(discovery: &Discovery, state: &Reader, events: &[Event]) {
+pub(crate) fn on_change(discovery: &Discovery, events: &[Event]) {
     let mut changes = Vec::new();
     for event in events {
         match event {
             Event::NamingChanged { change, .. } => changes.push(change.clone()),
-            Event::FeatureLevelRaised { .. } => apply_feature_level(discovery, state),
             Event::Reloaded { .. } => {
-                apply_feature_level(discovery, state);
                 // The reloaded data includes all earlier changes.
                 changes.clear();
                 if let Err(error) = discovery.reload() {

@@ -44,8 +44,8 @@ pub(super) async fn import_if_pending(
             );
         }
         if let Some(data) = settings.storage.initial_data.clone() {
-            from.stopping
-                .spawn_until_shutdown(watch_database(Arc::clone(services), data));
+            let tasks = from.observers.service_tasks(from.stopping);
+            tasks.spawn(watch_database(Arc::clone(services), data));
         }
         return Ok(());
     }

@@ -4,9 +4,11 @@
 use std::sync::Arc;
 
 use raft::NodeId;
+use tokio::sync::watch;
 
 use super::discovery;
 use crate::grpc::Connections;
+use crate::server::membership::feature_level::ServiceTasks;
 use crate::server::run_blocking;
 use crate::server::tasks::health_checks::HealthCheckRunner;
 use crate::server::tasks::{lock_expiry, naming_cleanup};
@@ -57,6 +59,7 @@ pub(crate) struct Observers {
     /// The memory limits, which are updated with the memory usage of the configs in `reader`.
     capacity: Arc<Capacity>,
     reader: Arc<Reader>,
+    feature_level: watch::Sender<u32>,
 }
 
 impl Observers {
@@ -81,7 +84,6 @@ impl Observers {
         let dir = settings.storage.dir.clone();
         let state = Arc::clone(reader);
         let discovery = discovery::open_registry(node, dir, state, on_events, Arc::clone(capacity)).await?;
-        discovery::apply_feature_level(&discovery, reader);
         let state = Arc::clone(reader);
         let switched = Arc::clone(&discovery);
         let switches = run_blocking(move || SwitchStore::open(state, switched)).await??;
@@ -109,6 +111,7 @@ impl Observers {
             config_push: ConfigPush::new(Arc::clone(capacity)),
             capacity: Arc::clone(capacity),
             reader: Arc::clone(reader),
+            feature_level: watch::Sender::new(reader.feature_level()),
         })
     }
 
@@ -117,7 +120,7 @@ impl Observers {
         let parts = self.clone();
         Box::new(move |events| {
             parts.capacity.set_config_bytes(parts.reader.config_bytes());
-            discovery::on_change(&parts.discovery, &parts.reader, &events);
+            discovery::on_change(&parts.discovery, &events);
             parts.checks.on_change(&events);
             parts.switches.on_change(&events);
             parts.hooks.on_change(&events);
@@ -127,6 +130,10 @@ impl Observers {
             parts.mcp_servers.on_change(&events);
             parts.resources.on_change(&events);
             parts.config_push.on_change(events);
+            let current = parts.reader.feature_level();
+            parts
+                .feature_level
+                .send_if_modified(|level| std::mem::replace(level, current) != current);
         })
     }
 
@@ -139,15 +146,21 @@ impl Observers {
         }));
     }
 
+    /// Spawns tasks that wait until the observers have seen the lowest supported feature level.
+    pub(crate) fn service_tasks(&self, shutdown: &Shutdown) -> ServiceTasks {
+        ServiceTasks::new(self.feature_level.subscribe(), shutdown)
+    }
+
     /// Starts the background tasks of all observers. They stop when the shutdown signal `node` is triggered.
     pub(crate) fn start(&self, handle: &Handle, reader: &Arc<Reader>, settings: &Naming, node: &Shutdown) {
         node.spawn_until_shutdown(Arc::clone(&self.config_push).run());
-        self.checks.clone().start(handle.clone(), node);
-        node.spawn_until_shutdown(lock_expiry::expire_leases(
+        let tasks = self.service_tasks(node);
+        self.checks.clone().start(handle.clone(), &tasks);
+        tasks.spawn(lock_expiry::expire_leases(
             handle.clone(),
             Arc::clone(&self.locks),
         ));
-        node.spawn_until_shutdown(naming_cleanup::remove_unused_settings(
+        tasks.spawn(naming_cleanup::remove_unused_settings(
             handle.clone(),
             Arc::clone(reader),
             Arc::clone(&self.discovery),

@@ -10,6 +10,7 @@ use super::ports::Ports;
 use super::{access, capacity, stored_state};
 use crate::server::Tuning;
 use crate::server::membership::cluster_mismatch;
+use crate::server::membership::feature_level::ServiceTasks;
 use crate::server::membership::peer_connections::PeerConnections;
 use crate::server::membership::repair;
 use crate::server::tasks::retention::RetentionTask;
@@ -341,6 +342,7 @@ pub(crate) async fn start_service_tasks(
     let udp = UdpSocket::bind((from.ports.http_address.ip(), 0)).await?;
     let settings = from.settings;
     let stopping = from.stopping;
+    let tasks = &from.observers.service_tasks(stopping);
     capacity::log_limits(&from.ports.capacity);
     stopping.spawn_until_shutdown(cluster_mismatch::start_watching(
         from.handle.clone(),
@@ -351,30 +353,28 @@ pub(crate) async fn start_service_tasks(
     let cluster = Arc::clone(&services.cluster);
     stopping.spawn_until_shutdown(async move { cluster.notices.log_periodically().await });
     let cluster = Arc::clone(&services.cluster);
-    stopping.spawn_until_shutdown(async move { cluster.check_keys_at_startup().await });
+    tasks.spawn(async move { cluster.check_keys_at_startup().await });
     let checked = Arc::clone(&services.access);
-    stopping.spawn_until_shutdown(async move { checked.public_passwords.watch().await });
-    stopping.spawn_until_shutdown(log_dns_summary(Arc::clone(services)));
-    start_client_tasks(services, stopping);
-    stopping.spawn_until_shutdown(Arc::clone(&services.naming.subscribers).serve_udp(udp));
+    tasks.spawn(async move { checked.public_passwords.watch().await });
+    tasks.spawn(log_dns_summary(Arc::clone(services)));
+    start_client_tasks(services, tasks);
+    tasks.spawn(Arc::clone(&services.naming.subscribers).serve_udp(udp));
     let subscribers = Arc::clone(&services.naming.subscribers);
     let clients = Arc::clone(&services.clients);
-    stopping.spawn_until_shutdown(async move { subscribers.collect_outage_details(&clients).await });
+    tasks.spawn(async move { subscribers.collect_outage_details(&clients).await });
     let logins = Arc::clone(&services.access);
     let others = services.cluster.peers.clone();
-    stopping.spawn_until_shutdown(async move {
-        logins.cluster_wide(&others).exchange_logouts_until_stored().await
-    });
-    stopping.spawn_until_shutdown(account_lookups::run(Arc::clone(&services.access)));
-    stopping.spawn_until_shutdown(restore_enabled_accounts(Arc::clone(&services.access)));
-    stopping.spawn_until_shutdown(follow::loops::leader::run(Arc::clone(
+    tasks.spawn(async move { logins.cluster_wide(&others).exchange_logouts_until_stored().await });
+    tasks.spawn(account_lookups::run(Arc::clone(&services.access)));
+    tasks.spawn(restore_enabled_accounts(Arc::clone(&services.access)));
+    tasks.spawn(follow::loops::leader::run(Arc::clone(
         &services.migration.sync_dependencies,
     )));
-    stopping.spawn_until_shutdown(Arc::clone(&services.ai.mcp).reconcile_services());
-    start_scheduled_tasks(services, from);
-    start_webhooks(services, from);
-    start_secret_tasks(services, from);
-    stopping.spawn_until_shutdown(access::prepare_access_control(
+    tasks.spawn(Arc::clone(&services.ai.mcp).reconcile_services());
+    start_scheduled_tasks(services, from, tasks);
+    start_webhooks(services, from, tasks);
+    start_secret_tasks(services, from, tasks);
+    tasks.spawn(access::prepare_access_control(
         from.handle.clone(),
         Arc::clone(from.reader),
         Arc::clone(&services.access),
@@ -386,22 +386,23 @@ pub(crate) async fn start_service_tasks(
         Arc::clone(&services.access),
         settings.storage.dir.clone(),
     ));
-    stopping.spawn_until_shutdown(stored_state::catch_up(
+    // Until this task runs, the node has no loaded state, and serves nothing.
+    tasks.spawn(stored_state::catch_up(
         Arc::clone(&services.cluster),
         settings.storage.dir.clone(),
     ));
     let cluster = Arc::clone(&services.cluster);
-    stopping.spawn_until_shutdown(async move { cluster.compare_states().await });
+    tasks.spawn(async move { cluster.compare_states().await });
     let cluster = Arc::clone(&services.cluster);
-    stopping.spawn_until_shutdown(async move { cluster.sample_load_periodically().await });
+    tasks.spawn(async move { cluster.sample_load_periodically().await });
     let cluster = Arc::clone(&services.cluster);
-    stopping.spawn_until_shutdown(async move { cluster.track_outages().await });
+    tasks.spawn(async move { cluster.track_outages().await });
     let cluster = Arc::clone(&services.cluster);
-    stopping.spawn_until_shutdown(async move { cluster.poll_client_addresses().await });
+    tasks.spawn(async move { cluster.poll_client_addresses().await });
     let cluster = &services.cluster;
     let handle = from.handle;
     let reader = from.reader;
-    stopping.spawn_until_shutdown(reclaim_space::run(
+    tasks.spawn(reclaim_space::run(
         Arc::clone(cluster),
         handle.clone(),
         Arc::clone(reader),
@@ -425,33 +426,30 @@ async fn log_dns_summary(services: Arc<Services>) {
 }
 
 /// Starts the tasks that are scheduled by the wall clock.
-fn start_scheduled_tasks(services: &Services, from: &ServiceBuildContext<'_>) {
+fn start_scheduled_tasks(services: &Services, from: &ServiceBuildContext<'_>, tasks: &ServiceTasks) {
     let ServiceBuildContext {
         settings,
-        stopping,
         handle,
         reader,
         ..
     } = *from;
     let clock = || Arc::clone(services.cluster.clock());
     let proposals = || Arc::clone(&services.proposals);
-    stopping.spawn_until_shutdown(clock_watch::monitor_clock_skew(clock()));
-    stopping.spawn_until_shutdown(
-        RetentionTask::new(handle.clone(), Arc::clone(reader), clock(), settings).run(),
-    );
-    stopping.spawn_until_shutdown(offline_expiry::reenable_due_instances(
+    tasks.spawn(clock_watch::monitor_clock_skew(clock()));
+    tasks.spawn(RetentionTask::new(handle.clone(), Arc::clone(reader), clock(), settings).run());
+    tasks.spawn(offline_expiry::reenable_due_instances(
         handle.clone(),
         Arc::clone(reader),
         clock(),
     ));
-    stopping.spawn_until_shutdown(proposals::run_scheduled_publisher(proposals(), clock()));
-    stopping.spawn_until_shutdown(proposals::run_proposal_cleanup(
+    tasks.spawn(proposals::run_scheduled_publisher(proposals(), clock()));
+    tasks.spawn(proposals::run_proposal_cleanup(
         proposals(),
         clock(),
         settings.storage.retention_interval,
     ));
     if let Some(plan) = settings.storage.backups.clone() {
-        stopping.spawn_until_shutdown(backups::run_backup_schedule(
+        tasks.spawn(backups::run_backup_schedule(
             Arc::clone(&services.operation.backups),
             plan,
             clock(),
@@ -459,30 +457,28 @@ fn start_scheduled_tasks(services: &Services, from: &ServiceBuildContext<'_>) {
     }
 }
 
-fn start_client_tasks(services: &Services, stopping: &Shutdown) {
+fn start_client_tasks(services: &Services, tasks: &ServiceTasks) {
     let clients = Arc::clone(&services.clients);
-    stopping.spawn_until_shutdown(async move { clients.log_busiest_clients().await });
+    tasks.spawn(async move { clients.log_busiest_clients().await });
     let clients = Arc::clone(&services.clients);
     let subscribers = Arc::clone(&services.naming.subscribers);
-    stopping.spawn_until_shutdown(async move { clients.monitor_load(|| subscribers.backlog()).await });
+    tasks.spawn(async move { clients.monitor_load(|| subscribers.backlog()).await });
     let clients = Arc::clone(&services.clients);
-    stopping.spawn_until_shutdown(async move { clients.large_contents.run_eviction_loop().await });
+    tasks.spawn(async move { clients.large_contents.run_eviction_loop().await });
     let proxied = Arc::clone(&services.naming.proxied);
-    stopping.spawn_until_shutdown(async move { proxied.run().await });
+    tasks.spawn(async move { proxied.run().await });
 }
 
-fn start_secret_tasks(services: &Services, from: &ServiceBuildContext<'_>) {
+fn start_secret_tasks(services: &Services, from: &ServiceBuildContext<'_>, tasks: &ServiceTasks) {
     let keys = Arc::clone(&from.ports.secret_keys);
     let resolver = Arc::clone(&services.configs.releases.resolver);
     if !keys.files().is_empty() {
-        from.stopping
-            .spawn_until_shutdown(keys.watch_files("the key file for secrets", || ()));
+        tasks.spawn(keys.watch_files("the key file for secrets", || ()));
     }
-    from.stopping
-        .spawn_until_shutdown(async move { resolver.notify_after_access_changes().await });
+    tasks.spawn(async move { resolver.notify_after_access_changes().await });
 }
 
-fn start_webhooks(services: &Services, from: &ServiceBuildContext<'_>) {
+fn start_webhooks(services: &Services, from: &ServiceBuildContext<'_>, tasks: &ServiceTasks) {
     let hooks = &services.operation.webhooks;
     let discovery = &from.observers.discovery;
     let lost = Arc::clone(&from.observers.lost_services);
@@ -495,9 +491,9 @@ fn start_webhooks(services: &Services, from: &ServiceBuildContext<'_>) {
         discovery: Arc::clone(discovery),
         peers: services.cluster.peers.clone(),
     };
-    from.stopping.spawn_until_shutdown(monitor.run());
+    tasks.spawn(monitor.run());
     for number in 1..=webhooks::HOOKS_MAX {
         let deliver = webhooks::run_delivery_loop(Arc::clone(hooks), Arc::clone(discovery), number);
-        from.stopping.spawn_until_shutdown(deliver);
+        tasks.spawn(deliver);
     }
 }

@@ -42,5 +42,9 @@ pub(crate) fn start(
         Arc::clone(&connections.peers),
         connections.credentials.identity.feature_level,
     ));
+    node.spawn_until_shutdown(feature_level::explain_wait_for_majority(
+        handle.clone(),
+        Arc::clone(reader),
+    ));
     removed
 }

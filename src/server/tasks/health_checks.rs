@@ -5,6 +5,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use crate::server::membership::feature_level::ServiceTasks;
 use crate::server::run_blocking;
 use domain::state::{Command, Event, NAMING_BATCH_MAX, NamingCommand, Reader};
 use engine::clock;
@@ -12,7 +13,6 @@ use engine::consensus::Handle;
 use engine::discovery::Discovery;
 use engine::probe::{AddressGuard, AllowedChecks, ProbeRunner, ProbeRunnerParams, Prober};
 use engine::settings::{HealthChecks, Naming};
-use engine::shutdown::Shutdown;
 
 /// Timeout for applying a health check result through Raft. When it expires, the next check reports the
 /// result again.
@@ -89,8 +89,8 @@ impl HealthCheckRunner {
         }
     }
 
-    pub(crate) fn start(self, handle: Handle, node: &Shutdown) {
+    pub(crate) fn start(self, handle: Handle, tasks: &ServiceTasks) {
         let _first = self.log.set(handle);
-        node.spawn_until_shutdown(self.probes.run());
+        tasks.spawn(self.probes.run());
     }
 }

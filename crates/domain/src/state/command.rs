@@ -496,8 +496,8 @@ impl Command {
     }
 
     /// Returns whether the command is accepted when the disk is nearly full. That is true for commands that delete a
-    /// [removable kind](StoredKind::is_removable_on_full_disk), and for `OpenSession`, without which a node could not
-    /// propose them.
+    /// [removable kind](StoredKind::is_removable_on_full_disk), and for `OpenSession` and `RaiseFeatureLevel`, without
+    /// which a node could not propose them.
     pub fn is_allowed_on_full_disk(&self) -> bool {
         use crate::follow::SyncEdit as FollowEdit;
         use StoredKind as K;
@@ -522,7 +522,7 @@ impl Command {
             Command::Proposal(edit) => edit.is_allowed_on_full_disk() && removes(K::Proposal),
             Command::Secret(edit) => edit.1 == SecretEdit::Remove && removes(K::Secret),
             Command::SyncWrite(write) => write.1.is_allowed_on_full_disk(),
-            Command::OpenSession => true,
+            Command::OpenSession | Command::RaiseFeatureLevel(_) => true,
             Command::ConfigRemove(Removal {
                 gray_name: Some(_), ..
             }) => removes(K::Gray),
@@ -541,7 +541,6 @@ impl Command {
             Command::ConfigPut(_)
             | Command::NamespaceCreate(_)
             | Command::NamespaceUpdate(_)
-            | Command::RaiseFeatureLevel(_)
             | Command::Naming(
                 NamingCommand::InstancePut { .. }
                 | NamingCommand::Health(_)

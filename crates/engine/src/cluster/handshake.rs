@@ -32,6 +32,7 @@ use super::identity::{CallerKind, ExpectedPeer, Hello, Identity};
 use super::limits::{HANDSHAKE_BYTES_MAX, PEER_PROTOCOL_VERSION, PEER_PROTOCOL_VERSION_MIN};
 use super::rejection::HandshakeRejection;
 use super::token::{ClusterToken, Nonce, Proof, fresh_nonce};
+use domain::state::{FEATURE_LEVEL_FLOOR, FEATURE_LEVEL_MIN};
 use proto::cluster as pb;
 
 const CHALLENGE_FRAME_TYPE: u8 = 1;
@@ -251,7 +252,19 @@ fn check_caller_identity(
     if kind == CallerKind::Member && (hello.caller.node_id == server.node_id || hello.caller.node_id.0 == 0) {
         return Err(HandshakeRejection::SameNode(server.node_id));
     }
+    check_feature_level(&hello.caller)?;
     Ok(hello.version.min(PEER_PROTOCOL_VERSION))
+}
+
+/// Rejects a node that cannot apply the log of this version. Commands and probes announce no level.
+fn check_feature_level(peer: &Identity) -> Result<(), HandshakeRejection> {
+    if (FEATURE_LEVEL_MIN..FEATURE_LEVEL_FLOOR).contains(&peer.feature_level) {
+        return Err(HandshakeRejection::TooOld {
+            node: peer.node_id,
+            level: peer.feature_level,
+        });
+    }
+    Ok(())
 }
 
 /// Checks that this node is the one that the connecting peer intended to reach.
@@ -281,6 +294,7 @@ fn check_expected_peer(target: &ExpectedPeer, server: &Identity) -> Result<(), H
 #[derive(Debug)]
 pub(super) struct ClientHandshake {
     token: ClusterToken,
+    kind: CallerKind,
     identity: Identity,
     target: ExpectedPeer,
     challenge: Nonce,
@@ -327,6 +341,7 @@ impl ClientHandshake {
             frame,
             ClientHandshake {
                 token: token.clone(),
+                kind,
                 identity: caller.clone(),
                 target,
                 challenge,
@@ -381,6 +396,10 @@ impl ClientHandshake {
             });
         }
         check_expected_peer(&self.target, server)?;
+        // Operators must still see such a node, and the split check must still find its cluster.
+        if self.kind != CallerKind::Operator {
+            check_feature_level(server)?;
+        }
         match self.target.conflicting_boot(server) {
             Some(seen) => Err(HandshakeRejection::StaleDataDirectory {
                 node: server.node_id,

@@ -5,6 +5,7 @@ use storage::ClusterId;
 
 use super::identity::{ExpectedPeer, Identity};
 use super::limits::{ADDRESS_BYTES_MAX, PEER_PROTOCOL_VERSION, PEER_PROTOCOL_VERSION_MIN};
+use domain::state::FEATURE_LEVEL_FLOOR;
 use proto::cluster as pb;
 
 /// Reason why a node rejected a peer handshake. The first variants are sent unauthenticated, as a numeric code only, so
@@ -52,6 +53,18 @@ pub enum HandshakeRejection {
         min: u32,
         /// Newest protocol version supported by the remote node.
         max: u32,
+    },
+    /// One of the two nodes is older than the previous release, or is limited to a lower feature level.
+    #[error(
+        "node {node} supports feature levels only up to {level}, and cannot be in a cluster with a node that needs \
+         level {FEATURE_LEVEL_FLOOR}: stop all nodes, and start them with the new version. For a rolling upgrade, first \
+         run version 0.{FEATURE_LEVEL_FLOOR} on all nodes, without RNACOS_FEATURE_LEVEL_MAX (docs/operations/upgrade.md)"
+    )]
+    TooOld {
+        /// The older node.
+        node: NodeId,
+        /// The highest feature level that it has announced.
+        level: u32,
     },
     /// The remote node is not part of a cluster yet.
     #[error("node {node} is not part of a cluster yet")]
@@ -183,6 +196,7 @@ impl HandshakeRejection {
             self,
             HandshakeRejection::OtherCluster { .. }
                 | HandshakeRejection::LeftBehind { .. }
+                | HandshakeRejection::TooOld { .. }
                 | HandshakeRejection::SameNode(_)
                 | HandshakeRejection::DuplicateProcess { .. }
                 | HandshakeRejection::StaleDataDirectory { .. }
@@ -225,6 +239,7 @@ impl HandshakeRejection {
             HandshakeRejection::SameNode(_) => 21,
             HandshakeRejection::DuplicateProcess { .. } => 22,
             HandshakeRejection::StaleDataDirectory { .. } => 23,
+            HandshakeRejection::TooOld { .. } => 24,
             HandshakeRejection::Unknown(number) => *number,
             early => early.code_for_unauthenticated_caller().map_or(0, u32::from),
         };
@@ -288,6 +303,10 @@ impl HandshakeRejection {
                 let known = known.unwrap_or_else(Identity::for_cli_command);
                 HandshakeRejection::from_boot_conflict(rejected, caller, known)
             }
+            24 => HandshakeRejection::TooOld {
+                node: caller.node_id,
+                level: caller.feature_level,
+            },
             number => match u8::try_from(number) {
                 Ok(number) => HandshakeRejection::from_unauthenticated_code(number),
                 Err(_) => HandshakeRejection::Unknown(number),

@@ -279,7 +279,7 @@ fn test_identity(id: u64) -> Identity {
         node_id: NodeId(id),
         incarnation: Incarnation(id),
         boot: Boot(1),
-        feature_level: 1,
+        feature_level: domain::state::FEATURE_LEVEL_MAX,
         address: String::new(),
         ..Identity::for_cli_command()
     }

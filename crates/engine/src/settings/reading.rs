@@ -13,6 +13,7 @@ use crate::capacity;
 use crate::tls::peer::PeerTls;
 use domain::model::address;
 use domain::model::validate::METADATA_MAX;
+use domain::state::FEATURE_LEVEL_FLOOR;
 
 /// Minimum of `RNACOS_MEMORY`. A lower value is assumed to be missing its unit.
 const MEMORY_BYTES_MIN: u64 = 64 << 20;
@@ -321,7 +322,15 @@ fn read_cluster_settings(sources: &mut Sources, network: &Network) -> Cluster {
     }
     let token = sources.read_secret("RNACOS_CLUSTER_TOKEN", value_parsers::parse_secret);
     let peer_tls = read_peer_tls(sources, network);
-    let level = |text: &str| value_parsers::parse_integer_in_range(text, 1, 1_000);
+    let level = |text: &str| {
+        let parsed = value_parsers::parse_integer_in_range(text, FEATURE_LEVEL_FLOOR.into(), 1_000);
+        parsed.map_err(|expected| {
+            format!(
+                "{expected}, because this version runs no lower feature level: remove the setting, or set it to \
+                 {FEATURE_LEVEL_FLOOR} to allow a downgrade to 0.{FEATURE_LEVEL_FLOOR}"
+            )
+        })
+    };
     let level_max = sources.read_optional("RNACOS_FEATURE_LEVEL_MAX", level);
     Cluster {
         name: sources.read_optional("RNACOS_CLUSTER_NAME", value_parsers::parse_display_name),

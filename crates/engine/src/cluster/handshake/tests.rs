@@ -320,7 +320,7 @@ fn node_identity(id: u64) -> Identity {
         node_id: NodeId(id),
         incarnation: Incarnation(100 + id),
         boot: Boot(1),
-        feature_level: 1,
+        feature_level: domain::state::FEATURE_LEVEL_MAX,
         address: format!("node-{id}:9848"),
         ..Identity::for_cli_command()
     }

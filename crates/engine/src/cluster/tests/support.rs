@@ -278,7 +278,7 @@ pub(super) fn test_identity(id: u64) -> Identity {
         node_id: NodeId(id),
         incarnation: Incarnation(1000 + id),
         boot: Boot(1),
-        feature_level: 1,
+        feature_level: domain::state::FEATURE_LEVEL_MAX,
         address: String::new(),
         ..Identity::for_cli_command()
     }
