@@ -197,13 +197,6 @@ impl Publish {
         self.key.data_id().starts_with("cipher-") || !self.encrypted_data_key.is_empty()
     }
 
-    /// Whether any attribute was given as an empty string. Feature levels below 3 do not distinguish empty from
-    /// missing.
-    pub fn has_empty_attribute(&self) -> bool {
-        let texts = [&self.description, &self.purpose, &self.effect, &self.schema];
-        texts.into_iter().flatten().any(String::is_empty)
-    }
-
     /// The attributes after this publish, if it replaces a version with the attributes `old`.
     pub fn attributes(&self, old: Option<&Attributes>) -> Attributes {
         let Publish {

@@ -40,9 +40,8 @@ use crate::config::{
 use crate::kinds::StoredKind;
 use crate::model::{ConfigKey, ConfigType, Md5, NamespaceId, OperationId};
 use crate::namespace::NamespaceFields;
-use crate::naming::{EnableIntent, MetadataPatch};
 use crate::secret::SecretId;
-use crate::state::Feature;
+use crate::state::{FEATURE_LEVEL_FLOOR, FEATURE_LEVEL_MIN, Feature};
 
 /// Version of the command encoding (envelope), stored in the first byte of every command.
 pub const ENVELOPE_VERSION: u8 = 1;
@@ -84,13 +83,13 @@ pub enum Command {
         /// Author, time, client address and reason of the change.
         authorship: Authorship,
     },
-    /// Atomically publishes and removes up to [`BATCH_STEPS_MAX`] config versions. Requires feature level 3.
+    /// Atomically publishes and removes up to [`BATCH_STEPS_MAX`] config versions.
     ConfigBatch(Vec<BatchStep>),
-    /// Changes a prompt or a skill. Needs feature level 3.
+    /// Changes a prompt or a skill.
     Resource(Box<AiResourceWrite>),
-    /// Changes a proposal or the approval rules. Requires feature level 3.
+    /// Changes a proposal or the approval rules.
     Proposal(Box<ProposalEdit>),
-    /// Stores, copies or removes a secret, or records its export. Requires feature level 5.
+    /// Stores, copies or removes a secret, or records its export.
     Secret(Box<(SecretId, SecretEdit)>),
     /// Creates a namespace.
     NamespaceCreate(NamespaceFields),
@@ -104,23 +103,22 @@ pub enum Command {
         before_ms: i64,
         /// Maximum number of rows to remove, itself limited by [`super::TRIM_ROWS_MAX`].
         rows_max: u32,
-        /// The first history row to keep: it and all later rows are retained regardless of their age. Requires feature
-        /// level 5.
+        /// The first history row to keep: it and all later rows are retained regardless of their age.
         retained: Option<HistoryRetentionBoundary>,
     },
     /// Raises the feature level. Proposed only when every member supports the new one.
     RaiseFeatureLevel(u32),
     /// Changes services or persistent instances.
     Naming(NamingCommand),
-    /// Changes users, roles or permissions. Needs feature level 2.
+    /// Changes users, roles or permissions.
     Access(Box<DirectoryEdit>),
-    /// Acquires, renews, releases or expires locks. Needs feature level 2.
+    /// Acquires, renews, releases or expires locks.
     Lock(Box<crate::lock::LockEdit>),
-    /// Changes the registry sync task or its per-object sync state. Requires feature level 3.
+    /// Changes the registry sync task or its per-object sync state.
     Follow(Box<crate::follow::SyncEdit>),
-    /// Executes another command if a synced item is unchanged, and stores its new base. Requires feature level 6.
+    /// Executes another command if a synced item is unchanged, and stores its new base.
     SyncWrite(Box<(crate::follow::SyncGuard, Command)>),
-    /// Removes audit rows by age. Needs feature level 2.
+    /// Removes audit rows by age.
     TrimAudit {
         /// Removes rows of changes made before this time.
         before_ms: i64,
@@ -160,12 +158,12 @@ pub struct Author {
     pub user: String,
     /// Remote address of the client's connection; empty for commands of the server itself.
     pub address: String,
-    /// The type of the author. Any type other than [`AuthorType::Program`] requires feature level 3.
+    /// The type of the author.
     pub author_type: AuthorType,
-    /// The reason for bypassing approvals in an emergency; empty otherwise. Requires feature level 3.
+    /// The reason for bypassing approvals in an emergency; empty otherwise.
     pub emergency: String,
     /// Set if the author wants the release ID returned in [`Outcome::Released`](super::Outcome::Released). The value is
-    /// 0 in the first log entry of a release, and the ID of that entry in later ones. Requires feature level 4.
+    /// 0 in the first log entry of a release, and the ID of that entry in later ones.
     pub release: Option<u64>,
     /// The reason for a change of a prompt or a skill; config commands have their own reason field. Set only
     /// together with `release`. An import marks its changes of accounts with the reason `imported`.
@@ -211,7 +209,7 @@ impl Command {
         self.encode_with_author(None, operation, low_watermark)
     }
 
-    /// Like [`Command::encode`], with an author. Needs [`Feature::AuditLog`].
+    /// Like [`Command::encode`], with an author.
     pub fn encode_with_author(
         &self,
         author: Option<&Author>,
@@ -238,9 +236,7 @@ impl Command {
                 counter: operation.counter,
             }),
             low_watermark,
-            level: self
-                .required_feature_level(author)
-                .max(access_revision.map_or(0, |_| Feature::AccessRevisions.level())),
+            level: self.required_feature_level(),
             sync_guard: match self {
                 Command::SyncWrite(write) => Some(sync_base::encode_guard(&write.0)),
                 _ => None,
@@ -263,84 +259,12 @@ impl Command {
         bytes.into()
     }
 
-    fn uses_secrets(&self) -> bool {
-        let has_pins = |steps: &[BatchStep]| steps.iter().any(|step| !step.pin_requests().is_empty());
+    /// The feature level below which the state machine rejects this command.
+    fn required_feature_level(&self) -> u32 {
         match self {
-            Command::ConfigPut(publish) => !publish.secrets.is_empty(),
-            Command::ConfigBatch(steps) => has_pins(steps),
-            Command::Proposal(edit) => has_pins(&edit.steps),
-            command => matches!(command, Command::Secret(_)),
-        }
-    }
-
-    /// The lowest feature level at which this command can be applied.
-    fn required_feature_level(&self, author: Option<&Author>) -> u32 {
-        if let Some(feature) = self
-            .level_9_feature()
-            .or_else(|| self.level_8_feature())
-            .or_else(|| self.level_7_feature())
-            .or_else(|| self.level_6_feature())
-        {
-            return feature.level();
-        }
-        match (author, self) {
-            _ if self.uses_secrets() => Feature::Secrets.level(),
-            (
-                _,
-                Command::TrimHistory {
-                    retained: Some(_), ..
-                },
-            ) => Feature::OrderedRetention.level(),
-            (_, Command::Follow(edit)) if edit.requires_feature_level_5() => Feature::SyncBase.level(),
-            (_, Command::Proposal(edit)) if edit.requires_feature_level_4() => {
-                Feature::ProposalChecks.level()
-            }
-            (_, Command::Follow(edit)) if edit.requires_feature_level_4() => Feature::SyncOptions.level(),
-            (_, Command::Access(edit)) if matches!(**edit, DirectoryEdit::AccountStatus { .. }) => {
-                Feature::AccountStatus.level()
-            }
-            (
-                _,
-                Command::Naming(NamingCommand::SwitchPut {
-                    expected: Some(_), ..
-                }),
-            ) => Feature::CompareAndSet.level(),
-            (
-                _,
-                Command::Naming(
-                    NamingCommand::ServiceCreate { settings, .. }
-                    | NamingCommand::ServicePut { settings, .. },
-                ),
-            ) if settings.awaits_instances => Feature::ImportedServiceSettings.level(),
-            (Some(author), _) if author.release.is_some() => Feature::ReleaseIds.level(),
-            (
-                _,
-                Command::Follow(_) | Command::ConfigBatch(_) | Command::Resource(_) | Command::Proposal(_),
-            ) => Feature::Proposals.level(),
-            (Some(author), _)
-                if author.author_type != AuthorType::Program || !author.emergency.is_empty() =>
-            {
-                Feature::AuditReasons.level()
-            }
-            (_, Command::Access(edit)) if access::uses_external_accounts(edit) => {
-                Feature::ExternalAccounts.level()
-            }
-            (_, Command::ConfigPut(publish))
-                if publish.has_empty_attribute()
-                    || matches!(&publish.version, VersionSelector::Gray { rule, .. } if gray_rule_entry_level(&rule.kind) > 0)
-                    || !publish.imported_history.is_empty() =>
-            {
-                Feature::FullAttributes.level()
-            }
-            (Some(_), _) | (_, Command::Access(_) | Command::Lock(_) | Command::TrimAudit { .. }) => {
-                Feature::AccessControl.level()
-            }
-            (None, Command::Naming(NamingCommand::OverridePut { patch, .. }))
-                if patch.until_ms.is_some() || patch.if_expired_by_ms.is_some() =>
-            {
-                Feature::TimedMaintenance.level()
-            }
-            (None, _) => Feature::Core.level(),
+            // These take an older cluster to the floor.
+            Command::OpenSession | Command::RaiseFeatureLevel(_) => FEATURE_LEVEL_MIN,
+            _ => self.level_9_feature().map_or(FEATURE_LEVEL_FLOOR, Feature::level),
         }
     }
 
@@ -352,57 +276,6 @@ impl Command {
             }
             _ => None,
         }
-    }
-
-    fn level_8_feature(&self) -> Option<Feature> {
-        match self {
-            Command::SyncWrite(write) => write.1.level_8_feature(),
-            Command::Naming(NamingCommand::OverridePut { patch, .. }) => {
-                (patch.intent != EnableIntent::Explicit).then_some(Feature::ReversibleMaintenance)
-            }
-            Command::Proposal(edit) if matches!(edit.edit, crate::proposal::Edit::CancelOutdated { .. }) => {
-                Some(Feature::OutdatedSchedules)
-            }
-            _ => None,
-        }
-    }
-
-    fn level_7_feature(&self) -> Option<Feature> {
-        match self {
-            Command::ConfigPut(publish) if publish.gray_base != BaseUpdate::Keep => Some(Feature::GrayBases),
-            Command::ConfigBatch(steps) if steps.iter().any(BatchStep::uses_gray_base) => {
-                Some(Feature::GrayBases)
-            }
-            Command::Proposal(edit) if edit.steps.iter().any(BatchStep::uses_gray_base) => {
-                Some(Feature::GrayBases)
-            }
-            Command::Follow(edit) if edit.uses_safeguards() => Some(Feature::SyncSafeguards),
-            Command::SyncWrite(write) if write.0.base.uses_safeguards() => Some(Feature::SyncSafeguards),
-            Command::SyncWrite(write) => write.1.level_7_feature(),
-            Command::Naming(NamingCommand::OverridePut { patch, .. }) => match patch.metadata {
-                MetadataPatch::Unset(_) => Some(Feature::LabelRemoval),
-                _ => patch.is_maintenance.then_some(Feature::LastingMaintenance),
-            },
-            _ => None,
-        }
-    }
-
-    fn level_6_feature(&self) -> Option<Feature> {
-        Some(match self {
-            Command::ConfigPut(publish) if matches!(&publish.version, VersionSelector::Gray { rule, .. } if rule.kind == RuleKind::Percent) => {
-                Feature::PercentGrayReleases
-            }
-            Command::SyncWrite(_) => Feature::RegistryBases,
-            Command::Follow(edit) if edit.requires_feature_level_6() => Feature::RegistryBases,
-            Command::Secret(edit) if matches!(edit.1, SecretEdit::Release(..)) => Feature::RotationIntents,
-            Command::Proposal(edit) if edit.rotation.is_some() => Feature::RotationIntents,
-            Command::Naming(NamingCommand::InstancePut { persistent, .. })
-                if persistent.instance.id.is_some() =>
-            {
-                Feature::InstanceIds
-            }
-            _ => return None,
-        })
     }
 
     /// Returns whether this is an administrative change, whose author the audit log records: a change to namespaces,
@@ -735,13 +608,13 @@ impl Envelope {
     }
 }
 
-/// The feature level below which a log entry with this kind of rule is rejected. A kind above level 3 also needs its own
-/// arm where the level of a command is computed.
+/// The feature level below which a log entry with this kind of rule is rejected.
 fn gray_rule_entry_level(kind: &RuleKind) -> u32 {
     match kind {
         // Released versions check the level of label rules only before they propose the entry.
         RuleKind::Beta | RuleKind::Tag | RuleKind::Label | RuleKind::Other(_) => 0,
-        RuleKind::LabelTerms | RuleKind::Percent => Feature::for_gray_rule(kind).level(),
+        RuleKind::LabelTerms => Feature::LabelTerms.level(),
+        RuleKind::Percent => Feature::PercentGrayReleases.level(),
     }
 }
 

@@ -4,8 +4,6 @@
 //! know. A feature can add commands, fields or rows, or change how commands are applied; its level never changes after
 //! a release.
 
-use crate::config::gray::RuleKind;
-
 use std::fmt::Write as _;
 
 macro_rules! features {
@@ -91,16 +89,6 @@ features! {
 }
 
 impl Feature {
-    /// The feature that a kind of gray rule requires.
-    pub fn for_gray_rule(kind: &RuleKind) -> Feature {
-        match kind {
-            RuleKind::Beta | RuleKind::Tag | RuleKind::Other(_) => Feature::Core,
-            RuleKind::Percent => Feature::PercentGrayReleases,
-            RuleKind::Label => Feature::LabelGrayReleases,
-            RuleKind::LabelTerms => Feature::LabelTerms,
-        }
-    }
-
     /// Returns whether a cluster at this feature level has the feature.
     pub const fn is_enabled_at_level(self, level: u32) -> bool {
         level >= self.level()

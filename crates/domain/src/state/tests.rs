@@ -10,6 +10,7 @@ mod digest;
 mod feature_level_2;
 mod feature_level_3;
 mod feature_level_5;
+mod feature_level_floor;
 mod history;
 mod kinds;
 mod limits;
@@ -20,7 +21,7 @@ mod prompts_and_skills;
 mod proposals;
 mod proposals_at_level_4;
 mod release_compatibility;
-mod support;
+pub(super) mod support;
 mod workload;
 
 use std::sync::Arc;

@@ -11,19 +11,6 @@ use crate::access::{
 };
 use crate::kinds::StoredKind;
 
-/// Returns whether the edit requires feature level 3, as changes to external accounts, token secrets and user locks do.
-pub(super) fn uses_external_accounts(edit: &DirectoryEdit) -> bool {
-    matches!(
-        edit,
-        DirectoryEdit::ChangeSecrets(_)
-            | DirectoryEdit::PruneSecrets(_)
-            | DirectoryEdit::ExternalLogin(_)
-            | DirectoryEdit::Link { .. }
-            | DirectoryEdit::LockUser { .. }
-            | DirectoryEdit::Grant { is_mapped: true, .. }
-    )
-}
-
 /// Returns the kind of object that an edit deletes or revokes. Locking a user counts as deleting the user.
 pub(super) fn deleted_object_kind(edit: &DirectoryEdit) -> Option<StoredKind> {
     match edit {
@@ -423,11 +410,9 @@ mod tests {
             ..Author::default()
         };
         for edit in all_edits() {
-            let is_new = uses_external_accounts(&edit);
             let command = Command::Access(Box::new(edit));
             let bytes = command.encode_with_author(Some(&author), operation, 1);
             let envelope = Envelope::decode(&bytes).expect("an envelope");
-            assert_eq!(envelope.level, if is_new { 3 } else { 2 });
             assert_eq!(
                 (envelope.author.as_ref(), envelope.command),
                 (Some(&author), Ok(command))

@@ -54,12 +54,6 @@ impl ProposalEdit {
         }
     }
 
-    pub(super) fn requires_feature_level_4(&self) -> bool {
-        self.resource.is_some()
-            || self.mcp_server_or_agent_name().is_some()
-            || matches!(self.edit, Edit::Close { .. } | Edit::DropTexts { .. })
-    }
-
     /// Whether the edit is accepted when the disk is nearly full: it closes a proposal, cancels a schedule, or only
     /// proposes or publishes removals. Approvals are accepted too, because they do not identify the proposed change and
     /// add only a user name.

@@ -13,6 +13,7 @@ use crate::naming::{
 use crate::secret::{
     EncryptedValue, KeyFingerprint, PinRequest, PinnedVersion, Secret, SecretId, SecretVersion,
 };
+use crate::state::tests::support::with_level;
 
 /// Every kind of command with every field set, by name.
 fn all_commands() -> Vec<(&'static str, Command)> {
@@ -381,14 +382,9 @@ fn commands_round_trip() {
         let expected = Envelope {
             operation: Some(operation()),
             low_watermark: 69_000,
-            level: if name.starts_with("level-7") {
-                7
-            } else if name.starts_with("level-6") {
-                6
-            } else if name.contains("secret") {
-                5
-            } else {
-                1
+            level: match command {
+                Command::OpenSession | Command::RaiseFeatureLevel(_) => FEATURE_LEVEL_MIN,
+                _ => FEATURE_LEVEL_FLOOR,
             },
             author: None,
             access_revision: None,
@@ -399,18 +395,32 @@ fn commands_round_trip() {
 }
 
 #[test]
-fn empty_string_differs_from_missing_since_level_3() {
+fn empty_string_differs_from_missing() {
     let key = ConfigKey::new(&NamespaceId::new("dev"), "g", "d");
     let missing = Publish::new(key, "x", Authorship::default());
     let empty = Publish {
         schema: Some(String::new()),
         ..missing.clone()
     };
-    for (publish, level) in [(missing, 1), (empty, 3)] {
+    for publish in [missing, empty] {
         let command = Command::ConfigPut(Box::new(publish));
         let envelope = Envelope::decode(&command.encode(operation(), 0)).expect("an envelope");
-        assert_eq!((envelope.level, envelope.command), (level, Ok(command)));
+        assert_eq!(envelope.command, Ok(command));
     }
+}
+
+/// Encodes a command with the feature level that the fixture has recorded for it.
+fn encode_as_recorded(name: &str, command: &Command) -> Bytes {
+    let level = if name.starts_with("level-7") {
+        7
+    } else if name.starts_with("level-6") {
+        6
+    } else if name.contains("secret") {
+        5
+    } else {
+        1
+    };
+    with_level(&command.encode(operation(), 69_000), level)
 }
 
 /// Logs and peers of earlier versions must remain readable, so the bytes in this fixture never change. Run with
@@ -420,7 +430,7 @@ fn encoding_matches_fixture() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/src/state/command/fixtures/v1.txt");
     let fresh: String = all_commands()
         .iter()
-        .map(|(name, command)| format!("{name} {}\n", hex(&command.encode(operation(), 69_000))))
+        .map(|(name, command)| format!("{name} {}\n", hex(&encode_as_recorded(name, command))))
         .collect();
     if std::env::var_os("REWRITE").is_some() {
         std::fs::write(path, &fresh).expect("writes the fixture");
@@ -433,14 +443,11 @@ fn encoding_matches_fixture() {
 fn truncation_and_bit_flips_do_not_panic() {
     for (name, command) in all_commands() {
         let bytes = command.encode(operation(), 69_000);
+        let whole = Envelope::decode(&bytes).expect(name);
         for end in 0..bytes.len() {
             // Bytes truncated at a field boundary may still decode, but to a different command.
             if let Ok(envelope) = Envelope::decode(&bytes.slice(..end)) {
-                assert_ne!(
-                    (envelope.command, envelope.level),
-                    (Ok(command.clone()), 1),
-                    "{name} {end}"
-                );
+                assert_ne!(envelope, whole, "{name} {end}");
             }
         }
         for bit in 0..bytes.len() * 8 {
@@ -651,12 +658,8 @@ fn tagv2_gray_rules_are_unknown_in_old_log() {
         ..Publish::new(ConfigKey::new(&NamespaceId::default(), "g", "d"), "c", authorship)
     };
     let bytes = Command::ConfigPut(Box::new(publish)).encode(operation(), 0);
-    let at_level = |level: Option<u32>| {
-        let mut envelope = wire::Envelope::decode(bytes.slice(1..)).expect("an envelope");
-        envelope.level = level.unwrap_or(envelope.level);
-        let bytes: Bytes = [&[ENVELOPE_VERSION][..], &envelope.encode_to_vec()]
-            .concat()
-            .into();
+    let at_level = |level: u32| {
+        let bytes = with_level(&bytes, level);
         match Envelope::decode(&bytes).expect("an envelope").command {
             Ok(Command::ConfigPut(publish)) => match publish.version {
                 VersionSelector::Gray { rule, .. } => rule.check(),
@@ -665,7 +668,7 @@ fn tagv2_gray_rules_are_unknown_in_old_log() {
             other => panic!("{other:?}"),
         }
     };
-    assert_eq!(at_level(None), Ok(()));
-    assert_eq!(at_level(Some(3)), Ok(()));
-    assert_eq!(at_level(Some(2)), Err(GrayError::RuleKind));
+    assert_eq!(at_level(FEATURE_LEVEL_FLOOR), Ok(()));
+    assert_eq!(at_level(3), Ok(()));
+    assert_eq!(at_level(2), Err(GrayError::RuleKind));
 }

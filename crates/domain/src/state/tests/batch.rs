@@ -139,13 +139,7 @@ fn run_batch_ok(node: &mut Node, log: &mut Log, steps: Vec<BatchStep>) {
 }
 
 #[test]
-fn batch_requires_feature_level_and_has_size_limit() {
-    let (mut old, mut old_log) = Node::with_session();
-    let one = || vec![publish("a", "one", BatchStepPrecondition::Any)];
-    assert_eq!(
-        run_command(&mut old, &mut old_log, Command::ConfigBatch(one())),
-        Outcome::Refused(InvalidCommand::FeatureLevel)
-    );
+fn batch_has_size_limit() {
     let (mut node, mut log) = node();
     let many = |count| vec![remove("a", BatchStepPrecondition::Any); count];
     assert_eq!(

@@ -281,10 +281,6 @@ fn new_config_imports_history_from_another_registry() {
         }))
     };
     let (mut node, mut log) = Node::with_session();
-    assert_eq!(
-        run_command(&mut node, &mut log, import("three", 40 * DAY_MS)),
-        Outcome::Refused(InvalidCommand::FeatureLevel)
-    );
     let _raised = run_command(&mut node, &mut log, Command::RaiseFeatureLevel(3));
     let _inserted = run_command(&mut node, &mut log, import("three", 40 * DAY_MS));
     let _updated = run_command(&mut node, &mut log, import("four", 41 * DAY_MS));

@@ -64,12 +64,6 @@ fn document_write_requires_expected_md5() {
 #[test]
 fn level_3_settings_writes_skip_cas_and_never_delete_rows() {
     let (mut node, mut log) = node_at_feature_level(3);
-    let rejected = run_command(
-        &mut node,
-        &mut log,
-        write_document_command("syntax:dev", WARN_MODE_JSON, Some("")),
-    );
-    assert_eq!(rejected, Outcome::Refused(InvalidCommand::FeatureLevel));
     for (value, after) in [(WARN_MODE_JSON, Some(Mode::Warn)), ("", None)] {
         assert_eq!(
             run_command(

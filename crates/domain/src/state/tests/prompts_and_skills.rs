@@ -55,8 +55,6 @@ fn change_requires_matching_base_revision() {
     let (mut node, mut log) = Node::with_session();
     let key = prompt("greeting");
     let first = put_with_new_version(&key, &Resource::default(), "one");
-    let early = put(&mut node, &mut log, first.clone());
-    assert_eq!(early, Outcome::Refused(InvalidCommand::FeatureLevel));
     let raised = run_command(&mut node, &mut log, Command::RaiseFeatureLevel(FEATURE_LEVEL_MAX));
     assert_eq!(raised, Outcome::FeatureLevel(FEATURE_LEVEL_MAX));
     assert_eq!(put(&mut node, &mut log, first.clone()), Outcome::ResourceDone);

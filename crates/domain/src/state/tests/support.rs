@@ -18,7 +18,9 @@ use tempfile::TempDir;
 
 use crate::config::{Authorship, Publish};
 use crate::model::{ConfigKey, NamespaceId, OperationId};
-use crate::state::{Command, ENVELOPE_VERSION, Outcome, Reader, State};
+use crate::state::{
+    Command, ENVELOPE_VERSION, Envelope, FEATURE_LEVEL_FLOOR, FEATURE_LEVEL_MIN, Outcome, Reader, State,
+};
 
 /// Returns a membership with these IDs. The incarnation of each member is ten times its ID.
 pub(super) fn members(ids: &[u64]) -> Configuration {
@@ -85,11 +87,21 @@ pub(super) fn session(node: u64, boot: u64) -> OperationId {
     }
 }
 
-/// An append-only test log, and the deduplication session of its proposer.
+/// Replaces the feature level in an encoded command.
+pub(in crate::state) fn with_level(payload: &Bytes, level: u32) -> Bytes {
+    let mut envelope = wire::Envelope::decode(payload.slice(1..)).expect("an envelope");
+    envelope.level = level;
+    [vec![ENVELOPE_VERSION], envelope.encode_to_vec()].concat().into()
+}
+
+/// An append-only test log, and the deduplication session of its proposer. Below the floor, it writes commands as a
+/// server of the current level did, so that they are applied with that level's effect.
 pub(super) struct Log {
     pub(super) entries: Vec<Entry>,
     pub(super) session: OperationId,
     pub(super) low_watermark: u64,
+    /// The highest feature level that an entry has asked for.
+    level: u32,
 }
 
 impl Log {
@@ -98,6 +110,7 @@ impl Log {
             entries: vec![founding],
             session: session(1, 1),
             low_watermark: 1,
+            level: FEATURE_LEVEL_MIN,
         }
     }
 
@@ -109,7 +122,28 @@ impl Log {
         self.entries.last().expect("the founding entry")
     }
 
-    pub(super) fn append_entry(&mut self, kind: EntryKind, payload: Bytes) -> Entry {
+    pub(super) fn append_entry(&mut self, kind: EntryKind, mut payload: Bytes) -> Entry {
+        if let (EntryKind::Command, Ok(envelope)) = (kind, Envelope::decode(&payload)) {
+            if let Ok(Command::RaiseFeatureLevel(level)) = envelope.command {
+                self.level = self.level.max(level);
+            }
+            if envelope.level == FEATURE_LEVEL_FLOOR && self.level < FEATURE_LEVEL_FLOOR {
+                payload = with_level(&payload, self.level);
+            }
+        }
+        self.append_unchanged(kind, payload)
+    }
+
+    /// Appends a command as this version writes it, whatever the level of the log.
+    pub(super) fn append_current_command(&mut self, command: &Command) -> Entry {
+        self.session.counter += 1;
+        self.append_unchanged(
+            EntryKind::Command,
+            command.encode(self.session, self.low_watermark),
+        )
+    }
+
+    fn append_unchanged(&mut self, kind: EntryKind, payload: Bytes) -> Entry {
         let last = self.last();
         let id = EntryId {
             term: last.term(),
@@ -141,7 +175,6 @@ impl Log {
         self.session.counter += 1;
         let bytes = publish_command("raw", "raw", 1).encode(self.session, self.low_watermark);
         let mut envelope = wire::Envelope::decode(bytes.slice(1..)).expect("an envelope");
-        assert_eq!(envelope.level, 1);
         change(&mut envelope);
         let mut payload = BytesMut::new();
         payload.put_u8(ENVELOPE_VERSION);
