@@ -56,7 +56,7 @@ use domain::access::{
     ADMINISTRATOR_ROLE, Action, Directory, Kind, Logouts, Resource, TokenError, TokenHash, VisibilityFilter,
     constant_time_eq,
 };
-use domain::state::{Feature, Reader};
+use domain::state::Reader;
 use engine::clock;
 use engine::settings::{self, Exposure, Guarded};
 use login_history::LoginHistory;
@@ -434,8 +434,7 @@ impl Access {
 
     /// The error for an unauthenticated client.
     fn unauthenticated_error(&self) -> AccessDenied {
-        let is_awaited =
-            self.settings.first_administrator.is_some() || !self.state.has_feature(Feature::AccessControl);
+        let is_awaited = self.settings.first_administrator.is_some();
         if is_awaited && !self.state.borrow_access_directory().has_administrator() {
             AccessDenied::Starting
         } else {

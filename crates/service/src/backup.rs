@@ -172,11 +172,8 @@ impl Backups {
             .discovery
             .with_registry(|registry, now_ms| registry.logical_times(now_ms).lists);
         let list_clock_lead_ms = Some(lists.0.saturating_add_signed(-clock::wall_ms()));
-        self.state.write_backup(
-            out,
-            scope,
-            omits_token_keys,
-            |point, feature_level, is_omitted| {
+        self.state
+            .write_backup(out, scope, omits_token_keys, |point, feature_level| {
                 let manifest = Manifest {
                     made_ms: clock::wall_ms(),
                     node: self.node.id(),
@@ -189,13 +186,12 @@ impl Backups {
                     list_clock_lead_ms,
                     with_users: scope.users,
                     with_secrets: match scope.has_secrets() {
-                        true if is_omitted => None,
+                        true if omits_token_keys => None,
                         with_secrets => Some(with_secrets),
                     },
                 };
                 // Serialization cannot fail: the manifest contains only strings and numbers.
                 serde_json::to_vec(&manifest).unwrap_or_default()
-            },
-        )
+            })
     }
 }

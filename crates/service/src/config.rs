@@ -45,7 +45,7 @@ use domain::config::{
 };
 use domain::model::validate::{self, ValidationError};
 use domain::model::{Attributes, ConfigKey, ConfigType, Md5, Page, PageRequest, reserved_names};
-use domain::state::{Feature, REMOVE_BATCH_MAX, Reader};
+use domain::state::{REMOVE_BATCH_MAX, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::push::ConfigPush;
@@ -217,12 +217,7 @@ impl Configs {
             requires_secrets: _,
         } = new;
         let owned = |text: Option<&str>| text.unwrap_or_default().to_owned();
-        // Nodes that run earlier versions do not distinguish an empty attribute from a missing one.
-        let keeps_empty = self.state.has_feature(Feature::FullAttributes);
-        let given = |text: Option<&str>| {
-            let text = text.filter(|text| keeps_empty || !text.is_empty());
-            text.map(str::to_owned)
-        };
+        let given = |text: Option<&str>| text.map(str::to_owned);
         let content = match content.unwrap_or_default() {
             Cow::Owned(text) => Bytes::from(text),
             Cow::Borrowed(text) => Bytes::copy_from_slice(text.as_bytes()),
@@ -294,7 +289,6 @@ impl Configs {
         }
         new.tag.map_or(Ok(()), validate::tag).map_err(to_request_error)?;
         new.check_attributes()?;
-        self.check_gray_feature_level(new.gray)?;
         check_length("src_user", new.source_user, SHORT_FIELD_LENGTH_MAX)?;
         check_length("betaIps", new.beta_ips, SHORT_FIELD_LENGTH_MAX)?;
         check_length("message", new.message, CHANGE_MESSAGE_LENGTH_MAX)?;
@@ -366,23 +360,6 @@ impl Configs {
             ))),
             _ => Ok(()),
         }
-    }
-
-    /// Rejects newer kinds of gray rules until all nodes support them.
-    fn check_gray_feature_level(&self, gray: Option<NewGrayVersion<'_>>) -> Result<()> {
-        if gray.is_some_and(|gray| RuleKind::from_name(gray.kind) == RuleKind::Percent) {
-            return gray_releases::check_percent_feature(self.state.feature_level());
-        }
-        let needed = gray.map_or(0, |gray| {
-            Feature::for_gray_rule(&RuleKind::from_name(gray.kind)).level()
-        });
-        if self.state.feature_level() < needed {
-            return Err(Error::FeatureLevel(format!(
-                "label-based gray releases need feature level {needed}: every node of the cluster must run this \
-                 version"
-            )));
-        }
-        Ok(())
     }
 
     /// Publishes a config. Returns any warnings about its content.

@@ -20,7 +20,7 @@ use super::base::error_mapping::unexpected_outcome_error;
 use super::base::replicated_log::ReplicatedLog;
 use crate::base::caller::Caller;
 use domain::lock::{Lock, LockEdit, LockKey, LockOutcome, Waiter};
-use domain::state::{Command, Event, Feature, Outcome, Reader};
+use domain::state::{Command, Event, Outcome, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 
@@ -87,7 +87,6 @@ impl Locks {
     /// # Errors
     /// The Raft write fails.
     pub async fn apply_edit(&self, edit: LockEdit, caller: &Caller) -> Result<LockOutcome> {
-        self.log.require_feature(Feature::Locks, "locks")?;
         let LockEdit::Renew { lease_ms, .. } = edit else {
             return self.propose_edit(edit, caller).await;
         };

@@ -28,7 +28,7 @@ use domain::proposal::{
     Edit, Proposal, ProposalError, ProposedChange, ProposedRules, RULES_MAX, ScheduledTime,
 };
 use domain::secret::{PinnedVersion, SecretId};
-use domain::state::{BATCH_STEPS_MAX, Command, Feature, Outcome, ProposalEdit, Reader};
+use domain::state::{BATCH_STEPS_MAX, Command, Outcome, ProposalEdit, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 
@@ -151,11 +151,6 @@ impl Proposals {
             });
         }
         validate_edit(change)?;
-        self.log.require_feature(Feature::Proposals, "proposals")?;
-        if change.resource.is_some() {
-            self.log
-                .require_feature(Feature::AiProposals, "proposals for prompts and skills")?;
-        }
         let existing = match change.edit.target_id_and_revision() {
             (Some(id), _) => Some(self.require_proposal(id).await?),
             (None, _) => None,
@@ -283,8 +278,7 @@ self.check_predecessors_approved(existing.clone()).await?;
         } = edit
         {
             self.check_rules(proposed_rules)?;
-            // Clear `covers_resources`: the state machine decides whether an approval rule covers prompts and skills,
-            // and older nodes would drop the flag.
+            // Clear `covers_resources`: the state machine decides whether an approval rule covers prompts and skills.
             proposed_rules
                 .rules
                 .iter_mut()
@@ -365,11 +359,7 @@ self.check_predecessors_approved(existing.clone()).await?;
                     other.id
                 )))
             }
-            Some(_) => self.log.require_feature(
-                Feature::ProposalChecks,
-                "multiple scheduled changes to one config",
-            ),
-            None => Ok(()),
+            _ => Ok(()),
         }
     }
 

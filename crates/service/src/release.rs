@@ -42,7 +42,7 @@ use domain::config::GrayError;
 use domain::config::batch::{BatchStepError, BatchStepOperation};
 use domain::model::ConfigKey;
 use domain::proposal::{Edit, ProposedChange, ScheduledTime};
-use domain::state::{BATCH_STEPS_MAX, Command, Feature, Outcome, ProposalEdit, Reader};
+use domain::state::{BATCH_STEPS_MAX, Command, Outcome, ProposalEdit, Reader};
 use engine::error::{Error, Result};
 
 /// Maximum length of the change message that the config history stores with each change, in characters.
@@ -70,7 +70,7 @@ pub struct Releases {
 #[derive(Debug, Default, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ReleaseResult {
-    /// ID of the release, if it was committed and the caller requested the ID. Requires feature level 4.
+    /// ID of the release, if it was committed and the caller requested the ID.
     pub release: Option<u64>,
     /// ID of the proposal that was created from the release.
     pub proposal: Option<u64>,
@@ -159,10 +159,6 @@ impl Releases {
                 }
             },
             Some(proposal_options) => {
-                if !self.state.has_feature(Feature::AiProposals) {
-                    // Older nodes check permissions only per config, not per AI registry entry.
-                    release.subject = None;
-                }
                 let edit = to_proposal_edit(proposal_options, reason, release);
                 // Boxed, so that this rare path does not enlarge the future of every ordinary publish.
                 Box::pin(self.propose(caller, edit, &mut result)).await?;
@@ -191,11 +187,6 @@ impl Releases {
             result.merge(self.execute(caller, part).await?);
         }
         Ok(result)
-    }
-
-    /// Whether every node of the cluster supports release options.
-    pub fn is_supported_by_all_nodes(&self) -> bool {
-        self.state.has_feature(Feature::AiProposals)
     }
 
     /// Checks one permission of a caller, for a resource that a planned release reads or refers to.
@@ -258,10 +249,6 @@ impl Releases {
     ) -> Result<()> {
         self.check_memory(release, 0)?;
         let is_batch = matches!(release.entry_kind, ReleaseEntryKind::Batch);
-        if is_batch {
-            self.log
-                .require_feature(Feature::ConfigBatches, "changes to several configs together")?;
-        }
         if release.steps.len() > BATCH_STEPS_MAX
             && !matches!(release.entry_kind, ReleaseEntryKind::RemoveByIds(_))
         {
@@ -366,7 +353,7 @@ impl Releases {
         }
         let outcome = if caller.release_options.is_dry_run {
             Box::pin(self.log.predict_rejection(caller, &command)).await?
-        } else if let Some(multi_part) = multi_part.filter(|_| self.state.has_feature(Feature::ReleaseIds)) {
+        } else if let Some(multi_part) = multi_part {
             Some(Box::pin(self.log.propose_release_part(caller, multi_part, command)).await?)
         } else {
             Some(self.log.propose(caller, command).await?)

@@ -15,7 +15,7 @@ use crate::base::blocking::{read_storage, run_blocking};
 use domain::config::{Publish, VersionSelector};
 use domain::model::{Attributes, NamespaceId, validate};
 use domain::secret::reference;
-use domain::state::{Feature, Reader};
+use domain::state::Reader;
 use domain::syntax::{self, Format, Mode, PATTERNS_MAX, Rules};
 use engine::error::{Error, Result};
 
@@ -53,10 +53,8 @@ impl SyntaxChecker {
     /// Replaces the syntax check rules of a namespace, even if the stored ones cannot be read.
     ///
     /// # Errors
-    /// There are too many patterns, some nodes do not support syntax checks yet, or the Raft write fails.
+    /// There are too many patterns, or the Raft write fails.
     pub async fn set_rules(&self, caller: &Caller, namespace: &NamespaceId, rules: &Rules) -> Result<()> {
-        self.log
-            .require_feature(Feature::SyntaxCheck, "config syntax checks")?;
         validate::namespace_id(namespace.as_str()).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
         self.namespaces.get(namespace.as_public_str())?;
         if rules.patterns.len() > PATTERNS_MAX {

@@ -12,7 +12,6 @@ use super::service_layer::Services;
 use crate::base::blocking::run_blocking;
 use domain::config::Rotation;
 use domain::model::NamespaceId;
-use domain::state::Feature;
 use engine::error::Result;
 
 /// The releases to revert.
@@ -60,9 +59,6 @@ impl Services {
         target: UndoTarget,
     ) -> Result<Option<UndoResult>> {
         let releases = &self.configs.releases;
-        self.configs
-            .log
-            .require_feature(Feature::ReleaseIds, "release IDs")?;
         self.configs.log.catch_up().await?;
         let services = Arc::clone(self);
         let planning_caller = caller.clone();
@@ -81,14 +77,6 @@ impl Services {
             caller.release_options.reason = format!("undo: release {oldest_id}");
         }
         result.entries = release_parts.len() + rotations.len();
-        if !rotations.is_empty() && result.entries > 1 && caller.release_options.proposal.is_some() {
-            // Below feature level 6, a proposed rotation contains the content of its configs. Publishing the other
-            // proposals of this undo would make it outdated.
-            self.configs.log.require_feature(
-                Feature::RotationIntents,
-                "proposals that undo a rotation and other changes",
-            )?;
-        }
         let authorship = self.configs.authorship(&caller);
         for rotation in &rotations {
             Box::pin(releases.rotate(&caller.with_dry_run(), rotation, authorship.clone())).await?;

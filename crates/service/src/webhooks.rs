@@ -57,7 +57,7 @@ use crate::base::blocking::read_storage;
 use domain::kinds::StoredKind;
 use domain::kinds::document::DocumentSnapshot;
 pub use domain::kinds::document::WEBHOOKS_MAX as HOOKS_MAX;
-use domain::state::{Event, Feature, Reader};
+use domain::state::{Event, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::metrics::{MetricsWriter, names};
@@ -240,10 +240,8 @@ impl Webhooks {
     /// shown only once.
     ///
     /// # Errors
-    /// There are too many webhooks, a value is invalid, some nodes do not support webhooks yet, or the Raft
-    /// write fails.
+    /// There are too many webhooks, a value is invalid, or the Raft write fails.
     pub async fn add(&self, change: WebhookUpdate, caller: &Caller) -> Result<(u32, String)> {
-        self.log.require_feature(Feature::Webhooks, "webhooks")?;
         if change.url.is_none() {
             return Err(Error::missing_parameter("url"));
         }
@@ -290,10 +288,6 @@ impl Webhooks {
 
     /// Validates an update and returns the updated webhook.
     fn apply_change(&self, mut hook: Webhook, change: &WebhookUpdate) -> Result<Webhook> {
-        if change.language.is_some_and(|language| !language.is_default()) {
-            self.log
-                .require_feature(Feature::WebhookLanguages, "webhooks in Chinese")?;
-        }
         hook.apply_change(change.clone())?;
         if change.url.is_some() {
             hook.check_address(&self.egress.guard)?;

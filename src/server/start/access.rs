@@ -13,7 +13,7 @@ use domain::access::{
     CONFIGURED_SIGNING_SECRETS_MAX, DirectoryEdit, PasswordHash, SECRET_LENGTH_MAX, SigningSecretsChange,
     TokenKeys,
 };
-use domain::state::{Author, Command, Feature, Outcome, Reader};
+use domain::state::{Author, Command, Outcome, Reader};
 use engine::clock;
 use engine::consensus::Handle;
 use engine::settings::{self, Exposure};
@@ -61,8 +61,8 @@ pub(crate) async fn prepare_access_control(
     );
 }
 
-/// Makes the leader store a token signing secret and create the first administrator, as soon as the feature level of
-/// the cluster allows it. Returns once the secret exists, and also the administrator if the settings name one.
+/// Makes the leader create the first administrator. Returns once the token signing secret exists, and also the
+/// administrator if the settings name one.
 async fn run_initial_setup(handle: &Handle, reader: &Reader, settings: &settings::Access) {
     if let Some((user, password)) = &settings.first_administrator {
         warn_if_password_quoted(reader, user, password).await;
@@ -75,16 +75,10 @@ async fn run_initial_setup(handle: &Handle, reader: &Reader, settings: &settings
             break;
         }
         tokio::time::sleep(SETUP_CHECK_INTERVAL).await;
-        if !reader.has_feature(Feature::AccessControl) || !handle.status().leads() {
+        if directory.generated_signing_secret().is_none() || !handle.status().leads() {
             continue;
         }
-        if directory.generated_signing_secret().is_none() {
-            // From feature level 3 on, `maintain_secrets` stores the token signing secret instead.
-            if !reader.has_feature(Feature::SecretRotation) {
-                propose_access_change(handle, &failures, DirectoryEdit::InitSecret(new_secret().into()))
-                    .await;
-            }
-        } else if let Some((user, password)) = &settings.first_administrator {
+        if let Some((user, password)) = &settings.first_administrator {
             let text = password.expose().to_owned();
             match tokio::task::spawn_blocking(move || PasswordHash::from_password(&text)).await {
                 Ok(Ok(password)) => {
@@ -149,19 +143,12 @@ async fn maintain_secrets(
     let mut is_stored = false;
     let failures = FailureLog::new("storing the token secrets");
     loop {
-        let directory = reader.access_directory();
-        let is_urgent = !is_stored
-            && (directory.generated_signing_secret().is_none()
-                || reader.has_feature(Feature::SecretRotation));
-        let pause = if is_urgent {
-            SETUP_CHECK_INTERVAL
-        } else {
+        let pause = if is_stored {
             SECRETS_CHECK_INTERVAL
+        } else {
+            SETUP_CHECK_INTERVAL
         };
         tokio::time::sleep(pause).await;
-        if !reader.has_feature(Feature::SecretRotation) {
-            continue;
-        }
         let directory = reader.access_directory();
         let now_s = clock::wall_ms().unsigned_abs() / 1_000;
         let secrets = directory.secrets();

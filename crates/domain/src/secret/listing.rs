@@ -14,9 +14,6 @@ pub struct SecretList {
     pub secrets: Vec<ListedSecret>,
     /// Whether the responding node has an encryption key file.
     pub has_key: bool,
-    /// Whether the feature level allows escapes in references.
-    #[serde(default)]
-    pub has_escapes: bool,
     /// Problems that an operator must fix.
     pub warnings: Vec<String>,
 }

@@ -23,7 +23,6 @@ use crate::kinds::{BackupInclusion, SecretRedaction, StoredKind};
 use crate::model::NamespaceId;
 use crate::namespace::Namespace;
 use crate::secret::{Secret, SecretId};
-use crate::state::Feature;
 
 /// What a backup contains besides configs, namespaces and services.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -83,8 +82,8 @@ impl Reader {
     }
 
     /// Writes the current state to `out`. `manifest` is called with the log position that the backup
-    /// represents, the feature level at that position, and whether the secrets that sign login tokens are omitted.
-    /// They are omitted, whatever the scope, if `omits_token_keys` is set or the feature level cannot rotate them.
+    /// represents, and the feature level at that position. The secrets that sign login tokens are omitted, whatever the
+    /// scope, if `omits_token_keys` is set.
     ///
     /// # Errors
     /// Writing to `out` or reading the tables failed.
@@ -93,7 +92,7 @@ impl Reader {
         out: impl io::Write,
         scope: BackupScope,
         omits_token_keys: bool,
-        manifest: impl FnOnce(LogPosition, u32, bool) -> Vec<u8>,
+        manifest: impl FnOnce(LogPosition, u32) -> Vec<u8>,
     ) -> io::Result<()> {
         let view = self.tables_snapshot().map_err(io::Error::other)?;
         let membership = view
@@ -108,10 +107,9 @@ impl Reader {
             .map_err(io::Error::other)?;
         let level = level.map_or(Ok(FEATURE_LEVEL_MIN), row_codec::read_feature_level);
         let level = level.map_err(io::Error::other)?;
-        let omits_token_keys = omits_token_keys || !Feature::SecretRotation.is_enabled_at_level(level);
         storage::backup::write(
             out,
-            &manifest(view.applied_position(), level, omits_token_keys),
+            &manifest(view.applied_position(), level),
             &view,
             &configuration,
             |table, key, value| {

@@ -34,9 +34,8 @@ fn capabilities(call: Call<'_>) -> Result<HandlerOutput> {
         "schemaVersion": 1,
         "capabilities": {
             "radV1": false, "mcp": true, "skill": true, "prompt": true, "agentSpec": false,
-            // An rnacos extension: changes can be sent as dry runs and proposals. It needs support on all nodes,
-            // because an rnacos 0.3 node would apply such changes immediately.
-            "releaseRoutes": call.services.configs.releases.is_supported_by_all_nodes(),
+            // An rnacos extension: changes can be sent as dry runs and proposals.
+            "releaseRoutes": true,
         },
     }))
 }

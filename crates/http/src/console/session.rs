@@ -42,8 +42,6 @@ pub(super) struct SessionJson<'a> {
     http_port: u16,
     cluster: &'a str,
     health_checks: String,
-    /// Whether deleting a label of an instance restores the registered value. Requires feature level 7.
-    restores_labels: bool,
     /// The user's permissions; absent for administrators. The console offers only the permitted actions.
     #[serde(skip_serializing_if = "Option::is_none")]
     permissions: Option<Vec<PermissionRule>>,
@@ -99,7 +97,6 @@ fn get_session(call: Call<'_>) -> Result<HandlerOutput> {
             http_port: node.http_port(),
             cluster: node.short_cluster_id(),
             health_checks: services.naming.registry.health_checks().to_string(),
-            restores_labels: services.naming.registry.restores_labels(),
             permissions: (!is_administrator).then(|| access.permission_rules(&who)),
             cluster_name: node.cluster.title.as_deref(),
             cluster_colour: node.cluster.colour.as_deref(),

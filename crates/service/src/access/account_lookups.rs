@@ -14,7 +14,7 @@ use super::external_accounts::log_account_status;
 use crate::base::error_mapping::unexpected_outcome_error;
 use crate::base::failure_log::FailureLog;
 use domain::access::{Directory, DirectoryEdit, ExternalLogin, ExternalUser, LDAP_LOGIN_SOURCE};
-use domain::state::{Command, Feature, Outcome};
+use domain::state::{Command, Outcome};
 use domain::test_timers;
 use engine::clock;
 use engine::consensus::ProposeError;
@@ -34,7 +34,7 @@ pub async fn run(access: Arc<Access>) {
         tokio::time::sleep(test_timers::select(LOOKUP_INTERVAL, Duration::from_secs(1))).await;
         let ids = linked_account_ids(&access.user_directory());
         let leads = access.log.consensus().status().leads();
-        if leads && !ids.is_empty() && access.state.has_feature(Feature::AccessRevisions) {
+        if leads && !ids.is_empty() {
             failures.record_result(access.look_up_accounts(ldap, &ids).await);
         } else {
             access.external_auth.finds_no_account.store(false, Relaxed);

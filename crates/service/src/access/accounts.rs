@@ -207,7 +207,6 @@ impl Accounts {
 
     /// The users, roles and permissions after every change that was acknowledged before this call.
     pub(super) async fn current_directory(&self) -> Result<Arc<Directory>> {
-        self.log.require_feature(Feature::AccessControl, "users")?;
         self.log.catch_up().await?;
         Ok(self.state.access_directory())
     }
@@ -253,10 +252,8 @@ impl Accounts {
     /// audit log records this as an emergency change, because the new administrator could approve relaxing a rule.
     ///
     /// # Errors
-    /// The user does not exist or is an administrator, the feature level is below 5, or the Raft write fails.
+    /// The user does not exist or is an administrator, or the Raft write fails.
     pub async fn grant_administrator(&self, user: &str, caller: &Caller) -> Result<()> {
-        self.log
-            .require_feature(Feature::LocalAdministrators, "additional administrator accounts")?;
         self.bind_role_unchecked(ADMINISTRATOR_ROLE, user, caller).await
     }
 
@@ -293,11 +290,8 @@ impl Accounts {
             .users_with_role(role)
             .next()
             .is_none();
-        if is_mapped {
-            if !self.is_role_mapped_or_in_token(role) {
-                return Err(Error::Invalid(format!("role {role} not found!")));
-            }
-            self.require_external_accounts_feature()?;
+        if is_mapped && !self.is_role_mapped_or_in_token(role) {
+            return Err(Error::Invalid(format!("role {role} not found!")));
         }
         let edit = DirectoryEdit::Grant {
             role: role.into(),
@@ -392,17 +386,14 @@ impl Accounts {
     }
 
     pub(crate) async fn propose_edit(&self, edit: DirectoryEdit, caller: &Caller) -> Result<Outcome> {
-        self.log.require_feature(Feature::AccessControl, "users")?;
         self.log.propose(caller, Command::Access(Box::new(edit))).await
     }
 
     /// Stores the last login time of an external account, for later permission checks of proposals; `None`
     /// records that the account no longer exists. The login does not wait for this write.
     pub(super) fn record_account_status(&self, account: &Account, login_ms: Option<i64>) {
-        if self.state.has_feature(Feature::AccountStatus) {
-            let account = account.clone();
-            self.store_in_background(DirectoryEdit::AccountStatus { account, login_ms });
-        }
+        let account = account.clone();
+        self.store_in_background(DirectoryEdit::AccountStatus { account, login_ms });
     }
 
     /// Stores that the directory has rejected a login as that of a disabled account. The login does not wait for this.
@@ -423,11 +414,6 @@ impl Accounts {
                 tracing::warn!(%error, "failed to store the status of an external account; it will be stored at the next login");
             }
         });
-    }
-
-    pub(super) fn require_external_accounts_feature(&self) -> Result<()> {
-        self.log
-            .require_feature(Feature::ExternalAccounts, "external accounts and user locking")
     }
 }
 

@@ -23,7 +23,7 @@ use super::removed_accounts::{RemovedAccounts, RevealingLogin};
 use super::{Access, AccessDenied, Identity};
 use crate::base::caller::Caller;
 use domain::access::{Account, DirectoryEdit, DirectoryError, ExternalLogin, LDAP_LOGIN_SOURCE};
-use domain::state::{Feature, Outcome};
+use domain::state::Outcome;
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::settings;
@@ -293,9 +293,6 @@ impl Access {
         // Look up the user by account ID, because the external account may have been renamed.
         let known = directory.user_for_external_account(&source, &id).cloned();
         let who = Identity::User(known.unwrap_or_else(|| login.user.as_ref().into()));
-        if self.accounts.require_external_accounts_feature().is_err() {
-            return Err(AccessDenied::NotStored);
-        }
         let stored = self
             .accounts
             .propose_edit(
@@ -313,15 +310,6 @@ impl Access {
             }
             Ok(Outcome::AccessRefused(DirectoryError::NameTaken)) => Err(self.reject_name_conflict(&login)),
             Ok(Outcome::AccessRefused(DirectoryError::Locked)) => Err(AccessDenied::Locked),
-            Ok(Outcome::AccessRefused(DirectoryError::NotInitialized)) => {
-                tracing::warn!(
-                    user = %login.user,
-                    "the first administrator of this cluster was imported or assigned the role, so SSO and LDAP logins \
-                     need feature level {}: upgrade all nodes, and remove RNACOS_FEATURE_LEVEL_MAX",
-                    Feature::AssignedAdministrators.level()
-                );
-                Err(AccessDenied::NotStored)
-            }
             other => {
                 let reason = other.map_or_else(|error| error.to_string(), |outcome| format!("{outcome:?}"));
                 tracing::warn!(user = %login.user, "failed to store the login of an external account: {reason}");
@@ -353,7 +341,6 @@ impl Access {
                 "the account is already linked to user {other}"
             )));
         }
-        self.accounts.require_external_accounts_feature()?;
         let user = user.into();
         self.accounts
             .apply_edit(DirectoryEdit::Link { user, account }, caller)

@@ -7,7 +7,6 @@ use crate::base::blocking::run_blocking;
 use crate::base::caller::Caller;
 use crate::base::error_mapping::table_read_error;
 use domain::access::{Directory, DirectoryEdit, PasswordHash};
-use domain::state::Feature;
 use engine::error::{Error, Result};
 
 impl Accounts {
@@ -63,9 +62,8 @@ impl Accounts {
                 "{user} is now a local user; to restore its LDAP or SSO login, link it again"
             ));
         }
-        let spares_current_logins = is_repeated && self.state.has_feature(Feature::RepeatedPasswords);
         // The console explains the effect before a user changes the own password.
-        if !spares_current_logins && !is_own_user(user, caller) {
+        if !is_repeated && !is_own_user(user, caller) {
             warnings.push(logins_warning(user, keep_tokens));
         }
         Ok(AccessChange::with_warnings(warnings))
@@ -73,10 +71,6 @@ impl Accounts {
 
     /// Whether logins with an earlier password of this user may still be valid.
     fn may_have_kept_logins(&self, directory: &Directory, user: &str) -> Result<bool> {
-        if !self.state.has_feature(Feature::SecretRotation) {
-            // The time of a password change is not stored.
-            return Ok(true);
-        }
         let password_since = self
             .state
             .credential_change_index(user)

@@ -60,7 +60,6 @@ impl Accounts {
     /// # Errors
     /// The user does not exist or is the last administrator, or the Raft write fails.
     pub async fn set_user_locked(&self, user: &str, locked: bool, caller: &Caller) -> Result<AccessChange> {
-        self.require_external_accounts_feature()?;
         let before = self.current_directory().await?;
         let is_unchanged = before.user(user).is_some_and(|stored| stored.locked == locked);
         let edit = (!is_unchanged).then(|| DirectoryEdit::LockUser {

@@ -18,7 +18,7 @@ use domain::ai::prompts_and_skills::{
 };
 use domain::ai::skill::Skill;
 use domain::model::NamespaceId;
-use domain::state::{Event, Feature, ReadError, Reader};
+use domain::state::{Event, ReadError, Reader};
 use engine::error::{Error, Result};
 
 /// Maximum total number of prompts and skills. Each uses a few KiB of memory.
@@ -312,9 +312,6 @@ impl AiResources {
         if contents.is_empty() && after.as_ref().map_or(expected == 0, |after| after == before) {
             return releases.execute(caller, Release::default()).await;
         }
-        self.store
-            .log
-            .require_feature(Feature::PromptsAndSkills, "prompts and skills")?;
         if expected == 0 && self.applied.is_full() {
             return Err(Error::Overloaded(format!(
                 "the limit of {RESOURCES_MAX} prompts and skills is reached"

@@ -1,8 +1,7 @@
 //! Reads and writes replicated [settings documents](domain::kinds::document): webhooks, syntax rules and
 //! quotas.
 //!
-//! From feature level 4, a write is a compare-and-swap against the document that was read. Below that level, the last
-//! write wins.
+//! A write is a compare-and-swap against the document that was read.
 
 use std::sync::Arc;
 
@@ -10,7 +9,7 @@ use super::caller::Caller;
 use super::error_mapping::unexpected_outcome_error;
 use super::replicated_log::ReplicatedLog;
 use domain::kinds::document::{Document, DocumentSnapshot};
-use domain::state::{Command, Feature, NAMING_SWITCH_BYTES_MAX, NamingCommand, Outcome, Reader};
+use domain::state::{Command, NAMING_SWITCH_BYTES_MAX, NamingCommand, Outcome, Reader};
 use engine::error::{Error, Result};
 
 /// Maximum number of compare-and-swap attempts for one settings document update. An attempt fails only if
@@ -79,7 +78,7 @@ impl SettingsDocumentStore {
         let command = Command::Naming(NamingCommand::SwitchPut {
             name: name.into(),
             value: value.into(),
-            expected: (self.state.has_feature(Feature::CompareAndSet)).then(|| seen.md5()),
+            expected: Some(seen.md5()),
         });
         match self.log.propose(caller, command).await? {
             Outcome::NamingDone => Ok(true),

@@ -53,7 +53,7 @@ impl ReplicatedLog {
             .await
     }
 
-    /// Like [`ReplicatedLog::propose`], but also assigns the release ID. Requires feature level 4. Later
+    /// Like [`ReplicatedLog::propose`], but also assigns the release ID. Later
     /// parts of a multi-part release wait until the first part has its ID.
     pub(crate) async fn propose_release_part(
         &self,
@@ -131,14 +131,12 @@ impl ReplicatedLog {
     }
 
     /// Checks that the caller may still write the command. Returns the revision of the access control data
-    /// that was checked, if the state machine can verify it.
+    /// that was checked.
     fn recheck_authorization(&self, caller: &Caller, command: &Command) -> Result<Option<u64>> {
         let Some(authorization) = &caller.authorization else {
             return Ok(None);
         };
-        if !self.state.has_feature(Feature::AccessRevisions)
-            || injected_bugs::is_enabled(ServerBug::WriteSkipsRevocationCheck)
-        {
+        if injected_bugs::is_enabled(ServerBug::WriteSkipsRevocationCheck) {
             return Ok(None);
         }
         let directory = self.state.access_directory();
@@ -149,25 +147,11 @@ impl ReplicatedLog {
     /// The author to store with a command, if the audit log or an approval rule needs one. The server's own
     /// actions are not audited.
     fn audit_author(&self, caller: &Caller, command: &Command) -> Option<Author> {
-        let level = self.state.feature_level();
         let is_copy = caller.identity == Identity::RegistrySync && matches!(command, Command::Resource(_));
-        let is_audited = (caller.address.is_some() || is_copy)
-            && Feature::AuditLog.is_enabled_at_level(level)
-            && command.is_administrative_change();
+        let is_audited = (caller.address.is_some() || is_copy) && command.is_administrative_change();
         let is_proposal = matches!(command, Command::Proposal(_));
         let is_guarded = self.state.has_approval_rules() && command.may_require_approval();
-        if !(is_audited || is_proposal || is_guarded) {
-            return None;
-        }
-        if Feature::AuditReasons.is_enabled_at_level(level) {
-            return Some(caller.author());
-        }
-        // Clear the author type and the emergency reason, which older nodes do not support.
-        Some(Author {
-            author_type: AuthorType::Program,
-            emergency: String::new(),
-            ..caller.author()
-        })
+        (is_audited || is_proposal || is_guarded).then(|| caller.author())
     }
 
     /// Rejects commands that change read-only namespaces synced from another site.

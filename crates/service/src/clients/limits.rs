@@ -14,7 +14,7 @@ use crate::base::replicated_log::ReplicatedLog;
 use domain::kinds::document;
 use domain::overload::LIMITS_MAX;
 pub use domain::overload::Limit;
-use domain::state::{Feature, Reader};
+use domain::state::Reader;
 use engine::clock;
 use engine::error::{Error, Result};
 
@@ -59,8 +59,6 @@ impl ClientRateLimits {
     /// The limit is invalid, there are too many limits, or the Raft write fails.
     pub async fn add(&self, limit: Limit, caller: &Caller) -> Result<u32> {
         limit.check().map_err(|wrong| Error::Invalid(wrong.to_owned()))?;
-        self.log
-            .require_feature(Feature::ClientLimits, "client rate limits")?;
         for _ in 0..ATTEMPTS_MAX {
             let mut places =
                 (1..=LIMITS_MAX).map(|number| (number, self.documents.current::<Limit>(&number)));

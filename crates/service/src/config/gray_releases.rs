@@ -15,7 +15,6 @@ use domain::config::batch::BatchStepPrecondition;
 use domain::config::percent_rule::{PercentRule, canonical};
 pub use domain::model::gray_step::PercentPlan;
 use domain::model::{ConfigKey, NamespaceId};
-use domain::state::Feature;
 use engine::error::{Error, Result};
 
 /// A gray version, without its content.
@@ -141,9 +140,8 @@ impl ConfigListenerReports {
     /// Computes the rule that starts or expands a gray release. Changes nothing.
     ///
     /// # Errors
-    /// The percentage is invalid or lower than that of the running release, or the feature level is too low.
+    /// The percentage is invalid or lower than that of the running release.
     pub async fn plan_percent(&self, key: &ConfigKey, name: &str, percent: u8) -> Result<PercentPlan> {
-        check_percent_feature(self.state.feature_level())?;
         if !(1..=100).contains(&percent) {
             return Err(Error::Invalid(
                 "the percentage must be between 1 and 100".to_owned(),
@@ -233,15 +231,5 @@ impl ConfigListenerReports {
                     .unwrap_or(0),
             );
         }
-    }
-}
-
-pub(super) fn check_percent_feature(level: u32) -> Result<()> {
-    if Feature::PercentGrayReleases.is_enabled_at_level(level) {
-        Ok(())
-    } else {
-        Err(Error::FeatureLevel(
-            "gray releases by percent need feature level 6: upgrade all nodes".to_owned(),
-        ))
     }
 }

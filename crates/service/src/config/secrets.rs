@@ -24,7 +24,7 @@ use domain::secret::listing::{ListedSecret, SecretList, SecretUser};
 use domain::secret::{
     NAME_LENGTH_MAX, Secret, SecretError, SecretId, SecretVersion, VALUE_BYTES_MAX, is_valid_name, reference,
 };
-use domain::state::{Command, Feature, Outcome, SecretEdit, encode_secret};
+use domain::state::{Command, Outcome, SecretEdit, encode_secret};
 use engine::clock;
 use engine::error::{Error, Result};
 
@@ -144,7 +144,6 @@ impl SecretStore<'_> {
     fn check_request(self, caller: &Caller, id: &SecretId, value: &str) -> Result<()> {
         check_name(id)?;
         SecretAccess(&self.0.releases.access).check_write_permission(caller, id)?;
-        self.0.log.require_feature(Feature::Secrets, "secrets")?;
         // The secrets of a deleted namespace are still served, so they can still be rotated.
         if self.get(id).is_err() && !self.0.state.config_namespaces().contains(&id.namespace) {
             self.0.namespaces.get(id.namespace.as_public_str())?;
@@ -312,7 +311,6 @@ impl SecretStore<'_> {
 
     /// Replaces a secret in a read-only replica with the copy from the primary cluster.
     pub(crate) async fn copy(self, id: &SecretId, secret: Secret) -> Result<()> {
-        self.0.log.require_feature(Feature::Secrets, "secrets")?;
         self.propose(&Caller::registry_sync(), id, SecretEdit::Copy(secret))
             .await
             .map(drop)
@@ -407,7 +405,6 @@ impl SecretStore<'_> {
         }
         Ok(SecretList {
             secrets: listed.collect(),
-            has_escapes: state.has_feature(Feature::SecretEscapes),
             has_key: !self.0.releases.resolver.fingerprints().is_empty(),
             warnings,
         })

@@ -28,7 +28,6 @@ use domain::config::{
 use domain::kinds::StoredKind;
 use domain::model::{Attributes, ConfigKey, Md5, NamespaceId, PageRequest, SecretPins, ServiceKey};
 use domain::secret::{PinRequest, PinnedVersion};
-use domain::state::Feature;
 use engine::error::{Error, Result};
 
 /// Maximum gap between releases with the same reason and author that count as one release, in milliseconds. Scripts
@@ -212,10 +211,7 @@ impl Configs {
         let created_stable_versions =
             Vec::from_iter(created_stable_versions.map(|(version_key, _)| version_key.clone()));
         let mut kept_grays = Vec::new();
-        for stable_key in created_stable_versions
-            .into_iter()
-            .filter(|_| self.state.has_feature(Feature::GrayRemoval))
-        {
+        for stable_key in created_stable_versions {
             let mut grays = Vec::from_iter(self.state.all_versions(&stable_key.0).iter().skip(1));
             let changes_of = |gray: &SelectedVersion| {
                 changes_by_version.get(&(stable_key.0.clone(), gray.gray_name().to_owned()))

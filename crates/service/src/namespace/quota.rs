@@ -13,7 +13,7 @@ use domain::config::{Pattern, Query};
 use domain::kinds::StoredKind;
 use domain::kinds::document::{Document, DocumentSnapshot, QUOTA_PREFIX, QUOTAS_MAX};
 use domain::model::{NamespaceId, validate};
-use domain::state::{Feature, Reader};
+use domain::state::Reader;
 use engine::error::{Error, Result};
 
 /// The group or namespace that a quota applies to.
@@ -141,9 +141,6 @@ impl Quotas {
             max_aggr_count: or_old(wanted.max_aggr_count, |old| old.max_aggr_count)?,
             max_aggr_size: or_old(wanted.max_aggr_size, |old| old.max_aggr_size)?,
         };
-        if !self.state.has_feature(Feature::CompareAndSet) {
-            return Ok(Some(quota));
-        }
         if quota == Quota::default() {
             return Ok(None);
         }

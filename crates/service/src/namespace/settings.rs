@@ -12,7 +12,6 @@ use domain::access::{Action, Kind, Resource};
 use domain::model::NamespaceId;
 use domain::namespace::{Colour, ENVIRONMENT_SPECIFIC_KEYS_MAX, Settings};
 use domain::proposal::Rule;
-use domain::state::Feature;
 use domain::syntax;
 use engine::error::{Error, Result};
 
@@ -91,9 +90,6 @@ impl Services {
             ),
         };
         self.access.check_caller_permission(caller, &needs)?;
-        self.configs
-            .log
-            .require_feature(Feature::NamespaceSettings, "namespace settings")?;
         self.namespaces.get(namespace.as_public_str())?;
         if change
             .allowed

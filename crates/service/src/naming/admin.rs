@@ -18,7 +18,7 @@ use domain::naming::{
     Checker, ClusterMetadata, EnableIntent, Filter, Instance, InstanceKind, MetadataPatch, OverridePatch,
     Registry, ServiceMetadata, ServiceRejection, StoredInstance,
 };
-use domain::state::{Command, Feature, NAMING_BATCH_MAX, NamingCommand, Outcome};
+use domain::state::{Command, NAMING_BATCH_MAX, NamingCommand, Outcome};
 use engine::error::{Error, NamingRejection, Result};
 use engine::settings::HealthChecks;
 
@@ -78,16 +78,10 @@ impl ServiceRegistry {
         &self,
         service: ServiceKey,
         endpoint: Endpoint,
-        mut instance: Instance,
+        instance: Instance,
         healthy: bool,
         caller: &Caller,
     ) -> Result<()> {
-        // Until all nodes can store the ID, the instance gets a generated one.
-        instance.id.take_if(|_| {
-            self.log
-                .require_feature(Feature::InstanceIds, "instance IDs")
-                .is_err()
-        });
         let named = service.grouped_name().to_owned();
         if self.service_kind(&service) == Some(InstanceKind::Ephemeral) {
             return Err(instance_kind_mismatch_error(&named, InstanceKind::Ephemeral));
@@ -363,7 +357,7 @@ impl ServiceRegistry {
         mut patch: OverridePatch,
         caller: &Caller,
     ) -> Result<()> {
-        // The state ignores such a value from feature level 8 on, but the audit log would still report it.
+        // The state ignores such a value, but the audit log would still report it.
         let is_ignored = |registry: &Registry, _| {
             let current = registry
                 .operator_settings(service)
@@ -387,11 +381,6 @@ impl ServiceRegistry {
         Ok(())
     }
 
-    /// Whether deleting a label restores the registered value. Otherwise, it hides the key.
-    pub fn restores_labels(&self) -> bool {
-        self.state.has_feature(Feature::LabelRemoval)
-    }
-
     /// Changes the metadata of several instances. Returns those that exist, with their kind.
     ///
     /// # Errors
@@ -404,10 +393,6 @@ impl ServiceRegistry {
         caller: &Caller,
     ) -> Result<Vec<(Endpoint, InstanceKind)>> {
         let updated = self.selected_instances(&service, &chosen);
-        let metadata = match metadata {
-            MetadataPatch::Unset(names) if !self.restores_labels() => MetadataPatch::Remove(names),
-            supported => supported,
-        };
         let patch = OverridePatch {
             metadata,
             ..OverridePatch::default()
@@ -501,12 +486,9 @@ impl ServiceRegistry {
         &self,
         service: &ServiceKey,
         endpoints: Vec<Endpoint>,
-        mut patch: OverridePatch,
+        patch: OverridePatch,
         caller: &Caller,
     ) -> Result<()> {
-        if !self.state.has_feature(Feature::ReversibleMaintenance) {
-            patch.intent = EnableIntent::Explicit;
-        }
         // Operator overrides for ephemeral instances that were synced from another site apply only locally.
         if self.service_kind(service) == Some(InstanceKind::Persistent) {
             self.log

@@ -6,7 +6,7 @@ use super::ServiceRegistry;
 use crate::base::caller::Caller;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{EnableIntent, InstanceOverride, OverridePatch};
-use domain::state::{Feature, NAMING_BATCH_MAX};
+use domain::state::NAMING_BATCH_MAX;
 use engine::error::Result;
 
 impl ServiceRegistry {
@@ -22,12 +22,6 @@ impl ServiceRegistry {
         until_ms: Option<i64>,
         caller: &Caller,
     ) -> Result<usize> {
-        if until_ms.is_some() {
-            self.log.require_feature(
-                Feature::TimedMaintenance,
-                "requests to take instances offline for a limited time",
-            )?;
-        }
         let is_unlimited = !enabled && until_ms.is_none();
         let patch = OverridePatch {
             enabled: Some(enabled),
@@ -37,7 +31,7 @@ impl ServiceRegistry {
                 EnableIntent::Explicit
             },
             until_ms,
-            is_maintenance: is_unlimited && self.state.has_feature(Feature::LastingMaintenance),
+            is_maintenance: is_unlimited,
             ..OverridePatch::default()
         };
 

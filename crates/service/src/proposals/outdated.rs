@@ -3,7 +3,7 @@
 //! Whether a proposal is outdated is computed from MD5s, so a rollback could make it valid again. To prevent that, a
 //! request that changes a config with a schedule cancels the outdated schedules twice:
 //!
-//! 1. Before its change, in case an earlier request has stopped halfway or ran on an older node.
+//! 1. Before its change, in case an earlier request has stopped halfway.
 //! 2. After its change, so that its response can name them.
 //!
 //! The leader also checks all schedules periodically. Each cancellation is a `proposal.fail` row in the audit log.
@@ -16,7 +16,7 @@ use crate::base::caller::Caller;
 use domain::config::batch::BatchStep;
 use domain::model::format_date_time;
 use domain::proposal::{Edit, Proposal, ProposalStatus};
-use domain::state::{Feature, Reader};
+use domain::state::Reader;
 use engine::clock;
 use engine::error::Result;
 
@@ -77,17 +77,6 @@ impl Proposals {
     pub(super) async fn cancel_outdated_schedules(&self, user: &str) -> Result<BTreeMap<u64, String>> {
         let find_outdated = |state: &Reader| state.outdated_schedules(clock::wall_ms());
         let mut warnings = BTreeMap::new();
-        if !self.state.has_feature(Feature::OutdatedSchedules) {
-            for proposal in read_storage(&self.state, find_outdated).await? {
-                let schedule = describe_schedule(&proposal);
-                warnings.insert(
-                    proposal.id,
-                    format!("{schedule} is outdated: withdraw it, and propose it again"),
-                );
-            }
-            return Ok(warnings);
-        }
-
         // A cancellation rebases the later proposals of a chain, which can outdate them or make them valid again.
         let mut tried = BTreeSet::new();
         loop {

@@ -15,7 +15,7 @@ use crate::base::caller::Caller;
 use crate::base::failure_log::FailureLog;
 use crate::base::wall_clock::WallClock;
 use domain::proposal::{Edit, Proposal};
-use domain::state::{Event, Feature};
+use domain::state::Event;
 use domain::syntax::without_content_excerpt;
 use engine::clock;
 use engine::error::{Error, Result};
@@ -71,8 +71,7 @@ pub async fn run_proposal_cleanup(proposals: Arc<Proposals>, wall_clock: Arc<Wal
     let cleanup_failures = FailureLog::new("removing old proposals");
     loop {
         sleep(interval).await;
-        let may_clean_up = proposals.log.consensus().status().leads()
-            && proposals.state.has_feature(Feature::ProposalChecks);
+        let may_clean_up = proposals.log.consensus().status().leads();
         if may_clean_up && let Some(now_ms) = wall_clock.now_ms_if_stable_for(interval) {
             cleanup_failures.record_result(proposals.clean_up_old_proposals(now_ms).await);
         }

@@ -14,7 +14,7 @@ use domain::access::Action;
 use domain::model::{ConfigKey, NamespaceId};
 use domain::proposal::review::{ProposalView, ProposedContent};
 use domain::proposal::{EMERGENCY_ROLE, Proposal, ProposedRules, Rule, RulesPreview};
-use domain::state::{Feature, ReadError, Reader, Record};
+use domain::state::{ReadError, Reader, Record};
 use engine::clock;
 use engine::error::Result;
 
@@ -154,11 +154,10 @@ impl Proposals {
         let mut previewed_rules = rules.clone();
         if let Some(proposed_rules) = proposed_rules {
             self.check_rules(&proposed_rules)?;
-            let has_proposal_checks = self.state.has_feature(Feature::ProposalChecks);
             previewed_rules = proposed_rules
                 .rules
                 .iter()
-                .map(|rule| rule.to_stored_form(has_proposal_checks))
+                .map(|rule| rule.to_stored_form(true))
                 .collect();
         }
         read_storage(&self.state, move |state| {

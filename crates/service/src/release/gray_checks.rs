@@ -15,7 +15,6 @@ use domain::config::gray_base::{BaseUpdate, UNKNOWN_BASE, stable_md5};
 use domain::config::{GrayRule, GrayVersion, Publish, RuleKind, VersionSelector};
 use domain::model::{ConfigKey, Md5};
 use domain::proposal::ProposedChange;
-use domain::state::Feature;
 use engine::error::{Error, Result};
 
 /// A publish of a gray version, and the versions that it is checked against.
@@ -103,10 +102,6 @@ impl Releases {
                 warnings.extend(self.check_expansion(&gray, is_nacos_route).await?);
             }
 
-            if !self.state.has_feature(Feature::GrayBases) {
-                publish.gray_base = BaseUpdate::Keep;
-                continue;
-            }
             // Require an unchanged stable version, unless this release changes it: that step has its own precondition.
             let relies_on_stable = gray.adds_clients() || publish.gray_base != BaseUpdate::Keep;
             if relies_on_stable && new_stable.is_none() {
@@ -159,14 +154,6 @@ impl Releases {
         if requested_base != gray.stable {
             return Err(Error::Conflict(format!(
                 "{config}: the base is not the current stable version; somebody has changed it meanwhile; nothing was changed"
-            )));
-        }
-        if let Some(running) = &gray.running
-            && !self.state.has_feature(Feature::GrayBases)
-            && self.gray_base(running).await? != requested_base
-        {
-            return Err(Error::Invalid(format!(
-                "{config}: a new base needs feature level 7; stop the gray release, and start it again with the merged content"
             )));
         }
         Ok(())
@@ -234,18 +221,13 @@ impl Releases {
                  this step would revert that change"
             )
         };
-        let advice = if self.state.has_feature(Feature::GrayBases) {
-            format!(
-                "merge both in the console, or publish the merged file with `rnacos config put {} \
-                 FILE -n {} -g {} --gray {name} --base {stable}`",
-                key.data_id(),
-                key.public_namespace(),
-                key.group()
-            )
-        } else {
-            "stop the gray release, and start it again with the merged content".to_owned()
-        };
-        Error::Invalid(format!("{problem}; {advice}"))
+        Error::Invalid(format!(
+            "{problem}; merge both in the console, or publish the merged file with `rnacos config put {} \
+             FILE -n {} -g {} --gray {name} --base {stable}`",
+            key.data_id(),
+            key.public_namespace(),
+            key.group()
+        ))
     }
 }
 

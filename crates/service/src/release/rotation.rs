@@ -8,7 +8,7 @@ use crate::base::caller::Caller;
 use domain::config::batch::{BatchStepOperation, VERSIONS_PER_ENTRY_MAX};
 use domain::config::{Authorship, Rotation};
 use domain::secret::PinnedVersion;
-use domain::state::{Command, Feature, ProposalEdit, SecretEdit};
+use domain::state::{Command, ProposalEdit, SecretEdit};
 use engine::error::{Error, Result};
 
 /// Maximum number of attempts to republish the configs of a secret while they are modified concurrently.
@@ -33,7 +33,7 @@ impl Releases {
         let reason = attach_reason(caller, &mut Release::default())?;
         self.check_rotation(rotation)?;
         let steps = self.state.rotation_steps(rotation, &authorship);
-        if !self.state.has_feature(Feature::RotationIntents) || steps.len() > VERSIONS_PER_ENTRY_MAX {
+        if steps.len() > VERSIONS_PER_ENTRY_MAX {
             return self.rotate_by_republishing(caller, rotation, &authorship).await;
         }
         let mut result = ReleaseResult {
@@ -91,7 +91,7 @@ impl Releases {
     }
 
     /// Rotates a secret by republishing each config that uses it, including configs that start to use it in the
-    /// meantime. This is needed below feature level 6, and for more configs than one log entry can change.
+    /// meantime. This is needed for more configs than one log entry can change.
     async fn rotate_by_republishing(
         &self,
         caller: &Caller,

@@ -17,7 +17,6 @@ use domain::kinds::StoredKind;
 use domain::secret::{
     Escape, PinRequest, PinnedVersion, SECRETS_PER_CONFIG_MAX, SecretId, VALUE_BYTES_MAX, reference,
 };
-use domain::state::Feature;
 use engine::cluster::BoxFuture;
 use engine::error::{Error, Result};
 
@@ -193,13 +192,6 @@ impl Releases {
     ) -> Result<()> {
         if requests.is_empty() {
             return Ok(());
-        }
-        self.log.require_feature(Feature::Secrets, "secrets")?;
-        if reference::find_all(&publish.content)
-            .any(|secret_reference| secret_reference.escape != Escape::None)
-        {
-            self.log
-                .require_feature(Feature::SecretEscapes, "escapes in references")?;
         }
         if requests.len() > SECRETS_PER_CONFIG_MAX {
             return Err(Error::Invalid(format!(

@@ -15,7 +15,6 @@ use crate::base::node::ThisNode;
 use crate::naming::proxied_clients::ProxiedClients;
 use crate::peer_queries::{PeerQuerier, PeerQuery};
 use domain::model::ServiceKey;
-use domain::state::Feature;
 use engine::clock;
 use engine::discovery::Discovery;
 
@@ -68,12 +67,6 @@ impl AlertMonitor {
             {
                 found.extend(others);
             }
-            // Report proxy alerts only if all nodes support them: a leader on an older version could not read a
-            // delivery position that contains one.
-            found.retain(|problem| {
-                problem.kind != WebhookEventKind::Proxy
-                    || webhooks.state.has_feature(Feature::WebhookLanguages)
-            });
             found.extend(self.unavailable_service_alerts());
             let now_silent = self.unreachable_node_alerts();
             found.extend(now_silent.intersection(&silent).cloned());

@@ -33,7 +33,7 @@ pub struct Webhook {
     pub secret: String,
     /// Format of the messages.
     pub form: Format,
-    /// Language of chat messages. Only stored if it is not English, which requires feature level 4.
+    /// Language of chat messages. Only stored if it is not English.
     #[serde(skip_serializing_if = "Language::is_default")]
     pub language: Language,
     /// The events that the webhook subscribes to.
