@@ -200,8 +200,8 @@ pub struct SnapshotReply {
     pub last: EntryId,
     /// The receiver has written all snapshot data before this offset and expects the chunk that starts here.
     pub next_offset: u64,
-    /// Offset of the chunk being replied to. Higher than `next_offset` if an earlier chunk was lost. `None` if the
-    /// reply comes from an older server version.
+    /// Offset of the chunk being replied to. Higher than `next_offset` if an earlier chunk was lost. `None` together
+    /// with `installed`.
     pub chunk_offset: Option<u64>,
     /// Set when the snapshot is fully installed or not needed: the log matches the leader's up to this index.
     pub installed: Option<Index>,

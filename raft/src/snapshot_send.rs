@@ -5,8 +5,6 @@
 //! a loss, because a chunk can take seconds on a slow link, and the installation can take even longer. So the leader
 //! sends another empty chunk after those in flight, and resends only the chunks that the reply shows to be missing.
 
-use std::collections::VecDeque;
-
 use crate::core::{Core, DiskReadPurpose, PendingSnapshot};
 use crate::effects::{LoadTarget, SnapshotTask};
 use crate::injected_bugs::RaftBug;
@@ -36,14 +34,7 @@ pub(crate) struct OutgoingSnapshot {
     query_timeout_ticks: u32,
     /// The offset to which `sent` was last rewound. A second rejection because of the same missing chunk is ignored.
     rewound: Option<u64>,
-    /// Offsets of the in-flight chunks and progress queries, in order. A peer on version 0.1 does not identify the
-    /// message that it replies to, but replies to each in order.
-    unanswered: VecDeque<u64>,
 }
-
-/// Maximum number of tracked offsets of unanswered snapshot messages. Only repeated, identical progress queries can
-/// exceed it.
-const INFLIGHT_OFFSETS_MAX: usize = 64;
 
 impl OutgoingSnapshot {
     pub(crate) fn new_boxed(election_ticks: u32) -> Box<OutgoingSnapshot> {
@@ -56,7 +47,6 @@ impl OutgoingSnapshot {
             idle: 0,
             query_timeout_ticks: election_ticks,
             rewound: None,
-            unanswered: VecDeque::new(),
         })
     }
 
@@ -73,28 +63,18 @@ impl OutgoingSnapshot {
 
     /// Handles a possible loss of in-flight chunks, which would then never get a reply.
     pub(crate) fn on_unreachable(&mut self) {
-        self.unanswered.clear();
         self.schedule_progress_query();
     }
 
     /// Returns whether the reply proves that an earlier chunk was lost.
-    fn reply_shows_lost_chunk(&mut self, reply: &SnapshotReply) -> bool {
-        let oldest = self.unanswered.pop_front();
-        let asked = reply.chunk_offset.or(oldest).unwrap_or(self.sent);
+    fn reply_shows_lost_chunk(&self, reply: &SnapshotReply) -> bool {
+        let asked = reply.chunk_offset.unwrap_or(self.sent);
         reply.next_offset < asked.min(self.sent) && self.rewound != Some(reply.next_offset)
     }
 
     fn size(&self) -> u64 {
         self.meta.as_ref().map_or(0, |meta| meta.size_bytes)
     }
-}
-
-/// Records that a snapshot chunk or progress query with this offset was sent.
-fn record_sent_offset(unanswered: &mut VecDeque<u64>, offset: u64) {
-    if unanswered.len() == INFLIGHT_OFFSETS_MAX {
-        unanswered.pop_front();
-    }
-    unanswered.push_back(offset);
 }
 
 impl Core {
@@ -190,7 +170,6 @@ impl Leader {
         let Some(meta) = &sending.meta else { return };
         if !sending.is_query_sent {
             sending.is_query_sent = true;
-            record_sent_offset(&mut sending.unanswered, sending.sent);
             let chunk = SnapshotChunk {
                 meta: meta.clone(),
                 offset: sending.sent,
@@ -238,7 +217,6 @@ impl Leader {
         match loaded {
             LoadResult::Chunk(data) if !data.is_empty() && data.len() as u64 <= rest => {
                 let offset = sending.sent;
-                record_sent_offset(&mut sending.unanswered, offset);
                 sending.sent += data.len() as u64;
                 let checksum = crc32fast::hash(&data);
                 core.send(
@@ -289,10 +267,6 @@ impl Leader {
         }
         let is_first = !sending.has_replied;
         let is_lost = sending.reply_shows_lost_chunk(&reply);
-        if is_first {
-            // The peer ignores queries while it installs another snapshot, so the earlier ones may never get a reply.
-            sending.unanswered.clear();
-        }
         // After `sent` was rewound, an earlier copy of the next chunk can still arrive. The peer is then ahead of
         // `sent`.
         let is_ahead = reply.next_offset > sending.sent;

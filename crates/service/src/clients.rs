@@ -230,7 +230,7 @@ impl Clients {
         let mut silent = Vec::new();
         let question = PeerQuery::Clients {
             part: part.to_owned(),
-            most: Some(max),
+            most: max,
         };
         for (member, clients) in self.peers.query::<Vec<ConnectedClient>>(&question).await {
             match clients {

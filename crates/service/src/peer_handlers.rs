@@ -126,11 +126,7 @@ impl Services {
                     &self.naming.proxied,
                     &self.node,
                 )),
-                PeerQuery::Clients { part, most } => encode_json(
-                    &self
-                        .clients
-                        .find_matching(&part, most.unwrap_or(LISTED_CLIENTS_PER_NODE_MAX)),
-                ),
+                PeerQuery::Clients { part, most } => encode_json(&self.clients.find_matching(&part, most)),
                 PeerQuery::KeepClients { keep, to } => {
                     encode_json(&self.clients.redirect_excess_clients(keep, to.as_deref()).ok()?)
                 }

@@ -177,9 +177,7 @@ pub(super) enum PeerQuery {
         service: QueriedService,
         clusters: String,
         healthy_only: bool,
-        /// `None` from versions before 0.7.
-        #[serde(default)]
-        caller: Option<RelayedCaller>,
+        caller: RelayedCaller,
     },
     /// The requests that would be rejected if authentication were enabled. Returns a list.
     Observed {},
@@ -256,9 +254,8 @@ pub(super) enum PeerQuery {
     Clients {
         /// Substring that the client's address, application, version or ID must contain.
         part: String,
-        /// Maximum number of clients to return. Nodes of older versions omit this field.
-        #[serde(default)]
-        most: Option<usize>,
+        /// Maximum number of clients to return.
+        most: usize,
     },
 }
 

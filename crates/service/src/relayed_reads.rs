@@ -126,7 +126,7 @@ impl Services {
             service: QueriedService::from_key(service),
             clusters: filter.clusters.to_string(),
             healthy_only: filter.healthy_only,
-            caller: Some(caller),
+            caller,
         };
         self.cluster
             .peers
@@ -141,16 +141,12 @@ impl Services {
         service: &QueriedService,
         clusters: &str,
         healthy_only: bool,
-        caller: Option<RelayedCaller>,
+        caller: RelayedCaller,
     ) -> Option<String> {
         let key = service.key();
-        if let Some(caller) = caller {
-            self.authorize_relayed_read(&caller, Resource::service(&key))
-                .await
-                .ok()?;
-        } else if self.access.requires_auth(ApiArea::Applications) {
-            return None;
-        }
+        self.authorize_relayed_read(&caller, Resource::service(&key))
+            .await
+            .ok()?;
         let filter = Filter {
             clusters: clusters.into(),
             healthy_only,

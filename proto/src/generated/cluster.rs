@@ -459,7 +459,7 @@ pub struct Presence {
     pub identity: ::core::option::Option<Identity>,
     #[prost(message, optional, tag = "2")]
     pub configuration: ::core::option::Option<Configuration>,
-    /// The process has not been ready yet. Versions before 0.7 never set this.
+    /// The process has not been ready yet.
     #[prost(bool, tag = "3")]
     pub starting: bool,
     /// The process has found another cluster ready, and serves no applications.
@@ -542,13 +542,13 @@ pub struct Status {
     /// Notices about operator actions with a deadline. They do not indicate a failure yet.
     #[prost(string, repeated, tag = "21")]
     pub notices: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// How much of each limit the node uses. Versions before 0.4 send none.
+    /// How much of each limit the node uses.
     #[prost(message, repeated, tag = "22")]
     pub shares: ::prost::alloc::vec::Vec<Share>,
     /// Description of the DNS listener's address and scope; empty if DNS is disabled.
     #[prost(string, tag = "23")]
     pub dns: ::prost::alloc::string::String,
-    /// "starting", "current", "lagging" or "isolated". Versions before 0.5 send none.
+    /// "starting", "current", "lagging" or "isolated".
     #[prost(string, tag = "24")]
     pub replica_state: ::prost::alloc::string::String,
     /// Logs that the node has quarantined in aside/. Only a suspect node reports them.

@@ -345,14 +345,7 @@ impl World {
 
     // ---- messages ----------------------------------------------------------------------------------
 
-    fn send(&mut self, at: usize, to: NodeId, mut message: Message) -> CheckResult {
-        if self.plan.uses_v0_1_messages {
-            match &mut message.body {
-                Body::Heartbeat(heartbeat) => heartbeat.last_acknowledged = None,
-                Body::SnapshotReply(reply) => reply.chunk_offset = None,
-                _ => {}
-            }
-        }
+    fn send(&mut self, at: usize, to: NodeId, message: Message) -> CheckResult {
         let node = &self.nodes[at];
         durable_before_reply::check(node.id, to, &message, &node.disk)?;
         no_vote_after_data_loss::check_outgoing_message(&message, &node.disk)?;

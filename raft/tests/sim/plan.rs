@@ -63,8 +63,6 @@ pub(crate) struct SimParameters {
     /// Whether the transport rejects a peer with an unexpected incarnation (data directory ID). Otherwise the Raft core
     /// alone must distinguish incarnations.
     pub(crate) handshake: bool,
-    /// Whether messages omit the fields that version 0.1 does not support.
-    pub(crate) uses_v0_1_messages: bool,
     /// Probability that a sender is notified of a lost message, in parts per million.
     pub(crate) unreachable_ppm: u32,
     pub(crate) sync_min_us: u64,
@@ -135,7 +133,6 @@ impl SimParameters {
             },
             renews_suspicion: rng.one_in(2),
             handshake: rng.one_in(2),
-            uses_v0_1_messages: rng.one_in(6),
             unreachable_ppm: rng.pick(&[0, 300_000]),
             sync_min_us,
             sync_max_us,

@@ -59,11 +59,6 @@ impl Certificates {
         Ok(Certificates { grpc, http, data_dir })
     }
 
-    /// Certificate and key of the gRPC port.
-    pub(crate) fn grpc_key_pair(&self) -> Option<Arc<Reloadable<CertificateKeyPair>>> {
-        self.grpc.as_ref().map(|tls| tls.key_pair().clone())
-    }
-
     /// The TLS configurations of the ports that have a certificate.
     pub(crate) fn tls_configs(&self) -> Vec<Arc<Tls>> {
         self.grpc.iter().chain(&self.http).cloned().collect()

@@ -45,7 +45,7 @@ async fn initialize_as(
         drop(listener);
         match ports.stay_in_maintenance().await {}
     }
-    let token = ClusterToken::for_node(&settings.cluster, ports.certificates.grpc_key_pair());
+    let token = ClusterToken::for_node(&settings.cluster);
     let forming = data_dir::bootstrap_or_join(&settings, &token, listener, feature_level, &ports.startup);
     let (dir, listener) = ports.serve_probes_during(Box::pin(forming)).await?;
     Ok(InitializedNode {

@@ -95,7 +95,7 @@ pub struct Instance {
     /// Metadata set by the client.
     pub metadata: Metadata,
     /// The ID, if the application has set one. Few do, so this is a thin pointer. It is not part of the digest of a
-    /// record, which must equal that of older versions.
+    /// record, which must equal that of the previous release.
     pub id: Option<Arc<String>>,
 }
 

@@ -59,11 +59,6 @@ impl Registry {
         }
     }
 
-    /// Sets whether every member exempts the records that have a keeper from a tombstone.
-    pub fn set_peers_exempt_owners(&mut self, are_exempt: bool) {
-        self.peers_exempt_owners = are_exempt;
-    }
-
     /// Whether a registration is kept only because its client may return.
     pub(super) fn is_placeholder(&self, record: &Record) -> bool {
         if record.origin == self.local_origin {
@@ -108,28 +103,10 @@ impl Registry {
         // A tombstone takes the place of the HTTP record.
         if has_record && !(is_http && leaves_tombstone) {
             self.remove_local_record(now_ms, service, endpoint, owner);
-            if leaves_tombstone && is_shared && !is_deregistration {
-                self.resend_tombstone(now_ms, service, endpoint);
-            }
         }
         // An earlier connection of the same client may be half-open.
         if is_shared && (leaves_tombstone || (is_deregistration && !is_http)) {
             self.probe_connections(service, endpoint, Timestamp(u64::MAX));
-        }
-    }
-
-    /// Sends this node's tombstone after the removal of a newer record. Version 0.7 probes the connections that a
-    /// tombstone hides only if it is the newest record when it arrives.
-    fn resend_tombstone(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) {
-        if let Some(tombstone) = self.local_record(service, endpoint, &Owner::Heartbeats).cloned() {
-            self.write_local_record(
-                now_ms,
-                service,
-                endpoint,
-                &tombstone.owner,
-                tombstone.stamp,
-                tombstone.body,
-            );
         }
     }
 
@@ -162,13 +139,7 @@ impl Registry {
             return None;
         }
 
-        // Version 0.7 would hide the other owners, so it gets only the tombstones that it writes itself.
-        let hides_owner =
-            !self.peers_exempt_owners && others.clone().any(|record| !self.is_placeholder(record));
-        let has_other_http_client = others.clone().any(|record| record.owner == Owner::Heartbeats);
         match (reason, owner) {
-            (EndReason::OwnerGone, _) if hides_owner => None,
-            (EndReason::Deregistration, Owner::Heartbeats) if hides_owner && !has_other_http_client => None,
             (EndReason::Deregistration, Owner::Heartbeats) => {
                 let is_known = ending.is_some() || newest_other.is_some();
                 let is_repeated = entry.winning_record().is_some_and(Record::ends_heartbeats);

@@ -135,8 +135,6 @@ pub struct Registry {
     pub(super) restamped: Vec<ServiceKey>,
     /// True if the cluster has no other nodes.
     pub(super) is_single_node: bool,
-    /// False while a member may run 0.7, whose tombstones hide the records of all owners.
-    pub(super) peers_exempt_owners: bool,
     /// Every member has acknowledged the changes of this node up to this revision.
     pub(super) confirmed_by_all: Revision,
     /// Number of tombstones written by this node.
@@ -207,7 +205,6 @@ impl Registry {
             events: Vec::new(),
             restamped: Vec::new(),
             is_single_node: false,
-            peers_exempt_owners: true,
             confirmed_by_all: Revision::default(),
             tombstones: 0,
             renewed_ms: 0,

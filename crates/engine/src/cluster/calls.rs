@@ -113,7 +113,7 @@ pub struct StatusReport {
     pub warnings: Vec<String>,
     /// Messages about actions that an operator must take by a deadline. Nothing has failed yet.
     pub notices: Vec<String>,
-    /// The node's usage of each capacity limit. Versions before 0.4 do not report it.
+    /// The node's usage of each capacity limit.
     pub limit_usage: Vec<LimitUsage>,
     /// Description of where the node serves DNS, and for which names; `None` if it has no DNS port.
     pub dns: Option<String>,
@@ -122,7 +122,7 @@ pub struct StatusReport {
     pub recovered_peer_warning: Option<String>,
     /// Members whose data has diverged from that of other members, as far as the node knows.
     pub divergences: Vec<Divergence>,
-    /// Whether the node's state is up to date. Versions before 0.5 do not report it.
+    /// Whether the node's state is up to date. `None` if the node reports a state that this version does not know.
     pub replica_state: Option<ReplicaState>,
     /// The raft logs quarantined in the `aside/` directory. Only a node that may have lost data reports them.
     pub quarantined_logs: Vec<QuarantinedLog>,

@@ -25,7 +25,7 @@ use super::peer_stream::PeerStream;
 use super::rejection::HandshakeRejection;
 use super::server::{HANDSHAKE_PATH, LocalAddressCheck, is_loopback};
 use super::token::ClusterToken;
-use crate::tls::peer::Connector;
+use crate::tls::peer;
 
 /// Every node that supports this feature level accepts TLS from its peers.
 const FIRST_LEVEL_WITH_CERTIFICATE: u32 = 9;
@@ -113,18 +113,6 @@ pub enum DialError {
         #[source]
         source: io::Error,
     },
-    /// The remote node requires a client certificate from this node. Only older versions do.
-    #[error(
-        "{address} rejected the certificate of this node (RNACOS_GRPC_TLS_CERT_FILE): upgrade that node, because older \
-         versions also verify peer certificates against RNACOS_TLS_CLIENT_CA_FILE"
-    )]
-    CertificateRefused {
-        /// The configured address.
-        address: String,
-        /// The TLS alert that the node sent.
-        #[source]
-        source: io::Error,
-    },
     /// The server at the address does not speak HTTP/2, or closed the connection.
     #[error(
         "{address}: the server closed the connection, or does not support the peer protocol (is it the gRPC port, \
@@ -175,11 +163,11 @@ async fn dial_socket(
     credentials: &Credentials,
     target: ExpectedPeer,
 ) -> Result<PeerConnection, DialError> {
-    let Some(tls) = credentials.token.tls_connector() else {
-        return dial_with_tokens(address, socket, None, credentials, target).await;
+    let Some(tls) = credentials.token.peer_tls() else {
+        return dial_with_tokens(address, socket, false, credentials, target).await;
     };
     let known = credentials.token.dial_hints();
-    let error = match dial_with_tokens(address, socket, Some(tls), credentials, target).await {
+    let error = match dial_with_tokens(address, socket, true, credentials, target).await {
         Ok(dialled) => {
             known.record_tls(address);
             return Ok(dialled);
@@ -190,10 +178,9 @@ async fn dial_socket(
         DialError::Tls { source, .. } if !is_tls_protocol_error(source) => {
             known.record_failure(address, false)
         }
-        // In TLS 1.3 a client certificate is rejected after the handshake, and the alert may be lost, so treat this as
-        // a failure over TLS.
+        // The TLS handshake has succeeded, so this is a failure over TLS.
         DialError::NoAcceptor { .. } => known.record_failure(address, true),
-        DialError::Tls { .. } | DialError::CertificateRefused { .. } | DialError::Handshake { .. } => {
+        DialError::Tls { .. } | DialError::Handshake { .. } => {
             known.record_tls(address);
             true
         }
@@ -204,10 +191,10 @@ async fn dial_socket(
         DialError::Tls { address, source } if !may_fall_back => {
             return Err(DialError::Connect { address, source });
         }
-        error if tls.is_required() || !may_fall_back => return Err(error),
+        error if tls.required || !may_fall_back => return Err(error),
         _ => {}
     }
-    let mut dialled = dial_with_tokens(address, socket, None, credentials, target).await?;
+    let mut dialled = dial_with_tokens(address, socket, false, credentials, target).await?;
     // The peer has a certificate, so the TLS connection was interrupted, by its restart or by an attacker.
     if dialled.server.identity.feature_level >= FIRST_LEVEL_WITH_CERTIFICATE
         && let DialError::Tls { address, source } = error
@@ -225,31 +212,20 @@ async fn dial_socket(
 fn dial_with_tokens<'a>(
     address: &'a str,
     socket: SocketAddr,
-    tls: Option<&'a Connector>,
+    uses_tls: bool,
     credentials: &'a Credentials,
     target: ExpectedPeer,
 ) -> BoxFuture<'a, Result<PeerConnection, DialError>> {
     Box::pin(async move {
         let mut rejected = None;
-        for place in credentials.token.secret_indices_to_try(address) {
+        for place in credentials.token.secret_indices() {
             let token = credentials.token.with_secret_at_index(place);
-            match dial_and_authenticate(address, socket, tls, credentials, token, target).await {
+            match dial_and_authenticate(address, socket, uses_tls, credentials, token, target).await {
                 Err(error) if is_token_rejected(&error) => {
                     // Keep the first rejection: it is for the token that the operator expects to be used.
                     rejected.get_or_insert(error);
                 }
-                Ok(dialled) => {
-                    credentials
-                        .token
-                        .dial_hints()
-                        .record_accepted_token(address, place);
-                    return Ok(dialled);
-                }
-                Err(error) => {
-                    // The peer may be restarting with the new cluster token, so try that token first next time.
-                    credentials.token.dial_hints().record_accepted_token(address, 0);
-                    return Err(error);
-                }
+                result => return result,
             }
         }
         // At least one token was tried, so a rejection has been recorded.
@@ -274,7 +250,7 @@ fn is_tls_protocol_error(error: &io::Error) -> bool {
 async fn dial_and_authenticate(
     address: &str,
     socket: SocketAddr,
-    tls: Option<&Connector>,
+    uses_tls: bool,
     credentials: &Credentials,
     token: ClusterToken,
     target: ExpectedPeer,
@@ -288,16 +264,15 @@ async fn dial_and_authenticate(
         address: address.to_owned(),
         source,
     })?;
-    let (stream, channel) = match tls {
-        None => (PeerStream::Plaintext(stream), None),
-        Some(tls) => {
-            let failed = |source| DialError::Tls {
-                address: address.to_owned(),
-                source,
-            };
-            let (stream, channel) = tls.connect(stream).await.map_err(failed)?;
-            (PeerStream::Tls(Box::new(stream)), Some(channel))
-        }
+    let (stream, channel) = if uses_tls {
+        let failed = |source| DialError::Tls {
+            address: address.to_owned(),
+            source,
+        };
+        let (stream, channel) = peer::connect(stream).await.map_err(failed)?;
+        (PeerStream::Tls(Box::new(stream)), Some(channel))
+    } else {
+        (PeerStream::Plaintext(stream), None)
     };
     let token = token.bound_to_tls_session(channel.as_ref());
     let (send, mut connection) = h2::client::Builder::new()
@@ -321,12 +296,7 @@ async fn dial_and_authenticate(
         // The peer has closed the connection, but its last handshake frame may still be unread.
         None => shake.await,
     };
-    let (send, version, identity) = result.map_err(|error| match error.into_dial_error(address) {
-        DialError::NoAcceptor { address, source } if tls.is_some() => {
-            classify_certificate_rejection(address, source)
-        }
-        other => other,
-    })?;
+    let (send, version, identity) = result.map_err(|error| error.into_dial_error(address))?;
     Ok(PeerConnection {
         send,
         connection,
@@ -338,18 +308,6 @@ async fn dial_and_authenticate(
         },
         plaintext_reason: None,
     })
-}
-
-/// Detects the TLS alert with which a node rejects a certificate. The HTTP/2 library has converted the error to a
-/// string.
-fn classify_certificate_rejection(address: String, source: h2::Error) -> DialError {
-    match source.get_io() {
-        Some(error) if error.to_string().contains("fatal alert") => DialError::CertificateRefused {
-            address,
-            source: io::Error::new(error.kind(), error.to_string()),
-        },
-        _ => DialError::NoAcceptor { address, source },
-    }
 }
 
 async fn connect(

@@ -1,5 +1,5 @@
-//! Caches, for each address that this node dials, whether the peer uses TLS and which cluster token it accepts. Only
-//! the first connection to a node therefore pays for a failed attempt.
+//! Caches, for each address that this node dials, whether the peer uses TLS, so that a restart of the peer does not
+//! cause a fallback to plaintext.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -14,15 +14,13 @@ const CACHED_ADDRESSES_MAX: usize = 1_024;
 /// have been removed. A restart causes a single failure.
 const FAILURES_BEFORE_PLAINTEXT: u32 = 2;
 
-/// Remembers the TLS support and the accepted cluster token of each peer address. Clones share the cache.
+/// Remembers the TLS support of each peer address. Clones share the cache.
 #[derive(Clone, Debug, Default)]
 pub(super) struct DialHints(Arc<Mutex<HashMap<String, DialHint>>>);
 
 /// Cached connection parameters for one peer address, learned from earlier connections.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct DialHint {
-    /// Index of the cluster token that the peer accepted most recently, in the order of the settings.
-    pub(super) secret_index: usize,
     /// Whether the peer has used TLS before.
     pub(super) uses_tls: bool,
     /// Number of consecutive failed connections.
@@ -32,11 +30,6 @@ pub(super) struct DialHint {
 impl DialHints {
     pub(super) fn get(&self, address: &str) -> DialHint {
         self.lock().get(address).copied().unwrap_or_default()
-    }
-
-    /// Records that a connection was established with the cluster token at this index.
-    pub(super) fn record_accepted_token(&self, address: &str, secret: usize) {
-        self.update(address, |place| place.secret_index = secret);
     }
 
     /// Records that the peer supports TLS: a TLS connection was established, or the peer rejected this node over TLS.
@@ -94,9 +87,9 @@ mod tests {
     fn address_count_is_limited() {
         let known = DialHints::default();
         for port in 0..3 * CACHED_ADDRESSES_MAX {
-            known.record_accepted_token(&format!("a:{port}"), 1);
+            known.record_tls(&format!("a:{port}"));
             assert!(known.lock().len() <= CACHED_ADDRESSES_MAX);
-            assert_eq!(known.get(&format!("a:{port}")).secret_index, 1);
+            assert!(known.get(&format!("a:{port}")).uses_tls);
         }
         assert_eq!(known.get("b:1"), DialHint::default());
     }

@@ -6,13 +6,8 @@
 //!
 //! # Two tokens
 //! During token rotation, nodes know both the new and the old token: `new,old`. A node authenticates with its first
-//! token. If that is rejected, it tries the next one, and remembers for each address which one was accepted
-//! ([`DialHints`]). A called node accepts all of its tokens. Two nodes can therefore communicate if they have any token
+//! token. If that is rejected, it tries the next one. A called node accepts all of its tokens. Two nodes can therefore communicate if they have any token
 //! in common, regardless of the order in which nodes are restarted.
-//!
-//! Older versions treat `new,old` as a single token, and a cluster may use such a token. The entire string therefore
-//! counts as an additional token, which is tried last. The same applies to quotes around the string
-//! ([`crate::settings::Secret::forms`]).
 
 use std::fmt;
 use std::sync::Arc;
@@ -24,8 +19,7 @@ use sha2::Sha256;
 use super::dial_hints::DialHints;
 use super::resolver::PeerResolver;
 use crate::settings;
-use crate::tls::peer::{ChannelBinding, Connector};
-use crate::tls::{CertificateKeyPair, Reloadable};
+use crate::tls::peer::{ChannelBinding, PeerTls};
 
 /// Random number that each of the two nodes generates for a single handshake.
 pub(super) type Nonce = [u8; 32];
@@ -45,9 +39,7 @@ const LISTED_TOKENS_MAX: usize = 4;
 pub struct ClusterToken {
     /// All accepted secrets, in the order in which they are tried. Empty without a token.
     secrets: Arc<[Arc<[u8]>]>,
-    /// Number of entries at the end of `secrets` that are legacy forms (the unsplit list, or with quotes).
-    alternative_count: usize,
-    tls: Option<Connector>,
+    tls: Option<PeerTls>,
     dial_hints: DialHints,
     pub(super) resolver: PeerResolver,
 }
@@ -55,25 +47,18 @@ pub struct ClusterToken {
 impl ClusterToken {
     /// Creates a token, or several if the string is a list. An empty string means no token.
     pub fn new(token: &str) -> ClusterToken {
-        let list = split_token_list(token);
-        let is_list = list.is_some();
-        let parts = list.unwrap_or_default();
-        let whole = (!token.is_empty()).then_some(token);
-        let secrets = parts.into_iter().chain(whole);
+        let single = || Vec::from_iter((!token.is_empty()).then_some(token));
+        let secrets = split_token_list(token).unwrap_or_else(single);
         ClusterToken {
-            secrets: secrets.map(|secret| secret.as_bytes().into()).collect(),
-            alternative_count: usize::from(is_list),
+            secrets: secrets.iter().map(|secret| secret.as_bytes().into()).collect(),
             tls: None,
             dial_hints: DialHints::default(),
             resolver: PeerResolver::default(),
         }
     }
 
-    /// Creates a node's token from the settings. `own` is the certificate of its gRPC port.
-    pub fn for_node(
-        settings: &settings::Cluster,
-        own: Option<Arc<Reloadable<CertificateKeyPair>>>,
-    ) -> ClusterToken {
+    /// Creates a node's token from the settings.
+    pub fn for_node(settings: &settings::Cluster) -> ClusterToken {
         let text = settings.token.as_ref().map(settings::Secret::expose);
         if text.is_some_and(looks_like_invalid_token_list) {
             tracing::warn!(
@@ -81,35 +66,15 @@ impl ClusterToken {
                  at most {LISTED_TOKENS_MAX} secrets, each with at least {LISTED_TOKEN_BYTES_MIN} characters"
             );
         }
-        let tls = settings.peer_tls.as_ref();
-        ClusterToken::from_settings(settings, tls.map(|tls| Connector::for_node(tls, own)))
+        ClusterToken::for_cli_command(settings)
     }
 
-    /// Creates the token of a CLI command from the settings. Blocks on disk I/O.
+    /// Creates the token of a CLI command from the settings.
     pub fn for_cli_command(settings: &settings::Cluster) -> ClusterToken {
-        ClusterToken::from_settings(
-            settings,
-            settings.peer_tls.as_ref().map(Connector::for_cli_client),
-        )
-    }
-
-    fn from_settings(settings: &settings::Cluster, tls: Option<Connector>) -> ClusterToken {
-        let token = settings.token.as_ref();
-        let quoted = token.and_then(settings::Secret::expose_quoted);
-        let new = ClusterToken::new(token.map(settings::Secret::expose).unwrap_or_default());
-        ClusterToken { tls, ..new }.with_legacy_quoted_token(quoted)
-    }
-
-    /// Also accepts the token with its surrounding quotes, which earlier versions treated as part of it.
-    fn with_legacy_quoted_token(self, quoted: Option<&str>) -> ClusterToken {
-        let Some(quoted) = quoted else {
-            return self;
-        };
-        let secrets = self.secrets.iter().cloned().chain([quoted.as_bytes().into()]);
+        let text = settings.token.as_ref().map(settings::Secret::expose);
         ClusterToken {
-            secrets: secrets.collect(),
-            alternative_count: self.alternative_count + 1,
-            ..self
+            tls: settings.peer_tls,
+            ..ClusterToken::new(text.unwrap_or_default())
         }
     }
 
@@ -125,7 +90,7 @@ impl ClusterToken {
 
     /// Number of tokens. More than one during token rotation.
     pub fn secret_count(&self) -> usize {
-        self.secrets.len() - self.alternative_count
+        self.secrets.len()
     }
 
     /// Returns whether the token at this index is being rotated out.
@@ -133,35 +98,25 @@ impl ClusterToken {
         (1..self.secret_count()).contains(&place)
     }
 
-    /// Opens TLS connections to other nodes; `None` for connections without TLS.
-    pub(super) fn tls_connector(&self) -> Option<&Connector> {
-        self.tls.as_ref()
+    /// The TLS settings for connections to other nodes; `None` for connections without TLS.
+    pub(super) fn peer_tls(&self) -> Option<PeerTls> {
+        self.tls
     }
 
-    /// Cache of the TLS support and the accepted token of each peer address.
+    /// Cache of the TLS support of each peer address.
     pub(super) fn dial_hints(&self) -> &DialHints {
         &self.dial_hints
     }
 
-    /// Indices of the secrets, in the order in which to try them at this address. A token that is being rotated out is
-    /// never tried first, because the peer may have restarted with the new token since the last connection.
-    pub(super) fn secret_indices_to_try(&self, address: &str) -> Vec<usize> {
-        let accepted = self.dial_hints.get(address).secret_index;
-        let first = if self.is_being_rotated_out(accepted) {
-            0
-        } else {
-            accepted
-        };
-        let mut order: Vec<usize> = (0..self.secrets.len().max(1)).collect();
-        order.sort_by_key(|place| *place != first);
-        order
+    /// Indices of the secrets, in the order in which to try them.
+    pub(super) fn secret_indices(&self) -> std::ops::Range<usize> {
+        0..self.secrets.len().max(1)
     }
 
     /// Returns a copy of the token that contains only the secret at this index.
     pub(super) fn with_secret_at_index(&self, place: usize) -> ClusterToken {
         ClusterToken {
             secrets: self.secrets.get(place).cloned().into_iter().collect(),
-            alternative_count: 0,
             ..self.clone()
         }
     }
@@ -334,11 +289,8 @@ mod tests {
                 .map(|secret| String::from_utf8_lossy(secret).into_owned());
             texts.collect()
         };
-        assert_eq!(
-            secrets("new-secret, old-secret"),
-            ["new-secret", "old-secret", "new-secret, old-secret"]
-        );
-        assert_eq!(secrets("new-secret,"), ["new-secret", "new-secret,"]);
+        assert_eq!(secrets("new-secret, old-secret"), ["new-secret", "old-secret"]);
+        assert_eq!(secrets("new-secret,"), ["new-secret"]);
         for single in [
             "a-secret",
             "a-secret,short",
@@ -354,31 +306,9 @@ mod tests {
             );
         }
         assert!(secrets("").is_empty());
-        let quoted = ClusterToken::new("a-secret").with_legacy_quoted_token(Some("'a-secret'"));
-        assert_eq!(
-            (quoted.secret_count(), quoted.secret_indices_to_try("a:1")),
-            (1, vec![0, 1])
-        );
         let counts = ["new-secret,old-secret", "new-secret,", "a-secret", ""]
             .map(|text| ClusterToken::new(text).secret_count());
         assert_eq!(counts, [2, 1, 1, 0]);
-    }
-
-    #[test]
-    fn accepted_token_is_tried_first_unless_rotated_out() {
-        let token = ClusterToken::new("new-secret,old-secret");
-        assert_eq!(token.secret_indices_to_try("a:1"), [0, 1, 2]);
-        token.dial_hints().record_accepted_token("a:1", 1);
-        assert_eq!(token.secret_indices_to_try("a:1"), [0, 1, 2]);
-        token.dial_hints().record_accepted_token("a:1", 2);
-        assert_eq!(
-            (
-                token.secret_indices_to_try("a:1"),
-                token.secret_indices_to_try("b:1")
-            ),
-            (vec![2, 0, 1], vec![0, 1, 2])
-        );
-        assert_eq!(ClusterToken::unset().secret_indices_to_try("a:1"), [0]);
     }
 
     #[test]

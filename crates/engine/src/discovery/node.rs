@@ -606,11 +606,6 @@ impl Discovery {
         }
     }
 
-    /// Sets whether every member exempts the records that have a keeper from a tombstone.
-    pub fn set_peers_exempt_owners(&self, are_exempt: bool) {
-        self.lock().registry.set_peers_exempt_owners(are_exempt);
-    }
-
     /// Runs timers and the replication protocol; never returns.
     ///
     /// # Cancel safety

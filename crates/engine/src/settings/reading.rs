@@ -321,7 +321,7 @@ fn read_cluster_settings(sources: &mut Sources, network: &Network) -> Cluster {
         );
     }
     let token = sources.read_secret("RNACOS_CLUSTER_TOKEN", value_parsers::parse_secret);
-    let peer_tls = read_peer_tls(sources, network);
+    let peer_tls = read_peer_tls(sources);
     let level = |text: &str| {
         let parsed = value_parsers::parse_integer_in_range(text, FEATURE_LEVEL_FLOOR.into(), 1_000);
         parsed.map_err(|expected| {
@@ -350,7 +350,7 @@ fn read_cluster_settings(sources: &mut Sources, network: &Network) -> Cluster {
     }
 }
 
-fn read_peer_tls(sources: &mut Sources, network: &Network) -> Option<PeerTls> {
+fn read_peer_tls(sources: &mut Sources) -> Option<PeerTls> {
     let mode = |text: &str| match text.to_ascii_lowercase().as_str() {
         "off" => Ok(None),
         "prefer" => Ok(Some(false)),
@@ -360,10 +360,7 @@ fn read_peer_tls(sources: &mut Sources, network: &Network) -> Option<PeerTls> {
     let required = sources
         .read_optional("RNACOS_PEER_TLS", mode)
         .unwrap_or(Some(false));
-    required.map(|required| PeerTls {
-        required,
-        certificate: network.grpc_tls.clone(),
-    })
+    required.map(|required| PeerTls { required })
 }
 
 fn read_maintenance(sources: &mut Sources, node_id: u64) -> bool {

@@ -5,7 +5,6 @@
 //! So any certificate will do, and a node without one generates it.
 
 use std::io;
-use std::path::PathBuf;
 use std::sync::{Arc, LazyLock};
 
 use tokio::net::TcpStream;
@@ -16,15 +15,11 @@ use tokio_rustls::rustls::crypto::{CryptoProvider, ring, verify_tls13_signature}
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer, ServerName, UnixTime};
 use tokio_rustls::rustls::server::Acceptor;
 use tokio_rustls::rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use tokio_rustls::rustls::sign::SingleCertAndKey;
 use tokio_rustls::rustls::{
     self, ClientConfig, DigitallySignedStruct, DistinguishedName, ServerConfig, SignatureScheme,
     SupportedProtocolVersion, version,
 };
 use tokio_rustls::{LazyConfigAcceptor, TlsConnector, server};
-
-use super::key_pair::CertificateKeyPair;
-use super::reloadable::Reloadable;
 
 /// TLS channel binding: bytes that only the two ends of the channel know.
 pub type ChannelBinding = [u8; 32];
@@ -43,65 +38,23 @@ pub const NO_CERTIFICATE_MESSAGE: &str =
     "the client uses TLS, but this node has no certificate (RNACOS_GRPC_TLS_CERT_FILE)";
 
 /// TLS settings for outgoing peer connections.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerTls {
     /// Whether TLS is required. Otherwise a node that does not respond with TLS is dialled in plaintext.
     pub required: bool,
-    /// Certificate and key in PEM. Nodes of older versions may request them.
-    pub certificate: Option<(PathBuf, PathBuf)>,
 }
 
-/// Opens TLS connections to other nodes.
-#[derive(Clone, Debug)]
-pub struct Connector {
-    required: bool,
-    /// Presented to nodes that request a certificate, which only older versions require.
-    certificate: Option<Arc<Reloadable<CertificateKeyPair>>>,
-}
-
-impl Connector {
-    /// Creates the connector for a node. `certificate` is the certificate of its gRPC port.
-    pub fn for_node(
-        settings: &PeerTls,
-        certificate: Option<Arc<Reloadable<CertificateKeyPair>>>,
-    ) -> Connector {
-        Connector {
-            required: settings.required,
-            certificate,
-        }
-    }
-
-    /// Creates the connector for a CLI command. The command may run as a user who cannot read the private key, and does
-    /// not need it to reach nodes of this version. Blocks on disk I/O.
-    pub fn for_cli_client(settings: &PeerTls) -> Connector {
-        let own = settings.certificate.clone().and_then(|(certificates, key)| {
-            let files = vec![certificates.clone(), key.clone()];
-            Reloadable::load(files, move || CertificateKeyPair::read(&certificates, &key)).ok()
-        });
-        Connector::for_node(settings, own.map(Arc::new))
-    }
-
-    /// Whether TLS is required, without a plaintext fallback.
-    pub fn is_required(&self) -> bool {
-        self.required
-    }
-
-    /// Establishes TLS on a connection to another node.
-    ///
-    /// # Errors
-    /// The remote node has no certificate, or rejects the certificate of this node.
-    pub async fn connect(&self, stream: TcpStream) -> io::Result<(TlsStream<TcpStream>, ChannelBinding)> {
-        let config = build_client_config(self.certificate.as_ref().map(|own| own.get()))?;
-        let connector = TlsConnector::from(Arc::new(config));
-        let name = ServerName::try_from(PEER_SERVER_NAME).map_err(io::Error::other)?;
-        let stream = connector.connect(name, stream).await?;
-        let binding =
-            stream
-                .get_ref()
-                .1
-                .export_keying_material(ChannelBinding::default(), EXPORTER_LABEL, None);
-        Ok((stream, binding.map_err(io::Error::other)?))
-    }
+/// Establishes TLS on a connection to another node.
+///
+/// # Errors
+/// The remote node has no certificate.
+pub async fn connect(stream: TcpStream) -> io::Result<(TlsStream<TcpStream>, ChannelBinding)> {
+    let connector = TlsConnector::from(Arc::new(build_client_config()?));
+    let name = ServerName::try_from(PEER_SERVER_NAME).map_err(io::Error::other)?;
+    let stream = connector.connect(name, stream).await?;
+    let (_, connection) = stream.get_ref();
+    let binding = connection.export_keying_material(ChannelBinding::default(), EXPORTER_LABEL, None);
+    Ok((stream, binding.map_err(io::Error::other)?))
 }
 
 /// Accepts TLS on a node without a certificate. The connection must be used only for the peer protocol.
@@ -141,19 +94,14 @@ pub fn server_channel_binding(connection: &rustls::ServerConnection) -> Option<C
     binding.ok().filter(|_| is_new)
 }
 
-fn build_client_config(own: Option<Arc<CertificateKeyPair>>) -> io::Result<ClientConfig> {
+fn build_client_config() -> io::Result<ClientConfig> {
     let provider = Arc::new(ring::default_provider());
-    let config = ClientConfig::builder_with_provider(Arc::clone(&provider))
+    let mut config = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_protocol_versions(PEER_TLS_VERSIONS)
         .map_err(io::Error::other)?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(AcceptAnyServerCertificate(provider)));
-    let mut config = match own {
-        None => config.with_no_client_auth(),
-        Some(pair) => {
-            config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(pair.certified.clone())))
-        }
-    };
+        .with_custom_certificate_verifier(Arc::new(AcceptAnyServerCertificate(provider)))
+        .with_no_client_auth();
     config.alpn_protocols = vec![b"h2".to_vec()];
     // Disable TLS session resumption: all nodes use the same server name, so one node's session could be offered to
     // another.

@@ -87,13 +87,10 @@ pub struct BusyClient {
     /// Lower bound on the number of requests of the most frequent kind.
     pub of_these: u64,
     /// Cost per second, in read units. Writes, large responses and expensive reads cost more than one unit.
-    #[serde(default)]
     pub cost_per_second: f64,
     /// Number of requests that were delayed or rejected, or would have been by an observe-only limit.
-    #[serde(default)]
     pub delayed: u64,
     /// Reason for the last delay or rejection: `pressure`, `limit 2` or `limit 2 (observed)`. Empty if there was none.
-    #[serde(default)]
     pub delayed_by: String,
 }
 
@@ -416,10 +413,7 @@ fn truncate(text: &str) -> &str {
 /// Merges the counts that several nodes report for the same client.
 fn merge(lists: impl Iterator<Item = Vec<BusyClient>>) -> Vec<BusyClient> {
     let mut all: HashMap<(String, String, String), BusyClient> = HashMap::new();
-    for mut client in lists.flatten() {
-        // Nodes that run older versions do not report a request cost, so use the request rate as a lower
-        // bound.
-        client.cost_per_second = client.cost_per_second.max(client.per_second);
+    for client in lists.flatten() {
         let key = (
             client.address.clone(),
             client.client.clone(),

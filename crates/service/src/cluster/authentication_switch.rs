@@ -63,11 +63,11 @@ impl Cluster {
         let mut warnings = Vec::new();
         for (node, report) in reports {
             match report.as_ref().map(|report| report.client_authentication) {
-                Some(Some(ClientAuthentication::Disabled)) if !is_forced => {
+                Some(ClientAuthentication::Disabled) if !is_forced => {
                     return Err(Error::Invalid(overridden_message(*node)));
                 }
-                Some(Some(ClientAuthentication::Disabled)) => warnings.push(overridden_message(*node)),
-                None | Some(None) if may_be_ignored => warnings.push(unknown_setting_message(*node)),
+                Some(ClientAuthentication::Disabled) => warnings.push(overridden_message(*node)),
+                None if may_be_ignored => warnings.push(unknown_setting_message(*node)),
                 _ => {}
             }
             if !is_forced
@@ -98,7 +98,7 @@ impl Cluster {
                          RNACOS_ENABLE_OPEN_API_AUTH=false on it and restart it first"
                     )));
                 }
-                Some(report) if report.client_authentication == Some(ClientAuthentication::Required) => {
+                Some(report) if report.client_authentication == ClientAuthentication::Required => {
                     if *node == self.node.id() {
                         return Err(Error::Invalid(required_message(*node)));
                     }

@@ -80,27 +80,21 @@ struct ComparisonResult {
 
 /// Response of a node: digests of its state after the requested entries, and after its latest one. Each item
 /// consists of the index, the checksum of the entry, and the digest in hex.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StateDigests {
     definition: u32,
     points: Vec<(u64, u32, String)>,
-    /// Time of the response, as Unix time in milliseconds. Older versions send 0.
-    #[serde(default)]
+    /// Time of the response, as Unix time in milliseconds.
     wall_ms: i64,
-    /// Fingerprint of the role mapping settings for external accounts. `None` from older versions.
-    #[serde(default)]
-    company: Option<u64>,
-    /// Name of the node's [`ReplicaState`]. `None` from versions before 0.5.
-    #[serde(default)]
-    state: Option<String>,
-    /// Whether the node has given up its share of heartbeats and health checks. `None` from versions before 0.6.
-    #[serde(default)]
-    is_off_duty: Option<bool>,
-    #[serde(default)]
+    /// Fingerprint of the role mapping settings for external accounts.
+    company: u64,
+    /// Name of the node's [`ReplicaState`].
+    state: String,
+    /// Whether the node has given up its share of heartbeats and health checks.
+    is_off_duty: bool,
     has_slow_disk: bool,
-    /// What the node's settings decide about client authentication. `None` from versions before 0.8.
-    #[serde(default)]
-    pub(super) client_authentication: Option<ClientAuthentication>,
+    /// What the node's settings decide about client authentication.
+    pub(super) client_authentication: ClientAuthentication,
     /// Whether the node serves other machines without a setting, and so cannot run with the switch off.
     #[serde(default)]
     pub(super) depends_on_switch: bool,
@@ -114,13 +108,13 @@ struct MemberResponse {
     digests: MemberDigests,
     /// The member's clock compared with that of this node.
     clock: Option<ClockOffset>,
-    /// The member's clock, and the local monotonic time at which it was read. `None` from versions before 0.4.
-    reading: Option<ClockReading>,
-    external_auth_fingerprint: Option<u64>,
-    is_off_duty: Option<bool>,
+    /// The member's clock, and the local monotonic time at which it was read.
+    reading: ClockReading,
+    external_auth_fingerprint: u64,
+    is_off_duty: bool,
     has_slow_disk: bool,
-    state: Option<String>,
-    client_authentication: Option<ClientAuthentication>,
+    state: String,
+    client_authentication: ClientAuthentication,
 }
 
 /// Connections to members, reused in each state comparison round.
@@ -143,7 +137,7 @@ impl Cluster {
             let others = members.members.values().filter(|member| member.id != here.id);
             let responses = query_all_members(&self.peers.credentials, others, &mut lines, &at).await;
             self.record_clocks(&mut clocks, &responses);
-            let (current, off_duty) = classify_peers(&responses, status.raft.leader);
+            let (current, off_duty) = classify_peers(&responses);
             self.update_duties(&mut replica, current, off_duty).await;
             self.update_partition_timer(leaderless_peers(&responses));
             self.notices
@@ -200,11 +194,8 @@ impl Cluster {
 
     fn record_clocks(&self, skew: &mut ClockSkewTracker, responses: &BTreeMap<NodeId, MemberResponse>) {
         skew.record_round(responses.iter().filter_map(|(node, it)| Some((*node, it.clock?))));
-        self.clock().record(
-            responses
-                .iter()
-                .filter_map(|(node, it)| Some((*node, it.reading?))),
-        );
+        self.clock()
+            .record(responses.iter().map(|(node, response)| (*node, response.reading)));
     }
 
     fn store_comparison(&self, found: &ComparisonResult) {
@@ -238,12 +229,9 @@ impl Cluster {
     /// the roles stored by a login on this node.
     fn role_mapping_warnings(&self, responses: &BTreeMap<NodeId, MemberResponse>) -> Vec<String> {
         let here = self.node.external_auth_fingerprint();
-        let differ = |response: &MemberResponse| {
-            response
-                .external_auth_fingerprint
-                .is_some_and(|there| there != here)
-        };
-        let others = responses.iter().filter(|(_, response)| differ(response));
+        let others = responses
+            .iter()
+            .filter(|(_, response)| response.external_auth_fingerprint != here);
         let sentence = |(id, _): (&NodeId, &MemberResponse)| {
             format!(
                 "node {} has different SSO or LDAP settings (accounts or roles) than node {}: set the same \
@@ -279,11 +267,11 @@ impl Cluster {
                 .map(|point| (point.index.0, point.log.0, format!("{:x}", point.state.0)))
                 .collect(),
             wall_ms: clock::wall_ms(),
-            company: Some(self.node.external_auth_fingerprint()),
-            is_off_duty: Some(self.readiness.impairment().is_some()),
+            company: self.node.external_auth_fingerprint(),
+            is_off_duty: self.readiness.impairment().is_some(),
             has_slow_disk: self.readiness.has_slow_disk.load(Relaxed),
-            state: Some(self.readiness.state().as_str().to_owned()),
-            client_authentication: Some(self.access.settings.client_authentication()),
+            state: self.readiness.state().as_str().to_owned(),
+            client_authentication: self.access.settings.client_authentication(),
             depends_on_switch: self.access.settings.exposure == Exposure::BySwitch,
             ignores_anonymous_clients: !self.access.requires_auth(ApiArea::Applications)
                 && !self.access.is_recording_unauthorized_requests(),
@@ -314,36 +302,27 @@ impl Cluster {
     }
 }
 
-/// The current peers, and the IDs of those that have given up their duties. A peer that runs a version before 0.5 counts
-/// as current if it is the leader.
-fn classify_peers(
-    responses: &BTreeMap<NodeId, MemberResponse>,
-    leader: Option<NodeId>,
-) -> (Vec<CurrentPeer>, BTreeSet<u64>) {
-    let current = responses.iter().filter(|(id, response)| match &response.state {
-        Some(state) => state == ReplicaState::Current.as_str(),
-        None => leader == Some(**id),
-    });
+/// The current peers, and the IDs of those that have given up their duties.
+fn classify_peers(responses: &BTreeMap<NodeId, MemberResponse>) -> (Vec<CurrentPeer>, BTreeSet<u64>) {
+    let current = responses
+        .iter()
+        .filter(|(_, response)| response.state == ReplicaState::Current.as_str());
     let current = current.filter_map(|(id, response)| {
         Some(CurrentPeer {
             id: *id,
             applied: *response.digests.points.keys().next_back()?,
-            serves_relayed_reads: response.is_off_duty.is_some(),
             has_slow_disk: response.has_slow_disk,
         })
     });
-    let off_duty = responses
-        .iter()
-        .filter(|(_, response)| response.is_off_duty == Some(true));
+    let off_duty = responses.iter().filter(|(_, response)| response.is_off_duty);
     (current.collect(), off_duty.map(|(id, _)| id.0).collect())
 }
 
 /// The peers that report having no leader. A peer that does not respond may have one.
 fn leaderless_peers(responses: &BTreeMap<NodeId, MemberResponse>) -> BTreeSet<NodeId> {
-    let leaderless = responses.iter().filter(|(_, response)| {
-        response.is_off_duty == Some(true)
-            && response.state.as_deref() != Some(ReplicaState::Lagging.as_str())
-    });
+    let leaderless = responses
+        .iter()
+        .filter(|(_, response)| response.is_off_duty && response.state != ReplicaState::Lagging.as_str());
     leaderless.map(|(id, _)| *id).collect()
 }
 
@@ -351,7 +330,7 @@ fn leaderless_peers(responses: &BTreeMap<NodeId, MemberResponse>) -> BTreeSet<No
 fn protected_peers(responses: &BTreeMap<NodeId, MemberResponse>) -> BTreeSet<u64> {
     let protected = responses
         .iter()
-        .filter(|(_, response)| response.client_authentication == Some(ClientAuthentication::Required));
+        .filter(|(_, response)| response.client_authentication == ClientAuthentication::Required);
     protected.map(|(id, _)| id.0).collect()
 }
 
@@ -392,8 +371,7 @@ async fn query_all_members(
     responses
 }
 
-/// Returns the connection, if it can be reused, and the response. A member that runs an older version gives no
-/// response.
+/// Returns the connection, if it can be reused, and the response. A member that is starting or stopping gives none.
 async fn query_member(
     line: Option<PeerClient>,
     question: Bytes,
@@ -416,10 +394,10 @@ async fn query_member(
         MemberResponse {
             digests,
             clock: ClockOffset::measure(response.wall_ms, asked, answered),
-            reading: (response.wall_ms > 0).then(|| ClockReading {
+            reading: ClockReading {
                 wall_ms: response.wall_ms,
                 at: clock::now(),
-            }),
+            },
             external_auth_fingerprint: response.company,
             state: response.state,
             is_off_duty: response.is_off_duty,

@@ -38,8 +38,7 @@ pub struct MemberState {
     pub version: String,
     /// Raft role of the member.
     pub role: MemberRole,
-    /// Whether the member's state is up to date: `starting`, `current`, `lagging` or `isolated`. Versions
-    /// before 0.5 do not report it.
+    /// Whether the member's state is up to date: `starting`, `current`, `lagging` or `isolated`.
     pub replica_state: Option<String>,
     /// The member's current Raft term.
     pub term: u64,
@@ -65,9 +64,9 @@ pub struct MemberState {
     pub uptime_s: u64,
     /// Notices that require operator action.
     pub notices: Vec<String>,
-    /// State of the data directory. Versions before 0.4 do not report it.
+    /// State of the data directory.
     pub folder: Option<DataDirState>,
-    /// Usage of each capacity limit. Versions before 0.4 do not report it.
+    /// Usage of each capacity limit.
     pub shares: Vec<LimitUsage>,
     /// Periods during which the querying node had no connection to this member, oldest first. Filled in by the querying
     /// node.

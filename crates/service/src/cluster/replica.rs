@@ -86,7 +86,7 @@ impl Cluster {
         self.peers.discovery.set_off_duty_members(off_duty);
         self.update_health_checkers(&mut monitor.health_checkers, &peers);
         let is_behind = is_lagging || !self.readiness.has_caught_up();
-        let sources = peers.iter().filter(|peer| is_behind && peer.serves_relayed_reads);
+        let sources = peers.iter().filter(|_| is_behind);
         self.peers
             .relay
             .set_sources(sources.filter_map(|peer| status.raft.configuration.members.get(&peer.id)));

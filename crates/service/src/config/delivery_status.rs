@@ -160,13 +160,7 @@ impl ConfigListenerReports {
             all.found.current += there.current;
             all.found.on_gray += there.on_gray;
             all.found.stable_only += there.stable_only;
-            // Nodes before 0.7 do not count by gray version.
-            let by_gray_name = if there.by_gray_name.is_empty() {
-                count_by_gray_name(&there.clients)
-            } else {
-                there.by_gray_name
-            };
-            for (name, count) in by_gray_name {
+            for (name, count) in there.by_gray_name {
                 *all.found.by_gray_name.entry(name).or_default() += count;
             }
             all.found.clients.extend(there.clients);

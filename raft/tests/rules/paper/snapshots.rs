@@ -189,16 +189,11 @@ struct SlowLink {
     waiting: VecDeque<(NodeId, Message)>,
     busy_for: u32,
     chunks: u64,
-    /// The receiver's responses do not identify the chunk, as in version 0.1.
-    is_receiver_old: bool,
 }
 
 impl SlowLink {
     fn tick(&mut self, cluster: &mut Cluster) {
-        while let Some((_, to, mut message)) = cluster.network.pop_front() {
-            if let (Body::SnapshotReply(reply), true) = (&mut message.body, self.is_receiver_old) {
-                reply.chunk_offset = None;
-            }
+        while let Some((_, to, message)) = cluster.network.pop_front() {
             if matches!(message.body, Body::Snapshot(_)) {
                 self.waiting.push_back((to, message));
                 assert!(self.waiting.len() <= 16, "more waits than the lane takes");
@@ -225,7 +220,7 @@ impl SlowLink {
 
 /// Transfers a snapshot over a slow link. Returns the number of chunks in the snapshot and the number of chunks
 /// transmitted.
-fn transfer_over_slow_link(ticks_per_chunk: u32, is_receiver_old: bool) -> (u64, u64) {
+fn transfer_over_slow_link(ticks_per_chunk: u32) -> (u64, u64) {
     let mut cluster = Cluster::new(&[1, 2, 3], config_with_small_limits());
     cluster.elect(1);
     cluster.crash(3);
@@ -241,7 +236,6 @@ fn transfer_over_slow_link(ticks_per_chunk: u32, is_receiver_old: bool) -> (u64,
         waiting: VecDeque::new(),
         busy_for: 0,
         chunks: 0,
-        is_receiver_old,
     };
     let mut timeout = 100_000;
     while cluster.node(3).raft.status().base == Index(0) {
@@ -270,12 +264,9 @@ fn slow_link_transfers_each_chunk_once() {
         10 * election_ticks,
         50 * election_ticks,
     ] {
-        for is_receiver_old in [false, true] {
-            let (needed, carried) = transfer_over_slow_link(ticks_per_piece, is_receiver_old);
-            assert!(needed > 50);
-            let setting = format!("{ticks_per_piece} ticks for a piece, old receiver: {is_receiver_old}");
-            assert_eq!(carried, needed, "{setting}");
-        }
+        let (needed, carried) = transfer_over_slow_link(ticks_per_piece);
+        assert!(needed > 50);
+        assert_eq!(carried, needed, "{ticks_per_piece} ticks for a piece");
     }
 }
 

@@ -68,35 +68,3 @@ fn earlier_run_may_have_a_higher_boot_number() {
     replicate_changes(0, &earlier, &mut node);
     assert_eq!(visible_instances(&node, "s"), [(1, true)]);
 }
-
-/// Otherwise a node of version 0.7 hides the other worker, and never probes it.
-#[test]
-fn tombstone_of_an_exit_is_sent_after_the_removal() {
-    let mut node = node_with_remote_record();
-    register(&mut node, 10, &connection("new"), "s", 1);
-    let registered = node.newest_revision();
-    node.disconnect(20, &"new".into());
-    let batch = node.change_batch(registered, 9).expect("all changes");
-    let is_removal = Vec::from_iter(batch.deltas.iter().map(|delta| delta.written.is_none()));
-    assert_eq!(is_removal, [true, false]);
-}
-
-#[test]
-fn version_0_7_gets_no_tombstone_that_would_hide_another_owner() {
-    let mut node = node_with_remote_record();
-    node.set_peers_exempt_owners(false);
-    node.set_reachable_origins(0, &[PEER_ORIGIN].into());
-    register(&mut node, 10, &connection("new"), "s", 1);
-    node.disconnect(20, &"new".into());
-    assert_eq!(node.tombstones, 0);
-
-    let named = Endpoint::new("10.0.0.1", 1, "another-cluster");
-    let endpoint = node.http_deregistration_targets(&service("s"), &named).remove(0);
-    node.deregister(30, &service("s"), &endpoint);
-    assert_eq!(node.tombstones, 0);
-    assert_eq!(visible_instances(&node, "s"), [(1, true)]);
-
-    node.set_reachable_origins(40, &[].into());
-    node.deregister(50, &service("s"), &endpoint);
-    assert_eq!(visible_instances(&node, "s"), []);
-}

@@ -9,33 +9,6 @@ use crate::follow::{SyncEdit as FollowEdit, SyncTask};
 use crate::state::Command;
 use crate::state::backup::{BackupScope, has_secret};
 
-#[test]
-fn backups_include_token_secret_since_level_3() {
-    let (mut node, mut log) = Node::with_session();
-    let dir = tempfile::tempdir().expect("a folder");
-    let secrets = |node: &Node| {
-        let path = dir.path().join("backup");
-        let scope = BackupScope {
-            users: true,
-            secrets: true,
-        };
-        let out = std::fs::File::create(&path).expect("a file");
-        let created = node
-            .reader()
-            .write_backup(out, scope, false, |_, _, _| Vec::new());
-        created.expect("written");
-        let backup = storage::backup::BackupFile::open(&path).expect("opens");
-        let rows = backup.rows().expect("rows").map(|row| row.expect("a row"));
-        rows.filter(|(_, key, _)| &key[..] == b"secret").count()
-    };
-    for (level, expected) in [(2, 0), (3, 1)] {
-        let _raised = run_command(&mut node, &mut log, Command::RaiseFeatureLevel(level));
-        let keep = DirectoryEdit::InitSecret("a secret".into());
-        let _kept = run_command(&mut node, &mut log, Command::Access(Box::new(keep)));
-        assert_eq!(secrets(&node), expected, "level {level}");
-    }
-}
-
 /// rnacos 0.3 stored the address of a synced registry verbatim, including in change reasons.
 #[test]
 fn stored_credentials_are_stripped_from_reads_and_shared_backups() {
@@ -87,7 +60,7 @@ fn stored_credentials_are_stripped_from_reads_and_shared_backups() {
         let out = std::fs::File::create(&path).expect("a file");
         let created = node
             .reader()
-            .write_backup(out, BackupScope { users, secrets }, false, |_, _, _| Vec::new());
+            .write_backup(out, BackupScope { users, secrets }, false, |_, _| Vec::new());
         created.expect("written");
         let text = String::from_utf8_lossy(&std::fs::read(&path).expect("a file")).into_owned();
         let found = ["in-the-url", "$2a$10$hash", "hash of an API token"].map(|secret| text.contains(secret));

@@ -63,9 +63,7 @@ fn backups_with_users_contain_logouts() {
     for (users, secrets) in [(true, true), (true, false), (false, true)] {
         let out = std::fs::File::create(&path).expect("a file");
         let scope = BackupScope { users, secrets };
-        let written = node
-            .reader()
-            .write_backup(out, scope, false, |_, _, _| Vec::new());
+        let written = node.reader().write_backup(out, scope, false, |_, _| Vec::new());
         written.expect("written");
 
         let backup = storage::backup::BackupFile::open(&path).expect("opens");

@@ -237,10 +237,7 @@ async fn one_closed_connection_does_not_mean_that_peer_lacks_tls() {
     let address = listener.local_addr().unwrap().to_string();
     tokio::spawn(async move { while listener.accept().await.is_ok() {} });
     let mut settings = crate::settings::Settings::with(&[]).unwrap().cluster;
-    settings.peer_tls = Some(crate::tls::peer::PeerTls {
-        required: true,
-        certificate: None,
-    });
+    settings.peer_tls = Some(crate::tls::peer::PeerTls { required: true });
     let token = ClusterToken::for_cli_command(&settings);
     token.dial_hints().record_tls(&address);
     let credentials = operator_credentials(token);

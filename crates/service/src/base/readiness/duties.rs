@@ -25,7 +25,6 @@ pub(crate) struct CurrentPeer {
     pub(crate) id: NodeId,
     pub(crate) applied: Index,
     pub(crate) has_slow_disk: bool,
-    pub(crate) serves_relayed_reads: bool,
 }
 
 /// What a leader knows about itself.
@@ -69,7 +68,6 @@ mod tests {
             id: NodeId(id),
             applied: Index(id),
             has_slow_disk,
-            serves_relayed_reads: true,
         };
         leader
             .successor(&[peer(2, slow[0]), peer(3, slow[1])])

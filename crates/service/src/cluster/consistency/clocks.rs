@@ -26,7 +26,7 @@ pub(super) struct ClockOffset {
 
 impl ClockOffset {
     /// Estimates a peer's clock offset. The peer's time `theirs` was read between `asked` and `answered`, all
-    /// as Unix time in milliseconds. `None` if the peer reported no time.
+    /// as Unix time in milliseconds. `None` if the times are impossible.
     pub(super) fn measure(theirs: i64, asked: i64, answered: i64) -> Option<ClockOffset> {
         let error_ms = answered
             .checked_sub(asked)
@@ -34,7 +34,7 @@ impl ClockOffset {
             .div_euclid(2)
             + 1;
         let ms = theirs.checked_sub(asked.checked_add(error_ms)?)?;
-        (theirs > 0).then_some(ClockOffset { ms, error_ms })
+        Some(ClockOffset { ms, error_ms })
     }
 
     fn is_skewed(self) -> bool {
@@ -106,12 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn missing_and_impossible_times_are_ignored() {
-        assert_eq!(
-            ClockOffset::measure(0, 100_000, 100_001),
-            None,
-            "an older version"
-        );
+    fn impossible_times_are_ignored() {
         assert_eq!(
             ClockOffset::measure(100_000, 100_001, 100_000),
             None,
