@@ -4,10 +4,8 @@ use bytes::Bytes;
 use proto::command as wire;
 use proto::command::config_step::Change as Wire;
 
-use super::{
-    BATCH_STEPS_MAX, CommandError, md5_from_wire, publish_from_wire, publish_to_wire, removal_from_wire,
-    removal_to_wire,
-};
+use super::config::{md5_from_wire, publish_from_wire, publish_to_wire, removal_from_wire, removal_to_wire};
+use super::{BATCH_STEPS_MAX, CommandError};
 use crate::config::PublishPrecondition;
 use crate::config::batch::{BatchStep, BatchStepOperation, BatchStepPrecondition};
 

@@ -4,12 +4,13 @@ use proto::command as wire;
 use proto::command::follow_edit::Edit as Wire;
 use proto::command::follow_note::About;
 
+use super::config::{key_from_wire, key_to_wire, md5_from_wire, namespace_from_wire};
 use super::naming::{
     endpoint_from_wire, endpoint_to_wire, instance_from_wire, instance_to_wire, service_key_from_wire,
     service_key_to_wire,
 };
 use super::sync_base::{registry_from_wire, registry_to_wire, update_from_wire, update_to_wire};
-use super::{CommandError, NAMING_BATCH_MAX, key_from_wire, key_to_wire, md5_from_wire, namespace_from_wire};
+use super::{CommandError, NAMING_BATCH_MAX};
 use crate::follow::{
     LastSyncedMd5Pair, Registered, RegistryId, SYNC_TASK_FIELD_BYTES_MAX, SyncEdit, SyncKey, SyncPhase,
     SyncRecord, SyncSide, SyncTask,

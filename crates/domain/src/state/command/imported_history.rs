@@ -2,7 +2,8 @@
 
 use proto::command as wire;
 
-use super::{CommandError, type_from_wire, type_to_wire};
+use super::CommandError;
+use super::config::{type_from_wire, type_to_wire};
 use crate::config::{ImportedChange, Operation};
 use crate::model::Attributes;
 

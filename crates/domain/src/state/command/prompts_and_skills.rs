@@ -2,7 +2,8 @@
 
 use proto::command as wire;
 
-use super::{CommandError, md5_from_wire, namespace_from_wire};
+use super::CommandError;
+use super::config::{md5_from_wire, namespace_from_wire};
 use crate::ai::prompts_and_skills::{
     AiResourceWrite, Key, Kind, Resource, State, StoredVersion, VERSIONS_MAX,
 };

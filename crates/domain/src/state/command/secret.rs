@@ -5,8 +5,9 @@ use prost::Message;
 use proto::command as wire;
 use wire::secret_edit::Edit;
 
-use super::{
-    CommandError, authorship_from_wire, authorship_to_wire, key_from_wire, key_to_wire, namespace_from_wire,
+use super::CommandError;
+use super::config::{
+    authorship_from_wire, authorship_to_wire, key_from_wire, key_to_wire, namespace_from_wire,
 };
 use crate::config::{Authorship, Rotation};
 use crate::model::ConfigKey;

@@ -5,8 +5,9 @@ use base64::engine::general_purpose::STANDARD;
 use prost::Message as _;
 use proto::command as wire;
 
+use super::CommandError;
+use super::config::md5_from_wire;
 use super::follow::{check_string_length, convert_batch, sync_entry_from_wire, sync_entry_to_wire};
-use super::{CommandError, md5_from_wire};
 use crate::follow::{
     Field, Fingerprint, ItemBase, KnownRegistry, PendingWrite, RegistryId, Sides, SyncGuard, SyncKey,
     SyncSide, Synced,

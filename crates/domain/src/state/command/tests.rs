@@ -2,11 +2,14 @@
 
 use std::sync::Arc;
 
-use raft::Index;
+use bytes::Bytes;
+use proto::command as wire;
+use raft::{Boot, Incarnation, Index, NodeId};
 
+use super::config::publish_from_wire;
 use super::*;
-use crate::config::GrayError;
-use crate::model::{Endpoint, ServiceKey};
+use crate::config::{GrayError, GrayRule, PublishPrecondition, RuleKind, VersionSelector};
+use crate::model::{ConfigType, Endpoint, Md5, OperationId, ServiceKey};
 use crate::naming::{
     ClusterMetadata, Instance, Metadata, MetadataPatch, OverridePatch, ServiceMetadata, StoredInstance,
 };
@@ -14,6 +17,7 @@ use crate::secret::{
     EncryptedValue, KeyFingerprint, PinRequest, PinnedVersion, Secret, SecretId, SecretVersion,
 };
 use crate::state::tests::support::with_level;
+use crate::state::{FEATURE_LEVEL_FLOOR, FEATURE_LEVEL_MIN};
 
 /// Every kind of command with every field set, by name.
 fn all_commands() -> Vec<(&'static str, Command)> {
