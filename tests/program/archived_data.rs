@@ -63,6 +63,35 @@ fn killed_cluster_of_each_release_opens_intact() {
     }
 }
 
+#[test]
+fn older_cluster_serves_nothing_until_a_majority_has_started() {
+    let nodes = lock_cluster_ports();
+    let unpacked = unpack_for_upgrade("930e5df9");
+    let dir = unpacked.path().join("three");
+    let [first, second, _] = *nodes;
+    let start = |(env_file, http): (&str, u16)| {
+        wait_for_port(http);
+        wait_for_port(http + 1_000);
+        Node::start(&dir, env_file, http)
+    };
+    let alone = start(first);
+    // By now, a node with current data would serve it without a leader.
+    alone.wait_for_log(0, "serves nothing until a majority");
+    for (method, target) in [
+        ("GET", "/nacos/v2/console/health/readiness"),
+        ("GET", "/nacos/v1/cs/configs?dataId=changed.yaml&group=G"),
+        ("POST", "/nacos/v1/ns/instance?serviceName=s&ip=192.0.2.1&port=80"),
+        (
+            "POST",
+            "/nacos/v1/auth/login?username=nacos&password=Str0ng-and-long-1",
+        ),
+    ] {
+        assert_eq!(alone.send_request(method, target).status, 503, "{target}");
+    }
+    let _second = start(second);
+    alone.admin_token("Str0ng-and-long-1");
+}
+
 /// Uses its own ports, so that it can run in parallel with the tests that need the recorded ports.
 #[test]
 fn backup_of_feature_level_3_restores_intact() {

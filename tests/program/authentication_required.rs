@@ -304,18 +304,13 @@ fn closed_after_restore() {
 
 /// The data directory is from version 0.7, which has imported an SQL dump with an administrator.
 #[test]
-fn imported_administrator_of_0_7_counts_at_feature_level_7() {
-    let site = Site::new(Requirement::Setting, "RNACOS_FEATURE_LEVEL_MAX=7");
+fn imported_administrator_of_0_7_counts() {
+    let site = Site::new(Requirement::Setting, "");
     unpack_archive(
         &Path::new(RELEASED_FIXTURES_DIR).join("running/930e5df9.tar.gz"),
         site.path(),
     );
     let node = Node::start(site.path(), "env", site.http).ready();
-    assert_eq!(
-        node.send_request("GET", "/metrics")
-            .metric::<u32>("rnacos_feature_level"),
-        7
-    );
     site.assert_closed(&node, true);
     node.admin_token(PASSWORD);
     node.stop();

@@ -414,11 +414,8 @@ async fn no_route_leaves_mcp_server_with_partial_versions() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn unauthenticated_api_rejects_proposals_and_old_cluster_has_no_publish_routes() {
-    let settings = [
-        ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
-        ("RNACOS_FEATURE_LEVEL_MAX", "3"),
-    ];
+async fn unauthenticated_api_rejects_proposals() {
+    let settings = [("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD)];
     let server = TestServer::start_ready(&settings).await;
     admin_token(&server).await;
     let stranger = AiClient {
@@ -436,6 +433,6 @@ async fn unauthenticated_api_rejects_proposals_and_old_cluster_has_no_publish_ro
     let offered = stranger
         .request_data("GET", "/nacos/v3/client/ai/capabilities", &[])
         .await;
-    assert_eq!(offered["capabilities"]["releaseRoutes"], false);
+    assert_eq!(offered["capabilities"]["releaseRoutes"], true);
     server.close().await;
 }

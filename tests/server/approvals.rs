@@ -698,32 +698,3 @@ async fn proposal_is_approved_published_and_audited() {
     }
     server.close().await;
 }
-
-#[tokio::test(flavor = "multi_thread")]
-async fn cluster_with_older_nodes_reports_approvals_unsupported() {
-    let server = TestServer::start_ready(&[("RNACOS_FEATURE_LEVEL_MAX", "2"), CONSOLE_AUTH_DISABLED]).await;
-    let open = WritePath {
-        kind: "application/json",
-        body: br#"{"changes":[{"groupName":"g","dataId":"a","content":"two"}]}"#.to_vec(),
-        ..write_path("", "POST", PROPOSALS_PATH, "")
-    };
-    let rule = format!("namespaceId=public&rules={ENCODED_APPROVAL_RULE}");
-    let rule = write_path("", "PUT", "/v3/console/rnacos/approvals", rule);
-    for way in [open, rule] {
-        let response = send(&server, "x-none: 1", &way).await;
-        let says = "need feature level 3, which is enabled once every node of the cluster runs this version";
-        assert!(
-            response.status == 503 && response.body.contains(says),
-            "{}: {response:?}",
-            way.route
-        );
-    }
-    let text = write_path(
-        "",
-        "POST",
-        "/v3/admin/cs/config",
-        "dataId=a&groupName=g&content=one",
-    );
-    send_ok(&server, "x-none: 1", text).await;
-    server.close().await;
-}

@@ -5,7 +5,7 @@
 
 use std::net::SocketAddr;
 
-use domain::state::FEATURE_LEVEL_MAX;
+use domain::state::{FEATURE_LEVEL_FLOOR, FEATURE_LEVEL_MAX};
 use rnacos::server::Tuning;
 
 use support::cluster::{Cluster, Node};
@@ -122,5 +122,30 @@ async fn one_member_pins_cluster_level_until_unpinned() {
     released.feature_level_max = None;
     cluster.add(released.try_start().await.expect("it starts"));
     wait_for_feature_level(&cluster, NEW_FEATURE_LEVEL).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn node_below_floor_is_told_the_way_forward() {
+    let cluster = Cluster::start_with_voters(1, Tuning::default()).await;
+    let mut stranger = Node::with_empty_data_dir(2).with_join_address(cluster.peer_address());
+    let old = stranger
+        .clone()
+        .with_tuning(tuning_for_feature_level(FEATURE_LEVEL_FLOOR - 1));
+    let rejected = format!("{:#}", old.try_start().await.err().expect("it is too old"));
+    assert!(
+        rejected.contains("stop all nodes, and start them with the new version"),
+        "{rejected}"
+    );
+
+    stranger.feature_level_max = Some(FEATURE_LEVEL_FLOOR - 1);
+    let rejected = format!(
+        "{:#}",
+        stranger.try_start().await.err().expect("an invalid setting")
+    );
+    assert!(
+        rejected.contains("runs no lower feature level: remove the setting"),
+        "{rejected}"
+    );
     cluster.stop().await;
 }

@@ -17,6 +17,7 @@ use proto::nacos::remote::HealthCheckRequest;
 use support::accounts::{
     access_token_for, assert_matches_fixture, create_user, post_with_token, server_with_auth,
 };
+use support::cluster::Node;
 use support::wait::wait_until;
 
 fn publish_request(content: &str) -> ConfigPublishRequest<'_> {
@@ -251,15 +252,23 @@ async fn revoking_permission_ends_only_affected_watches() {
     server.close().await;
 }
 
-/// At feature level 1 there are no users yet. Clients try another node, and keep their cached configs.
+/// Only a leader creates the administrator, and this one has no password. Clients try another node, and keep their cached configs.
 #[tokio::test(flavor = "multi_thread")]
-async fn node_without_user_support_responds_as_not_ready() {
+async fn node_that_awaits_its_administrator_responds_as_not_ready() {
     let settings = [
         ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
+        ("RNACOS_CLUSTER_TOKEN", "a-token-of-this-cluster"),
         ("RNACOS_INIT_ADMIN_PASSWORD", support::accounts::PASSWORD),
-        ("RNACOS_FEATURE_LEVEL_MAX", "1"),
     ];
-    let server = support::test_server::TestServer::start_ready(&settings).await;
+    let leader = Node::with_empty_data_dir(1)
+        .try_start_with(&settings[..2])
+        .await
+        .expect("a cluster");
+    let server = Node::joining(2, &leader)
+        .try_start_with(&settings)
+        .await
+        .expect("it joins");
+    server.wait_until_ready().await;
     let mut client = server.client().await;
     let query = ConfigQueryRequest {
         data_id: "a".into(),
@@ -279,5 +288,6 @@ async fn node_without_user_support_responds_as_not_ready() {
         let is_about_configs = response.type_name.starts_with("Config");
         assert!(!is_about_configs, "{response:?}");
     }
-    server.close().await;
+    server.stop().await;
+    leader.stop().await;
 }

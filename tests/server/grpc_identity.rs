@@ -331,29 +331,25 @@ async fn unlock_resumes_open_connections_but_rejects_the_old_token_elsewhere() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn same_password_disturbs_no_application() {
-    for level in ["7", "8"] {
-        let settings = [
-            ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
-            ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
-            ("RNACOS_FEATURE_LEVEL_MAX", level),
-        ];
-        let server = TestServer::start_ready(&settings).await;
-        server.wait_for_feature_level(level).await;
-        let admin = admin_token(&server).await;
-        let reader = create_user(&server, &admin, "reader", "dev:*:*", "r").await;
-        let mut app = SdkClient::new(&server, &reader).await;
-        assert_eq!(app.listen(&["a"]).await, Ok(Vec::new()));
+    let settings = [
+        ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
+        ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
+    ];
+    let server = TestServer::start_ready(&settings).await;
+    let admin = admin_token(&server).await;
+    let reader = create_user(&server, &admin, "reader", "dev:*:*", "r").await;
+    let mut app = SdkClient::new(&server, &reader).await;
+    assert_eq!(app.listen(&["a"]).await, Ok(Vec::new()));
 
-        for more in ["", "&keepTokens=true", ""] {
-            set_password(&server, &admin, PASSWORD, more).await;
-        }
-        wait_for_permission_check(&server, &admin).await;
-        publish(&server, &admin, "a", "1").await;
-        assert_eq!(app.next_push_subject().await, "a");
-        assert_eq!(app.read("a").await.body["content"], "1");
-        assert_eq!(http_status(&server, &reader).await, 404, "level {level}");
-        server.close().await;
+    for more in ["", "&keepTokens=true", ""] {
+        set_password(&server, &admin, PASSWORD, more).await;
     }
+    wait_for_permission_check(&server, &admin).await;
+    publish(&server, &admin, "a", "1").await;
+    assert_eq!(app.next_push_subject().await, "a");
+    assert_eq!(app.read("a").await.body["content"], "1");
+    assert_eq!(http_status(&server, &reader).await, 404);
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

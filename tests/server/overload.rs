@@ -314,17 +314,6 @@ async fn temporary_limit_expires_and_frees_its_number() {
     server.close().await;
 }
 
-#[tokio::test]
-async fn rate_limits_require_feature_level_4() {
-    let server = TestServer::start_ready(&[CONSOLE_AUTH_DISABLED, ("RNACOS_FEATURE_LEVEL_MAX", "3")]).await;
-    let rejected = server.post(LIMITS_PATH, "user=shop&writes=1").await;
-    assert!(
-        rejected.body.contains("limits need feature level 4"),
-        "{rejected:?}"
-    );
-    server.close().await;
-}
-
 /// The test repeatedly blocks the server's only thread, which simulates overload on any machine. Searches then take a
 /// long time, so they count as expensive requests.
 #[tokio::test]

@@ -167,7 +167,7 @@ async fn read_only_user_has_proposal_limit_and_rejected_content_is_kept() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_scheduled_changes_both_apply_or_second_is_rejected() {
+async fn two_scheduled_changes_both_apply() {
     let directory = MockLdapServer::start_with_entries(&[]).await;
     let server = server_with_settings(&directory, &[]).await;
     let admin = admin_client(&server).await;
@@ -181,15 +181,6 @@ async fn two_scheduled_changes_both_apply_or_second_is_rejected() {
             .wait_for_proposal(&created["id"], |one| one["phase"] == "published")
             .await;
     }
-    server.close().await;
-
-    let server = server_with_settings(&directory, &[("RNACOS_FEATURE_LEVEL_MAX", "3")]).await;
-    let admin = admin_client(&server).await;
-    admin.propose("sale: on", Some(600_000)).await.expect("a time");
-    assert_rejection_contains(
-        admin.propose("sale: off", Some(900_000)).await,
-        "need feature level 4",
-    );
     server.close().await;
 }
 

@@ -71,29 +71,6 @@ async fn concurrent_changes_are_all_kept() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn webhooks_use_english_at_feature_level_3() {
-    let server = TestServer::start_ready(&[CONSOLE_AUTH_DISABLED, ("RNACOS_FEATURE_LEVEL_MAX", "3")]).await;
-    let chinese = server
-        .request(
-            "POST",
-            &format!("{WEBHOOKS_PATH}?{DISABLED_WEBHOOK_PARAMS}&language=zh"),
-        )
-        .await;
-    assert!(chinese.body.contains("need feature level 4"), "{chinese:?}");
-    server
-        .request(
-            "POST",
-            &format!("{WEBHOOKS_PATH}?{DISABLED_WEBHOOK_PARAMS}&language=en"),
-        )
-        .await
-        .data();
-    assert_eq!(server.get(WEBHOOKS_PATH).await.data()[0]["language"], "en");
-    server.delete(&format!("{WEBHOOKS_PATH}?number=1")).await.data();
-    assert_eq!(server.get(WEBHOOKS_PATH).await.data(), Value::Array(Vec::new()));
-    server.close().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn corrupt_stored_setting_is_error_until_replaced() {
     let test_server = TestServer::start(&[CONSOLE_AUTH_DISABLED]).await;
     let log = test_server.server().consensus().clone();

@@ -176,26 +176,3 @@ async fn warning_appears_in_response_history_and_audit_log() {
     assert!(back.header("x-rnacos-warning").is_some());
     server.close().await;
 }
-
-#[tokio::test(flavor = "multi_thread")]
-async fn cluster_with_older_nodes_reports_syntax_check_unsupported() {
-    let settings = [CONSOLE_AUTH_DISABLED, ("RNACOS_FEATURE_LEVEL_MAX", "2")];
-    let server = TestServer::start(&settings).await;
-    for request in [
-        "PUT /nacos/v3/console/rnacos/syntax?mode=warn",
-        "POST /nacos/v3/console/rnacos/webhooks?url=http%3A%2F%2Fa",
-    ] {
-        let request = format!("{request} HTTP/1.1\r\nhost: localhost\r\ncontent-length: 0\r\n\r\n");
-        // Retry, because a new node also responds with 503 until it is ready.
-        let response = wait_until("it names the feature level", async || {
-            let response = server.send_raw(&request).await;
-            let names_it = ["need feature level 3", "needs feature level 3"]
-                .iter()
-                .any(|text| response.body.contains(text));
-            if names_it { Ok(response) } else { Err(response) }
-        })
-        .await;
-        assert_eq!(response.status, 503);
-    }
-    server.close().await;
-}

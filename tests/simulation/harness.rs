@@ -135,7 +135,8 @@ pub(crate) fn settings(directory: &std::path::Path, more: &[(&str, &str)]) -> Se
     Settings::with(&[&common, more].concat()).expect("valid settings")
 }
 
-pub(crate) async fn start_node(settings: Settings, level: u32) -> (SimulatedNode, LogRequests) {
+pub(crate) async fn start_node(settings: Settings) -> (SimulatedNode, LogRequests) {
+    let level = domain::state::FEATURE_LEVEL_MAX;
     let (mut node, requests) = SimulatedNode::start(settings).await.expect("the node starts");
     let raised = node
         .log

@@ -198,7 +198,7 @@ async fn start_world(seed: u64, random: &mut StdRng) -> (tempfile::TempDir, Join
         ("RNACOS_ENABLE_ADMIN_AUTH", "false"),
     ];
     let settings = settings(directory.path(), &open);
-    let (node, requests) = start_node(settings.clone(), domain::state::FEATURE_LEVEL_MAX).await;
+    let (node, requests) = start_node(settings.clone()).await;
     World::create(seed, node, settings, random);
     spawn_local(network::serve_log(requests));
     let leader = start_leader();

@@ -95,7 +95,7 @@ fn release_changes_only_what_it_names() {
 
 async fn simulate(seed: u64) -> Verdict {
     let mut run = Run {
-        cluster: Cluster::start(domain::state::FEATURE_LEVEL_MAX).await,
+        cluster: Cluster::start().await,
         model: Model::default(),
         random: StdRng::seed_from_u64(seed),
         done: Vec::new(),

@@ -37,7 +37,7 @@ use engine::shared_json::JsonStringCache;
 use engine::shutdown::Shutdown;
 
 /// Maximum number of clients that a node lists.
-pub(super) const LISTED_CLIENTS_PER_NODE_MAX: usize = 1_000;
+const LISTED_CLIENTS_PER_NODE_MAX: usize = 1_000;
 /// Maximum number of clients that a peer returns for a process list, to bound the size of its response.
 const PROCESS_LIST_CLIENTS_MAX: usize = 10_000;
 

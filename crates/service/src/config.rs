@@ -41,7 +41,7 @@ use domain::access::VisibilityFilter;
 use domain::config::gray_base::BaseUpdate;
 use domain::config::{
     Authorship, Client, ConfigId, Entry, EntryWithAuthor, GrayVersion, GrayVersions, Publish,
-    PublishPrecondition, Query, Removal, RuleKind, SelectedVersion, VersionSelector,
+    PublishPrecondition, Query, Removal, SelectedVersion, VersionSelector,
 };
 use domain::model::validate::{self, ValidationError};
 use domain::model::{Attributes, ConfigKey, ConfigType, Md5, Page, PageRequest, reserved_names};

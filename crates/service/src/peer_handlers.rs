@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::clients::LISTED_CLIENTS_PER_NODE_MAX;
 use super::peer_queries::{PeerQuery, QueriedService, encode_json};
 use super::service_layer::Services;
 use super::webhooks::local_alerts;

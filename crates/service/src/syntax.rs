@@ -9,7 +9,6 @@ use zeroize::Zeroizing;
 use super::base::caller::Caller;
 use super::base::dependencies::SharedDependencies;
 use super::base::documents::SettingsDocumentStore;
-use super::base::replicated_log::ReplicatedLog;
 use super::namespace::Namespaces;
 use crate::base::blocking::{read_storage, run_blocking};
 use domain::config::{Publish, VersionSelector};
@@ -25,7 +24,6 @@ static CHECK_PERMITS: Semaphore = Semaphore::const_new(2);
 /// The syntax rules of the namespaces, and the validation of content against them.
 #[derive(Clone, Debug)]
 pub struct SyntaxChecker {
-    log: ReplicatedLog,
     state: Arc<Reader>,
     documents: SettingsDocumentStore,
     namespaces: Namespaces,
@@ -35,7 +33,6 @@ impl SyntaxChecker {
     /// Creates the syntax checker.
     pub fn new(shared: &SharedDependencies) -> SyntaxChecker {
         SyntaxChecker {
-            log: shared.log.clone(),
             state: Arc::clone(&shared.state),
             documents: SettingsDocumentStore::new(&shared.log, &shared.state),
             namespaces: Namespaces::new(shared),

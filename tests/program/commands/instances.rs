@@ -57,28 +57,20 @@ fn maintenance_leaves_each_instance_as_it_was() {
 
 #[test]
 fn only_an_update_that_names_enabled_ends_maintenance() {
-    for level in [7, 8] {
-        let dir = TempDir::new().expect("a directory");
-        let node =
-            Node::start_with_settings(dir.path(), &format!("RNACOS_FEATURE_LEVEL_MAX={level}\n")).ready();
-        wait_until_blocking("the feature level", || {
-            node.send_request("GET", "/metrics")
-                .metric::<u32>("rnacos_feature_level")
-                == level
-        });
-        send(&node, "POST", "shop", "");
-        run(dir.path(), &["machine", "offline", ADDRESS, "--yes"]);
-        send(&node, "PUT", "shop", "weight=5");
-        assert!(!is_listed(&node, "shop"), "level {level}");
-        send(&node, "PUT", "shop", "enabled=true");
-        assert!(is_listed(&node, "shop"), "level {level}");
+    let dir = TempDir::new().expect("a directory");
+    let node = Node::start_with_settings(dir.path(), "").ready();
+    send(&node, "POST", "shop", "");
+    run(dir.path(), &["machine", "offline", ADDRESS, "--yes"]);
+    send(&node, "PUT", "shop", "weight=5");
+    assert!(!is_listed(&node, "shop"));
+    send(&node, "PUT", "shop", "enabled=true");
+    assert!(is_listed(&node, "shop"));
 
-        // Without maintenance, any update enables the instance, as in Nacos.
-        send(&node, "PUT", "shop", "enabled=false");
-        send(&node, "PUT", "shop", "weight=5");
-        assert!(is_listed(&node, "shop"), "level {level}");
-        node.stop();
-    }
+    // Without maintenance, any update enables the instance, as in Nacos.
+    send(&node, "PUT", "shop", "enabled=false");
+    send(&node, "PUT", "shop", "weight=5");
+    assert!(is_listed(&node, "shop"));
+    node.stop();
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Cases outside the model in `tests/simulation`: keys, alerts, warnings, the command line, and feature level 5.
+//! Cases outside the model in `tests/simulation`: keys, alerts, warnings, and the command line.
 
 use std::fs;
 
@@ -102,36 +102,6 @@ fn retired_key_is_listed_until_a_new_value_is_released() {
 
     site.admin("secret set db -n prod", "new");
     assert!(!keys().contains(&old_key));
-}
-
-#[test]
-fn level_5_rejects_escapes_and_rotations_that_would_miss_or_revert() {
-    let site = Site::start("RNACOS_FEATURE_LEVEL_MAX=5\n");
-    let app = site.create_application_user();
-    site.assert_rejected(
-        &site.admin,
-        "config put a.json -n prod",
-        "\"${rnacos.secret.db|json}\"",
-        "feature level 6",
-    );
-    for (command, input) in [
-        ("config put new.yaml -n prod", STORED),
-        ("secret set db -n prod", "newer"),
-    ] {
-        let id = &site.json("secret set db -n prod --propose", "older")["proposal"];
-        site.admin(command, input);
-        site.assert_rejected(&site.admin, &format!("config publish {id}"), "", "outdated");
-    }
-    let edit = &site.json(
-        &format!("config put app.yaml -n prod {LATER}"),
-        &format!("{STORED}a: 1"),
-    )["proposal"];
-    let rotation = &site.json(&format!("secret set db -n prod {LATER}"), "last")["proposal"];
-    site.admin(&format!("config publish {edit}"), "");
-    site.assert_rejected(&site.admin, &format!("config publish {rotation}"), "", "outdated");
-    site.admin("secret set db -n prod -m bad", "bad");
-    site.admin("config undo prod -m bad --yes", "");
-    assert_eq!(site.read(&app), Ok(resolved("newer") + "a: 1"));
 }
 
 #[test]

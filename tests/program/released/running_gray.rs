@@ -17,7 +17,6 @@
 use domain::model::Md5;
 use serde_json::json;
 use support::process::{Node, client_command, run_with_input};
-use support::wait::wait_until_blocking;
 use tempfile::TempDir;
 
 use super::unpack_for_upgrade;
@@ -30,12 +29,9 @@ struct Upgraded {
 }
 
 impl Upgraded {
-    fn start(level: &str) -> Upgraded {
+    fn start() -> Upgraded {
         let fixture = unpack_for_upgrade("running/0c5b23ee");
-        let node = start(
-            &fixture.path().join("node"),
-            &[("RNACOS_FEATURE_LEVEL_MAX", level)],
-        );
+        let node = start(&fixture.path().join("node"), &[]);
         let token = node.admin_token("Str0ng-and-long-1");
         Upgraded { node, token, fixture }
     }
@@ -71,8 +67,8 @@ impl Upgraded {
 }
 
 #[test]
-fn gray_releases_of_version_0_6_continue_at_level_6() {
-    let upgraded = Upgraded::start("6");
+fn gray_releases_of_version_0_6_continue() {
+    let upgraded = Upgraded::start();
     upgraded.assert_bases_are_derived();
     upgraded.config("gray stop hotfixed", "").expect("a stop");
     upgraded
@@ -83,12 +79,8 @@ fn gray_releases_of_version_0_6_continue_at_level_6() {
 }
 
 #[test]
-fn gray_steps_of_version_0_6_revert_no_hotfix_at_level_7() {
-    let upgraded = Upgraded::start("7");
-    wait_until_blocking("feature level 7", || {
-        let metrics = upgraded.node.send_request("GET", "/metrics");
-        metrics.metric::<u32>("rnacos_feature_level") == 7
-    });
+fn gray_steps_of_version_0_6_revert_no_hotfix() {
+    let upgraded = Upgraded::start();
     upgraded.assert_bases_are_derived();
     upgraded.publish("series-hotfix").expect("a hotfix");
     for proposal in [

@@ -36,20 +36,16 @@ fn config(node: &Node, method: &str, query: &str) -> String {
 }
 
 #[test]
-fn sync_of_version_0_5_continues_at_levels_5_and_6() {
+fn sync_of_version_0_5_continues() {
     let unpacked = unpack_for_upgrade("running/1cf278ec");
     let dir = unpacked.path().join("local");
     let rounds = [
-        ("5", ["a", "b"], 1, "ours - old old theirs old"),
-        ("6", ["c", "d"], 2, "ours - ours - theirs old"),
+        (["a", "b"], 1, "ours - old old theirs old"),
+        (["c", "d"], 2, "ours - ours - theirs old"),
     ];
-    for (level, [edited, deleted], instance, expected) in rounds {
+    for ([edited, deleted], instance, expected) in rounds {
         // Without the base, the remote content would win, and the deleted items would return.
-        let local = start(&dir, &[("RNACOS_FEATURE_LEVEL_MAX", level)]);
-        let metric = format!("\nrnacos_feature_level {level}\n");
-        wait_until_blocking("the level is reached", || {
-            local.send_request("GET", "/metrics").body.contains(&metric)
-        });
+        let local = start(&dir, &[]);
         config(&local, "POST", &format!("{edited}&content=ours"));
         config(&local, "DELETE", deleted);
         run(

@@ -4,7 +4,7 @@ use rnacos::http::route_table::ROUTES;
 use rnacos::http::routes::{Route, RouteAccess};
 
 use support::accounts::PASSWORD;
-use support::test_server::TestServer;
+use support::cluster::Node;
 
 fn is_admin_route(route: &Route) -> bool {
     let by_class = matches!(
@@ -17,15 +17,20 @@ fn is_admin_route(route: &Route) -> bool {
     by_class || route.access != RouteAccess::Open && route.path.starts_with("/v3/admin/")
 }
 
-/// Feature level 1 does not support users, so the server stays in a state that normally lasts only for the first
-/// second.
+/// Only a leader creates the administrator. This one has no password, so its follower stays in a state that normally
+/// lasts only for the first second.
 #[tokio::test(flavor = "multi_thread")]
 async fn configured_password_protects_admin_routes_from_first_request() {
-    let settings = [
-        ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
-        ("RNACOS_FEATURE_LEVEL_MAX", "1"),
-    ];
-    let server = TestServer::start_ready(&settings).await;
+    let leader = Node::with_empty_data_dir(1)
+        .try_start_with(&[])
+        .await
+        .expect("a cluster");
+    let settings = [("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD)];
+    let server = Node::joining(2, &leader)
+        .try_start_with(&settings)
+        .await
+        .expect("it joins");
+    server.wait_until_ready().await;
     let about = "namespaceId=dev&customNamespaceId=dev&namespaceName=dev&groupName=g&dataId=a&serviceName=s&content=1";
     let mut open = Vec::new();
     for route in ROUTES.iter().filter(|route| is_admin_route(route)) {
@@ -45,5 +50,6 @@ async fn configured_password_protects_admin_routes_from_first_request() {
         .post("/nacos/v1/cs/configs", "dataId=a&group=g&content=1")
         .await;
     assert_eq!(config.body, "true");
-    server.close().await;
+    server.stop().await;
+    leader.stop().await;
 }

@@ -78,18 +78,15 @@ async fn deregistration_in_a_batch_needs_the_address_but_not_the_cluster() {
 }
 
 #[tokio::test]
-async fn deleting_a_label_restores_the_registered_value_from_level_7() {
-    for (level, expected) in [("6", json!({})), ("7", json!({"zone": "a"}))] {
-        let server = TestServer::start(&[("RNACOS_FEATURE_LEVEL_MAX", level)]).await;
-        server.wait_for_feature_level(level).await;
-        let mut client = server.client().await;
-        client.send_request(&register_request("shop", 80)).await;
-        let label = "/nacos/v1/ns/instance/metadata/batch?serviceName=g@@shop&metadata=zone%3Db";
-        server.put(label).await.assert_ok();
-        server.delete(label).await.assert_ok();
-        assert_eq!(first_host(&mut client).await["metadata"], expected);
-        server.close().await;
-    }
+async fn deleting_a_label_restores_the_registered_value() {
+    let server = TestServer::start_ready(&[]).await;
+    let mut client = server.client().await;
+    client.send_request(&register_request("shop", 80)).await;
+    let label = "/nacos/v1/ns/instance/metadata/batch?serviceName=g@@shop&metadata=zone%3Db";
+    server.put(label).await.assert_ok();
+    server.delete(label).await.assert_ok();
+    assert_eq!(first_host(&mut client).await["metadata"], json!({"zone": "a"}));
+    server.close().await;
 }
 
 #[tokio::test]

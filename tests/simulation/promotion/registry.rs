@@ -120,7 +120,7 @@ impl Registry {
             ("RNACOS_ENABLE_ADMIN_AUTH", "false"),
         ];
         let settings = settings(directory.path(), &open);
-        let (node, mut requests) = start_node(settings.clone(), domain::state::FEATURE_LEVEL_MAX).await;
+        let (node, mut requests) = start_node(settings.clone()).await;
         NODE.set(Some(node));
         tokio::spawn(async move {
             while let Some(request) = requests.next().await {

@@ -8,7 +8,7 @@ use client::http::simulation::Exchange;
 use domain::access::{DirectoryEdit, PasswordHash};
 use domain::config::percent_rule::PercentRule;
 use domain::model::{ConfigKey, NamespaceId};
-use domain::state::{Command, FEATURE_LEVEL_MAX, Outcome};
+use domain::state::{Command, Outcome};
 use http::{Request, Response};
 use rnacos::server::simulation::SimulatedNode;
 use rnacos::settings::Settings;
@@ -51,7 +51,7 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    pub(super) async fn start(level: u32) -> Cluster {
+    pub(super) async fn start() -> Cluster {
         let mut cluster = Cluster {
             verdict: Verdict::default(),
             directory: data_directory(),
@@ -66,7 +66,7 @@ impl Cluster {
         )
         .expect("a key file");
         engine::terminal::CAPTURED_OUTPUT.set(Some(String::new()));
-        cluster.start_node(level).await;
+        cluster.start_node().await;
         cluster.create_users().await;
         let grant = "POST /v1/auth/permissions?role=admin&action=r&resource=*:*:secret/*";
         cluster.call(ADMIN, grant, None).await.expect("a permission");
@@ -127,9 +127,9 @@ impl Cluster {
         settings(&path.join(self.restores.to_string()), &more)
     }
 
-    async fn start_node(&mut self, level: u32) {
+    async fn start_node(&mut self) {
         self.log.abort();
-        let (started, mut requests) = start_node(self.settings(), level).await;
+        let (started, mut requests) = start_node(self.settings()).await;
         NODE.set(Some(started));
         self.log = spawn_local(async move {
             while let Some(request) = requests.next().await {
@@ -164,7 +164,7 @@ impl Cluster {
             "{:?}",
             self.verdict.trace.last()
         );
-        self.start_node(FEATURE_LEVEL_MAX).await;
+        self.start_node().await;
         self.verdict.count("restores");
     }
 

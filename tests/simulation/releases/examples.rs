@@ -1,18 +1,17 @@
-//! Sequences with an older feature level or with change messages, which the model does not have.
+//! Sequences with change messages, which the model does not have.
 
-use domain::state::{Command, Outcome};
 use serde_json::{Value, json};
 use tokio::task::LocalSet;
 
-use super::cluster::{self, ADMIN, Cluster, node};
+use super::cluster::{self, ADMIN, Cluster};
 use super::model::{CONFIGS, REFERENCE, SECRET};
 use super::proposals::run_scheduler;
 use crate::harness::{in_virtual_time, use_network};
 
-fn with_used_secret(level: u32, test: impl AsyncFnOnce(&mut Cluster)) {
+fn with_used_secret(test: impl AsyncFnOnce(&mut Cluster)) {
     use_network(cluster::send);
     in_virtual_time(LocalSet::new().run_until(async {
-        let mut cluster = Cluster::start(level).await;
+        let mut cluster = Cluster::start().await;
         cluster.set_secret("pw1", "").await;
         cluster.edit("old", "").await;
         test(&mut cluster).await;
@@ -59,8 +58,8 @@ impl Cluster {
 
 #[test]
 fn outdated_rotation_stays_outdated_after_undo() {
-    for (level, is_undo) in [(5, false), (5, true), (6, false), (6, true)] {
-        with_used_secret(level, async |cluster| {
+    for is_undo in [false, true] {
+        with_used_secret(async |cluster| {
             cluster.set_secret("pw2", "reason=second").await;
             let id = &match is_undo {
                 true => cluster.undo("second", true).await,
@@ -68,14 +67,10 @@ fn outdated_rotation_stays_outdated_after_undo() {
             }["proposal"];
             cluster.set_secret("pw4", "reason=newer").await;
             cluster.undo("newer", false).await;
-            for level in level..=6 {
-                let raised = node(|it| it.log.execute(&Command::RaiseFeatureLevel(level)));
-                assert_eq!(raised.expect("applied"), Outcome::FeatureLevel(level));
-                let line = format!("PUT /v3/console/rnacos/proposals?id={id}&revision={id}&action=publish");
-                let error = cluster.call(ADMIN, &line, None).await.expect_err("rejected");
-                assert!(error.contains("outdated"), "{error}");
-                assert_eq!(cluster.content().await, "old pw2");
-            }
+            let line = format!("PUT /v3/console/rnacos/proposals?id={id}&revision={id}&action=publish");
+            let error = cluster.call(ADMIN, &line, None).await.expect_err("rejected");
+            assert!(error.contains("outdated"), "{error}");
+            assert_eq!(cluster.content().await, "old pw2");
         });
     }
 }
@@ -83,7 +78,7 @@ fn outdated_rotation_stays_outdated_after_undo() {
 #[test]
 fn undo_by_message_reverts_edit_and_rotation() {
     for order in [[true, false], [false, true]] {
-        with_used_secret(6, async |cluster| {
+        with_used_secret(async |cluster| {
             for is_edit in order {
                 match is_edit {
                     true => cluster.edit("new", "both").await,
@@ -107,34 +102,8 @@ fn undo_by_message_reverts_edit_and_rotation() {
 }
 
 #[test]
-fn copied_rotation_follows_earlier_rotation_and_reverts_no_edit() {
-    for (edit, expected) in [
-        (None, "old pw3"),
-        (Some(("new", "")), "new pw1"),
-        (Some(("old", "described")), "old pw1"),
-    ] {
-        with_used_secret(5, async |cluster| {
-            let at_ms = engine::clock::wall_ms() + 1_000;
-            let options = format!("atMs={at_ms}");
-            if let Some((text, description)) = edit {
-                let content = format!("{text} {REFERENCE}");
-                let change = json!({"namespaceId": "prod", "groupName": "DEFAULT_GROUP", "dataId": "a", "content": content, "desc": description});
-                cluster
-                    .post("releases", json!({"changes": [change], "atMs": at_ms}))
-                    .await;
-            } else {
-                cluster.set_secret("pw2", &options).await;
-            }
-            cluster.set_secret("pw3", &options).await;
-            run_scheduler().await;
-            assert_eq!(cluster.content().await, expected);
-        });
-    }
-}
-
-#[test]
 fn release_after_withdrawn_creation_keeps_config_created_by_hand() {
-    with_used_secret(6, async |cluster| {
+    with_used_secret(async |cluster| {
         let now = engine::clock::wall_ms();
         let release = |content: &str, description: &str, delay_ms: Option<i64>| {
             let change = json!({"namespaceId": "prod", "groupName": "DEFAULT_GROUP", "dataId": "b", "content": content, "desc": description});

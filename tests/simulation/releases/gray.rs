@@ -107,7 +107,7 @@ fn gray_release_never_takes_a_change_away() {
 
 async fn simulate(seed: u64) -> Verdict {
     let mut random = StdRng::seed_from_u64(seed);
-    let cluster = Cluster::start(domain::state::FEATURE_LEVEL_MAX).await;
+    let cluster = Cluster::start().await;
     let hosts = pick(
         &mut random,
         &[[1, 2, 3, 4, 5, 6], [1, 2, 3, 4, 5, 6], [1, 2, 2, 2, 2, 2]],

@@ -121,7 +121,7 @@ impl Side {
                 .restore(&data, 1, &settings.cluster.node_address, true)
                 .expect("a restore");
         }
-        let (node, mut requests) = start_node(settings.clone(), domain::state::FEATURE_LEVEL_MAX).await;
+        let (node, mut requests) = start_node(settings.clone()).await;
         let stopping = Shutdown::new();
         let gateway = rnacos::grpc::Gateway::new(Arc::clone(&node.services), false, stopping.clone());
         let metrics = Arc::clone(&node.services.operation.metrics.grpc);

@@ -50,7 +50,7 @@ impl TestServer {
         TestServer::start_in_directory(Arc::new(tempfile::tempdir().expect("a directory")), settings).await
     }
 
-    async fn wait_until_ready(&self) {
+    pub async fn wait_until_ready(&self) {
         wait_until("the server is ready", async || {
             let response = self.get("/nacos/v2/console/health/readiness").await;
             (response.status == 200).then_some(()).ok_or(response)

@@ -79,6 +79,7 @@ impl StatusErrorKind {
             HandshakeRejection::TlsNeeded => StatusErrorKind::Tls,
             HandshakeRejection::Malformed
             | HandshakeRejection::Unknown(_)
+            | HandshakeRejection::TooOld { .. }
             | HandshakeRejection::Version { .. } => StatusErrorKind::Version,
             HandshakeRejection::OtherCluster { .. } | HandshakeRejection::LeftBehind { .. } => {
                 StatusErrorKind::OtherCluster

@@ -255,7 +255,7 @@ impl Peer {
             .iter()
             .find_map(|lane| lane.plaintext_reason.lock().clone());
         let token = &self.credentials.token;
-        let prefers = token.tls_connector().is_some_and(|tls| !tls.is_required());
+        let prefers = token.peer_tls().is_some_and(|tls| !tls.required);
         let calls = prefers && arrival.is_plaintext && token.dial_hints().get(&self.address()).uses_tls;
         called.or_else(|| {
             calls.then(|| {

@@ -327,11 +327,7 @@ impl InboundConnection {
         }
         let channel = self.channel.get();
         let is_remote = !(self.server.is_local)(self.remote.ip());
-        let needs_tls = self
-            .server
-            .token
-            .tls_connector()
-            .is_some_and(|tls| tls.is_required());
+        let needs_tls = self.server.token.peer_tls().is_some_and(|tls| tls.required);
         if needs_tls && is_remote && channel.is_none() {
             self.server.log_failure(
                 self.remote,

@@ -10,7 +10,6 @@ use super::admission::Admission;
 use crate::base::caller::Caller;
 use crate::base::dependencies::SharedDependencies;
 use crate::base::documents::{self, ATTEMPTS_MAX, SettingsDocumentStore};
-use crate::base::replicated_log::ReplicatedLog;
 use domain::kinds::document;
 use domain::overload::LIMITS_MAX;
 pub use domain::overload::Limit;
@@ -21,7 +20,6 @@ use engine::error::{Error, Result};
 /// The client rate limits of the cluster.
 #[derive(Debug)]
 pub struct ClientRateLimits {
-    log: ReplicatedLog,
     state: Arc<Reader>,
     documents: SettingsDocumentStore,
     admission: Arc<Admission>,
@@ -34,7 +32,6 @@ pub struct ClientRateLimits {
 impl ClientRateLimits {
     pub(super) fn new(shared: &SharedDependencies, admission: Arc<Admission>) -> ClientRateLimits {
         ClientRateLimits {
-            log: shared.log.clone(),
             state: Arc::clone(&shared.state),
             documents: SettingsDocumentStore::new(&shared.log, &shared.state),
             admission,

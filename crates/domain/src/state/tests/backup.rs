@@ -1,4 +1,4 @@
-//! What a backup contains at each feature level.
+//! What a backup contains.
 
 use std::ops::ControlFlow;
 

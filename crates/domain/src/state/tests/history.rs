@@ -6,7 +6,7 @@ use super::support::{Log, Node, authorship, key, publish_command};
 use super::{page, run_command};
 use crate::config::{Authorship, HistoryId, ImportedChange, Operation, Publish, Removal, VersionSelector};
 use crate::model::Attributes;
-use crate::state::{Command, InvalidCommand, Outcome};
+use crate::state::{Command, Outcome};
 
 const DAY_MS: i64 = 86_400_000;
 

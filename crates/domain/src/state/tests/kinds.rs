@@ -5,7 +5,7 @@ use super::run_command;
 use super::support::{Log, Node, publish_command};
 use crate::access::DirectoryEdit;
 use crate::model::{Md5, NamespaceId};
-use crate::state::{Command, InvalidCommand, NamingCommand, Outcome};
+use crate::state::{Command, NamingCommand, Outcome};
 use crate::syntax::{Mode, Rules};
 
 const WARN_MODE_JSON: &str = r#"{"mode":"warn"}"#;

@@ -6,7 +6,7 @@ use super::run_command;
 use super::support::{Log, Node};
 use crate::ai::prompts_and_skills::{AiResourceWrite, Content, Key, Kind, Resource};
 use crate::model::{Md5, NamespaceId};
-use crate::state::{Command, Event, FEATURE_LEVEL_MAX, InvalidCommand, Outcome};
+use crate::state::{Command, Event, FEATURE_LEVEL_MAX, Outcome};
 
 fn prompt(name: &str) -> Key {
     Key {

@@ -248,6 +248,44 @@ fn joining_nodes_and_cli_commands_need_no_cluster_id() {
 }
 
 #[test]
+fn node_below_floor_is_rejected_in_both_directions() {
+    let token = ClusterToken::new("secret");
+    let run = |kind, caller: &Identity, server: &Identity| {
+        let (_, response) = run_handshake(&token, &token, kind, caller, ExpectedPeer::default(), server);
+        response.map(drop)
+    };
+    let with_level = |feature_level| Identity {
+        feature_level,
+        ..node_identity(2)
+    };
+    let current = node_identity(1);
+    for level in FEATURE_LEVEL_MIN..FEATURE_LEVEL_FLOOR {
+        let old = with_level(level);
+        let node = old.node_id;
+        let too_old = Err(HandshakeError::Refused(HandshakeRejection::TooOld {
+            node,
+            level,
+        }));
+        for kind in [CallerKind::Member, CallerKind::Joiner] {
+            assert_eq!(run(kind, &old, &current), too_old);
+            assert_eq!(run(kind, &current, &old), too_old);
+        }
+        assert_eq!(
+            run(CallerKind::Operator, &Identity::for_cli_command(), &old),
+            Ok(())
+        );
+    }
+    let previous = with_level(FEATURE_LEVEL_FLOOR);
+    assert_eq!(run(CallerKind::Member, &previous, &current), Ok(()));
+    assert_eq!(run(CallerKind::Member, &current, &previous), Ok(()));
+    assert_eq!(
+        run(CallerKind::Joiner, &with_level(0), &current),
+        Ok(()),
+        "a probe"
+    );
+}
+
+#[test]
 fn caller_rejects_unexpected_server() {
     let token = ClusterToken::new("secret");
     let target = ExpectedPeer {
