@@ -15,7 +15,7 @@ use support::accounts::{access_token_for, assert_matches_fixture, create_user};
 use support::http::{FORM_CONTENT_TYPE, HttpResponse, MULTIPART_CONTENT_TYPE, build_zip, encode_multipart};
 use support::mock_ldap::MockLdapServer;
 use support::process::{combined_output, rnacos_command, run_and_capture_output};
-use support::test_server::{CONSOLE_AUTH_DISABLED, TestServer};
+use support::test_server::TestServer;
 
 const APPROVAL_REQUIRED_MESSAGE: &str = "others must approve this change first";
 const SERVER_IDENTITY_HEADER: (&str, &str) = ("X-Automation", "a secret of some length");

@@ -1,8 +1,7 @@
 //! The syntax check of a namespace applies to every way to write a config.
 
 use support::http::{HttpResponse, build_zip};
-use support::test_server::{CONSOLE_AUTH_DISABLED, TestServer};
-use support::wait::wait_until;
+use support::test_server::TestServer;
 
 use proto::nacos::config::ConfigPublishRequest;
 use serde_json::{Value, json};

@@ -9,7 +9,7 @@ use anyhow::Context as _;
 use crate::server::run_blocking;
 use engine::settings::Settings;
 use engine::shutdown::Shutdown;
-use engine::tls::{CertificateKeyPair, Files, Protocol, Reloadable, Tls};
+use engine::tls::{Files, Protocol, Tls};
 
 /// The TLS configurations of the gRPC and HTTP ports. A port without a certificate has no TLS.
 #[derive(Clone, Debug)]

@@ -3,8 +3,13 @@
 //! The level is raised once every member supports the next one, so no node has to apply a command that it does not
 //! know. A feature can add commands, fields or rows, or change how commands are applied; its level never changes after
 //! a release.
+//!
+//! Features up to [`FEATURE_LEVEL_FLOOR`] exist only so that old log entries keep their old effect. Code outside the
+//! state machine can rely on them.
 
 use std::fmt::Write as _;
+
+use super::FEATURE_LEVEL_FLOOR;
 
 macro_rules! features {
     ($($name:ident = $level:literal, $description:literal;)*) => {
@@ -94,11 +99,14 @@ impl Feature {
         level >= self.level()
     }
 
-    /// Renders the features and their levels as a Markdown table for the documentation.
+    /// Renders the features above the floor as a Markdown table for the documentation.
     pub fn markdown_table() -> String {
         let mut table = "| Level | Since version | Feature |\n|---|---|---|\n".to_owned();
         for (feature, description) in Feature::DESCRIPTIONS {
             let level = feature.level();
+            if level <= FEATURE_LEVEL_FLOOR {
+                continue;
+            }
             writeln!(table, "| {level} | 0.{level} | {description} |")
                 .expect("writing to a String cannot fail");
         }

@@ -447,8 +447,13 @@ mod tests {
             definition: 1,
             points: vec![sent],
             wall_ms: 1,
-            company: Some(2),
-            ..StateDigests::default()
+            company: 2,
+            state: ReplicaState::Current.as_str().to_owned(),
+            is_off_duty: false,
+            has_slow_disk: false,
+            client_authentication: ClientAuthentication::Required,
+            depends_on_switch: false,
+            ignores_anonymous_clients: false,
         };
         let bytes = serde_json::to_vec(&response).expect("JSON");
         let back: StateDigests = serde_json::from_slice(&bytes).expect("reads");
