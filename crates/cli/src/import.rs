@@ -21,7 +21,6 @@ use crate::{CommandResult, Context, Failure};
 use client::{Client, ClientError};
 use domain::follow::{RegistryId, resembling_registries};
 use engine::settings::Settings;
-use engine::terminal::print_error;
 use migration::batcher::{Batch, ImportBatcher, ImportFilter};
 use migration::item::{Item, ItemName, SourceEvent, namespace_or_public};
 use migration::notice::Topic;
@@ -55,7 +54,6 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
         registry: NamedRegistry::default(),
         since: None,
         ignores_base: how.ignore_base,
-        stores_base: true,
         filter,
         satisfied_topics: Vec::new(),
     };
@@ -63,8 +61,7 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
         Box::pin(import.check_administrators(&origin, how.policy)).await?;
     }
     // A zip file is often an export for another environment, so it has no sync base.
-    let has_base = !matches!(origin, ImportOrigin::Zip { .. });
-    if has_base {
+    if !matches!(origin, ImportOrigin::Zip { .. }) {
         import.select_base(&origin, &how).await?;
     }
     if how.policy == ConflictPolicyArg::Abort {
@@ -75,12 +72,6 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
         }
     }
     let mut report = import.import_all(&origin, &how, how.dry_run).await?;
-    if has_base && !how.dry_run && !import.stores_base {
-        print_error(
-            "warning: the cluster is below feature level 5 and does not record what was imported; repeat the import \
-             after the upgrade; otherwise `rnacos follow` cannot detect which side has changed",
-        );
-    }
     let is_whole = matches!(origin, ImportOrigin::LiveServer(..)) && report.abort_reason.is_none();
     if is_whole || !how.dry_run {
         let here = match config_md5s(&mut import.client, &report).await {
@@ -183,8 +174,6 @@ struct Import {
     /// The revision of the sync base before the source was read.
     since: Option<String>,
     ignores_base: bool,
-    /// Whether the server has recorded the imported MD5s as the last-synced state.
-    stores_base: bool,
     filter: ImportFilter,
     /// Topics of the import notices to suppress, because the server's settings already meet their requirements.
     satisfied_topics: Vec<Topic>,
@@ -194,10 +183,7 @@ struct Import {
 struct ImportBatchResponse {
     results: Vec<ItemImportResult>,
     /// Untyped, because a newer server may return notice topics that this client does not know.
-    #[serde(default)]
     met: Vec<serde_json::Value>,
-    #[serde(default, rename = "storesBase")]
-    stores_base: bool,
 }
 
 impl Import {
@@ -249,8 +235,7 @@ impl Import {
         {
             // The import request opens the base itself, or reports the missing permission.
             Err(ClientError::NotAllowed(_)) => {}
-            Ok(None) if !how.dry_run => self.registry.take_over_bases(&mut self.client).await?,
-            selected => self.since = selected?.map(|it| it.revision.to_string()),
+            selected => self.since = Some(selected?.revision.to_string()),
         }
         Ok(())
     }
@@ -372,7 +357,6 @@ impl Import {
         };
         let response: ImportBatchResponse = serde_json::from_value(response)
             .map_err(|error| Failure::Failed(format!("failed to parse the response: {error}")))?;
-        self.stores_base = response.stores_base;
         let met = response.met.into_iter();
         self.satisfied_topics = met
             .filter_map(|topic| serde_json::from_value(topic).ok())

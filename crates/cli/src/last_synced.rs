@@ -12,40 +12,29 @@ use domain::model::without_credentials;
 use engine::terminal::print_error;
 use migration::last_synced::{LAST_SYNCED_API_PATH, LastSyncedJson, SelectedBase};
 
-/// The route for the base of one registry. Servers before 0.6 do not have it.
+/// The route for the base of one registry.
 pub(crate) const REGISTRY_API_PATH: &str = "/v3/console/rnacos/follow/registry";
 
 pub(crate) fn invalid_base(reason: impl std::fmt::Display) -> ClientError {
     ClientError::Refused(format!("the server sent an invalid sync base: {reason}").into())
 }
 
-/// Parses a response; `None` if the server is too old for the request.
-fn parse<T: DeserializeOwned>(response: client::Result<Value>) -> client::Result<Option<T>> {
-    match response {
-        Err(error) if error.is_unsupported() || matches!(error, ClientError::NotFound(_)) => Ok(None),
-        response => serde_json::from_value(response?).map_err(invalid_base),
-    }
+fn parse<T: DeserializeOwned>(response: Value) -> client::Result<T> {
+    serde_json::from_value(response).map_err(invalid_base)
 }
 
-/// Returns the last-synced MD5s for all registries; `None` if the server stores none, or if the user may not read them.
+/// Returns the last-synced MD5s for all registries; `None` if the server is Nacos, or if the user may not read them.
 pub(crate) async fn read(own: &mut Client) -> Result<Option<Vec<LastSyncedEntry>>, Failure> {
-    let rows: Vec<LastSyncedJson> = match parse(
-        own.request_extension(Method::GET, LAST_SYNCED_API_PATH, &[])
-            .await,
-    ) {
-        Ok(None) | Err(ClientError::NotAllowed(_)) => return Ok(None),
-        rows => rows?.unwrap_or_default(),
+    let response = own
+        .request_extension(Method::GET, LAST_SYNCED_API_PATH, &[])
+        .await;
+    let rows: Vec<LastSyncedJson> = match response {
+        Err(ClientError::NotAllowed(_) | ClientError::NotFound(_)) => return Ok(None),
+        Err(error) if error.is_unsupported() => return Ok(None),
+        response => parse(response?)?,
     };
-    let mut entries = Vec::new();
-    for row in rows {
-        let (key, registry, record) = row.parse().map_err(invalid_base)?;
-        entries.extend(
-            record
-                .and_then(|it| it.last_synced_md5s())
-                .map(|md5s| LastSyncedEntry { key, md5s, registry }),
-        );
-    }
-    Ok(Some(entries))
+    let entries: Result<Vec<_>, _> = rows.iter().map(LastSyncedJson::parse).collect();
+    Ok(Some(entries.map_err(invalid_base)?))
 }
 
 /// A remote registry, as requests to the server name it.
@@ -74,41 +63,23 @@ impl NamedRegistry {
         ]
     }
 
-    /// Returns the base, and with `opens` lets the server store it; `None` below feature level 6.
+    /// Returns the base, and with `opens` lets the server store it.
     pub(crate) async fn select_base(
         &self,
         own: &mut Client,
         opens: bool,
         with_items: bool,
-    ) -> client::Result<Option<SelectedBase>> {
+    ) -> client::Result<SelectedBase> {
         let params = [
             &self.params()[..],
             &[("items", if with_items { "true" } else { "false" })],
         ]
         .concat();
         let method = if opens { Method::PUT } else { Method::GET };
-        let selected: Option<SelectedBase> =
-            parse(own.request_extension(method, REGISTRY_API_PATH, &params).await)?;
-        if let Some(notice) = selected.as_ref().and_then(|it| it.notice.as_ref()) {
+        let selected: SelectedBase = parse(own.request_extension(method, REGISTRY_API_PATH, &params).await?)?;
+        if let Some(notice) = &selected.notice {
             print_error(format!("note: {notice}"));
         }
         Ok(selected)
-    }
-
-    /// Below feature level 6, an item has only one base. This moves those of the resembling registries to this one.
-    pub(crate) async fn take_over_bases(&self, own: &mut Client) -> client::Result<()> {
-        let declared =
-            (!self.same_as.is_empty()).then(|| RegistryId::from_address(&self.same_as).to_string());
-        let aliases =
-            Vec::from_iter(self.resembles.split_terminator(',').chain(declared.as_deref())).join(",");
-        if !aliases.is_empty() {
-            own.request_extension(
-                Method::PUT,
-                LAST_SYNCED_API_PATH,
-                &[("source", &self.address), ("aliases", &aliases)],
-            )
-            .await?;
-        }
-        Ok(())
     }
 }

@@ -8,10 +8,10 @@ use tokio::sync::mpsc::Receiver;
 
 use crate::item::{Config, ItemName, SourceEvent};
 use crate::sync::item_name;
-use domain::follow::{LastSyncedEntry, LastSyncedMd5Pair, RegistryId, SyncKey, SyncRecord};
+use domain::follow::{LastSyncedEntry, LastSyncedMd5Pair, RegistryId, SyncKey};
 use domain::model::{ConfigKey, Endpoint, Md5, NamespaceId};
 
-/// The route that reads and writes the last-synced MD5s of configs and instances.
+/// The route that returns the last-synced MD5s of configs and instances.
 pub const LAST_SYNCED_API_PATH: &str = "/v3/console/rnacos/follow/base";
 
 /// Lists the MD5s of the remote configs in the namespaces that have a base, to find out which bases it resembles.
@@ -79,16 +79,15 @@ pub struct BaseUpdates {
     pub overwritten: Option<Config>,
 }
 
-/// The last-synced MD5s of one item, in requests and responses.
+/// The last-synced MD5s of one item.
 #[derive(Clone, Debug, Serialize, Deserialize, schemars::JsonSchema)]
 #[schemars(rename = "SyncBaseEntry")]
 #[serde(rename_all = "camelCase")]
 pub struct LastSyncedJson {
     #[serde(flatten)]
     key: RowKey,
-    /// The item's MD5s in the remote registry and in this cluster. A request removes the entry if they are
-    /// absent.
-    md5s: Option<[String; 2]>,
+    /// The item's MD5s in the remote registry and in this cluster.
+    md5s: [String; 2],
     /// The [`RegistryId`] in hexadecimal digits.
     registry: String,
 }
@@ -110,13 +109,9 @@ enum RowKey {
 }
 
 impl LastSyncedJson {
-    /// Creates a row that stores the last-synced MD5s of an item, or removes them if `agreed` is `None`. Gray versions
-    /// and services have no such rows.
-    pub fn new(
-        about: &SyncKey,
-        agreed: Option<LastSyncedMd5Pair>,
-        registry: RegistryId,
-    ) -> Option<LastSyncedJson> {
+    /// Converts an entry. Gray versions and services have no such rows.
+    pub fn new(entry: &LastSyncedEntry) -> Option<LastSyncedJson> {
+        let about = &entry.key;
         let namespace = about.namespace_id().as_str().to_owned();
         let key = match about {
             SyncKey::Namespace(_) => RowKey::Namespace { namespace },
@@ -131,16 +126,16 @@ impl LastSyncedJson {
         };
         Some(LastSyncedJson {
             key,
-            md5s: agreed.map(|agreed| [agreed.remote.to_string(), agreed.local.to_string()]),
-            registry: registry.to_string(),
+            md5s: [entry.md5s.remote.to_string(), entry.md5s.local.to_string()],
+            registry: entry.registry.to_string(),
         })
     }
 
-    /// Parses the item's key and, unless the row is a removal, its last-synced state.
+    /// Converts the row back into an entry.
     ///
     /// # Errors
     /// A field is invalid.
-    pub fn parse(&self) -> Result<(SyncKey, RegistryId, Option<SyncRecord>), &'static str> {
+    pub fn parse(&self) -> Result<LastSyncedEntry, &'static str> {
         let (key, texts) = match &self.key {
             RowKey::Namespace { namespace } => {
                 (SyncKey::Namespace(NamespaceId::new(namespace)), vec![namespace])
@@ -168,18 +163,12 @@ impl LastSyncedJson {
             );
         }
         let registry = RegistryId::from_hex(&self.registry).ok_or("the registry ID is invalid")?;
-        let Some([remote, local]) = &self.md5s else {
-            return Ok((key, registry, None));
-        };
+        let [remote, local] = &self.md5s;
         let (remote, local) = Md5::from_hex(remote)
             .zip(Md5::from_hex(local))
             .ok_or("an MD5 is invalid")?;
         let md5s = LastSyncedMd5Pair { remote, local };
-        Ok((
-            key,
-            registry,
-            Some(SyncRecord::from_last_synced_entry(md5s, registry)),
-        ))
+        Ok(LastSyncedEntry { key, md5s, registry })
     }
 }
 
@@ -201,17 +190,10 @@ mod tests {
             SyncKey::Persistent(name.service_key(), Endpoint::new("::1", 80, "c")),
         ] {
             let md5s = LastSyncedMd5Pair::with_same_md5(Md5::of(b"a"));
-            let json =
-                serde_json::to_string(&LastSyncedJson::new(&key, Some(md5s), registry)).expect("it is JSON");
+            let entry = LastSyncedEntry { key, md5s, registry };
+            let json = serde_json::to_string(&LastSyncedJson::new(&entry)).expect("it is JSON");
             let row: LastSyncedJson = serde_json::from_str(&json).expect("it is a row");
-            assert_eq!(
-                row.parse(),
-                Ok((
-                    key,
-                    registry,
-                    Some(SyncRecord::from_last_synced_entry(md5s, registry))
-                ))
-            );
+            assert_eq!(row.parse(), Ok(entry));
         }
     }
 }

@@ -42,7 +42,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde::Serialize;
 
-pub(crate) use self::items::bases::{BasesByItem, RegistryBaseStore};
+pub(crate) use self::items::bases::{BasesByItem, RegistryBaseStore, guarded_caller};
 pub use self::items::registries::{BaseSelection, RegistryAddress};
 use self::loops::pending_changes::LocalChanges;
 pub use self::loops::report::{PendingRemovals, SyncReport};
@@ -170,7 +170,7 @@ impl RegistrySync {
     /// # Errors
     /// There is no registry sync task, it is finishing, or the Raft write fails.
     pub async fn set_phase(&self, phase: SyncPhase, caller: &Caller) -> Result<()> {
-        // The state checks this too, but only from feature level 8 on, and after the steps below.
+        // The state checks this too, but only after the steps below.
         if let Some(task) = self.state.sync_task() {
             let transition = task.phase.check_transition(phase);
             transition.map_err(|rejection| Error::Invalid(rejection.to_string()))?;

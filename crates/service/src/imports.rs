@@ -28,7 +28,6 @@ use super::access::{Access, ApiArea};
 use super::base::caller::Caller;
 use super::follow::{RegistryAddress, SyncDependencies};
 use domain::model::NamespaceId;
-use domain::state::Feature;
 use engine::cluster::BoxFuture;
 use engine::error::{Error, Result};
 use engine::settings::HealthChecks;
@@ -229,14 +228,7 @@ impl Importer {
             Item::User(it) => self.access.import_user(&it, options).await,
             Item::Role(it) => self.access.import_role(&it, options).await,
             Item::Permission(it) => self.access.import_permission(&it, options).await,
-            Item::Service(it) => {
-                let may_await = self
-                    .sync
-                    .configs
-                    .state
-                    .has_feature(Feature::ImportedServiceSettings);
-                self.sync.registry.import_service(it, may_await, options).await
-            }
+            Item::Service(it) => self.sync.registry.import_service(it, options).await,
             Item::Instance(it) => self.sync.registry.import_instance(it, options).await,
             Item::Resource(it) => Box::pin(self.import_resource(*it, options)).await,
         }

@@ -218,18 +218,7 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
             case("keep=ours", 400, "item"),
         ],
     );
-    let base = "/v3/console/rnacos/follow/base";
-    row("GET", base, vec![]);
-    row(
-        "POST",
-        base,
-        vec![case("", 400, "invalid list of last-synced state entries")],
-    );
-    row(
-        "PUT",
-        base,
-        vec![case("source=a&aliases=x", 400, "invalid registry ID")],
-    );
+    row("GET", "/v3/console/rnacos/follow/base", vec![]);
     let right = "dataId=kept&groupName=g";
     let mut reach = invalid_config_name_cases("");
     reach.extend([

@@ -1,7 +1,7 @@
 //! The sync bases for the target of an export. The source cluster stores them. If it cannot, the export continues
 //! without recording bases.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
 use parking_lot::Mutex;
@@ -12,12 +12,12 @@ use crate::arguments::import::MigrationOptions;
 use crate::last_synced::{self, NamedRegistry, REGISTRY_API_PATH, invalid_base};
 use client::{Client, ClientError};
 use domain::follow::{
-    ItemBase, KnownBases, LastSyncedEntry, RegistryId, SyncKey, SyncRecord, resembling_registries,
+    ItemBase, KnownBases, SyncKey, resembling_registries,
 };
 use domain::state::{NAMING_BATCH_MAX, decode_item_base, encode_item_base};
 use engine::terminal::print_error;
 use migration::item::Config;
-use migration::last_synced::{BaseUpdates, LAST_SYNCED_API_PATH, LastSyncedJson, remote_md5s};
+use migration::last_synced::{BaseUpdates, remote_md5s};
 use migration::sync::BaseStore;
 
 /// Maximum number of attempts to store a base. A leader election ends before the first attempt times out.
@@ -28,16 +28,12 @@ pub(super) struct ExportBase {
     registry: NamedRegistry,
     /// The bases as of the start of the export.
     pub(super) items: BTreeMap<SyncKey, KnownBases>,
-    /// Whether the cluster stores a separate base for each registry, which requires feature level 6.
-    pub(super) has_registry_bases: bool,
     /// Whether the bases cover gray versions. If so, a gray version without a base has never been synced.
     pub(super) knows_gray_versions: bool,
     /// Whether the cluster has a base for any registry. If not, only the history shows what was deleted.
     pub(super) has_any_base: bool,
     /// Whether several configs were synced earlier and the target now has none of them. It may have lost its data.
     pub(super) is_remote_emptied: bool,
-    /// Below feature level 6: the items whose only base belongs to another registry.
-    keys_of_other_registries: BTreeSet<SyncKey>,
     /// The error after which the export stopped recording bases.
     pub(super) failure: OnceLock<ClientError>,
     /// The new bases of items that needed no write. They are stored in batches at the end of the export.
@@ -54,7 +50,7 @@ impl ExportBase {
         let mut base = ExportBase::default();
         let Some(stored) = last_synced::read(source).await? else {
             base.stop_recording(ClientError::NotAllowed(
-                "the user may not read it, or the server is older than 0.5".into(),
+                "the user may not read it, or the server is not rnacos".into(),
             ));
             return Ok(base);
         };
@@ -72,8 +68,6 @@ impl ExportBase {
                 selected
             }
         };
-        if let Some(selected) = selected {
-            base.has_registry_bases = true;
             base.knows_gray_versions = base.has_any_base && !selected.is_carried_over;
             for encoded in selected.items {
                 let decoded: Result<Vec<_>, _> = encoded.iter().map(|text| decode_item_base(text)).collect();
@@ -88,45 +82,12 @@ impl ExportBase {
                     )
                 }));
             }
-        } else {
-            let target_ids = [Some(address), options.same_as.as_deref()]
-                .map(|address| address.map(RegistryId::from_address));
-            base.use_level_5_entries(stored, |id| target_ids.contains(&Some(id)), &resembling_ids);
-        }
         let exists_in_target = Vec::from_iter(base.items.iter().filter_map(|(key, bases)| match key {
             SyncKey::Config(key) => bases.own.synced.as_ref().map(|_| target_md5s.contains_key(key)),
             _ => None,
         }));
         base.is_remote_emptied = exists_in_target.len() > 1 && !exists_in_target.contains(&true);
         Ok(base)
-    }
-
-    /// Loads the bases from a cluster below feature level 6, which stores only one pair of MD5s per item.
-    fn use_level_5_entries(
-        &mut self,
-        stored: Vec<LastSyncedEntry>,
-        is_target_registry: impl Fn(RegistryId) -> bool,
-        resembling_ids: &[RegistryId],
-    ) {
-        if resembling_ids.iter().any(|id| !is_target_registry(*id)) {
-            let reason = "the target resembles another registry, and an item has only one base below feature level 6; \
-                if they are the same registry, add --same-as";
-            self.stop_recording(ClientError::NotAllowed(reason.into()));
-        }
-        for LastSyncedEntry { key, md5s, registry } in stored {
-            let own = SyncRecord::from_last_synced_entry(md5s, registry).into();
-            if is_target_registry(registry) || resembling_ids.contains(&registry) {
-                drop(self.items.insert(
-                    key,
-                    KnownBases {
-                        own,
-                        resembling: Vec::new(),
-                    },
-                ))
-            } else {
-                self.keys_of_other_registries.insert(key);
-            }
-        }
     }
 
     /// Whether at least one item has a base. Without a base, the export cannot know which side changed an item.
@@ -164,52 +125,25 @@ impl ExportBase {
 
     /// Stores bases in the source cluster. Returns their new revision, or `None` if one was changed concurrently.
     async fn store(&self, source: &mut Client, updates: &[(SyncKey, ItemBase)]) -> Option<u64> {
-        if self.has_registry_bases {
-            let items = updates
-                .iter()
-                .map(|(key, base)| encode_item_base(key, base))
-                .collect();
-            let response = self
-                .post_with_retries(
-                    source,
-                    REGISTRY_API_PATH,
-                    json!(BaseUpdates {
-                        items,
-                        overwritten: None
-                    }),
-                )
-                .await;
-            return response.map_or(Some(0), |revision| revision.as_u64());
-        }
-        let id = RegistryId::from_address(&self.registry.address);
-        let storable_updates = updates
-            .iter()
-            .filter(|(key, base)| base.pending.is_none() && !self.keys_of_other_registries.contains(key));
-        let rows = storable_updates.filter_map(|(key, base)| {
-            LastSyncedJson::new(
-                key,
-                base.synced
-                    .as_ref()
-                    .map(|versions| versions.map(|version| version.md5)),
-                id,
-            )
-        });
-        let rows = Vec::from_iter(rows);
-        if !rows.is_empty() {
-            self.post_with_retries(source, LAST_SYNCED_API_PATH, json!(rows))
-                .await;
-        }
-        Some(0)
+        let items = updates.iter().map(|(key, base)| encode_item_base(key, base));
+        let updates = BaseUpdates {
+            items: items.collect(),
+            overwritten: None,
+        };
+        let response = self.post_with_retries(source, &updates).await;
+        response.map_or(Some(0), |revision| revision.as_u64())
     }
 
     /// Sends a base update to the source cluster, with retries. After one update has failed, no more are sent.
-    async fn post_with_retries(&self, source: &mut Client, path: &str, body: Value) -> Option<Value> {
+    async fn post_with_retries(&self, source: &mut Client, updates: &BaseUpdates) -> Option<Value> {
+        let params = [("source", self.registry.address.as_str())];
+        let body = json!(updates).to_string();
         for attempt in 1..=STORE_ATTEMPTS_MAX {
             if self.failure.get().is_some() {
                 break;
             }
             match source
-                .post_extension_json(path, &[("source", &self.registry.address)], body.to_string())
+                .post_extension_json(REGISTRY_API_PATH, &params, body.clone())
                 .await
             {
                 Ok(response) => return Some(response),
@@ -249,16 +183,12 @@ impl BaseStore for BaseRecorder<'_> {
     }
 
     async fn save_overwritten(&mut self, config: Config) -> client::Result<()> {
-        if let Some(base) = self.base.filter(|base| base.has_registry_bases) {
-            base.post_with_retries(
-                self.source,
-                REGISTRY_API_PATH,
-                json!(BaseUpdates {
-                    items: Vec::new(),
-                    overwritten: Some(config)
-                }),
-            )
-            .await;
+        if let Some(base) = self.base {
+            let updates = BaseUpdates {
+                items: Vec::new(),
+                overwritten: Some(config),
+            };
+            base.post_with_retries(self.source, &updates).await;
         }
         Ok(())
     }

@@ -153,7 +153,6 @@ impl SyncedExport<'_> {
         let rules = MergeRules {
             winner: SyncSide::Local,
             mode: MergeMode::OneWay,
-            can_defer: self.base.has_registry_bases,
             now_ms: clock::wall_ms(),
         };
         Comparison::new(key.clone(), items, &bases, rules)

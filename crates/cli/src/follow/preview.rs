@@ -4,8 +4,8 @@ use serde::Deserialize;
 
 use crate::output::{format_count, sanitize_line};
 
-const NO_LAST_SYNCED_STATE_MESSAGE: &str = "There is no last-synced state for the remote registry: no import by version 0.5 \
-    or later has recorded one. Items that exist on only one side are treated as new, even if the other side deleted \
+const NO_LAST_SYNCED_STATE_MESSAGE: &str = "There is no last-synced state for the remote registry: no import has recorded \
+    one. Items that exist on only one side are treated as new, even if the other side deleted \
     them, and every difference is a conflict.\n";
 
 /// The writes that the server plans for the first sync.

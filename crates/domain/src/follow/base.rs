@@ -3,7 +3,7 @@
 use std::ops::{Index, IndexMut};
 
 use super::fingerprint::UNCERTAIN;
-use super::{Field, Fingerprint, LastSyncedMd5Pair, RegistryId, SyncKey, SyncRecord};
+use super::{Field, Fingerprint, RegistryId, SyncKey, SyncRecord};
 use crate::model::Md5;
 
 /// Maximum number of registries that have a base.
@@ -221,16 +221,6 @@ impl ItemBase {
             is_registered: false,
             synced_at: 0,
             ..self.with_synced(discarded.map(Sides::both))
-        })
-    }
-
-    /// Converts this base to the format of feature level 5, which has only MD5s. Returns `None` if `synced` is `None`.
-    pub fn to_level_5(&self, registry: RegistryId) -> Option<SyncRecord> {
-        let md5s: LastSyncedMd5Pair = self.synced.as_ref()?.map(|fingerprint| fingerprint.md5);
-        Some(SyncRecord::InSync {
-            md5s,
-            loser_md5: self.conflict,
-            registry,
         })
     }
 }

@@ -58,7 +58,7 @@ pub struct LastSyncedEntry {
     pub registry: RegistryId,
 }
 
-/// The MD5s of an item when both sides were last in sync. This is all that feature level 5 stores of a base.
+/// The MD5s of an item when both sides were last in sync.
 pub type LastSyncedMd5Pair = Sides<Md5>;
 
 impl LastSyncedMd5Pair {

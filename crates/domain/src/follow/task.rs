@@ -9,7 +9,7 @@ pub const SYNC_TASK_FIELD_BYTES_MAX: usize = 64 << 10;
 /// A registry sync task: the remote registry and the sync options.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct SyncTask {
-    /// The address of the registry. Since feature level 4, it may be a comma-separated list of node
+    /// The address of the registry. It may be a comma-separated list of node
     /// addresses. rnacos 0.3 stored it with credentials, so display [`SyncTask::redacted_url`] instead.
     pub url: Box<str>,
     /// Username for the remote registry; empty for none.
@@ -24,14 +24,14 @@ pub struct SyncTask {
     /// read-only locally, and the remote registry is never written to. Otherwise, applications are migrating from the
     /// remote registry to this cluster.
     pub is_read_only: bool,
-    /// Whether configs that the remote registry can decrypt are stored locally as plain text. Requires feature level 4.
+    /// Whether configs that the remote registry can decrypt are stored locally as plain text.
     pub decrypts: bool,
     /// The current phase of the registry sync task.
     pub phase: SyncPhase,
     /// A counter that increases each time an operator confirms the held deletions ([`SyncEdit::Confirm`]).
     pub confirmed: u64,
     /// The IDs under which earlier imports, exports and syncs stored the last-synced state of this remote
-    /// registry. Requires feature level 5.
+    /// registry.
     pub bases: Vec<RegistryId>,
 }
 
@@ -83,7 +83,7 @@ impl SyncTask {
         self.is_read_only && self.includes_namespace(namespace)
     }
 
-    /// The registry ID under which the task stores its bases at feature level 6 and above. A read-only replica uses the
+    /// The registry ID under which the task stores its bases. A read-only replica uses the
     /// placeholder ID, whose bases are deleted when the task ends.
     pub fn base_id(&self) -> RegistryId {
         if self.is_read_only {
@@ -177,11 +177,11 @@ pub enum SyncKey {
     Persistent(ServiceKey, Endpoint),
     /// A local instance that was copied to the remote registry.
     Copy(ServiceKey, Endpoint),
-    /// The ID of a synced namespace. Requires feature level 5.
+    /// The ID of a synced namespace.
     Namespace(NamespaceId),
-    /// A gray version, by config and name. Requires feature level 6.
+    /// A gray version, by config and name.
     Gray(ConfigKey, Box<str>),
-    /// The settings of a service. Requires feature level 6.
+    /// The settings of a service.
     Service(ServiceKey),
 }
 
@@ -237,8 +237,8 @@ impl std::fmt::Display for SyncKey {
 }
 
 impl SyncKey {
-    /// Whether feature level 5 has a base for this kind of item.
-    pub fn has_level_5_base(&self) -> bool {
+    /// Whether the last-synced state lists this kind of item.
+    pub fn has_last_synced_md5s(&self) -> bool {
         matches!(
             self,
             SyncKey::Config(_) | SyncKey::Persistent(..) | SyncKey::Namespace(_)
@@ -281,24 +281,6 @@ impl SyncRecord {
             md5s,
             loser_md5,
             registry,
-        }
-    }
-
-    /// Creates the last-synced state of an object for a remote registry that is not currently being synced.
-    pub fn from_last_synced_entry(md5s: LastSyncedMd5Pair, registry: RegistryId) -> SyncRecord {
-        SyncRecord::InSync {
-            md5s,
-            loser_md5: None,
-            registry,
-        }
-    }
-
-    /// The local and remote MD5s; `None` for the record of an instance that was copied to the remote
-    /// registry.
-    pub fn last_synced_md5s(self) -> Option<LastSyncedMd5Pair> {
-        match self {
-            SyncRecord::InSync { md5s, .. } => Some(md5s),
-            SyncRecord::RemoteCopy => None,
         }
     }
 

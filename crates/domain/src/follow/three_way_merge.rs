@@ -24,8 +24,6 @@ pub struct MergeRules {
     pub winner: SyncSide,
     /// Whether the merge is part of an import or export, a live migration, or replication.
     pub mode: MergeMode,
-    /// Whether undecided items can be stored and resolved, which requires feature level 6.
-    pub can_defer: bool,
     /// The current Unix time in milliseconds.
     pub now_ms: i64,
 }
@@ -95,7 +93,7 @@ pub fn decide(current: Versions<'_>, bases: &KnownBases, rules: MergeRules) -> D
     let mut decision = merge(current, base, rules);
     if let Some(pending) = &base.pending {
         let is_in_flight = rules.now_ms.abs_diff(pending.at_ms) < IN_FLIGHT_MS;
-        if is_in_flight && (rules.can_defer || decision.writes.remote.is_none()) {
+        if is_in_flight {
             return decision_on_hold(Hold::InFlight);
         }
         // The pending write either failed, or was applied and then overwritten. Merge under both assumptions, and act
@@ -104,7 +102,7 @@ pub fn decide(current: Versions<'_>, bases: &KnownBases, rules: MergeRules) -> D
         // A remote instance can also differ because an old operator override hides the written values.
         let is_ambiguous = decision.writes.local.is_some()
             && (decision.writes.remote.is_some() || current.remote.is_some_and(Fingerprint::is_instance));
-        if rules.can_defer && (decision_if_applied.writes != decision.writes || is_ambiguous) {
+        if decision_if_applied.writes != decision.writes || is_ambiguous {
             decision = decision_on_hold(Hold::Undecided);
         } else if decision.writes != Sides::default() {
             decision.conflicts.local |= decision_if_applied.conflicts.local;
@@ -207,7 +205,7 @@ fn merge_one_sided_item(
     match (rules.mode, side) {
         (MergeMode::Replica, SyncSide::Remote) => decision.writes.local = Some(ItemWrite::Create),
         (MergeMode::Replica, SyncSide::Local) if is_changed => decision.hold = Some(Hold::LocalOnly),
-        _ if is_uncertain && rules.can_defer => decision.hold = Some(Hold::Undecided),
+        _ if is_uncertain => decision.hold = Some(Hold::Undecided),
         _ if is_changed => {
             decision.writes[side.other()] = Some(ItemWrite::Create);
             decision.conflicts[side.other()] = last_synced.is_some();
@@ -261,14 +259,10 @@ fn merge_fields(current: Sides<&Fingerprint>, base: &ItemBase, rules: MergeRules
                 )
             }
             Some(_) => (Some(rules.winner.other()), true),
-            None if rules.can_defer => {
+            None => {
                 decision.hold = Some(Hold::UndecidedFields);
                 (None, false)
             }
-            None => (
-                content_target.or((rules.mode == MergeMode::OneWay).then(|| rules.winner.other())),
-                false,
-            ),
         };
         if let Some(target) = target {
             content_target = content_target.or((field == Field::CONTENT).then_some(target));

@@ -37,7 +37,7 @@ pub(super) struct ImportResultsJson {
     results: Vec<ItemImportResult>,
     /// Migration warnings that do not apply, because this server already has the recommended settings.
     met: Vec<Topic>,
-    /// Whether this server can store the last-synced state of imported items.
+    /// Always true: the server stores the last-synced state of imported items.
     stores_base: bool,
 }
 
@@ -70,11 +70,10 @@ fn import(call: Call<'_>) -> Result<HandlerOutput> {
         }
         let results = services.migration.importer.import(items, &options).await?;
         let importer = &services.migration.importer;
-        let follow = &services.migration.follow;
         Ok(ImportResultsJson {
             results,
             met: importer.suppressed_warning_topics(),
-            stores_base: follow.supports_last_synced_state(),
+            stores_base: true,
         })
     })
 }

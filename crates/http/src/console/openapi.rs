@@ -438,16 +438,13 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
     /// Returns the MD5s that each item had when it was last synced with a remote registry.
     Get "/v3/console/rnacos/follow/base" getSyncBase => v3_json::<Vec<LastSyncedJson>>();
 
-    /// Stores or removes the MD5s that items had when they were last synced with a remote registry.
-    Post "/v3/console/rnacos/follow/base" updateSyncBase (Vec<LastSyncedJson>) => v3_json::<bool>();
-
-    /// Returns the sync base that an import or export would use, or null below feature level 6.
+    /// Returns the sync base that an import or export would use.
     Get "/v3/console/rnacos/follow/registry" selectSyncBase {
         Required "source": String, "Address of the remote registry.";
         Optional "sameAs": String, "Another address of the same registry, whose sync base is used.";
         Optional "resembles": String, "Comma-separated IDs of the sync bases that the registry resembles, the closest first.";
         Optional "items": bool, "Includes the bases of all items.";
-    } => v3_json::<Option<SelectedBase>>();
+    } => v3_json::<SelectedBase>();
 
     /// Creates, copies or merges the sync base for an import or export, and returns it.
     Put "/v3/console/rnacos/follow/registry" openSyncBase {
@@ -455,7 +452,7 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
         Optional "sameAs": String, "Another address of the same registry, whose sync base is used.";
         Optional "resembles": String, "Comma-separated IDs of the sync bases that the registry resembles, the closest first.";
         Optional "items": bool, "Includes the bases of all items.";
-    } => v3_json::<Option<SelectedBase>>();
+    } => v3_json::<SelectedBase>();
 
     /// Stores the bases of exported items. Returns their revision, or null if one had changed.
     Post "/v3/console/rnacos/follow/registry" updateItemBases (BaseUpdates) {
@@ -478,12 +475,4 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
         Optional "all": bool, "Resolves all undecided items.";
         Optional "registry": String, "Address of the remote registry. The default is all registries.";
     } => v3_json::<usize>();
-
-    /// Reassigns the last-synced state of items to another remote registry address.
-    Put "/v3/console/rnacos/follow/base" mergeSyncBases {
-        Required "source": String,
-            "Address of the remote registry to which the last-synced state is reassigned.";
-        Required "aliases": String,
-            "Comma-separated IDs of the registries whose last-synced state is reassigned.";
-    } => v3_json::<bool>();
 };

@@ -21,8 +21,6 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Put    "/v3/console/rnacos/follow"           Console OperatorWrite Leader V3 apply_sync_action;
     Delete "/v3/console/rnacos/follow"           Console OperatorWrite Leader V3 finish_sync;
     Get    "/v3/console/rnacos/follow/base"      Console Operator      Log V3 get_last_synced_state;
-    Post   "/v3/console/rnacos/follow/base"      Console OperatorWrite Leader V3 store_last_synced_state;
-    Put    "/v3/console/rnacos/follow/base"      Console OperatorWrite Leader V3 merge_last_synced_states;
     Get    "/v3/console/rnacos/follow/registry"  Console Operator      Log V3 select_base;
     Put    "/v3/console/rnacos/follow/registry"  Console OperatorWrite Leader V3 select_base;
     Post   "/v3/console/rnacos/follow/registry"  Console OperatorWrite Log V3 update_base;
@@ -34,9 +32,6 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get    "/v3/console/rnacos/follow/site"      Console Operator      Log V3 get_replication_info;
 };
 
-/// Maximum size of a request that writes the last-synced state of configs and instances.
-const LAST_SYNCED_STATE_BYTES_MAX: usize = 4 << 20;
-
 /// Returns the registry sync task and its progress; `null` if there is none.
 fn get_sync_status(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_blocking(|services| services.migration.follow.status())
@@ -47,59 +42,14 @@ fn get_last_synced_state(call: Call<'_>) -> Result<HandlerOutput> {
     let follow = Arc::clone(&call.services.migration.follow);
     call.reply_async(async move {
         let base = follow.load_last_synced_state().await?;
-        Ok(Vec::from_iter(base.iter().filter_map(|it| {
-            LastSyncedJson::new(&it.key, Some(it.md5s), it.registry)
-        })))
+        Ok(Vec::from_iter(base.iter().filter_map(LastSyncedJson::new)))
     })
 }
 
-/// Updates the last-synced state of configs and instances. The body is a JSON list of [`LastSyncedJson`]s, which are
-/// stored or removed.
-fn store_last_synced_state(call: Call<'_>) -> Result<HandlerOutput> {
-    if call.request.body.len() > LAST_SYNCED_STATE_BYTES_MAX {
-        return Err(Error::Invalid(format!(
-            "the request body is larger than {LAST_SYNCED_STATE_BYTES_MAX} bytes: send the entries in batches"
-        )));
-    }
-    let invalid = |reason: &dyn std::fmt::Display| {
-        Error::Invalid(format!("invalid list of last-synced state entries: {reason}"))
-    };
-    let rows: Vec<LastSyncedJson> =
-        serde_json::from_slice(&call.request.body).map_err(|error| invalid(&error))?;
-    let entries = rows
-        .iter()
-        .map(|row| row.parse().map_err(|reason| invalid(&reason)));
-    let entries = entries.collect::<Result<_>>()?;
-    let services = Arc::clone(call.services);
-    call.await_and_reply_success(
-        async move { services.migration.follow.store_last_synced_state(entries).await },
-        true,
-    )
-}
-
-/// Reassigns the last-synced state recorded for the comma-separated registry IDs in `aliases` to the registry
-/// at the address `source`.
-fn merge_last_synced_states(call: Call<'_>) -> Result<HandlerOutput> {
-    let registry = RegistryAddress::new(
-        call.params
-            .get("source")
-            .ok_or(Error::missing_parameter("source"))?,
-    );
-    let aliases = call
-        .params
-        .get("aliases")
-        .ok_or(Error::missing_parameter("aliases"))?;
-    let aliases = parse_registry_ids("aliases", aliases.split(','))?;
-    let follow = Arc::clone(&call.services.migration.follow);
-    call.await_and_reply_success(
-        async move { follow.merge_last_synced_states(&aliases, registry).await },
-        true,
-    )
-}
-
-fn parse_registry_ids<'a>(name: &str, ids: impl Iterator<Item = &'a str>) -> Result<Vec<RegistryId>> {
-    let ids: Option<Vec<_>> = ids.map(RegistryId::from_hex).collect();
-    ids.ok_or_else(|| Error::Invalid(format!("the parameter {name} contains an invalid registry ID")))
+/// Parses the comma-separated registry IDs of the parameter `resembles`.
+fn parse_resembling_ids(ids: &str) -> Result<Vec<RegistryId>> {
+    let ids: Option<Vec<_>> = ids.split_terminator(',').map(RegistryId::from_hex).collect();
+    ids.ok_or_else(|| Error::Invalid("the parameter resembles contains an invalid registry ID".to_owned()))
 }
 
 fn parse_address(call: &Call<'_>, name: &'static str) -> Option<RegistryId> {
@@ -116,7 +66,7 @@ pub(super) fn parse_registry(call: &Call<'_>, address: &str) -> Result<RegistryA
     named.resembles = call
         .params
         .get("resembles")
-        .map(|ids| parse_registry_ids("resembles", ids.split_terminator(',')))
+        .map(parse_resembling_ids)
         .transpose()?;
     Ok(named)
 }

@@ -13,7 +13,7 @@ use crate::config::{Configs, NewGrayVersion, PublishRequest, RawConfigName};
 use domain::config::gray_base::{BaseUpdate, UNKNOWN_BASE};
 use domain::config::{self, ImportedChange, RuleKind};
 use domain::model::{ConfigKey, Md5, NamespaceId, PageRequest};
-use domain::state::{Feature, IMPORTED_HISTORY_MAX};
+use domain::state::IMPORTED_HISTORY_MAX;
 use engine::error::Result;
 
 /// A `casMd5` value that matches no content, so the config is written only if it does not exist.
@@ -104,13 +104,8 @@ impl Configs {
             // Do not import history for a config that already has a local history.
             it.history.clear();
         }
-        let has_history = !it.history.is_empty();
-        if has_history && !self.state.has_feature(Feature::ImportedHistory) {
-            notes.push("skipped the config history: importing it requires feature level 3".to_owned());
-            it.history.clear();
-        }
         let dropped = it.truncate_history(IMPORTED_HISTORY_MAX);
-        if has_history && dropped > 0 {
+        if dropped > 0 {
             notes.push(format!(
                 "skipped the oldest history versions ({dropped}): the history is too large"
             ));

@@ -367,12 +367,10 @@ impl ImportJob {
             read.map_err(|error| Error::Invalid(error.to_string()))?;
             resembles = resembling_registries(&base, |key| *md5s.get(key)?);
         }
-        named.resembles = Some(resembles.clone());
-        match Arc::clone(follow)
+        named.resembles = Some(resembles);
+        let selected = Arc::clone(follow)
             .describe_base(named.clone(), !self.dry_run, false)
-            .await?
-        {
-            Some(selected) => {
+            .await?;
                 options.since = Some(selected.revision);
                 if let Some(notice) = selected.notice {
                     self.progress.lock().batcher.report.add_skipped(SkippedItem {
@@ -381,10 +379,6 @@ impl ImportJob {
                         is_failure: false,
                     });
                 }
-            }
-            None if self.dry_run => {}
-            None => follow.merge_last_synced_states(&resembles, named.clone()).await?,
-        }
         Ok(options)
     }
 

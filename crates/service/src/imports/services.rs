@@ -90,17 +90,16 @@ impl ComparedServiceSettings {
 }
 
 impl ServiceRegistry {
-    /// Imports the settings of a service and its clusters. With `may_await`, the settings are kept until the
+    /// Imports the settings of a service and its clusters. The settings are kept until the
     /// service's first instance registers.
     pub(super) async fn import_service(
         &self,
         it: Service,
-        may_await: bool,
         options: &ImportOptions,
     ) -> Result<ItemImportResult> {
         let service = parse_service_key(&it.name)?;
         let ephemeral = it.ephemeral;
-        let (mut wanted, mut notes) = self.supported_settings(it)?;
+        let (mut wanted, notes) = self.supported_settings(it)?;
         let here = self
             .describe(&service)
             .map(ComparedServiceSettings::from_description);
@@ -120,13 +119,6 @@ impl ServiceRegistry {
             ImportStep::Skip(done) => return Ok(done),
             ImportStep::Write(outcome) => outcome,
         };
-        if outcome != Outcome::Equal && ephemeral && !may_await {
-            notes.push(
-                "the cluster is below feature level 4, so the service settings are removed after a minute \
-                 without instances"
-                    .to_owned(),
-            );
-        }
         let done = ItemImportResult::new(outcome, notes.join("; "));
         if outcome == Outcome::Equal || options.caller.release_options.is_dry_run {
             return Ok(done);
@@ -136,7 +128,7 @@ impl ServiceRegistry {
             protect_threshold: wanted.protect_threshold,
             selector: wanted.selector.into(),
             metadata: wanted.metadata,
-            awaits_instances: may_await,
+            awaits_instances: true,
         };
         match here {
             None => self.create_service(service.clone(), set, &options.caller).await?,

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 
 use super::{ImportOptions, Importer, ItemImportResult, Outcome};
 use crate::base::blocking::read_storage;
-use crate::follow::{BasesByItem, RegistryBaseStore};
+use crate::follow::{BasesByItem, RegistryBaseStore, guarded_caller};
 use domain::config::VersionSelector;
 use domain::follow::{
     Field, Fingerprint, ItemBase, ItemWrite, KnownBases, MergeMode, MergeRules, Sides, SyncKey, SyncKeyRange,
@@ -53,13 +53,11 @@ impl Importer {
         let Some(mut named) = options
             .registry
             .clone()
-            .filter(|_| follow.supports_last_synced_state())
         else {
             return Ok(None);
         };
-        // The command of version 0.5 does not open the base first.
-        if follow.has_registry_bases()
-            && options.since.is_none()
+        // A caller that has not opened the base sends no revision.
+        if options.since.is_none()
             && !follow.select_base(&named).await?.is_known()
         {
             let md5s: std::collections::HashMap<_, _> = items.iter().filter_map(Item::config_md5).collect();
@@ -70,7 +68,7 @@ impl Importer {
                 follow.open_base(&named, |_| false).await?;
             }
         }
-        let bases = RegistryBaseStore::new(follow, named, None);
+        let bases = RegistryBaseStore::new(follow, named);
         let known = bases
             .load(
                 items
@@ -113,7 +111,7 @@ impl Importer {
             _ => false,
         };
         sync_key(item)
-            .filter(|key| is_tracked && (key.has_level_5_base() || self.sync.follow.has_registry_bases()))
+            .filter(|_| is_tracked)
     }
 
     pub(super) async fn import_tracked(
@@ -168,7 +166,7 @@ impl Importer {
             bases = bases.assuming_target_unchanged(local.as_ref().map(|snapshot| &snapshot.fingerprint));
         }
         let remote = Some(item.into());
-        let mut item = Comparison::new(key, Sides { local, remote }, &bases, self.merge_rules());
+        let mut item = Comparison::new(key, Sides { local, remote }, &bases, merge_rules());
         tracking.bases.record_early_registration(&mut item).await?;
         let service = revision.map(|row| row.map(|(_, changed)| Fingerprint::of_revision(changed.0)));
         let mut done = self.apply_comparison(&item, service, tracking, options).await?;
@@ -205,15 +203,6 @@ impl Importer {
         }
     }
 
-    fn merge_rules(&self) -> MergeRules {
-        MergeRules {
-            winner: SyncSide::Remote,
-            mode: MergeMode::OneWay,
-            can_defer: self.sync.follow.has_registry_bases(),
-            now_ms: clock::wall_ms(),
-        }
-    }
-
     /// Makes the local write of a comparison. `service` is the expected revision if the item is a service.
     async fn write_tracked(
         &self,
@@ -235,7 +224,7 @@ impl Importer {
         guard
             .base
             .mark_uncertain(complete.as_ref().map(|_| Field::CLUSTERS).as_slice());
-        let (caller, unstored) = tracking.bases.guarded_caller(&options.caller, guard);
+        let caller = guarded_caller(&options.caller, guard);
         let options = ImportOptions {
             caller,
             overwrites: true,
@@ -254,7 +243,6 @@ impl Importer {
                     .await?
             }
         };
-        tracking.store_later(unstored);
         if let Some(base) = complete {
             let revision = tracking.bases.load_one(&item.key).await?.own.revision;
             tracking.store_later(Some((item.key.clone(), ItemBase { revision, ..base })));
@@ -273,7 +261,7 @@ impl Importer {
         let Some(local) = self.sync.local_item(&key) else {
             return Ok(None);
         };
-        let (mut bases, has_records) = match tracking.filter(|_| self.sync.follow.has_registry_bases()) {
+        let (mut bases, has_records) = match tracking {
             Some(it) => (
                 it.bases.load_one(&key).await?,
                 !it.bases.registry().is_carried_over,
@@ -293,7 +281,7 @@ impl Importer {
                 remote: None,
             },
             &bases,
-            self.merge_rules(),
+            merge_rules(),
         );
         if item.decision.writes.local != Some(ItemWrite::Delete) {
             return Ok(None);
@@ -318,6 +306,14 @@ impl Importer {
             Outcome::Changed,
             "the beta release is stopped to match the source registry",
         )))
+    }
+}
+
+fn merge_rules() -> MergeRules {
+    MergeRules {
+        winner: SyncSide::Remote,
+        mode: MergeMode::OneWay,
+        now_ms: clock::wall_ms(),
     }
 }
 

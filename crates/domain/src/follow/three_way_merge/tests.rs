@@ -8,7 +8,6 @@ use crate::naming::Instance;
 const RULES: MergeRules = MergeRules {
     winner: SyncSide::Remote,
     mode: MergeMode::TwoWay,
-    can_defer: true,
     now_ms: 100_000,
 };
 
@@ -103,18 +102,6 @@ fn each_field_follows_the_side_that_changed_it() {
         ),
         "Remote Content!"
     );
-    assert_eq!(
-        outcome(
-            "ay",
-            "bx",
-            &bases("a"),
-            MergeRules {
-                can_defer: false,
-                ..RULES
-            }
-        ),
-        "Local ContentType"
-    );
 }
 
 #[test]
@@ -151,18 +138,6 @@ fn leftover_write_is_undecided_only_if_its_outcome_matters() {
     assert_eq!(
         outcome("a", "a", &known, MergeRules { now_ms: 1, ..RULES }),
         "InFlight"
-    );
-    assert_eq!(
-        outcome(
-            "b",
-            "a",
-            &known,
-            MergeRules {
-                can_defer: false,
-                ..RULES
-            }
-        ),
-        "Remote Content"
     );
 }
 

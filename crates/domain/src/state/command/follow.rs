@@ -264,6 +264,11 @@ mod tests {
             local: Md5([2; 16]),
         };
         let lost = Some(Md5([3; 16]));
+        let of_other_registry = |md5s| SyncRecord::InSync {
+            md5s,
+            loser_md5: None,
+            registry: RegistryId(7),
+        };
         let task = SyncTask {
             url: "http://10.0.0.9:8848".into(),
             user: "u".into(),
@@ -289,14 +294,11 @@ mod tests {
             SyncEdit::PutRecords(vec![
                 (
                     config.clone(),
-                    Some(SyncRecord::from_last_synced_entry(agreed, RegistryId(7))),
+                    Some(of_other_registry(agreed)),
                 ),
                 (
                     SyncKey::Namespace(dev.clone()),
-                    Some(SyncRecord::from_last_synced_entry(
-                        LastSyncedMd5Pair::NAMESPACE_EXISTS,
-                        RegistryId(7),
-                    )),
+                    Some(of_other_registry(LastSyncedMd5Pair::NAMESPACE_EXISTS)),
                 ),
                 (
                     SyncKey::Persistent(service.clone(), endpoint.clone()),

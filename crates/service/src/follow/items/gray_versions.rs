@@ -45,14 +45,10 @@ impl SyncWorker {
         Ok(())
     }
 
-    /// Returns the config key if its gray versions can have bases, which requires a live migration and feature level 6.
+    /// Returns the config key if its gray versions can have bases, which requires a live migration.
     fn config_with_gray_bases<'a>(&self, key: &'a SyncKey) -> Option<&'a ConfigKey> {
         match key {
-            SyncKey::Config(key)
-                if !self.task.is_read_only && self.dependencies.follow.has_registry_bases() =>
-            {
-                Some(key)
-            }
+            SyncKey::Config(key) if !self.task.is_read_only => Some(key),
             _ => None,
         }
     }

@@ -92,7 +92,6 @@ impl SyncWorker {
             } else {
                 MergeMode::TwoWay
             },
-            can_defer: self.dependencies.follow.has_registry_bases(),
             now_ms: clock::wall_ms(),
         }
     }

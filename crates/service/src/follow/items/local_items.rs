@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use super::bases::guarded_caller;
 use crate::base::caller::Caller;
 use crate::config::{NewGrayVersion, PublishRequest, RawConfigName};
 use crate::follow::error::Result;
@@ -13,7 +14,6 @@ use domain::config::batch::BatchStepPrecondition;
 use domain::config::{GrayRule, VersionSelector};
 use domain::follow::{
     CONFLICT_MESSAGE_PREFIX, Field, Fingerprint, ItemWrite, SYNCED_CONFIG_MESSAGE_PREFIX, SyncGuard,
-    diff_as_patches,
 };
 use domain::injected_bugs::{self, ServerBug};
 use domain::model::reserved_names::CONFLICT_GRAY_NAME;
@@ -204,15 +204,11 @@ impl SyncWorker {
         guard: SyncGuard,
     ) -> Result<bool> {
         let key = guard.key.clone();
-        let expected = guard.expected.clone();
-        let (caller, base_to_store) = self.bases.guarded_caller(&Caller::registry_sync(), guard);
-        if base_to_store.is_some() && self.dependencies.local_fingerprint(&key) != expected {
-            return Ok(false);
-        }
+        let md5 = guard.expected.as_ref().map(|version| version.md5);
+        let caller = guarded_caller(&Caller::registry_sync(), guard);
         let configs = &self.dependencies.configs;
         let registry = &self.dependencies.registry;
         let namespaces = &self.dependencies.namespaces;
-        let md5 = expected.map(|version| version.md5);
         let result = match (key, new_version) {
             (SyncKey::Config(key), Some(Item::Config(config))) => {
                 let publication = self
@@ -221,13 +217,10 @@ impl SyncWorker {
                 configs.publish(publication, &caller).await.map(drop)
             }
             (SyncKey::Config(key), _) => {
-                let expected = md5
-                    .filter(|_| base_to_store.is_some())
-                    .map_or(BatchStepPrecondition::Any, BatchStepPrecondition::Content);
                 let mut release = Release::default();
                 release.remove(
                     configs.removal_step(key, &VersionSelector::Stable, &caller),
-                    expected,
+                    BatchStepPrecondition::Any,
                 );
                 configs.releases.execute(&caller, release).await.map(drop)
             }
@@ -236,29 +229,9 @@ impl SyncWorker {
                 .await
                 .map(drop),
             (SyncKey::Persistent(service, endpoint), Some(Item::Instance(instance))) => {
-                let result = registry
-                    .register_persistent(
-                        service.clone(),
-                        endpoint.clone(),
-                        instance.settings(),
-                        instance.healthy,
-                        &caller,
-                    )
-                    .await;
-                // Below feature level 6, operator overrides must be patched separately to match the copied settings.
-                // From level 6, the registration does that itself.
-                let effective = registry
-                    .instance(&service, &endpoint)
-                    .ok()
-                    .filter(|_| base_to_store.is_some() && result.is_ok());
-                let patches =
-                    effective.map(|effective| diff_as_patches(&effective.instance, &instance.settings()));
-                for patch in patches.unwrap_or_default() {
-                    registry
-                        .patch_instance(service.clone(), endpoint.clone(), patch, &caller)
-                        .await?;
-                }
-                result
+                registry
+                    .register_persistent(service, endpoint, instance.settings(), instance.healthy, &caller)
+                    .await
             }
             (SyncKey::Persistent(service, endpoint), _) => {
                 registry.deregister_persistent(service, endpoint, &caller).await
@@ -274,7 +247,6 @@ impl SyncWorker {
             return Ok(false);
         }
         result?;
-        self.bases.store(Vec::from_iter(base_to_store)).await?;
         Ok(true)
     }
 

@@ -94,7 +94,7 @@ impl SyncWorker {
     }
 
     /// Loads the bases of the synced namespaces. Adds a base for each namespace that only the report records as having
-    /// existed on both sides, as it does below feature level 6.
+    /// existed on both sides, as in a sync that was started before version 0.6.
     pub(in crate::follow) async fn namespace_bases(&self) -> Result<BTreeMap<NamespaceId, ItemBase>> {
         let stored = self.bases.load(vec![SyncKeyRange::Namespaces]).await?.into_iter();
         let mut bases: BTreeMap<_, _> = stored
@@ -122,14 +122,13 @@ impl SyncWorker {
         for id in explicit_namespaces {
             bases.entry(id.clone()).or_default();
         }
-        let has_bases = self.dependencies.follow.has_registry_bases();
         for (id, base) in bases {
             let Sides { local, remote } = exists(&id);
             let existed_on_both_sides = base.synced.is_some() && base.pending.is_none();
             let deletion_error = |reason: &str| Err(SyncError::NeedsOperator(reason.to_owned()));
             let result = match (local, remote) {
                 (false, false) if base.is_tombstone() => continue,
-                (true, true) if existed_on_both_sides && (base.revision > 0 || !has_bases) => Ok(()),
+                (true, true) if existed_on_both_sides && base.revision > 0 => Ok(()),
                 (true, false) if self.task.is_read_only => Ok(()),
                 (true, false) if existed_on_both_sides => {
                     deletion_error("the namespace was deleted in the remote registry, but kept locally")
@@ -144,7 +143,7 @@ impl SyncWorker {
             };
             if base.revision == 0
                 && (local || remote)
-                && (existed_on_both_sides || (result.is_ok() && !has_bases))
+                && existed_on_both_sides
             {
                 shared.insert(id.as_str().to_owned());
             }

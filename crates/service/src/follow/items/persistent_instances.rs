@@ -136,8 +136,7 @@ impl SyncWorker {
         // count towards a mass deletion.
         let remote = sync.pool.remote_registry();
         let held = BTreeSet::from_iter(sync.backlog.removals());
-        let remote_checks_health = matches!(sync.pool.product, Product::Nacos | Product::Nacos1)
-            && self.dependencies.follow.has_safeguards();
+        let remote_checks_health = matches!(sync.pool.product, Product::Nacos | Product::Nacos1);
         for item in &mut listed {
             if item.fingerprints.remote.is_none()
                 && item.bases.own.synced.is_some()

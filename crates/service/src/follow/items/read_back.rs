@@ -11,6 +11,7 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 
 use super::item_sync::INSTANCE_WRITE_CONCURRENCY;
+use super::bases::guarded_caller;
 use crate::base::caller::Caller;
 use crate::follow::SyncKey;
 use crate::follow::error::{Result, isolate_item_failure};
@@ -62,7 +63,7 @@ impl SyncWorker {
         let Some(local) = &written.items.local else {
             return Ok(());
         };
-        if self.hidden_registration(key).is_some() || !self.dependencies.follow.has_registry_bases() {
+        if self.hidden_registration(key).is_some() {
             return Ok(());
         }
         let listed = registry.read(client, key).await.known()?;
@@ -179,7 +180,7 @@ impl SyncWorker {
             expected: Some(local.fingerprint.clone()),
             base,
         };
-        let (caller, _) = self.bases.guarded_caller(&Caller::registry_sync(), guard);
+        let caller = guarded_caller(&Caller::registry_sync(), guard);
         let registry = &self.dependencies.registry;
         let patched = registry.patch_instance(
             service.clone(),

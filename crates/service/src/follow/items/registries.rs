@@ -157,7 +157,7 @@ impl BaseSelection {
 }
 
 impl RegistrySync {
-    /// Selects the base for an address, without changing anything. Requires feature level 6.
+    /// Selects the base for an address, without changing anything.
     ///
     /// # Errors
     /// The address in `same_as` has no base, or reading from storage fails.

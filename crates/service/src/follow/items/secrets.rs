@@ -126,7 +126,7 @@ impl SyncWorker {
             .await?;
         let secret = decode_secret(row.into())
             .map_err(|error| SyncError::Transient(format!("secret {id}: {error}")))?;
-        // Reset `reverted`: older members of this cluster would not store it, and a replica has no pending rotations.
+        // Reset `reverted`, because a replica has no pending rotations.
         let secret = Secret {
             reverted: 0,
             ..secret

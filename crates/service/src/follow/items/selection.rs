@@ -185,11 +185,9 @@ impl SyncWorker {
     }
 
     fn select_changed(&self, backlog: &mut SyncBacklog, mut listed: Vec<ListedItem>) -> Vec<ListedItem> {
-        let stores_field_digests = self.dependencies.follow.has_registry_bases();
         listed.retain(|item| {
             let base = &item.bases.own;
-            let is_from_level_5 = stores_field_digests
-                && base.undecided.is_none()
+            let is_from_level_5 = base.undecided.is_none()
                 && base
                     .synced
                     .as_ref()
@@ -298,9 +296,7 @@ impl SyncWorker {
                 }
             }
         }
-        if self.dependencies.follow.has_safeguards() {
-            self.bases.store(newly_held).await?;
-        }
+        self.bases.store(newly_held).await?;
         Ok(work)
     }
 }

@@ -64,7 +64,7 @@ impl SyncWorker {
         let client = pool.primary_client()?;
         if self.task.is_read_only {
             self.copy_attributes(client).await?;
-        } else if self.dependencies.follow.has_registry_bases() {
+        } else {
             self.schedule_attribute_checks(last_verified).await;
         }
         self.sync_ai_resources(client, product).await

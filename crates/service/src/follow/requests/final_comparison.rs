@@ -48,10 +48,10 @@ pub(in crate::follow) async fn differences(
         .map(|item| (item.key, String::new()))
         .collect();
     // Copy changed attributes here. Config lists omit them, so the sync could take minutes to find them.
-    let allowed_writes = if dependencies.follow.has_registry_bases() && !task.is_read_only {
-        AllowedWrites::Attributes
-    } else {
+    let allowed_writes = if task.is_read_only {
         AllowedWrites::Nothing
+    } else {
+        AllowedWrites::Attributes
     };
     for round in 1..=ROUNDS_MAX {
         let mut bases = worker

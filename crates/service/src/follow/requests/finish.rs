@@ -24,7 +24,7 @@ use crate::follow::{
     RegistrySync, SyncDependencies, SyncEdit, SyncKey, SyncPhase, SyncRecord, SyncTask, marker,
 };
 use client::{Client, FullInstance};
-use domain::follow::{LastSyncedMd5Pair, ServiceSyncSnapshot, SyncEditRejection, WriteTarget};
+use domain::follow::{ServiceSyncSnapshot, SyncEditRejection, WriteTarget};
 use domain::injected_bugs::{self, ServerBug};
 use domain::model::address;
 use domain::model::{NamespaceId, ServiceKey};
@@ -296,7 +296,7 @@ impl SyncWorker {
         let follow = &self.dependencies.follow;
         let mut records = follow.stored_sync_records().await?;
         records.retain(|key, record| self.task.owns_sync_record(key, *record));
-        if self.task.is_read_only && follow.has_registry_bases() {
+        if self.task.is_read_only {
             follow.remove_bases(self.task.base_id(), |_| true).await?;
             // Also remove the bases of earlier imports from this site. They are outdated, because replication does not
             // update them.
@@ -310,47 +310,14 @@ impl SyncWorker {
             }
         }
         let is_marker_missing = self.lock_report().kept.is_marker_missing;
-        if is_marker_missing && follow.has_safeguards() {
+        if is_marker_missing {
             self.bases.distrust(Vec::new()).await?;
         }
-        follow
-            .store_sync_records(self.final_sync_records(records))
-            .await?;
+        let removals = records.into_keys().map(|key| (key, None));
+        follow.store_sync_records(removals.collect()).await?;
         Ok(follow
             .apply_sync_edit(SyncEdit::End, &Caller::registry_sync())
             .await?)
-    }
-
-    /// Returns the records that feature level 5 keeps for a later export or sync task. Those of read-only namespaces
-    /// are dropped: if the remote site were restored from a backup, all its outdated data would look like new remote
-    /// changes.
-    fn final_sync_records(
-        &self,
-        records: BTreeMap<SyncKey, SyncRecord>,
-    ) -> Vec<(SyncKey, Option<SyncRecord>)> {
-        let follow = &self.dependencies.follow;
-        if self.task.is_read_only || !follow.supports_last_synced_state() || follow.has_registry_bases() {
-            return records.into_keys().map(|key| (key, None)).collect();
-        }
-        let shared_namespaces = self.lock_report().kept.namespaces.clone();
-        let namespaces = shared_namespaces.iter().map(|id| {
-            (
-                SyncKey::Namespace(NamespaceId::new(id)),
-                Some(LastSyncedMd5Pair::NAMESPACE_EXISTS),
-            )
-        });
-        let others = records.into_iter().map(|(key, record)| match key {
-            SyncKey::Copy(..) => (key, None),
-            _ => (key, record.last_synced_md5s()),
-        });
-        let registry = self.task.registry_id();
-        let base = |(key, md5s): (_, Option<LastSyncedMd5Pair>)| {
-            (
-                key,
-                md5s.map(|md5s| SyncRecord::from_last_synced_entry(md5s, registry)),
-            )
-        };
-        others.chain(namespaces).map(base).collect()
     }
 
     /// Removes the instances that were synced to the remote registry, as if their applications had stopped.

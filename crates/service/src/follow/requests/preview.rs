@@ -80,7 +80,7 @@ pub(in crate::follow) struct InitialComparison {
 /// Compares both registries, and writes nothing.
 pub(in crate::follow) async fn preview(
     dependencies: &Arc<SyncDependencies>,
-    task: &mut SyncTask,
+    task: &SyncTask,
     options: SyncOptions,
 ) -> Result<InitialComparison> {
     let mut context = SyncContext::new(open_worker(dependencies, task, None).await?);
@@ -116,11 +116,8 @@ pub(in crate::follow) async fn preview(
         } else {
             address.clone()
         };
-        if dependencies.follow.has_registry_bases() {
-            preview
-                .warnings
-                .extend(dependencies.follow.select_base(&base_address).await?.notice());
-        }
+        let selection = dependencies.follow.select_base(&base_address).await?;
+        preview.warnings.extend(selection.notice());
         context.worker = open_worker(dependencies, task, Some(base_address)).await?;
         context
             .worker
@@ -156,11 +153,10 @@ pub(in crate::follow) async fn preview(
     })
 }
 
-/// Returns the address that selects the bases of a task. At feature level 5, also adds the bases of similar registries
-/// to the task.
+/// Returns the address that selects the bases of a task.
 async fn select_bases(
     dependencies: &SyncDependencies,
-    task: &mut SyncTask,
+    task: &SyncTask,
     options: SyncOptions,
     remote_listing: &RemoteConfigs,
 ) -> Result<RegistryAddress> {
@@ -176,21 +172,12 @@ async fn select_bases(
         ),
     );
     address.same_as = options.same_as;
-    if options.ignores_base || task.is_read_only || !dependencies.follow.supports_last_synced_state() {
+    if options.ignores_base || task.is_read_only {
         return Ok(address);
     }
     let mut base = dependencies.follow.load_last_synced_state().await?;
     base.retain(|entry| task.includes_namespace(&entry.key.namespace_id()));
-    let resembles = address
-        .resembles
-        .insert(resembling_registries(&base, |key| remote_listing.md5(key)));
-    if !dependencies.follow.has_registry_bases() {
-        let ids = address.ids.iter().chain(&address.same_as).chain(&*resembles);
-        task.bases
-            .extend(ids.filter(|id| base.iter().any(|entry| entry.registry == **id)));
-        task.bases.sort_unstable();
-        task.bases.dedup();
-    }
+    address.resembles = Some(resembling_registries(&base, |key| remote_listing.md5(key)));
     Ok(address)
 }
 
@@ -242,7 +229,7 @@ pub(in crate::follow) async fn open_worker(
 ) -> Result<Arc<SyncWorker>> {
     let bases = address.map_or_else(
         || RegistryBaseStore::of_task(&dependencies.follow, task),
-        |address| RegistryBaseStore::new(&dependencies.follow, address, Some(task.clone())),
+        |address| RegistryBaseStore::new(&dependencies.follow, address),
     );
     let report = dependencies
         .follow

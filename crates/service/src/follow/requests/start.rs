@@ -14,7 +14,6 @@ use crate::follow::{
 };
 use client::Client;
 use domain::follow::{RegistryId, SyncEditRejection, SyncKey, normalize_registry_address};
-use domain::state::Feature;
 use engine::clock;
 use engine::cluster::BoxFuture;
 use engine::error::{Error, Result};
@@ -48,7 +47,7 @@ impl SyncDependencies {
     ) -> BoxFuture<'static, Result<Preview>> {
         Box::pin(async move {
             self.follow.validate_task(&mut task, options, true).await?;
-            Ok(Box::pin(preview(&self, &mut task, options)).await?.preview)
+            Ok(Box::pin(preview(&self, &task, options)).await?.preview)
         })
     }
 
@@ -71,7 +70,7 @@ impl SyncDependencies {
                     registry: address,
                     remote_configs: configs,
                     distrusted,
-                } = Box::pin(preview(&self, &mut task, options)).await?;
+                } = Box::pin(preview(&self, &task, options)).await?;
                 let url = task.redacted_url();
                 let writes = planned.there.len();
                 tracing::info!(
@@ -94,7 +93,6 @@ impl SyncDependencies {
                     self.follow.remove_bases(id, |key| is_ignored(key, &task)).await?;
                 }
                 self.follow.validate_task(&mut task, options, false).await?;
-                if self.follow.has_registry_bases() {
                     let is_listed =
                         |key: &SyncKey| matches!(key, SyncKey::Config(key) if configs.md5(key).is_some());
                     let id = self.follow.open_base(&address, is_listed).await?.registry.id;
@@ -104,7 +102,6 @@ impl SyncDependencies {
                         self.follow.dismiss_conflicts_of(&task).await?;
                         task.bases = Vec::from_iter(planned.has_base.then_some(id));
                     }
-                }
             }
             self.follow.apply_sync_edit(SyncEdit::Begin(task), caller).await
         })
@@ -136,10 +133,6 @@ impl RegistrySync {
         }) else {
             return Ok(false);
         };
-        if options.ignores_base {
-            self.log
-                .require_feature(Feature::RegistryBases, "changes to the base of a running sync")?;
-        }
         let owner = MarkerOwner::read(client, &self.node).await?;
         if let Some(reason) = owner.halt_reason(&task)
             && !options.take_over
@@ -147,31 +140,19 @@ impl RegistrySync {
             return Err(Error::Invalid(reason));
         }
         let is_restored = owner == MarkerOwner::Missing && !options.ignores_base;
-        if is_restored {
-            self.log.require_feature(
-                Feature::SyncSafeguards,
-                "takeovers of a restored registry without --ignore-base",
-            )?;
-        }
         // A backup taken during the sync contains the marker, so its restore cannot be detected. The operator declares
         // such a restore with `--take-over`.
         let is_declared_restored = owner == MarkerOwner::ThisCluster
             && options.take_over
-            && !options.ignores_base
-            && self.has_safeguards();
+            && !options.ignores_base;
         Ok(is_restored || is_declared_restored)
     }
 
     /// Validates a sync task and fills in its derived fields. Unless it is a dry run, this also writes this
     /// cluster's marker to the remote registry.
     async fn validate_task(&self, task: &mut SyncTask, options: SyncOptions, is_dry_run: bool) -> Result<()> {
-        self.log.require_feature(Feature::Sync, "registry sync tasks")?;
         let url = normalize_registry_address(&task.url).map_err(|error| Error::Invalid(error.to_string()))?;
         task.url = url.into();
-        if task.requires_feature_level_4() {
-            let what = "registry sync tasks with multiple addresses or with decryption";
-            self.log.require_feature(Feature::SyncOptions, what)?;
-        }
         // Nothing may be written to the remote registry if this cluster rejects the sync task.
         self.log.catch_up().await?;
         // Every request begins with a dry run, so it waits only once.
@@ -186,7 +167,7 @@ impl RegistrySync {
                 task.url.clone_from(&running_task.url);
             }
             let replacement_check =
-                running_task.check_replacement(task, self.state.has_feature(Feature::SyncOptions));
+                running_task.check_replacement(task, true);
             replacement_check.map_err(|rejection| Error::Invalid(rejection.to_string()))?;
             if is_dry_run {
                 task.bases.clone_from(&running_task.bases);
