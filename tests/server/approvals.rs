@@ -78,7 +78,6 @@ fn zip_upload() -> Vec<u8> {
 fn write_paths(id: &str, other: &str) -> Vec<WritePath> {
     const V3_CONFIG_PARAMS: &str = "dataId=a&groupName=g&namespaceId=prod";
     const V1_CONFIG_PARAMS: &str = "dataId=a&group=g&tenant=prod";
-    const BATCH_PARAMS: &str = "namespaceId=prod&changes=%5B%7B%22groupName%22%3A%22g%22%2C%22dataId%22%3A%22a%22%2C%22content%22%3A%22x%22%7D%5D";
     let new = format!("{V3_CONFIG_PARAMS}&content=x");
     let old = format!("{V1_CONFIG_PARAMS}&content=x");
     let gray = format!("{new}&grayName=n&grayType=beta&grayRuleExp=10.0.0.1");
@@ -157,18 +156,6 @@ fn write_paths(id: &str, other: &str) -> Vec<WritePath> {
             "DELETE",
             "/v3/admin/cs/config/batch",
             format!("ids={id}"),
-        ),
-        write_path(
-            "batch, promote",
-            "POST",
-            "/v3/admin/cs/config/batch",
-            BATCH_PARAMS,
-        ),
-        write_path(
-            "batch, console",
-            "POST",
-            "/v3/console/cs/config/batch",
-            BATCH_PARAMS,
         ),
         sent(
             write_path("release", "POST", "/v3/admin/rnacos/releases", ""),

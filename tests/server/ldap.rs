@@ -524,7 +524,7 @@ async fn list_of_roles_includes_members_from_groups() {
 
     // Imports and exports must not turn a mapped role into an assigned one.
     let url = format!("http://{}", server.address());
-    let login = Credentials::Password("nacos".to_owned(), vec![PASSWORD.to_owned()]);
+    let login = Credentials::Password("nacos".to_owned(), PASSWORD.to_owned());
     let transport = Transport::new(&url, login, &TlsFiles::default()).expect("a URL");
     let copied = Client::new(transport)
         .fetch_auth_list(AuthListKind::Roles)

@@ -176,17 +176,12 @@ async fn ambiguous_request_is_rejected() {
     }
     let plain = "/v3/admin/cs/config?namespaceId=prod&groupName=g&dataId=a&content=1&dryRun=true";
     assert_eq!(site.send(&site.admin, "POST", plain, "").await.0, 400);
-    // Older routes ignore unknown fields, but reject a misspelled `content` field, which would turn a publish into a
+    // The proposal route ignores unknown fields, but rejects a misspelled `content` field, which would turn a publish into a
     // deletion.
     let misspelled = json!([{"groupName": "g", "dataId": "a", "Contents": "1"}]);
     let proposed = json!({"changes": misspelled}).to_string();
     let proposals = "/v3/console/rnacos/proposals";
     assert_eq!(site.send(&site.admin, "POST", proposals, &proposed).await.0, 400);
-    let batch = format!(
-        "/v3/admin/cs/config/batch?{}",
-        encode_form(&[("changes", &misspelled.to_string())])
-    );
-    assert_eq!(site.send(&site.admin, "POST", &batch, "").await.0, 400);
     let asked = merge_json_objects(changes.clone(), json!({"dryRun": true})).to_string();
     assert_eq!(site.send(&site.admin, "POST", proposals, &asked).await.0, 200);
     assert_eq!(site.send_admin_request("GET", proposals, "").await, json!([]));

@@ -148,14 +148,7 @@ fn resolve_credentials(
         flag_or_profile_value(&server.password, profile.get("RNACOS_PASSWORD")),
     ) {
         (Some(token), ..) => Ok(Credentials::Token(token)),
-        (None, Some(user), Some(password)) => {
-            // Older servers treated the quotes as part of the password.
-            let quoted = server.password.clone().filter(|given| *given != password);
-            Ok(Credentials::Password(
-                user,
-                std::iter::once(password).chain(quoted).collect(),
-            ))
-        }
+        (None, Some(user), Some(password)) => Ok(Credentials::Password(user, password)),
         (None, Some(user), None) => Err(Failure::Failed(format!(
             "no password for user {user}; set RNACOS_PASSWORD"
         ))),

@@ -138,25 +138,13 @@ async fn start_sync(
         ("remotePassword", &remote.remote_password),
     ];
     let params = [&connection_params[..], extra_params].concat();
-    let plan = match context
+    let plan = context
         .client
         .request_extension(Method::POST, &format!("{SYNC_API_PATH}/plan"), &params)
-        .await
-    {
-        Err(error) if error.is_unsupported() && !remote.dry_run => {
-            print_error(
-                "warning: the server is older than 0.5 and cannot preview its writes to the remote registry",
-            );
-            Value::Null
-        }
-        plan => plan?,
-    };
-    let preview: Option<Preview> = parse_response(&plan)?;
-    let mut preview_text = String::new();
-    if let Some(preview) = &preview {
-        preview.warnings.iter().for_each(warn);
-        preview_text = preview.to_text(&registry, extra_params.contains(&("readOnly", "true")));
-    }
+        .await?;
+    let preview: Preview = parse_response(&plan)?;
+    preview.warnings.iter().for_each(warn);
+    let preview_text = preview.to_text(&registry, extra_params.contains(&("readOnly", "true")));
     let json_output = |message: &str| {
         Output::result(json!({"done": null, "message": message, "dryRun": remote.dry_run, "plan": plan}))
     };
@@ -173,10 +161,17 @@ async fn start_sync(
     } else {
         print(&preview_text).map_err(|error| Failure::Failed(error.to_string()))?;
     }
-    match preview.map_or(0, |preview| preview.replaced_remote_items()) {
- 0 => context.confirm_write(&format!("start sync with {registry}"))?,
- count => context.confirm_on_terminal(&format!("The sync changes or deletes {} in {registry}. If you deleted a trial import in this cluster, start with --ignore-base instead.", format_count(count, "item")), yes)?,
-}
+    let replaced_count = preview.replaced_remote_items();
+    if replaced_count == 0 {
+        context.confirm_write(&format!("start sync with {registry}"))?;
+    } else {
+        let warning = format!(
+            "The sync changes or deletes {} in {registry}. If you deleted a trial import in this cluster, start with \
+             --ignore-base instead.",
+            format_count(replaced_count, "item")
+        );
+        context.confirm_on_terminal(&warning, yes)?;
+    }
     context
         .client
         .request_extension(Method::POST, SYNC_API_PATH, &params)

@@ -339,14 +339,6 @@ impl Import {
                 .await
             {
                 Ok(response) => break response,
-                // Servers before 0.4 do not support prompts and skills, which are therefore sent in separate
-                // batches.
-                Err(ClientError::Refused(reason))
-                    if attempt == REQUEST_ATTEMPTS_MAX
-                        && matches!(items.first(), Some(Item::Resource(_))) =>
-                {
-                    return Ok(vec![ItemImportResult::new(Outcome::Refused, reason); items.len()]);
-                }
                 // Retrying is safe: items that were already written are now reported as equal.
                 Err(error) if attempt == REQUEST_ATTEMPTS_MAX || !error.is_transient() => {
                     return Err(error.into());

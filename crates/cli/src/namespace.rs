@@ -267,7 +267,6 @@ fn describe_rules(id: &str, rules: &[Value]) -> String {
 }
 
 /// Describes the possible approvers for the rule at index `at`, the configs that no rule covers, and any warnings.
-/// Version 0.3 servers return none of this.
 fn describe_rule_effects(meant: &Value, at: usize, arguments: &str) -> String {
     let mut text = String::new();
     let approvers = json_string_array(&meant["approvers"][at]);

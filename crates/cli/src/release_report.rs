@@ -87,7 +87,5 @@ pub(crate) fn local_dry_run_result(route: &ReleaseOptions) -> Result<ReleaseResu
 
 /// The error for a release mode (such as proposal or scheduled) that the server does not support.
 pub(crate) fn unsupported_release_mode_error() -> Failure {
-    Failure::Failed(
-        "nothing was changed: this operation requires an rnacos server at feature level 4".to_owned(),
-    )
+    Failure::Failed("nothing was changed: this operation requires an rnacos server".to_owned())
 }

@@ -62,7 +62,7 @@ pub(crate) async fn run_user_command(
 
 /// The stored hash of a user, if it already has this password. A new hash would end the user's logins.
 fn stored_hash_of(password: &str, user: &str, dir: &Path) -> Result<Option<String>, String> {
-    if !matches!(LocalNode::from_data_dir(dir), LocalNode::Running(node) if node.reports_password_hashes) {
+    if !matches!(LocalNode::from_data_dir(dir), LocalNode::Running(_)) {
         return Ok(None);
     }
     let request = LocalCommand::PasswordHash {

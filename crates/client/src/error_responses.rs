@@ -36,45 +36,35 @@ pub(super) fn explain_oversized_form(error: ClientError, params: &[(&str, &str)]
     }
 }
 
-/// Statuses and parts of the messages of Nacos, and of rnacos up to 0.5. These servers send no [`REASON_HEADER`].
-const REASONS_BY_TEXT: &[(&[u16], &str, Reason)] = &[
-    (
-        &[401, 403],
-        "incorrect username or password",
-        Reason::InvalidCredentials,
-    ),
-    (&[401, 403], "were wrong at the login", Reason::InvalidCredentials),
-    (&[401, 403], "User not found!", Reason::LoginRequired),
-    (&[401, 403], "user not found!", Reason::LoginRequired),
-    (&[401, 403], "unknown user!", Reason::LoginRequired),
-    (&[401, 403], "token invalid!", Reason::InvalidToken),
-    (&[401, 403], "token expired!", Reason::InvalidToken),
-    (&[401, 403], "Invalid signature", Reason::InvalidToken),
-    (
-        &[401, 403],
-        "permission for the secret",
-        Reason::SecretPermissionDenied,
-    ),
-    (&[401, 403], "each of its secrets", Reason::SecretPermissionDenied),
-    (&[401, 403], "others must approve", Reason::ApprovalRequired),
-    (&[401, 403], "no administrator", Reason::NoAdministrator),
-    (&[401, 403], "authorization failed", Reason::PermissionDenied),
-    (&[503], "feature level", Reason::FeatureLevel),
+/// Parts of the messages with which a server denies access. Responses of Nacos and all gRPC responses have no
+/// [`REASON_HEADER`].
+const REASONS_BY_TEXT: &[(&str, Reason)] = &[
+    ("incorrect username or password", Reason::InvalidCredentials),
+    ("User not found!", Reason::LoginRequired),
+    ("user not found!", Reason::LoginRequired),
+    ("unknown user!", Reason::LoginRequired),
+    ("token invalid!", Reason::InvalidToken),
+    ("token expired!", Reason::InvalidToken),
+    ("Invalid signature", Reason::InvalidToken),
+    ("permission for the secret", Reason::SecretPermissionDenied),
+    ("each of its secrets", Reason::SecretPermissionDenied),
+    ("others must approve", Reason::ApprovalRequired),
+    ("no administrator", Reason::NoAdministrator),
+    ("authorization failed", Reason::PermissionDenied),
 ];
 
-/// The cause of an error that has no code.
-pub(super) fn reason_from_text(status: u16, text: &str) -> Option<Reason> {
-    let found = REASONS_BY_TEXT
-        .iter()
-        .find(|(statuses, part, _)| statuses.contains(&status) && text.contains(part));
-    found.map(|(.., reason)| *reason)
+/// The cause of a denial that has no [`REASON_HEADER`].
+pub(super) fn denial_reason(text: &str) -> Option<Reason> {
+    let found = REASONS_BY_TEXT.iter().find(|(part, _)| text.contains(part));
+    found.map(|(_, reason)| *reason)
 }
 
 /// The cause of an error response.
-pub(super) fn reason_of(response: &HttpResponse) -> Option<Reason> {
+fn reason_of(response: &HttpResponse) -> Option<Reason> {
     match response.headers.get(REASON_HEADER) {
         Some(code) => Reason::from_code(code.to_str().ok()?),
-        None => reason_from_text(response.status.as_u16(), &response.body_text()),
+        None if matches!(response.status.as_u16(), 401 | 403) => denial_reason(&response.body_text()),
+        None => None,
     }
 }
 

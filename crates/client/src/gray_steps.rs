@@ -9,9 +9,6 @@ use super::releases::{parse_response, release_request_body, release_route_path};
 use super::{Client, ReleaseOptions, ReleaseResult, ResourceKey, Result};
 use domain::model::gray_step::{GrayStep, GrayStepPlan};
 
-/// How rnacos 0.4 to 0.6 reject a gray step. They have no error code for this.
-const UNSUPPORTED_MESSAGE: &str = "unknown field `gray`";
-
 /// The result of a step of a gray release.
 #[derive(Debug, Deserialize)]
 pub struct GrayStepResult {
@@ -52,7 +49,7 @@ pub struct RunningGrayRelease {
 }
 
 impl Client {
-    /// Executes a step of a gray release. `None` if the server is older than rnacos 0.7; nothing was changed then.
+    /// Executes a step of a gray release. `None` if the server is not rnacos; nothing was changed then.
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
@@ -63,10 +60,8 @@ impl Client {
         options: &ReleaseOptions,
     ) -> Result<Option<GrayStepResult>> {
         let body = release_request_body("gray", json!(step), reason, options);
-        match self.post_release(release_route_path(options), &body).await {
-            Err(error) if error.to_string().contains(UNSUPPORTED_MESSAGE) => Ok(None),
-            response => response?.map(parse_response).transpose(),
-        }
+        let response = self.post_release(release_route_path(options), &body).await?;
+        response.map(parse_response).transpose()
     }
 
     /// The base of a running gray version.

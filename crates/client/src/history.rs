@@ -43,7 +43,7 @@ pub struct Version {
 }
 
 impl Client {
-    /// The server's plan for the rollback of a config. `None` if the server is Nacos, or older than rnacos 0.8.
+    /// The server's plan for the rollback of a config. `None` if the server is not rnacos.
     ///
     /// # Errors
     /// The server rejects the request or does not respond.

@@ -12,7 +12,6 @@ mod trust;
 mod url;
 
 use std::fmt;
-use std::io::Write as _;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -193,9 +192,6 @@ impl Route {
     }
 }
 
-/// The status that a proxy returns for invalid credentials.
-const PROXY_AUTH_REQUIRED_STATUS: http::StatusCode = http::StatusCode::PROXY_AUTHENTICATION_REQUIRED;
-
 /// Sends requests to one server sequentially over one connection. Clones share only the connection settings,
 /// so their requests run concurrently.
 #[derive(Debug)]
@@ -251,46 +247,6 @@ impl HttpClient {
     /// # Errors
     /// No response arrives.
     pub fn stream(&mut self, request: Request<Bytes>) -> BoxFuture<'_, Result<Response<Body>>> {
-        Box::pin(async move {
-            // rnacos 0.3 sent proxy credentials without decoding them, so a percent sign in a password may be
-            // literal.
-            let proxy = self.route.proxy.as_ref();
-            let Some(literal) =
-                proxy.and_then(|proxy| proxy.credentials.as_ref()?.without_percent_decoding())
-            else {
-                return self.send(request).await;
-            };
-            let response = self.send(request.clone()).await;
-            let is_refused = match &response {
-                Ok(response) => response.status() == PROXY_AUTH_REQUIRED_STATUS,
-                Err(error) => error
-                    .to_string()
-                    .ends_with(&format!("it returned HTTP {PROXY_AUTH_REQUIRED_STATUS}")),
-            };
-            if !is_refused {
-                return response;
-            }
-            let mut route = (*self.route).clone();
-            route.proxy = route.proxy.map(|proxy| Url {
-                credentials: Some(literal),
-                ..proxy
-            });
-            let mut literal = HttpClient::new(route)?;
-            let response = Box::pin(literal.send(request)).await?;
-            if response.status() != PROXY_AUTH_REQUIRED_STATUS {
-                let warning = "the credentials in the proxy URL are not percent-encoded; replace each % in them with %25";
-                if tracing::dispatcher::has_been_set() {
-                    tracing::warn!("{warning}")
-                } else {
-                    drop(writeln!(std::io::stderr(), "warning: {warning}"))
-                }
-                *self = literal;
-            }
-            Ok(response)
-        })
-    }
-
-    fn send(&mut self, request: Request<Bytes>) -> BoxFuture<'_, Result<Response<Body>>> {
         Box::pin(async move {
             #[cfg(any(debug_assertions, feature = "simulation"))]
             if let Some(network) = simulation::NETWORK.get() {

@@ -4,8 +4,8 @@
 //! requests, and is also used to call other kinds of servers.
 
 mod ai_resources;
-mod atomic_changes;
 mod attributes;
+mod config_change;
 mod config_lists;
 mod configs;
 mod encrypted;
@@ -42,8 +42,8 @@ use domain::model::REASON_HEADER;
 use serde_json::Value;
 use tokio::time::Instant;
 
-pub use self::atomic_changes::ConfigChange;
 pub use self::attributes::Attributes;
+pub use self::config_change::ConfigChange;
 pub use self::config_lists::ListedConfig;
 pub use self::configs::{Condition, Config, NewConfig};
 pub use self::encrypted::is_cipher_data_id;
@@ -108,7 +108,7 @@ impl ClientError {
         message.reason
     }
 
-    /// Whether the server does not support the route, because it is another product or an older version.
+    /// Whether the server does not support the route, for example because it is another product.
     pub fn is_unsupported(&self) -> bool {
         self.reason() == Some(Reason::Unsupported)
     }

@@ -138,7 +138,7 @@ impl Client {
                     rejected.extend(serde_json::from_value::<Vec<_>>(response).unwrap_or_default())
                 }
                 Err(error @ ClientError::Unreachable(_)) => return Err(error),
-                // The server is Nacos, or an older rnacos version without this route.
+                // Only rnacos has this route.
                 Ok(None) | Err(_) => break,
             }
         }

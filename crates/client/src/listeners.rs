@@ -22,7 +22,7 @@ pub struct Listeners {
     /// Number of listeners that are assigned to a gray version.
     #[serde(rename = "onVariant", skip_serializing)]
     pub on_gray: usize,
-    /// Number of listeners of each gray version; empty before rnacos 0.7.
+    /// Number of listeners of each gray version.
     #[serde(rename = "byVariant", skip_serializing)]
     pub by_gray_name: std::collections::BTreeMap<String, usize>,
     /// Number of listeners that never get a gray version, such as replicas.

@@ -1,11 +1,12 @@
 //! Releases: sets of config changes that rnacos applies immediately, as a dry run, as a proposal, at a
 //! scheduled time or as an emergency release.
 
+use http::StatusCode;
+use http::header::ALLOW;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::atomic_changes::is_route_unsupported;
-use super::{Client, ClientError, ConfigChange, Result};
+use super::{Client, ClientError, ConfigChange, HttpResponse, Result};
 
 /// How a release is applied. By default, it takes effect immediately.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -78,10 +79,9 @@ impl ReleaseOptions {
 pub struct ReleaseResult {
     /// Whether this was a dry run, which changes nothing.
     pub is_dry_run: bool,
-    /// ID of the release, if it has taken effect. Clusters below feature level 4 return none.
+    /// ID of the release, if it has taken effect.
     pub release: Option<u64>,
     /// ID of the proposal that was created for the release.
-    #[serde(alias = "id")]
     pub proposal: Option<u64>,
     /// IDs of additional proposals. Each prompt and skill needs its own proposal.
     pub more_proposals: Vec<u64>,
@@ -150,11 +150,7 @@ impl Client {
             change
         });
         let body = release_request_body("changes", changes.collect(), reason, route);
-        let mut response = self.post_release(release_route_path(route), &body).await?;
-        if response.is_none() && route.becomes_proposal() && !route.is_dry_run {
-            // Fall back to the proposal route of rnacos 0.3, which accepts the same request body.
-            response = self.post_release("/v3/console/rnacos/proposals", &body).await?;
-        }
+        let response = self.post_release(release_route_path(route), &body).await?;
         response.map(parse_response).transpose()
     }
 
@@ -224,4 +220,14 @@ pub(super) fn parse_response<T: serde::de::DeserializeOwned>(response: Value) ->
     serde_json::from_value(response).map_err(|error| {
         ClientError::Refused(format!("failed to parse the server's response: {error}").into())
     })
+}
+
+/// Whether the server has no such route, or allows only other methods on it.
+fn is_route_unsupported(response: &HttpResponse) -> bool {
+    let rejected = [
+        StatusCode::NOT_FOUND,
+        StatusCode::METHOD_NOT_ALLOWED,
+        StatusCode::NOT_IMPLEMENTED,
+    ];
+    rejected.contains(&response.status) || response.headers.contains_key(ALLOW)
 }

@@ -388,8 +388,7 @@ impl Client {
                 first_field_as_string(row, &["port"]),
             ),
             is_enabled: is(row, "enabled"),
-            // rnacos 0.3 does not report `takenOut`.
-            is_taken_out: row["takenOut"].as_bool().unwrap_or(!is(row, "enabled")),
+            is_taken_out: is(row, "takenOut"),
             is_healthy: is(row, "healthy"),
             others: row.get("others").and_then(Value::as_u64).unwrap_or_default(),
             is_registered: row["registered"].as_bool().unwrap_or(true),

@@ -17,16 +17,13 @@ use crate::http::{Body, HttpClient, HttpError, Route, Tls, TlsFiles, Url};
 /// time.
 const ASSUMED_TOKEN_LIFETIME: Duration = Duration::from_mins(1);
 
-/// The token that servers with authentication disabled return for invalid credentials.
-const AUTH_DISABLED_TOKEN: &str = "AUTH_DISABLED";
-
 /// Credentials for the server.
 #[derive(Clone, Debug)]
 pub enum Credentials {
     /// No credentials.
     None,
-    /// Username and passwords. The passwords are tried in order.
-    Password(String, Vec<String>),
+    /// Username and password.
+    Password(String, String),
     /// An access token or API token.
     Token(String),
     /// No credentials at first. If a request is rejected, the function obtains a token through the data directory of a
@@ -173,7 +170,7 @@ impl Transport {
         let credentials = match (credentials, &route.url.credentials) {
             (Credentials::None | Credentials::LocalCli(..), Some(in_url)) => {
                 let (name, password) = in_url.name_and_password();
-                Credentials::Password(name, vec![password])
+                Credentials::Password(name, password)
             }
             (credentials, _) => credentials,
         };
@@ -327,23 +324,16 @@ impl Transport {
             if self.token.is_some() {
                 return Ok(());
             }
-            let (name, passwords) = match &self.credentials {
+            let (name, password) = match &self.credentials {
                 Credentials::None | Credentials::LocalCli(..) => return Ok(()),
                 Credentials::Token(token) => {
                     self.token = Some(token.clone());
                     return Ok(());
                 }
-                Credentials::Password(name, passwords) => (name.clone(), passwords.clone()),
+                Credentials::Password(name, password) => (name.clone(), password.clone()),
             };
             self.logged_in = Instant::now();
-            let mut logged_in = Ok(());
-            for password in passwords {
-                logged_in = self.log_in_with_password(&name, &password).await;
-                if logged_in.is_ok() && self.token.as_deref() != Some(AUTH_DISABLED_TOKEN) {
-                    break;
-                }
-            }
-            logged_in
+            self.log_in_with_password(&name, &password).await
         })
     }
 

@@ -359,7 +359,7 @@ async fn send_grpc_request<M: Message>(calls: &mut GrpcChannel, token: &str, mes
     Err(match ack.error_code {
         401 | 403 => ClientError::NotAllowed(crate::Message::new(
             &*reason,
-            crate::error_responses::reason_from_text(403, &reason),
+            crate::error_responses::denial_reason(&reason),
         )),
         _ => ClientError::Refused(reason.into()),
     })

@@ -189,7 +189,7 @@ async fn proxy_receives_absolute_url_and_credentials() {
 }
 
 #[tokio::test]
-async fn proxy_login_is_retried_without_decoding() {
+async fn proxy_password_is_percent_decoded() {
     // The proxy accepts only the literal password `%41`.
     let (at, _) = start_test_server(|asked| {
         if asked.contains("proxy-authorization: Basic bWU6JTQx\r\n") {
@@ -199,7 +199,7 @@ async fn proxy_login_is_retried_without_decoding() {
         }
     })
     .await;
-    for (password, status) in [("%41", 200), ("%2541", 200), ("%42", 407)] {
+    for (password, status) in [("%2541", 200), ("%41", 407)] {
         let proxied = Route {
             proxy: Some(Url::parse(&format!("http://me:{password}@{at}")).expect("a URL")),
             ..Route::direct(parse_nacos_url("http://nacos.test/nacos").expect("a URL"))

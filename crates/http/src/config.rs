@@ -3,9 +3,9 @@
 //! A handler that all API versions share is defined next to its routes. `v1`, `v2` and `v3` contain the
 //! version-specific handlers.
 
-mod atomic_changes;
 mod attributes;
 mod capacity;
+mod change_json;
 mod client_metrics;
 mod gray;
 mod history;
@@ -42,7 +42,6 @@ pub(super) static ROUTE_TABLE: &[&[Route]] = &[
     removal::ROUTE_TABLE,
     secrets::ROUTE_TABLE,
     syntax::ROUTE_TABLE,
-    atomic_changes::ROUTE_TABLE,
     import_export::ROUTE_TABLE,
     v1::ROUTE_TABLE,
     v2::ROUTE_TABLE,

@@ -244,9 +244,7 @@ impl ImportBatcher {
             ITEMS_MAX
         };
         let is_full = self.batch_bytes + bytes > BATCH_BYTES || self.batch.items.len() >= items_max;
-        // Batch prompts and skills separately, because rnacos servers before 0.4 reject any batch that contains one.
-        let sort = |item: &Item| (matches!(item, Item::Resource(_)), is_account(item));
-        let is_full = is_full || self.batch.items.last().map(sort) != Some(sort(&item));
+        let is_full = is_full || self.batch.items.last().map(is_account) != Some(is_account(&item));
         let full = (is_full && !self.batch.items.is_empty()).then(|| {
             self.batch_bytes = 0;
             std::mem::take(&mut self.batch)

@@ -117,23 +117,10 @@ fn id_list_cases() -> Vec<InvalidRequestCase> {
     ]
 }
 
-/// Invalid requests for atomic changes of several configs.
-fn batch_change_cases() -> Vec<InvalidRequestCase> {
-    let unreadable = "changes must be a JSON array of changes";
-    vec![
-        missing_param_case("", "changes", "String"),
-        case("changes=x", 400, unreadable),
-        case("changes=[1]", 400, unreadable),
-    ]
-}
-
 /// Invalid requests to the config routes of both the admin API and the console API.
 fn config_route_cases() -> Vec<RouteCases> {
     let right = "dataId=kept&groupName=g";
     let mut rows = Vec::new();
-    for path in ["/v3/admin/cs/config/batch", "/v3/console/cs/config/batch"] {
-        rows.push(route_cases("POST", path, batch_change_cases()));
-    }
     let routes: [[&'static str; 12]; 2] = [
         [
             "/v3/admin/cs/config",

@@ -41,7 +41,7 @@ impl AiWriteRequest<'_> {
             Some(file) => client.upload_extension_file(&path, &params, file).await?,
             None => client.request_extension(self.method, &path, &params).await?,
         };
-        // Nacos and rnacos 0.3 return the result of the change without release fields such as `isDryRun`.
+        // Nacos returns the result of the change without release fields such as `isDryRun`.
         if response.get("isDryRun").is_none() {
             return Ok((response, ReleaseResult::default()));
         }
@@ -155,7 +155,7 @@ impl NewVersion<'_> {
         })
     }
 
-    /// Publishes the draft that Nacos and rnacos 0.3 create from an upload. Returns its version.
+    /// Publishes the draft that Nacos creates from an upload. Returns its version.
     async fn submit_draft(
         &self,
         context: &mut Context,

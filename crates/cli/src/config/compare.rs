@@ -63,12 +63,7 @@ pub(super) async fn list(
     } else {
         &["differs", "missing", "unknown"]
     };
-    let mut has_unknown = false;
     for state in states {
-        // Servers before 0.4 do not support the comparison state `unknown`.
-        if *state == "unknown" && !has_unknown {
-            break;
-        }
         for page in 1.. {
             let page = page.to_string();
             let size = PAGE_SIZE.to_string();
@@ -85,7 +80,6 @@ pub(super) async fn list(
                 .request_extension(Method::GET, "/v3/console/rnacos/configs/stages", &params)
                 .await?;
             let comparison: Comparison = parse_response(&response)?;
-            has_unknown = comparison.unknown_count > 0;
             let items = comparison.configs.page_items;
             let is_last_page = items.len() < PAGE_SIZE;
             configs.extend(items);

@@ -8,9 +8,9 @@ use super::{config_key, full_name, get_existing_config, unified_diff};
 use crate::arguments::config::PutCommand;
 use crate::arguments::gray::{GrayCommand, GrayStepArgs};
 use crate::output::warn;
-use crate::release_report::{release_summary, unsupported_release_mode_error};
+use crate::release_report::release_summary;
 use crate::{CommandResult, Context, Failure, Output};
-use client::{ClientError, ConfigChange, GrayStepResult, ReleaseOptions, RunningGrayRelease};
+use client::{ClientError, GrayStepResult, ReleaseOptions, RunningGrayRelease};
 use domain::model::format_date_time;
 use domain::model::gray_step::{GrayAction, GrayClients, GrayStep, GrayStepPlan};
 use engine::settings::Settings;
@@ -183,12 +183,8 @@ async fn send_step(
     let message = args.message.as_deref().unwrap_or_default();
     match context.client.execute_gray_step(step, message, options).await {
         Ok(Some(result)) => Ok(result),
-        Ok(None) if step.action == GrayAction::Stop => {
-            stop_on_older_server(context, args, step, options).await
-        }
         Ok(None) => Err(Failure::Failed(
-            "nothing was changed: this step requires rnacos 0.7 or later, but the server is Nacos or an older node"
-                .to_owned(),
+            "nothing was changed: this step requires an rnacos server".to_owned(),
         )),
         Err(refusal @ ClientError::Refused(_)) if step.action != GrayAction::Stop => {
             if let Err(error) = print_stable_changes_since_base(context, args).await {
@@ -222,45 +218,6 @@ async fn print_stable_changes_since_base(
         }
     }
     Ok(())
-}
-
-/// Stops a gray release on a server without the gray step API, so that a faulty release can be stopped through any node
-/// during a rolling upgrade.
-async fn stop_on_older_server(
-    context: &mut Context,
-    args: &GrayStepArgs,
-    step: &GrayStep,
-    options: &ReleaseOptions,
-) -> Result<GrayStepResult, Failure> {
-    let key = config_key(&args.name);
-    let mut running = context.client.list_gray_versions(key).await?;
-    running.retain(|gray| step.gray_name.as_ref().is_none_or(|name| *name == gray.name));
-    let [gray] = &running[..] else {
-        return Err(Failure::Failed(format!(
-            "select a gray release of {} with --gray; `rnacos config gray ls` lists them",
-            full_name(&args.name)
-        )));
-    };
-    let stable = context.client.get_config(key).await?.unwrap_or_default();
-    let removal = ConfigChange {
-        gray: Some(gray),
-        ..ConfigChange::delete(&step.group_name, &step.data_id, "")
-    };
-    let message = args.message.as_deref().unwrap_or_default();
-    let released = context
-        .client
-        .publish_release(&args.name.place.namespace, &[removal], message, options)
-        .await?;
-    Ok(GrayStepResult {
-        released: released.ok_or_else(unsupported_release_mode_error)?,
-        gray: GrayStepPlan {
-            action: GrayAction::Stop,
-            gray_name: gray.name.clone(),
-            before: gray.config.content.clone(),
-            after: stable.content,
-            ..GrayStepPlan::default()
-        },
-    })
 }
 
 fn print_reached_clients(step: &GrayStep, plan: &GrayStepPlan) {

@@ -114,14 +114,9 @@ async fn fetch_proposal(context: &mut Context, id: u64) -> Result<(Proposal, Val
         .client
         .request_extension(Method::GET, PROPOSALS_API_PATH, &[("id", &id_param)])
         .await?;
-    // rnacos 0.3 ignores the `id` parameter and returns all proposals.
-    for json in parse_response::<Vec<Value>>(&response)? {
-        let proposal: Proposal = parse_response(&json)?;
-        if proposal.id == id {
-            return Ok((proposal, json));
-        }
-    }
-    Err(Failure::Failed(format!("proposal {id} not found")))
+    let json = parse_response::<Vec<Value>>(&response)?.pop();
+    let json = json.ok_or_else(|| Failure::Failed(format!("proposal {id} not found")))?;
+    Ok((parse_response(&json)?, json))
 }
 
 pub(super) async fn list(mut context: Context) -> CommandResult {

@@ -30,7 +30,7 @@ pub(super) async fn rollback(
     match context.client.plan_rollback(key).await? {
         Some(plan) => execute_plan(&mut context, name, &plan, options).await,
         None => {
-            let (content, attributes) = previous_version_on_older_server(&mut context, name).await?;
+            let (content, attributes) = previous_version_on_nacos(&mut context, name).await?;
             put(&mut context, name, &restored(&content, attributes), options).await
         }
     }
@@ -130,23 +130,16 @@ async fn no_previous_version_error(context: &mut Context, name: &ConfigName) -> 
     }
 }
 
-/// Returns the content and attributes from before the latest change other than a rotation, for Nacos and for nodes
-/// before 0.8.
-async fn previous_version_on_older_server(
+/// Returns the content and attributes from before the latest change, on a server that does not plan rollbacks.
+async fn previous_version_on_nacos(
     context: &mut Context,
     name: &ConfigName,
 ) -> Result<(String, Attributes), Failure> {
     let key = config_key(name);
     let history = context.client.fetch_config_history(key).await?;
-    let current = context.client.get_config(key).await?;
-    let mut after = current.map(|config| (config.content, config.attributes));
     for change in &history {
-        // Nacos reports no releases, and removes the gray version of a promotion separately.
-        let is_part_of_stable_change = change.operation == "D" && change.release.is_empty()
-            || history
-                .iter()
-                .any(|other| !other.is_gray && !other.release.is_empty() && other.release == change.release);
-        if change.is_gray && is_part_of_stable_change {
+        // Nacos removes the gray version of a promotion separately.
+        if change.is_gray && change.operation == "D" {
             continue;
         }
         if change.is_gray {
@@ -156,20 +149,9 @@ async fn previous_version_on_older_server(
                 full_name(name)
             )));
         }
-        let before = context.client.content_before_change(key, change).await?;
-        match before {
-            Some(version) if after.as_ref().is_some_and(|after| is_rotation(&version, after)) => {
-                warn("a rollback skips the newer rotation of a secret, and keeps its value");
-                after = Some(version);
-            }
-            Some(version) => return Ok(version),
-            None => after = None,
+        if let Some(version) = context.client.content_before_change(key, change).await? {
+            return Ok(version);
         }
     }
     Err(no_previous_version_error(context, name).await)
-}
-
-fn is_rotation((old_content, old): &(String, Attributes), (new_content, new): &(String, Attributes)) -> bool {
-    let has_same_secrets = old.secret_versions.names().eq(new.secret_versions.names());
-    old_content == new_content && has_same_secrets && old.secret_versions != new.secret_versions
 }

@@ -10,7 +10,7 @@ use crate::{CommandResult, Context, Failure};
 use client::{ListedConfig, UndoResult, UndoTarget, Version};
 use domain::config::message_contains_reason;
 
-/// Maximum gap between two changes of one release, in milliseconds. Older servers write the changes one by one.
+/// Maximum gap between two changes of one release, in milliseconds. Nacos stores the changes one by one.
 const RELEASE_CHANGE_GAP_MAX_MS: i64 = 2_000;
 
 /// A config that a release has changed.

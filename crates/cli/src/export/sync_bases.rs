@@ -11,9 +11,7 @@ use crate::Failure;
 use crate::arguments::import::MigrationOptions;
 use crate::last_synced::{self, NamedRegistry, REGISTRY_API_PATH, invalid_base};
 use client::{Client, ClientError};
-use domain::follow::{
-    ItemBase, KnownBases, SyncKey, resembling_registries,
-};
+use domain::follow::{ItemBase, KnownBases, SyncKey, resembling_registries};
 use domain::state::{NAMING_BATCH_MAX, decode_item_base, encode_item_base};
 use engine::terminal::print_error;
 use migration::item::Config;
@@ -68,20 +66,20 @@ impl ExportBase {
                 selected
             }
         };
-            base.knows_gray_versions = base.has_any_base && !selected.is_carried_over;
-            for encoded in selected.items {
-                let decoded: Result<Vec<_>, _> = encoded.iter().map(|text| decode_item_base(text)).collect();
-                let mut decoded = decoded.map_err(invalid_base)?.into_iter();
-                base.items.extend(decoded.next().map(|(key, own)| {
-                    (
-                        key,
-                        KnownBases {
-                            own,
-                            resembling: decoded.map(|entry| entry.1).collect(),
-                        },
-                    )
-                }));
-            }
+        base.knows_gray_versions = base.has_any_base && !selected.is_carried_over;
+        for encoded in selected.items {
+            let decoded: Result<Vec<_>, _> = encoded.iter().map(|text| decode_item_base(text)).collect();
+            let mut decoded = decoded.map_err(invalid_base)?.into_iter();
+            base.items.extend(decoded.next().map(|(key, own)| {
+                (
+                    key,
+                    KnownBases {
+                        own,
+                        resembling: decoded.map(|entry| entry.1).collect(),
+                    },
+                )
+            }));
+        }
         let exists_in_target = Vec::from_iter(base.items.iter().filter_map(|(key, bases)| match key {
             SyncKey::Config(key) => bases.own.synced.as_ref().map(|_| target_md5s.contains_key(key)),
             _ => None,

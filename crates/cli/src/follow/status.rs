@@ -7,7 +7,7 @@ use crate::output::{format_count, sanitize_line};
 /// Maximum number of held deletions that the status names. `rnacos follow resolve` lists all.
 const HELD_DELETIONS_MAX: usize = 20;
 
-/// The server's sync status. Older servers omit some fields.
+/// The server's sync status.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct Status {

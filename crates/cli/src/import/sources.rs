@@ -294,7 +294,7 @@ pub(crate) fn remote_registry_route(remote: &RemoteRegistryArgs) -> Result<Route
 pub(crate) fn remote_credentials(remote: &RemoteRegistryArgs) -> Result<Credentials, Failure> {
     match (&remote.remote_token, &remote.remote_user, &remote.remote_password) {
         (Some(token), ..) => Ok(Credentials::Token(token.clone())),
-        (None, Some(user), Some(password)) => Ok(Credentials::Password(user.clone(), vec![password.clone()])),
+        (None, Some(user), Some(password)) => Ok(Credentials::Password(user.clone(), password.clone())),
         (None, Some(user), None) => Err(Failure::Failed(format!(
             "no password for user {user}; set RNACOS_REMOTE_PASSWORD"
         ))),

@@ -119,8 +119,8 @@ fn write_request<'a>(command: &'a LocalCommand, password: &'a str) -> Option<Req
     })
 }
 
-/// Returns an error message if a command removes something that does not exist, which Nacos and versions before 0.8
-/// report as a plain success.
+/// Returns an error message if a command removes something that does not exist, which Nacos
+/// reports as a plain success.
 async fn check_existence(command: &LocalCommand, client: &mut Client) -> client::Result<Option<String>> {
     let exists = match command {
         LocalCommand::DeleteUser { user } => {

@@ -22,16 +22,11 @@ pub struct Url {
     pub credentials: Option<UrlCredentials>,
 }
 
-/// Credentials in a URL, percent-decoded, as `name:password`. The second field is the undecoded form, if it differs.
+/// Credentials in a URL, percent-decoded, as `name:password`.
 #[derive(Clone, PartialEq, Eq)]
-pub struct UrlCredentials(Vec<u8>, Option<String>);
+pub struct UrlCredentials(Vec<u8>);
 
 impl UrlCredentials {
-    /// The credentials as written in the URL, if they contain escapes.
-    pub(super) fn without_percent_decoding(&self) -> Option<UrlCredentials> {
-        Some(UrlCredentials(self.1.clone()?.into_bytes(), None))
-    }
-
     /// Username and password. The username contains no colon.
     pub(crate) fn name_and_password(&self) -> (String, String) {
         let both = String::from_utf8_lossy(&self.0);
@@ -97,9 +92,7 @@ impl Url {
             credentials: has_login.then(|| {
                 let parts = [url.username(), url.password().unwrap_or_default()];
                 let written = parts.map(as_written).join(":");
-                let decoded: Vec<u8> = percent_decode_str(&written).collect();
-                let written = Some(written).filter(|written| written.as_bytes() != decoded);
-                UrlCredentials(decoded, written)
+                UrlCredentials(percent_decode_str(&written).collect())
             }),
         })
     }

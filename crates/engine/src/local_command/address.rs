@@ -18,10 +18,6 @@ pub struct NodeAddress {
     pub http: SocketAddr,
     /// The gRPC port.
     pub grpc_port: u16,
-    /// Whether the node executes [`LocalCommand::PasswordHash`](super::LocalCommand::PasswordHash). Versions before 0.8
-    /// never respond to it.
-    #[serde(default)]
-    pub reports_password_hashes: bool,
     /// ID of the process that wrote the file. The file may be stale, because older server versions do not
     /// update it.
     pid: u32,
@@ -45,12 +41,7 @@ impl NodeAddress {
     /// The directory is not writable.
     pub fn store(directory: &Path, http: SocketAddr, grpc_port: u16) -> io::Result<()> {
         let pid = std::process::id();
-        let address = NodeAddress {
-            http,
-            grpc_port,
-            reports_password_hashes: true,
-            pid,
-        };
+        let address = NodeAddress { http, grpc_port, pid };
         fs::write(directory.join(ADDRESS_FILE_NAME), serde_json::to_vec(&address)?)
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::atomic_changes::ChangeJson;
+use super::change_json::ChangeJson;
 use crate::handler_output::HandlerOutput;
 use crate::routes::{Call, Route, route_table};
 use domain::model::NamespaceId;

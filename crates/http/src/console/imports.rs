@@ -172,9 +172,7 @@ fn parse_import_source(call: &Call<'_>) -> Result<ImportSource> {
     let password = call.params.get("remotePassword").unwrap_or_default().to_owned();
     let source = match (given("remoteToken"), given("remoteUser")) {
         ("", "") => ImportSource::from_server(url, Credentials::None, kind),
-        ("", user) => {
-            ImportSource::from_server(url, Credentials::Password(user.to_owned(), vec![password]), kind)
-        }
+        ("", user) => ImportSource::from_server(url, Credentials::Password(user.to_owned(), password), kind),
         (token, _) if kind == SourceProduct::RNacos => {
             ImportSource::from_backup_endpoint(url, token.to_owned())
         }

@@ -22,7 +22,7 @@ pub(super) const REQUEST_CONCURRENCY: usize = 16;
 pub(super) fn new_remote_client(task: &SyncTask, url: &str) -> Result<Client> {
     let login = match &*task.user {
         "" => Credentials::None,
-        user => Credentials::Password(user.to_owned(), vec![task.password.to_string()]),
+        user => Credentials::Password(user.to_owned(), task.password.to_string()),
     };
     let route = Route {
         limits: REQUEST_LIMITS,

@@ -371,14 +371,14 @@ impl ImportJob {
         let selected = Arc::clone(follow)
             .describe_base(named.clone(), !self.dry_run, false)
             .await?;
-                options.since = Some(selected.revision);
-                if let Some(notice) = selected.notice {
-                    self.progress.lock().batcher.report.add_skipped(SkippedItem {
-                        what: "sync base".to_owned(),
-                        why: notice,
-                        is_failure: false,
-                    });
-                }
+        options.since = Some(selected.revision);
+        if let Some(notice) = selected.notice {
+            self.progress.lock().batcher.report.add_skipped(SkippedItem {
+                what: "sync base".to_owned(),
+                why: notice,
+                is_failure: false,
+            });
+        }
         Ok(options)
     }
 

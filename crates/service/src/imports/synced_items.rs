@@ -50,16 +50,11 @@ impl Importer {
     /// Reads the bases of a batch; `None` if its source is not a registry.
     pub(super) async fn track(&self, items: &[Item], options: &ImportOptions) -> Result<Option<Tracking>> {
         let follow = &self.sync.follow;
-        let Some(mut named) = options
-            .registry
-            .clone()
-        else {
+        let Some(mut named) = options.registry.clone() else {
             return Ok(None);
         };
         // A caller that has not opened the base sends no revision.
-        if options.since.is_none()
-            && !follow.select_base(&named).await?.is_known()
-        {
+        if options.since.is_none() && !follow.select_base(&named).await?.is_known() {
             let md5s: std::collections::HashMap<_, _> = items.iter().filter_map(Item::config_md5).collect();
             let mut base = follow.load_last_synced_state().await?;
             base.retain(|it| matches!(&it.key, SyncKey::Config(key) if md5s.contains_key(key)));
@@ -110,8 +105,7 @@ impl Importer {
             }
             _ => false,
         };
-        sync_key(item)
-            .filter(|_| is_tracked)
+        sync_key(item).filter(|_| is_tracked)
     }
 
     pub(super) async fn import_tracked(

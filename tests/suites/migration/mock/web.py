@@ -26,7 +26,6 @@ ABSENT_IN_3 = (
     "GET /v3/console/rnacos/follow/site",
     "GET /v3/console/rnacos/namespaces/holdings",
     "GET /v3/console/rnacos/namespaces",
-    "POST /v3/admin/cs/config/batch",
     "POST /v3/admin/cs/config/rights",
     "POST /v3/admin/rnacos/releases",
 )

@@ -87,10 +87,7 @@ impl PublishPlan {
         };
         for (position, batch) in batches.iter().enumerate() {
             let is_only_batch = batches.len() == 1;
-            let mut released = match batch
-                .send(context, namespace, message, &options, is_only_batch)
-                .await
-            {
+            let mut released = match batch.send(context, namespace, message, &options).await {
                 Ok(Some(released)) => released,
                 Ok(None) if position == 0 => return Ok(None),
                 Ok(None) => {
@@ -134,7 +131,6 @@ impl ReleaseBatch<'_> {
         namespace: &str,
         message: &str,
         options: &ReleaseOptions,
-        is_only_batch: bool,
     ) -> client::Result<Option<ReleaseResult>> {
         let mut prepared: Vec<(&DesiredConfig, Option<Config>, Attributes)> = Vec::new();
         for (config, listed) in &self.published {
@@ -159,20 +155,10 @@ impl ReleaseBatch<'_> {
         let deleted =
             deleted.map(|config| ConfigChange::delete(&config.group, &config.data_id, config.md5()));
         let changes: Vec<_> = published.chain(deleted).collect();
-        let released = context
+        context
             .client
             .publish_release(namespace, &changes, message, options)
-            .await?;
-        if released.is_some() || *options != ReleaseOptions::default() || !is_only_batch || changes.len() < 2
-        {
-            return Ok(released);
-        }
-        // rnacos 0.3 has no release API, but can change several configs atomically.
-        let is_applied = context
-            .client
-            .change_atomically(namespace, &changes, message)
-            .await?;
-        Ok(is_applied.then(ReleaseResult::default))
+            .await
     }
 }
 

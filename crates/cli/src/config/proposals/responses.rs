@@ -1,7 +1,6 @@
-//! The server's descriptions of a proposal. Older servers omit some fields.
+//! The server's descriptions of a proposal.
 
 use serde::Deserialize;
-use serde_json::Value;
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -97,12 +96,7 @@ pub(super) struct ProposedContent {
     pub(super) earlier: Option<EarlierProposal>,
     pub(super) is_outdated: bool,
     pub(super) syntax_error: Option<String>,
-    pub(super) changed_attributes: Option<Vec<AttributeChange>>,
-    /// The proposed config type. It and `attributes` are printed only if `changed_attributes` is missing, as with
-    /// rnacos 0.3.
-    #[serde(rename = "type")]
-    pub(super) kind: Value,
-    pub(super) attributes: Value,
+    pub(super) changed_attributes: Vec<AttributeChange>,
 }
 
 /// A proposal for the same config that is scheduled to be published first.

@@ -131,14 +131,7 @@ fn render_change(config: &ChangedConfig, proposed: &ProposedContent, has_ended: 
 }
 
 fn render_attributes(proposed: &ProposedContent) -> String {
-    let Some(changes) = &proposed.changed_attributes else {
-        // rnacos 0.3 returns only the new attribute values.
-        return escape(&format!(
-            "type: {}; all other attributes: {}",
-            proposed.kind, proposed.attributes
-        )) + "\n";
-    };
-    let lines = changes.iter().map(|change| {
+    let lines = proposed.changed_attributes.iter().map(|change| {
         let live = escape(change.live.as_deref().unwrap_or_default());
         let proposed = escape(change.proposed.as_deref().unwrap_or_default());
         let share = PercentRule::parse(&proposed)

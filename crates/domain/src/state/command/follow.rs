@@ -292,10 +292,7 @@ mod tests {
             SyncEdit::SetPhase(SyncPhase::Dropping),
             SyncEdit::Confirm,
             SyncEdit::PutRecords(vec![
-                (
-                    config.clone(),
-                    Some(of_other_registry(agreed)),
-                ),
+                (config.clone(), Some(of_other_registry(agreed))),
                 (
                     SyncKey::Namespace(dev.clone()),
                     Some(of_other_registry(LastSyncedMd5Pair::NAMESPACE_EXISTS)),

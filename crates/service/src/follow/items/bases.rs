@@ -28,10 +28,7 @@ pub(crate) struct RegistryBaseStore {
 }
 
 impl RegistryBaseStore {
-    pub(crate) fn new(
-        follow: &Arc<RegistrySync>,
-        address: RegistryAddress,
-    ) -> Arc<RegistryBaseStore> {
+    pub(crate) fn new(follow: &Arc<RegistrySync>, address: RegistryAddress) -> Arc<RegistryBaseStore> {
         let registry = Mutex::new(KnownRegistry {
             id: address.id(),
             ..KnownRegistry::default()
@@ -65,10 +62,10 @@ impl RegistryBaseStore {
         mut visit: impl FnMut(SyncKey, KnownBases),
     ) -> std::result::Result<(), ReadError> {
         let state = &self.follow.state;
-            let selection = BaseSelection::new(&state.sync_registries()?, &self.address);
-            state.for_each_sync_base(ranges, |key, item_bases| visit(key, selection.bases(item_bases)))?;
-            // Read the registry again, so that `dropped_at` reflects any base that was removed during the scan.
-            *self.registry() = BaseSelection::new(&state.sync_registries()?, &self.address).registry;
+        let selection = BaseSelection::new(&state.sync_registries()?, &self.address);
+        state.for_each_sync_base(ranges, |key, item_bases| visit(key, selection.bases(item_bases)))?;
+        // Read the registry again, so that `dropped_at` reflects any base that was removed during the scan.
+        *self.registry() = BaseSelection::new(&state.sync_registries()?, &self.address).registry;
         Ok(())
     }
 

@@ -141,10 +141,7 @@ impl SyncWorker {
                     .await
                     .map(drop),
             };
-            if base.revision == 0
-                && (local || remote)
-                && existed_on_both_sides
-            {
+            if base.revision == 0 && (local || remote) && existed_on_both_sides {
                 shared.insert(id.as_str().to_owned());
             }
             failures.extend(

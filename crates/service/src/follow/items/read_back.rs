@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 
-use super::item_sync::INSTANCE_WRITE_CONCURRENCY;
 use super::bases::guarded_caller;
+use super::item_sync::INSTANCE_WRITE_CONCURRENCY;
 use crate::base::caller::Caller;
 use crate::follow::SyncKey;
 use crate::follow::error::{Result, isolate_item_failure};

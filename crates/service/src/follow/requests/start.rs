@@ -93,15 +93,15 @@ impl SyncDependencies {
                     self.follow.remove_bases(id, |key| is_ignored(key, &task)).await?;
                 }
                 self.follow.validate_task(&mut task, options, false).await?;
-                    let is_listed =
-                        |key: &SyncKey| matches!(key, SyncKey::Config(key) if configs.md5(key).is_some());
-                    let id = self.follow.open_base(&address, is_listed).await?.registry.id;
-                    if self.follow.state.sync_task().is_none() {
-                        self.follow.remove_bases(id, |key| is_ignored(key, &task)).await?;
-                        // Clear old conflicts, which earlier imports, exports and syncs have already reported.
-                        self.follow.dismiss_conflicts_of(&task).await?;
-                        task.bases = Vec::from_iter(planned.has_base.then_some(id));
-                    }
+                let is_listed =
+                    |key: &SyncKey| matches!(key, SyncKey::Config(key) if configs.md5(key).is_some());
+                let id = self.follow.open_base(&address, is_listed).await?.registry.id;
+                if self.follow.state.sync_task().is_none() {
+                    self.follow.remove_bases(id, |key| is_ignored(key, &task)).await?;
+                    // Clear old conflicts, which earlier imports, exports and syncs have already reported.
+                    self.follow.dismiss_conflicts_of(&task).await?;
+                    task.bases = Vec::from_iter(planned.has_base.then_some(id));
+                }
             }
             self.follow.apply_sync_edit(SyncEdit::Begin(task), caller).await
         })
@@ -142,9 +142,8 @@ impl RegistrySync {
         let is_restored = owner == MarkerOwner::Missing && !options.ignores_base;
         // A backup taken during the sync contains the marker, so its restore cannot be detected. The operator declares
         // such a restore with `--take-over`.
-        let is_declared_restored = owner == MarkerOwner::ThisCluster
-            && options.take_over
-            && !options.ignores_base;
+        let is_declared_restored =
+            owner == MarkerOwner::ThisCluster && options.take_over && !options.ignores_base;
         Ok(is_restored || is_declared_restored)
     }
 
@@ -166,8 +165,7 @@ impl RegistrySync {
             if running_task.redacted_url() == *task.url {
                 task.url.clone_from(&running_task.url);
             }
-            let replacement_check =
-                running_task.check_replacement(task, true);
+            let replacement_check = running_task.check_replacement(task, true);
             replacement_check.map_err(|rejection| Error::Invalid(rejection.to_string()))?;
             if is_dry_run {
                 task.bases.clone_from(&running_task.bases);

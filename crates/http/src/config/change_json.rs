@@ -1,15 +1,11 @@
-//! Publishes and removes several configs atomically.
+//! One config change in the body of a release or proposal.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-use crate::handler_output::HandlerOutput;
-use crate::request_names;
-use crate::routes::{Call, Route, route_table};
 use domain::config::batch::BatchStepPrecondition;
 use domain::config::{VersionSelector, label_expression};
 use domain::model::{ConfigKey, Md5, SecretPins};
@@ -17,12 +13,6 @@ use engine::error::{Error, Result};
 use rnacos_service::Caller;
 use rnacos_service::config::{Configs, NewGrayVersion, PublishRequest, RawConfigName};
 use rnacos_service::release::Release;
-
-#[rustfmt::skip]
-pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Post "/v3/admin/cs/config/batch"   Admin   Checked Leader  V3 change_atomically;
-    Post "/v3/console/cs/config/batch" Console Checked Leader  V3 change_atomically;
-};
 
 /// One config change in an atomic batch, with the same field names as a publish request.
 #[derive(Debug, Default, Deserialize, schemars::JsonSchema)]
@@ -157,30 +147,4 @@ fn is_misspelled_content_field(name: &str) -> bool {
     let name = name.to_lowercase();
     (name.len() < 16 && strsim::damerau_levenshtein(&name, "content") <= 2)
         || ["text", "value", "body"].contains(&&*name)
-}
-
-/// Applies config changes atomically. `changes` is a JSON list of [`ChangeJson`], `changeMessage` the reason
-/// for all of them.
-fn change_atomically(mut call: Call<'_>) -> Result<HandlerOutput> {
-    let changes = call.params.take("changes").filter(|text| !text.trim().is_empty());
-    let changes: Vec<ChangeJson> = serde_json::from_str(&changes.ok_or(Error::missing_parameter("changes"))?)
-        .map_err(|error| Error::Invalid(format!("changes must be a JSON array of changes: {error}")))?;
-    let mut caller = call.caller_for_immediate_publish()?;
-    let configs = &call.services.configs;
-    let namespace = request_names::raw_config_name(&call.params).namespace;
-    let message = call
-        .params
-        .first_present(&["message", "publishMessage", "changeMessage"]);
-    message
-        .unwrap_or_default()
-        .clone_into(&mut caller.release_options.reason);
-    let mut release = Release::default();
-    for change in &changes {
-        change.add_to_release(&mut release, configs, namespace, &caller)?;
-    }
-    let releases = Arc::clone(&configs.releases);
-    call.await_and_reply_success(
-        async move { releases.execute(&caller, release).await.map(drop) },
-        true,
-    )
 }
