@@ -63,7 +63,6 @@ pub(crate) enum RecoverCommand {
         yes: bool,
     },
     /// Restore a quarantined log and state from the aside/ directory.
-    #[command(alias = "put-back")]
     Unquarantine {
         /// Names of the log and state directories in the quarantine directory aside/, such as 000001-wal. Defaults to
         /// the newest log and the newest state.

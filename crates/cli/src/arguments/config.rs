@@ -216,7 +216,6 @@ pub(crate) enum ConfigCommand {
         server: ConnectionArgs,
     },
     /// List the configs that differ between namespaces, such as test and production.
-    #[command(alias = "stages")]
     Compare {
         /// IDs of the namespaces.
         #[arg(required = true, num_args = 2.., value_name = "NAMESPACE")]

@@ -17,7 +17,6 @@ pub(crate) enum FollowCommand {
         #[arg(
             short,
             long,
-            alias = "namespace",
             value_name = "IDS",
             default_value = "",
             hide_default_value = true
@@ -49,7 +48,7 @@ pub(crate) enum FollowCommand {
         #[command(flatten)]
         remote: RemoteRegistryArgs,
         /// Namespaces to replicate, separated by commas.
-        #[arg(short, long, alias = "namespace", value_name = "IDS")]
+        #[arg(short, long, value_name = "IDS")]
         namespaces: String,
         #[command(flatten)]
         server: ConnectionArgs,

@@ -126,7 +126,6 @@ pub(crate) enum MachineCommand {
         server: ConnectionArgs,
     },
     /// Take all instances of a machine offline. They remain registered, but receive no traffic.
-    #[command(alias = "take-out")]
     Offline {
         /// IP address of the machine, or IP:PORT of an instance.
         address: String,
@@ -140,7 +139,6 @@ pub(crate) enum MachineCommand {
         server: ConnectionArgs,
     },
     /// Bring all instances of a machine back online.
-    #[command(alias = "put-back")]
     Online {
         /// IP address of the machine, or IP:PORT of an instance.
         address: String,

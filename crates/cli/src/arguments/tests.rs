@@ -249,14 +249,7 @@ fn synonyms_and_old_names_select_same_command() {
             );
         }
     }
-    for (group, alias, name) in [
-        ("config", "list", "ls"),
-        ("user", "rm", "delete"),
-        ("machine", "take-out", "offline"),
-        ("machine", "put-back", "online"),
-        ("recover", "put-back", "unquarantine"),
-        ("config", "stages", "compare"),
-    ] {
+    for (group, alias, name) in [("config", "list", "ls"), ("user", "rm", "delete")] {
         assert!(help_output(&[group, alias, "-h"]).contains(&format!("Usage: rnacos {group} {name}")));
     }
 }

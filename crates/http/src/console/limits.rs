@@ -59,8 +59,7 @@ fn add(call: Call<'_>) -> Result<HandlerOutput> {
         requests: figure("requests")?,
         writes: figure("writes")?,
         connections: figure("connections")?,
-        // Also accept `observes`, the field name in the list response, because a script may send it back.
-        observes: (call.params.flag("observe")?.or(call.params.flag("observes")?)).unwrap_or(false),
+        observes: call.params.flag("observe")?.unwrap_or(false),
         until_ms: seconds.map(|seconds| clock::wall_ms() + i64::from(seconds) * 1_000),
     };
     let services = Arc::clone(call.services);

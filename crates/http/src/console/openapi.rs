@@ -103,8 +103,6 @@ const SYNC_PARAMETERS: &[Parameter] = parameters! {
     Optional "ignoreBase": bool, "Ignores the last-synced state, which is used to detect which registry changed an \
         item.";
     Optional "sameAs": String, "Another address of the same registry, whose sync base is used.";
-    Hidden "username": String, "Alias of `remoteUser`, for compatibility with version 0.3.";
-    Hidden "password": String, "Alias of `remotePassword`, for compatibility with version 0.3.";
 };
 
 #[rustfmt::skip]
@@ -330,7 +328,6 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
         Optional "connections": u32, "Maximum number of connections.";
         Optional "observe": bool, "Only counts violations, without enforcing the limit.";
         Optional "seconds": u32, "Number of seconds until the client limit expires.";
-        Hidden "observes": bool, "An alias of `observe`.";
     } => v3_json::<CreatedLimitJson>();
 
     /// Removes a client rate or connection limit.

@@ -154,8 +154,7 @@ fn start_sync(call: Call<'_>) -> Result<HandlerOutput> {
 /// `decrypt`; `configs` (`theirs` or `ours`: the side that wins); comma-separated `namespaces`; `takeOver`
 /// (replace another cluster that is syncing with the registry); `ignoreBase` (ignore the state recorded by
 /// earlier imports, exports and syncs); `readOnly` (the remote registry is another rnacos cluster, and this
-/// cluster gets read-only replicas of the namespaces). `username` and `password` (version 0.3) are aliases
-/// for the remote credentials, and are also used to authenticate the request.
+/// cluster gets read-only replicas of the namespaces).
 fn parse_sync_task(call: &Call<'_>) -> Result<(SyncTask, SyncOptions)> {
     let given = |name| call.params.get(name).map(str::trim).unwrap_or_default();
     let url = given("url");
@@ -171,16 +170,10 @@ fn parse_sync_task(call: &Call<'_>) -> Result<(SyncTask, SyncOptions)> {
         }
     };
     let namespaces = given("namespaces").split(',').map(str::trim);
-    let either = |name, older| {
-        call.params
-            .get(name)
-            .or(call.params.get(older))
-            .unwrap_or_default()
-    };
     let task = SyncTask {
         url: url.into(),
-        user: either("remoteUser", "username").trim().into(),
-        password: either("remotePassword", "password").into(),
+        user: given("remoteUser").into(),
+        password: call.params.get("remotePassword").unwrap_or_default().into(),
         decrypts: call.params.flag("decrypt")?.unwrap_or(false),
         conflict_winner,
         namespaces: namespaces
