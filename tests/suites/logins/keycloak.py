@@ -145,7 +145,7 @@ def through_proxy(web: Web, binary: Path, folder: Path, manual: dict[str, str]) 
     # The proxy has ended.
     for settings, expected in (
         (strict, "silent"),
-        (proxied, "in"),
+        (proxied, "silent"),
         (proxied | {"RNACOS_NO_PROXY": "example.com"}, "in"),
     ):
         with Node(binary, folder, settings) as node:

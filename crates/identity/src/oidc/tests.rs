@@ -428,7 +428,7 @@ async fn wrong_client_secret_is_not_user_error() {
 }
 
 #[tokio::test]
-async fn proxy_is_used_unless_failing_or_bypassed() {
+async fn proxy_is_used_unless_bypassed() {
     let provider = MockOidcProvider::start().await;
     // A second mock provider acts as the proxy, which receives absolute URLs as paths.
     let proxy = MockOidcProvider::start().await;
@@ -449,9 +449,29 @@ async fn proxy_is_used_unless_failing_or_bypassed() {
     assert_eq!(is_proxied(Some("other.example")).await, Ok(true));
     assert_eq!(is_proxied(Some("127.0.0.0/8")).await, Ok(false));
     proxy.override_response(&path, 502, json!({}));
-    assert_eq!(is_proxied(None).await, Ok(false));
-    assert_eq!(
-        is_proxied(Some("other.example")).await,
-        Err(OidcError::Unavailable)
+    assert_eq!(is_proxied(None).await, Err(OidcError::Unavailable));
+    assert_eq!(is_proxied(Some("127.0.0.0/8")).await, Ok(false));
+}
+
+#[tokio::test]
+async fn error_of_failing_proxy_names_it_and_the_bypass() {
+    let provider = MockOidcProvider::start().await;
+    let proxy = MockOidcProvider::start().await;
+    let url = format!("{}/.well-known/openid-configuration", provider.issuer());
+    proxy.override_response(&url, 502, json!({}));
+    let proxy_url = proxy.issuer().replace("://", "://ann:hidden@");
+    let settings = Settings::with(&[("RNACOS_HTTP_PROXY", &proxy_url)]).expect("settings");
+    let transport = super::transport::Transport::new(None, settings.operation.proxy());
+
+    let request = http::Request::get("/.well-known/openid-configuration");
+    let response = transport.send(&url, request, bytes::Bytes::new()).await;
+
+    let error = response.expect_err("the proxy fails");
+    let proxy_address = proxy.issuer().split('/').nth(2).expect("an authority");
+    assert!(
+        error.contains(&format!("proxy {proxy_address} failed: HTTP 502")),
+        "{error}"
     );
+    assert!(error.contains("RNACOS_NO_PROXY"), "{error}");
+    assert!(!error.contains("hidden"), "{error}");
 }

@@ -1,19 +1,16 @@
 //! Sends requests to an identity provider, directly or through the proxy.
-//!
-//! A proxy that was configured for webhooks may not reach an internal provider. So unless the settings list the hosts
-//! that bypass the proxy, both routes are tried: the proxy first, and afterwards the route that worked last.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use http::header::{ACCEPT, HOST, USER_AGENT};
-use http::{Request, Uri};
+use http::header::{ACCEPT, AUTHORIZATION, HOST, USER_AGENT};
+use http::{Method, Request, Uri};
 use tokio::time::timeout;
 
 use super::provider::{ProviderResult, sanitize_for_log};
 use client::http::{HttpClient, Limits, Route, Tls, Url};
+use domain::model::address::join_host_port;
 use engine::settings::Proxy;
 
 /// Timeout for a request, including the entire response.
@@ -31,17 +28,11 @@ const PROVIDER_REQUEST_LIMITS: Limits = Limits {
 pub(super) struct Transport {
     tls: Option<Tls>,
     proxy: Option<Proxy>,
-    /// Whether the provider last responded directly, rather than through the proxy.
-    prefers_direct: AtomicBool,
 }
 
 impl Transport {
     pub(super) fn new(tls: Option<Tls>, proxy: Option<Proxy>) -> Transport {
-        Transport {
-            tls,
-            proxy,
-            prefers_direct: AtomicBool::new(false),
-        }
+        Transport { tls, proxy }
     }
 
     /// Returns the status and body of the response.
@@ -58,67 +49,46 @@ impl Transport {
                 .header(USER_AGENT, "rnacos")
                 .body(body);
             let request = request.map_err(|error| format!("{url}: {error}"))?;
-            let mut failures = Vec::new();
-            let mut doubtful = None;
-            for route in self.routes(url)? {
-                let is_direct = route.proxy.is_none();
-                let is_tls = route.url.is_tls;
-                match send_on_route(route, request.clone()).await {
-                    // Without a CONNECT tunnel, these status codes may come from the proxy itself.
-                    Ok(response @ (403 | 407 | 500.., _)) if !is_direct && !is_tls => {
-                        doubtful = Some(response)
-                    }
-                    Ok(response) => {
-                        self.record_working_route(is_direct);
-                        return Ok(response);
-                    }
-                    Err(reason) => failures.push(reason),
-                }
-            }
-            doubtful.ok_or_else(|| format!("{url}: {}", failures.join("; ")))
+
+            let route = self.route(url)?;
+            let has_tunnel = route.url.is_tls;
+            let Some(proxy) = route
+                .proxy
+                .as_ref()
+                .map(|proxy| join_host_port(&proxy.host, proxy.port))
+            else {
+                let response = send_on_route(route, request).await;
+                return response.map_err(|reason| format!("{url}: {reason}"));
+            };
+
+            // A provider can deny a token or a client secret, but its discovery document and keys are public.
+            let is_public = request.method() == Method::GET && !request.headers().contains_key(AUTHORIZATION);
+            let reason = match send_on_route(route, request).await {
+                // Without a CONNECT tunnel, these status codes may come from the proxy itself.
+                Ok((status @ (407 | 500..), _)) if !has_tunnel => format!("HTTP {status}"),
+                Ok((403, _)) if !has_tunnel && is_public => "HTTP 403".to_owned(),
+                Ok(response) => return Ok(response),
+                Err(reason) => reason,
+            };
+            Err(format!(
+                "{url}: the request through the proxy {proxy} failed: {reason}; to bypass the proxy, add the host of \
+                 the identity provider to RNACOS_NO_PROXY"
+            ))
         })
     }
 
-    /// The routes to a URL (direct or through the proxy), in the order in which they are tried.
-    fn routes(&self, url: &str) -> ProviderResult<Vec<Route>> {
-        let direct = Route {
+    /// The route to a URL: through the proxy, unless there is none or the host bypasses it.
+    fn route(&self, url: &str) -> ProviderResult<Route> {
+        let origin = url_origin(url)?;
+        let proxy = self.proxy.as_ref();
+        let proxy_url = proxy.and_then(|proxy| proxy.url_for_host(&origin.host, origin.port));
+        let proxy = proxy_url.map(Url::parse).transpose();
+        Ok(Route {
+            proxy: proxy.map_err(|error| format!("RNACOS_HTTP_PROXY: {error}"))?,
             tls: self.tls.clone(),
             limits: PROVIDER_REQUEST_LIMITS,
-            ..Route::direct(url_origin(url)?)
-        };
-        let proxy = self.proxy.as_ref();
-        let Some(proxy) = proxy.and_then(|proxy| proxy.url_for_host(&direct.url.host, direct.url.port))
-        else {
-            return Ok(vec![direct]);
-        };
-        let proxied = Route {
-            proxy: Some(Url::parse(proxy).map_err(|error| format!("RNACOS_HTTP_PROXY: {error}"))?),
-            ..direct.clone()
-        };
-        Ok(
-            match (
-                self.tries_direct_and_proxy(),
-                self.prefers_direct.load(Ordering::Relaxed),
-            ) {
-                (false, _) => vec![proxied],
-                (true, false) => vec![proxied, direct],
-                (true, true) => vec![direct, proxied],
-            },
-        )
-    }
-
-    fn tries_direct_and_proxy(&self) -> bool {
-        self.proxy.as_ref().is_some_and(|proxy| proxy.direct.is_none())
-    }
-
-    fn record_working_route(&self, is_direct: bool) {
-        let was_direct = self.prefers_direct.swap(is_direct, Ordering::Relaxed);
-        if self.tries_direct_and_proxy() && is_direct && !was_direct {
-            tracing::warn!(
-                "identity provider is reachable directly but not through RNACOS_HTTP_PROXY; add its host to \
-                 RNACOS_NO_PROXY"
-            );
-        }
+            ..Route::direct(origin)
+        })
     }
 }
 
