@@ -108,7 +108,12 @@ fn released_metrics_still_exist() {
 }
 
 /// Routes whose HTTP status was wrong in a released version, with the correct status and the reason.
-const CORRECTED_ROUTE_STATUSES: [(&str, &str, u64); 0] = [];
+const CORRECTED_ROUTE_STATUSES: [(&str, &str, u64); 4] = [
+    ("POST", "/v3/admin/cs/config/batch", 405),
+    ("POST", "/v3/console/cs/config/batch", 404),
+    ("POST", "/v3/console/rnacos/follow/base", 405),
+    ("PUT", "/v3/console/rnacos/follow/base", 405),
+];
 
 /// Requests each route without parameters on an otherwise empty server, and compares the status.
 fn assert_route_statuses(surface: &Value) {

@@ -69,7 +69,6 @@ async fn create_backup(command: &BackupCommand, file: &Path, settings: &Settings
     let is_included = |is_left_out: bool| if is_left_out { "false" } else { "true" };
     let params = [
         ("users", is_included(command.without_users)),
-        // rnacos 0.3 includes some secrets in the backup unless both `users` and `secrets` are sent.
         ("secrets", is_included(is_for_others)),
     ];
     if file.as_os_str() == "-" {

@@ -5,7 +5,7 @@ mod resolve;
 mod status;
 
 use http::Method;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use self::preview::Preview;
 use self::status::Status;

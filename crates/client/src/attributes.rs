@@ -117,7 +117,7 @@ impl Attributes {
         }
     }
 
-    /// Reads the attributes of a config history entry. Nacos and older versions of this server have some of
+    /// Reads the attributes of a config history entry. Nacos and old entries of rnacos have some of
     /// them only in `extInfo`, or not at all.
     pub(super) fn from_history_row(row: &Value) -> Attributes {
         let more =

@@ -14,9 +14,6 @@ const PAGE_SIZE: usize = 1_000;
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Comparison {
-    /// Number of configs in the comparison state `unknown`.
-    #[serde(rename = "unknown")]
-    unknown_count: u64,
     configs: ConfigPage,
 }
 

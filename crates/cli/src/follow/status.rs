@@ -17,7 +17,7 @@ pub(super) struct Status {
     is_read_only: bool,
     is_restored: bool,
     is_stale: bool,
-    has_base: Option<bool>,
+    has_base: bool,
     lag_ms: Option<u64>,
     configs: u64,
     /// Number of local mirrors of remote instances.
@@ -215,10 +215,10 @@ impl Status {
         lines.add_each("excluded from sync", &self.left_out);
 
         // Without a sync base, it is only known that the two registries differed when the sync started.
-        let conflict = if self.has_base == Some(false) {
-            "conflict (different before the sync started, or changed on both sides)"
-        } else {
+        let conflict = if self.has_base {
             "conflict (changed on both sides)"
+        } else {
+            "conflict (different before the sync started, or changed on both sides)"
         };
         for instance in &self.instance_conflicts {
             lines.add(conflict, format!("instance {instance}"));
