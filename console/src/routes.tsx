@@ -2,7 +2,6 @@
 
 import { Suspense, useEffect, useState } from 'react';
 import { Navigate, matchPath, useLocation, useRoutes } from 'react-router';
-import { OLD_PATHS, currentPathOf } from './lib/navigation/legacyPaths';
 import { type LazyComponent, lazyComponent } from './lib/browser/lazyImport';
 
 const PAGES: Record<string, LazyComponent> = {
@@ -30,11 +29,8 @@ const PAGES: Record<string, LazyComponent> = {
   settings: lazyComponent(() => import('./pages/userSettings'), 'Settings'),
 };
 
-const Moved = ({ from }: { from: string }) => <Navigate to={currentPathOf(from, useLocation().search)} replace />;
-
 const ROUTES = [
   ...Object.entries(PAGES).map(([path, Page]) => ({ path: `/${path}`, element: <Page /> })),
-  ...OLD_PATHS.map(path => ({ path: `/${path}`, element: <Moved from={path} /> })),
   { path: '*', element: <Navigate to="/" replace /> },
 ];
 

@@ -53,7 +53,6 @@ const PAGES = [
   'clients',
   'clients/busiest',
   'namespaces',
-  'namespaces/compare',
   'access',
   'access/roles',
   'activity',

@@ -13,7 +13,7 @@ export interface Member {
   featureLevel: number;
   freeBytes: number;
   space: string;
-  /** Null for nodes before version 0.5. */
+  /** Null if the node is unreachable. */
   replicaState: 'starting' | 'current' | 'lagging' | 'isolated' | null;
   storedBytes: number;
   memoryBytes: number;
@@ -21,10 +21,10 @@ export interface Member {
   load: number;
   uptimeS: number;
   notices: string[];
-  /** Usage of each capacity limit. Empty if the node is unreachable or runs an older version. */
+  /** Usage of each capacity limit. Empty if the node is unreachable. */
   shares: { of: string; used: number; max: number }[];
-  /** Periods in which the serving node could not reach this member, oldest first. Not reported by version 0.3. */
-  silences?: NodeOutage[];
+  /** Periods in which the serving node could not reach this member, oldest first. */
+  silences: NodeOutage[];
 }
 
 export interface NodeOutage {

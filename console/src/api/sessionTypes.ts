@@ -11,8 +11,6 @@ export interface Session {
   permissions?: Permission[];
   /** Which health checks this node makes of persistent instances. */
   healthChecks?: 'off' | 'tcp' | 'all';
-  /** Whether deleting a label of an instance restores the registered value. */
-  restoresLabels?: boolean;
   needsLogin: boolean;
   needsSetup: boolean;
   loginsRequired: boolean;

@@ -169,8 +169,7 @@ const INSTANCE_BYTES = 600;
 /** How much of each limit the nodes use. */
 function Capacity({ members }: { members: Member[] }) {
   const { t } = useTranslation();
-  // Behind a proxy, the response may come from an older node that omits this field.
-  const reporting = members.filter(one => one.shares?.length > 0);
+  const reporting = members.filter(one => one.shares.length > 0);
   if (reporting.length === 0) return null;
   const limits: [of: string, name: string][] = [
     ['memory', t('Memory')],
@@ -261,8 +260,7 @@ export interface Point {
   http: number;
   grpc: number;
   pushes: number;
-  /** Not reported by older nodes. */
-  errors?: number;
+  errors: number;
   changes: number;
   cpu: number;
   clients: number;

@@ -13,7 +13,7 @@ import {
   matcherFor,
   summarizeAddresses,
 } from '../lib/services/instanceOverrides';
-import { useRefresh, useRights, useSession } from '../session';
+import { useRefresh, useRights } from '../session';
 import { useBackgroundAction } from '../ui/backgroundAction';
 import { Columns } from '../ui/tableColumns';
 import { MaskedValue } from '../ui/maskedText';
@@ -402,7 +402,6 @@ function EditInstance({
 }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
-  const { restoresLabels = false } = useSession();
   return (
     <FormDialog
       title={withPort(instance)}
@@ -411,12 +410,7 @@ function EditInstance({
       onDo={async form => {
         const weight = Number(form.get('weight'));
         const metadata = metadataOf(form, instance.metadata, now.metadata);
-        await overrideInstance(
-          service,
-          now,
-          { weight: weight === instance.weight ? undefined : weight, metadata },
-          restoresLabels,
-        );
+        await overrideInstance(service, now, { weight: weight === instance.weight ? undefined : weight, metadata });
         await refresh();
       }}
     >

@@ -9,7 +9,6 @@ import {
   goOn,
   isAccessible,
   login,
-  makeNode,
   openPage,
   published,
   releaseAtOnce,
@@ -210,35 +209,6 @@ releasing('an undo after a concurrent publish shows that version and links to th
   assert.equal(await at.server.read('overtaken.txt'), 'theirs');
   assert.deepEqual(wrong, []);
 });
-
-for (const level of ['3', '2']) {
-  test(`at feature level ${level}, a release has no ID and is reverted by publishing the previous content`, async t => {
-    const server = await makeNode(at.folder, { RNACOS_INIT_ADMIN_PASSWORD: PASSWORD, RNACOS_FEATURE_LEVEL_MAX: level });
-    t.after(() => server.end('SIGKILL'));
-    await server.start();
-    await until(
-      'the administrator can log in',
-      async () =>
-        (await server.call('POST', '/nacos/v1/auth/login', { username: 'nacos', password: PASSWORD })).status === 200,
-    );
-    await server.publish('older.txt', 'first', { desc: 'about' });
-    const { page, context, wrong } = await visit({ browser: at.browser, server }, configPage('older.txt'));
-    await typeAtEnd(page, 'older.txt', ' and second');
-    await page.getByLabel('Config description').fill('other');
-    await published(page);
-    assert.equal(await server.read('older.txt'), 'first and second');
-    await page.getByRole('button', { name: 'Undo' }).click();
-    await page.getByText('Reverted to the previous version.').waitFor();
-    const found = await server.ask('GET', '/v3/admin/cs/config', {
-      namespaceId: 'public',
-      groupName: 'DEFAULT_GROUP',
-      dataId: 'older.txt',
-    });
-    assert.deepEqual([found.content, found.desc], ['first', 'about']);
-    assert.deepEqual(wrong, []);
-    await context.close();
-  });
-}
 
 test('Tab skips the editor until the user types, and then indents', async () => {
   await at.server.publish('tab.yaml', 'a: 1', { type: 'yaml' });

@@ -186,7 +186,7 @@ releasing('a promotion can be reverted', async () => {
   for (const name of ['rate', 'fresh']) await at.server.publish(name, `${name}: 20`, { groupName: 'release' });
   await at.server.publish('rate', 'rate: 10', { groupName: 'release', namespaceId: 'stage', desc: 'of the stage' });
   const texts = () => Promise.all(['rate', 'fresh'].map(name => at.server.read(name, 'release', 'stage')));
-  const { page, wrong } = await visit(at, 'namespaces/compare?from=public&to=stage');
+  const { page, wrong } = await visit(at, 'configs/stages?stages=public,stage');
   await page.getByText('Promotion copies content from public to Stage.').waitFor();
   await page.getByRole('button', { name: 'rate', exact: true }).click();
   await page.getByLabel('Stage now').getByText('rate: 10').waitFor();

@@ -80,7 +80,7 @@ test('markup is escaped in namespaces', async () => {
   await at.server.publish('only-there', ALL, { namespaceId: 'odd' });
   await isShown('namespaces', [name, about]);
   await isShown('namespaces', [`Delete ${name}?`], opening('Delete…'));
-  await isShown('namespaces/compare?from=odd&to=public', ['only-there', MARKUP], page =>
+  await isShown('configs/stages?stages=odd,public', ['only-there', MARKUP], page =>
     page.getByRole('button', { name: 'only-there' }).click(),
   );
   await isShown('configs?namespaceId=odd', ['only-there']);

@@ -89,7 +89,6 @@ const PAGES = [
   'clients',
   'ai',
   'namespaces',
-  'namespaces/compare',
   'access',
   'access/roles',
   'activity',

@@ -1,4 +1,4 @@
-// The menu, what the overview tells unasked, and the addresses that pages had in earlier versions.
+// The menu, what the overview tells unasked, and the addresses of the pages.
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
@@ -103,29 +103,15 @@ test('an administrator sees twelve menu entries, with other pages as tabs', asyn
   assert.deepEqual(wrong, []);
 });
 
-const HOUR = Date.UTC(2026, 0, 31, 21);
 const CONFIG = configPage('shop.yaml');
 const SERVICE = 'service/public/DEFAULT_GROUP/cart';
 
-/** An old address, the heading of its page, and the new address if that is another one. */
-const OLD = [
-  ['happened', 'Activity', 'activity?range=hour'],
-  [
-    `happened?range=night&part=shop&from=${HOUR}&to=${HOUR + 7}`,
-    'Activity',
-    `activity?range=night&part=shop&from=${HOUR}&to=${HOUR + 7}`,
-  ],
-  ['access/audit', 'Activity', 'activity'],
-  [
-    `access/audit?user=nacos&action=config.publish&below=9&from=${HOUR}&to=${HOUR + 60_000}&target=a%26b`,
-    'Activity',
-    `activity?user=nacos&action=config.publish&below=9&from=${HOUR}&to=${HOUR + 120_000}&part=a%26b`,
-  ],
-  ['access/logins', 'Activity', 'activity?kind=logins'],
-  ['access/permissions?role=readers', 'Access', 'access/roles?role=readers'],
+/** An address, the heading of its page, and the address that it redirects to, if any. */
+const ADDRESSES = [
+  ['activity?range=hour', 'Activity'],
+  ['activity?kind=logins', 'Activity'],
   ['access/effective?user=nacos&kind=config&name=shop.yaml', 'Effective permissions'],
   ['access/refused', 'Client authentication'],
-  ['namespaces/compare?from=public&to=test', 'Compare namespaces', /^configs\/stages\?.*public.*test/],
   ...['access?username=nac', 'access/roles?role=ADMIN', 'access/tokens'].map(path => [path, 'Access']),
   ['configs?name=shop&namespaceId=public', 'Configs'],
   ['configs/deleted', 'Deleted configs'],
@@ -146,23 +132,22 @@ const OLD = [
   ['settings', 'Settings'],
 ];
 
-test('old URLs redirect with their parameters', async () => {
+test('each URL opens its page, and keeps its parameters', async () => {
   await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'test', namespaceName: 'test' });
   await at.server.publish('shop.yaml', 'size: 2');
   await at.server.register('cart', '10.0.0.1');
   // The first one is opened as a bookmark is.
-  const { page, wrong } = await visit(at, OLD[0][0]);
+  const { page, wrong } = await visit(at, ADDRESSES[0][0]);
   const here = () => page.url().split('#/')[1];
-  for (const [old, name, now = old] of OLD) {
-    await go(page, old);
+  for (const [address, name, now = address] of ADDRESSES) {
+    await go(page, address);
     await until(
-      () => `${old} leads to ${now}, not to ${here()}`,
+      () => `${address} leads to ${now}, not to ${here()}`,
       () => (typeof now === 'string' ? here() === now : now.test(here())),
     );
     await page.getByRole('heading', { name, level: 1, exact: true }).waitFor();
   }
-  // "Back" does not end up at the old address, which would lead forward again.
-  await go(page, 'access/audit?target=shop');
+  await go(page, 'activity?part=shop');
   await until(
     'the search is filled in',
     async () => (await page.getByLabel('Name, address or reason').inputValue()) === 'shop',

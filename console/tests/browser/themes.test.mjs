@@ -27,7 +27,7 @@ for (const colorScheme of ['light', 'dark']) {
     await page.locator('.cm-searchMatch').first().waitFor();
     await check('editor');
 
-    await go(page, `namespaces/compare?from=public&to=look-${colorScheme}&show=DEFAULT_GROUP/shop.yaml`);
+    await go(page, `configs/stages?stages=public,look-${colorScheme}&name=shop.yaml&show=DEFAULT_GROUP/shop.yaml`);
     await areHalves(page);
     await check('compare');
 

@@ -29,8 +29,6 @@ export const syncMessages: Record<string, string> = {
   'namespace {} does not exist; `rnacos namespace ls` lists the IDs':
     '命名空间 {1} 不存在，可用 rnacos namespace ls 查看 ID',
   '{} is the display name of a namespace, not its ID; use {}': '{1} 是命名空间的名称而不是 ID，请使用 {2}',
-  'the request body is larger than {} bytes: send the entries in batches': '请求体超过 {1} 字节，请分批发送',
-  'invalid list of last-synced state entries: {}': '同步基线条目列表无效：{1}',
   'a namespace, group, Data ID, service, IP or cluster name is too long or contains a null character':
     '名称过长或包含空字符',
   'the item was changed only in the target since the last sync; use --ignore-base --policy overwrite to replace it':
@@ -46,7 +44,7 @@ export const syncMessages: Record<string, string> = {
   'consistency check failed: {}': '检查消费者得到的内容：{1}',
   'consistency check of {} failed: {}': '检查消费者得到的 {1}：{2}',
   'the parameter since must be a log index': '参数 since 必须是日志索引',
-  'the parameter {} contains an invalid registry ID': '参数 {1} 包含无效的注册中心 ID',
+  'the parameter resembles contains an invalid registry ID': '参数 resembles 包含无效的注册中心 ID',
   'invalid update of a sync base: {}': '同步基线的更新无效：{1}',
   'the parameter keep must be `ours` or `theirs`': '参数 keep 必须是 `ours` 或 `theirs`',
   'open the sync base first, and send at most {} items': '请先打开同步基线，且每次最多发送 {1} 项',

@@ -131,8 +131,8 @@ export const server: Record<string, string> = {
     '变更申请 {1} 会在更早的时间修改同一配置：本变更申请会替换其内容，如需保留它的修改，请一并包含。若它失败，本变更申请也可能失败',
   'proposals require a login: send this request to the corresponding path under /v3/console':
     '变更申请需要登录：请将请求发送到 /v3/console 下的对应路径',
-  'the approval rule for group {} applies only to configs. To include prompts and skills, set the rule again after the cluster reaches feature level 4':
-    '分组 {1} 的规则仅适用于配置。如需覆盖提示词和技能，请在集群达到功能级别 4 后重新设置',
+  'the approval rule for group {} applies only to configs. To include prompts and skills, set the rule again':
+    '分组 {1} 的规则仅适用于配置。如需覆盖提示词和技能，请重新设置此规则',
   'proposal {} is already scheduled to change this MCP server or agent: withdraw it, or wait until it is published':
     '变更申请 {1} 将定时修改该 MCP 服务器或智能体：请撤回它，或等它发布',
   'proposal {} is already scheduled to change this prompt or skill: withdraw it, or wait until it is published':
@@ -158,7 +158,6 @@ export const server: Record<string, string> = {
   'a proposal must contain either config changes or approval rules': '变更申请须包含配置变更或审批规则',
   "invalid action '{}': expected approve, reject, withdraw, comment, schedule or publish":
     '操作 {1} 不是 approve、reject、withdraw、comment、schedule 或 publish',
-  'changes must be a JSON array of changes: {}': 'changes 不是变更的 JSON 列表：{1}',
   'the request body must be a JSON array of items: {}': '请求内容不是条目的 JSON 列表：{1}',
   'variables must be a JSON array of variables: {}': 'variables 不是变量的 JSON 列表：{1}',
   '{} is not a valid MD5 hash': '{1} 不是有效的 MD5',

@@ -114,8 +114,6 @@ export const registry: Record<string, string> = {
     '其 Beta 版本已在来源中停止，但在此处仍在运行',
   'without its selector: {}': '不含其选择器：{1}',
   'skipped the settings of cluster {}: {}': '不含集群 {1} 的设置：{2}',
-  'the cluster is below feature level 4, so the service settings are removed after a minute without instances':
-    '功能级别低于 4 时，其设置会在没有实例一分钟后被删除',
   'Client authentication is enabled in the source but not in this cluster: set RNACOS_ENABLE_OPEN_API_AUTH=true on all nodes, or anyone can read and modify configs':
     '应用在那里必须登录，在此处则不需要：请在所有节点上设置 RNACOS_ENABLE_OPEN_API_AUTH=true，否则任何人都能读取和修改配置',
   'Health checks of persistent instances are disabled in this cluster: set RNACOS_NAMING_HEALTH_CHECKS=all on all nodes, or failed instances of these services remain marked as healthy':
@@ -147,7 +145,6 @@ export const registry: Record<string, string> = {
   'the namespace was created with its ID as its name: {}': '以 ID 作为名称：{1}',
   'the local copy differs: {}': '此处不同的部分：{1}',
   'the existing instance has a different weight, state or metadata': '此处的权重、状态或元数据不同',
-  'skipped the config history: importing it requires feature level 3': '不含历史，历史需要功能级别 3',
   'skipped the oldest history versions ({}): the history is too large': '不含最早的 {1} 个版本，它们过大',
   'kept the existing password because you are logged in as this user': '你自己的密码保持不变',
   'the local user has a different password; --policy overwrite replaces it': '此处的用户密码不同；选择覆盖会替换该密码',

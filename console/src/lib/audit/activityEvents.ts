@@ -144,7 +144,7 @@ async function silences({
   return members
     .filter(member => has(part, `node ${member.id}`, member.address))
     .flatMap(member =>
-      (member.silences ?? []).flatMap(silence => [
+      member.silences.flatMap(silence => [
         { atMs: silence.fromMs, member, silence, isBack: false },
         ...(silence.toMs ? [{ atMs: silence.toMs, member, silence, isBack: true }] : []),
       ]),

@@ -11,6 +11,7 @@ function nodeSince(startMs: number): NodeMetrics {
     http: 5,
     grpc: 0,
     pushes: 0,
+    errors: 0,
     changes: 0,
     cpu: 0,
     clients: 0,

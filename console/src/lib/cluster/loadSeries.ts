@@ -32,7 +32,7 @@ export function totalLoad(
   const slots = Math.min(SLOTS_MAX, Math.max(2, Math.floor(spanMs / REPORT_MS)));
   const slotMs = spanMs / slots;
   const average = (points: Point[]): number =>
-    total(points.flatMap(point => measures.map(measure => point[measure] ?? 0))) / points.length;
+    total(points.flatMap(point => measures.map(measure => point[measure]))) / points.length;
   return Array.from({ length: slots }, (_, slot) => {
     const middleMs = startMs + (slot + 0.5) * slotMs;
     const reports = nodes

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { msOf, partsOf, timeOf, wholeMinutes } from './dateInput';
+import { msOf, partsOf, timeOf } from './dateInput';
 
 test('a timestamp consists of a date and a 24-hour time', () => {
   const evening = new Date(2026, 0, 31, 21, 5).getTime();
@@ -17,11 +17,4 @@ test('common time formats are parsed', () => {
     undefined,
     undefined,
   ]);
-});
-
-test('a time range includes its last minute', () => {
-  const at = msOf('2026-01-31', '18:13');
-  expect(wholeMinutes(at, at)).toEqual({ fromMs: at, toMs: at + 60_000 });
-  expect(wholeMinutes(at + 40_000, at + 20_000)).toEqual({ fromMs: at, toMs: at + 60_000 });
-  expect(wholeMinutes(0, 0)).toEqual({ fromMs: undefined, toMs: undefined });
 });

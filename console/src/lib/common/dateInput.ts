@@ -1,7 +1,5 @@
 // Parses date and 24-hour time input. Native time fields show AM and PM in some locales.
 
-const MINUTE_MS = 60_000;
-
 const two = (value: number): string => String(value).padStart(2, '0');
 
 /** Date (`2026-01-31`) and time (`14:05`) in the browser's time zone; both empty without a timestamp. */
@@ -18,14 +16,6 @@ export function partsOf(ms: number | undefined): { day: string; time: string } {
 export function timeOf(text: string): string | undefined {
   const found = /^([01]?\d|2[0-3])(?::?([0-5]\d))?$/.exec(text.trim());
   return found ? `${found[1]!.padStart(2, '0')}:${found[2] ?? '00'}` : undefined;
-}
-
-/** From the start of the first minute to the end of the last one: `18:13` means the whole minute. */
-export function wholeMinutes(fromMs: number, toMs: number): { fromMs?: number; toMs?: number } {
-  return {
-    fromMs: fromMs ? Math.floor(fromMs / MINUTE_MS) * MINUTE_MS : undefined,
-    toMs: toMs ? (Math.floor(toMs / MINUTE_MS) + 1) * MINUTE_MS : undefined,
-  };
 }
 
 export const msOf = (day: string, time: string): number => new Date(`${day}T${time}`).getTime();

@@ -2,7 +2,7 @@
 
 import i18next from 'i18next';
 import type { Attributes, Config, ConfigName, GrayVersion } from '../../api/configTypes';
-import { type Params, ApiError, post, postJson, remove } from '../../api/requests';
+import { type Params, ApiError, postJson } from '../../api/requests';
 import { messageOf } from '../common/numberAndTimeFormat';
 import { attributesOf } from './attributes';
 import { type GrayKey, nameOf, fetchNewestVersion, ruleOf } from './publishedVersions';
@@ -19,7 +19,7 @@ export type ReleaseOptions = {
   force?: boolean;
 };
 
-/** The server's response to a release. Below feature level 4, a release has no ID. */
+/** The server's response to a release. */
 export interface Released {
   release?: number | null;
   proposal?: number | null;
@@ -231,9 +231,6 @@ export function inBatches(steps: readonly Step[]): Step[][] {
   return parts;
 }
 
-const isBelowLevel3 = (error: unknown): boolean =>
-  error instanceof ApiError && error.said.includes('together need feature level 3');
-
 /** A batch of a large release failed after earlier ones had been accepted. */
 export class PartialReleaseError extends Error {
   constructor(accepted: number, total: number, cause: unknown) {
@@ -248,14 +245,11 @@ export async function sendSteps(steps: readonly Step[], route: ReleaseOptions): 
   const all: Released = {};
   let accepted = 0;
   for (const changes of inBatches(steps)) {
-    const told = await postJson<Released>(RELEASES, {}, { ...route, changes, partOf: all.release ?? undefined })
-      .catch((error: unknown) => {
-        if (route.propose || !isBelowLevel3(error)) throw error;
-        return sendOneByOne(changes, route);
-      })
-      .catch((error: unknown) => {
+    const told = await postJson<Released>(RELEASES, {}, { ...route, changes, partOf: all.release ?? undefined }).catch(
+      (error: unknown) => {
         throw accepted > 0 ? new PartialReleaseError(accepted, steps.length, error) : error;
-      });
+      },
+    );
     if (!route.dryRun) accepted += changes.length;
     all.release ??= told.release;
     all.proposal ??= told.proposal;
@@ -264,31 +258,12 @@ export async function sendSteps(steps: readonly Step[], route: ReleaseOptions): 
   return all;
 }
 
-/** While a node of version 0.2 is in the cluster, there are only the routes of Nacos, and no rules. */
-async function sendOneByOne(steps: readonly Step[], { dryRun, reason }: ReleaseOptions): Promise<Released> {
-  for (const { md5, ...step } of dryRun ? [] : (steps as (Step & Params)[])) {
-    const path = step['grayName'] ? 'v3/console/cs/config/gray' : 'v3/console/cs/config';
-    // No content has the MD5 `none`, so only what does not exist is created.
-    await (step['content'] === undefined
-      ? remove(path, step)
-      : post(path, { ...step, copy: true, casMd5: md5 === '' ? 'none' : md5, changeMessage: reason }));
-  }
-  return {};
-}
-
 /** Maximum number of changes that are compared with the published version before they are proposed. */
 const COMPARED_MAX = 20;
 
 export async function sendChanges(changes: readonly Change[], route: ReleaseOptions): Promise<Released> {
   const named = changes.find(change => change.step);
-  if (named) {
-    return postJson<Released>(RELEASES, {}, { ...route, gray: { ...nameOf(named), ...named.step } }).catch(
-      (error: unknown) => {
-        if (route.propose || !isBelowLevel3(error)) throw error;
-        return sendOneByOne(changes.map(stepOf), route);
-      },
-    );
-  }
+  if (named) return postJson<Released>(RELEASES, {}, { ...route, gray: { ...nameOf(named), ...named.step } });
   if (route.propose && !route.dryRun) {
     // The server would open a proposal that is outdated from the start.
     const isOld = await Promise.all(
@@ -350,7 +325,7 @@ export async function undo({ release, changes = [] }: CompletedRelease, route: R
   return undone;
 }
 
-/** Without a release ID, republish the previous content. */
+/** Republishes the previous content, for a release whose ID was lost with its response. */
 async function publishEarlier(changes: readonly Change[], route: ReleaseOptions): Promise<Undone> {
   const back: Change[] = [];
   const listed: Undone['changes'] = [];

@@ -50,8 +50,8 @@ export interface Found {
   missing: number;
   /** Configs that differ, are missing somewhere, or both. */
   unequal: number;
-  /** Configs that the user may not read everywhere, and that are the same elsewhere. Nodes of version 0.3 do not count them. */
-  unknown?: number;
+  /** Configs that the user may not read everywhere, and that are the same elsewhere. */
+  unknown: number;
   configs: Page<Row>;
 }
 

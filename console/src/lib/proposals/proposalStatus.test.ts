@@ -71,6 +71,7 @@ test('an outdated proposal is rebased on the published version', () => {
     liveMd5: '5',
     base: 'a\nb\nc\n',
     attributes: { desc: 'x' },
+    changedAttributes: [],
     isOutdated: true,
   };
   const names = { mine: 'proposed', theirs: 'published' };

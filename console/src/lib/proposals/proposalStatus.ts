@@ -50,7 +50,7 @@ export interface Proposal {
   isOutdated: boolean;
   /** Whether this user may write all that it changes. */
   canPublish: boolean;
-  /** When this revision was made. Missing below feature level 4. */
+  /** When this revision was made. Missing in proposals that version 0.3 stored. */
   revisedMs?: number;
   /** Problems that block publishing. Only in the response for a single proposal. */
   warnings?: string[];
@@ -75,8 +75,8 @@ export interface ProposedText {
   /** The base content of an outdated proposal, if it is still in the history. */
   base: string | null;
   attributes: Params | null;
-  /** Changed attributes; an empty value means unset. Not sent by version 0.3. */
-  changedAttributes?: AttributeChange[];
+  /** Changed attributes; an empty value means unset. */
+  changedAttributes: AttributeChange[];
   isOutdated: boolean;
   /** The first one, also if the namespace checks nothing. */
   syntaxError?: string;

@@ -29,7 +29,7 @@ export function rebasedContent(
 const CONTENT_ATTRIBUTES = ['encryptedDataKey', 'secretVersions'];
 
 /** The attributes in which an outdated proposal differs from the published config. Either side may have changed them. */
-export function disputedAttributes({ isOutdated, live, changedAttributes = [] }: ProposedText): AttributeChange[] {
+export function disputedAttributes({ isOutdated, live, changedAttributes }: ProposedText): AttributeChange[] {
   if (!isOutdated || live === null) return [];
   return changedAttributes.filter(one => !CONTENT_ATTRIBUTES.includes(one.name));
 }
@@ -51,7 +51,7 @@ export function changesOf(
 ): Change[] {
   const all = configs.map(({ namespaceId, groupName, dataId, grayName }, at): Change => {
     const original = before[at]!;
-    const { content, type, live, liveMd5, attributes, changedAttributes = [] } = original;
+    const { content, type, live, liveMd5, attributes, changedAttributes } = original;
     const proposed = content === null ? {} : { ...attributes, type };
     const published = { ...proposed, ...publishedValues(changedAttributes) };
     const text = content === null ? null : withLineEndings(texts[at]!, content, live);

@@ -22,13 +22,10 @@ export async function overrideInstance(
   service: ServiceName,
   instance: Instance,
   { weight, metadata }: Change,
-  restoresLabels: boolean,
 ): Promise<void> {
   const address = { ip: instance.ip, port: instance.port, clusterName: instance.clusterName };
   const edited = Object.entries(metadata).filter(([name, value]) => instance.metadata[name] !== value);
   const deleted = Object.entries(instance.metadata).filter(([name]) => !Object.hasOwn(metadata, name));
-  const patch = (fields: { weight?: number; metadata?: string }): Promise<void> =>
-    put('v3/admin/ns/instance/partial', { ...service, ...address, ...fields });
   const changeLabels = async (send: typeof put, labels: [string, string][]): Promise<void> => {
     const params = {
       ...service,
@@ -39,11 +36,9 @@ export async function overrideInstance(
     if (updated.length === 0) throw new Error(i18next.t('The instance is no longer registered.'));
   };
 
-  // Below feature level 7, only replacing all metadata restores a registered value.
-  if (deleted.length > 0 && !restoresLabels) return patch({ weight, metadata: JSON.stringify(metadata) });
   if (edited.length > 0) await changeLabels(put, edited);
   if (deleted.length > 0) await changeLabels(remove, deleted);
-  if (weight !== undefined) await patch({ weight });
+  if (weight !== undefined) await put('v3/admin/ns/instance/partial', { ...service, ...address, weight });
 }
 
 /** An instance and its service, in one. */

@@ -32,7 +32,7 @@ export function useReplicaState(): (member: Member) => string {
 export function useUnreachableSince(): (member: Member) => string {
   const { t, i18n } = useTranslation();
   return member => {
-    const silence = member.silences?.find(one => one.toMs === null);
+    const silence = member.silences.find(one => one.toMs === null);
     if (!silence) return '';
     const time = formatTime(silence.fromMs, i18n.language);
     return silence.mayBeOlder

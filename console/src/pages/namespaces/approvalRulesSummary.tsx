@@ -162,7 +162,7 @@ export function Consequences({
       )}
       {/* The other server warnings are shown above, next to their rules. */}
       {warnings
-        .filter(one => one.includes('feature level'))
+        .filter(one => one.includes('applies only to configs'))
         .map(one => (
           <p key={one} className="warn">
             {sentence(localizeMessage(one))}

@@ -83,7 +83,7 @@ function attributesIn(
   { grayName }: Proposed,
   isPublished: boolean,
 ): AttributeChange[] {
-  // Only the new values are known of what is published, and to a node of version 0.3.
+  // Only the new values are known of what is published.
   const changed = isPublished ? undefined : changedAttributes;
   const isStated = (name: string): boolean =>
     name.startsWith('gray') ? grayName !== '' && !changed?.some(one => one.name === name) : !changed;

@@ -102,7 +102,7 @@ function OtherRules({ id, namespaceId, rules }: { id: number } & NonNullable<Pro
   );
 }
 
-/** The id of the release that a proposal has become, which the history has; `null` below feature level 4. */
+/** The id of the release that a proposal has become, which the history has; `null` if it has none. */
 async function releaseOf({ configs: [first], endedMs }: Proposal): Promise<number | null> {
   const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', {
     ...nameOf(first!),
@@ -120,7 +120,7 @@ function Published({ proposal, texts }: { proposal: Proposal; texts: ProposedTex
   const rights = useRights();
   const [first] = configs;
   const entry = first && entryOf(first);
-  // Below feature level 4, an ended proposal keeps no contents.
+  // A proposal that ended under version 0.3 has no contents.
   const isLive = (at: number): boolean => texts?.[at]?.liveMd5 === configs[at]!.newMd5;
   const stands = !entry && configs.some((_, at) => isLive(at));
   const targets = configs.filter((one, at) => isLive(at) && one.newMd5 !== '');

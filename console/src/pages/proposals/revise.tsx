@@ -24,7 +24,7 @@ const Editor = lazyComponent(() => import('../../ui/editor'), 'Editor');
 const EDITED_MAX = 20;
 
 /** Whether a change pins another version of a secret. The API for releases cannot select one. */
-const setsSecretValue = ({ changedAttributes = [] }: ProposedText): boolean =>
+const setsSecretValue = ({ changedAttributes }: ProposedText): boolean =>
   changedAttributes.some(
     ({ name, live, proposed }) =>
       name === 'secretVersions' && proposed.split(',').some(pin => pin.includes('=') && !live.split(',').includes(pin)),

@@ -114,7 +114,7 @@ impl RulesPreview {
             if rule.approvals > 0 && !rule.covers_resources && Kind::parse(group).is_some() {
                 let text = format!(
                     "the approval rule for group {group} applies only to configs. To include prompts and skills, set \
-                     the rule again after the cluster reaches feature level 4"
+                     the rule again"
                 );
                 preview.warnings.push(text);
             }
