@@ -231,3 +231,26 @@ fn is_route_unsupported(response: &HttpResponse) -> bool {
     ];
     rejected.contains(&response.status) || response.headers.contains_key(ALLOW)
 }
+
+#[cfg(test)]
+mod tests {
+    use domain::model::{REASON_HEADER, Reason};
+    use http::{HeaderMap, HeaderValue};
+
+    use super::*;
+
+    #[test]
+    fn feature_level_error_is_not_a_missing_route() {
+        let mut headers = HeaderMap::new();
+        headers.insert(
+            REASON_HEADER,
+            HeaderValue::from_static(Reason::FeatureLevel.code()),
+        );
+        let response = HttpResponse {
+            status: StatusCode::SERVICE_UNAVAILABLE,
+            headers,
+            body: "the change needs feature level 9".into(),
+        };
+        assert!(!is_route_unsupported(&response));
+    }
+}
