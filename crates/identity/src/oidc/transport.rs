@@ -10,7 +10,6 @@ use tokio::time::timeout;
 
 use super::provider::{ProviderResult, sanitize_for_log};
 use client::http::{HttpClient, Limits, Route, Tls, Url};
-use domain::model::address::join_host_port;
 use engine::settings::Proxy;
 
 /// Timeout for a request, including the entire response.
@@ -52,11 +51,7 @@ impl Transport {
 
             let route = self.route(url)?;
             let has_tunnel = route.url.is_tls;
-            let Some(proxy) = route
-                .proxy
-                .as_ref()
-                .map(|proxy| join_host_port(&proxy.host, proxy.port))
-            else {
+            let Some(proxy) = route.proxy.as_ref().map(Url::authority) else {
                 let response = send_on_route(route, request).await;
                 return response.map_err(|reason| format!("{url}: {reason}"));
             };
