@@ -1,6 +1,6 @@
 //! Calls every described operation on real servers, and validates the responses against the OpenAPI document.
 
-use domain::follow::{ItemBase, SyncKey};
+use domain::follow::{Fingerprint, ItemBase, Sides, SyncKey};
 use proto::nacos::config::{ConfigBatchListenRequest, ListenContext};
 use proto::nacos::naming::{Instance, InstanceRequest, SubscribeServiceRequest};
 use serde_json::json;
@@ -401,12 +401,6 @@ async fn check_import_routes(api: &mut ValidatingClient, remote: &TestServer) {
 }
 
 async fn check_sync_routes(api: &mut ValidatingClient, remote: &TestServer) {
-    let md5 = "9dd4e461268c8034f5c8564e155c67a6";
-    let entry = json!({
-        "kind": "config", "namespace": "", "group": "g", "name": "old", "md5s": [md5, md5], "registry": "0000000000000001",
-    });
-    api.call_with_body("updateSyncBase", "", json!([entry])).await;
-    api.call("getSyncBase", "").await;
     api.call(
         "selectSyncBase",
         "source=old&resembles=0000000000000001&items=true",
@@ -414,6 +408,7 @@ async fn check_sync_routes(api: &mut ValidatingClient, remote: &TestServer) {
     .await;
     api.call("openSyncBase", "source=old").await;
     let base = ItemBase {
+        synced: Some(Sides::both(Fingerprint::of_namespace("gone", ""))),
         undecided: Some(Default::default()),
         ..ItemBase::default()
     };
@@ -423,13 +418,9 @@ async fn check_sync_routes(api: &mut ValidatingClient, remote: &TestServer) {
     );
     api.call_with_body("updateItemBases", "source=old", json!({"items": [item]}))
         .await;
+    api.call("getSyncBase", "").await;
     api.call("listUndecidedItems", "").await;
     api.call("resolveUndecidedItems", "keep=ours&all=true").await;
-    api.call(
-        "mergeSyncBases",
-        "source=http://127.0.0.1:1&aliases=0000000000000001",
-    )
-    .await;
     api.call("getSite", "").await;
     api.call("getSync", "").await;
 
