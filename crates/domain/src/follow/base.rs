@@ -158,11 +158,6 @@ impl ItemBase {
         self.synced.is_none() && self.pending.is_none() && self.undecided.is_none() && !self.is_distrusted
     }
 
-    /// Whether this base has a field that requires feature level 7.
-    pub fn uses_safeguards(&self) -> bool {
-        self.is_registered || self.is_distrusted || self.held_deletion.is_some()
-    }
-
     /// Returns the next base of the item, with `synced` as the last common state.
     #[must_use]
     pub fn with_synced(&self, synced: Synced) -> ItemBase {

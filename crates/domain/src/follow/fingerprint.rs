@@ -56,7 +56,7 @@ pub(super) const NO_CONTENT_MD5: Md5 = Md5([0; 16]);
 /// The digests of one version of an item.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fingerprint {
-    /// The computed MD5 of the content. For an instance, it covers all fields. Feature level 5 stores only this.
+    /// The computed MD5 of the content. For an instance, it covers all fields. A base from 0.5 has only this.
     pub md5: Md5,
     /// The digests of the fields other than the content. A missing entry means that the value is unknown; for instance
     /// metadata, it means that the key is not set.

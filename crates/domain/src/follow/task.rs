@@ -73,11 +73,6 @@ impl SyncTask {
         self.url.split(',')
     }
 
-    /// Whether the registry sync task requires feature level 4, which rnacos 0.3 does not support.
-    pub fn requires_feature_level_4(&self) -> bool {
-        self.decrypts || self.url.contains(',')
-    }
-
     /// Whether the configs and persistent instances of a namespace can be changed only in the remote registry.
     pub fn is_namespace_read_only(&self, namespace: &NamespaceId) -> bool {
         self.is_read_only && self.includes_namespace(namespace)
@@ -266,7 +261,7 @@ pub enum SyncRecord {
         md5s: LastSyncedMd5Pair,
         /// MD5 of the content that lost a conflict, kept until an operator has reviewed it.
         loser_md5: Option<Md5>,
-        /// The remote registry. Any registry other than that of the current task requires feature level 5.
+        /// The remote registry.
         registry: RegistryId,
     },
     /// A local instance was copied to the remote registry.
@@ -318,46 +313,6 @@ pub enum SyncEdit {
     PutRegistry(KnownRegistry),
     /// Removes a registry from the list of registries that have a base.
     RemoveRegistry(RegistryId),
-}
-
-impl SyncEdit {
-    /// Whether the change stores a base that requires feature level 7.
-    pub fn uses_safeguards(&self) -> bool {
-        let SyncEdit::PutBases(_, updates) = self else {
-            return false;
-        };
-        updates
-            .iter()
-            .flat_map(|(_, base)| base)
-            .any(ItemBase::uses_safeguards)
-    }
-
-    /// Whether the change uses per-registry sync bases, which rnacos 0.5 does not support.
-    pub fn requires_feature_level_6(&self) -> bool {
-        matches!(
-            self,
-            SyncEdit::PutBases(..) | SyncEdit::PutRegistry(_) | SyncEdit::RemoveRegistry(_)
-        )
-    }
-
-    /// Whether the change requires feature level 4, which rnacos 0.3 does not support.
-    pub fn requires_feature_level_4(&self) -> bool {
-        matches!(self, SyncEdit::Begin(task) if task.requires_feature_level_4())
-    }
-
-    /// Whether the change uses last-synced state shared with imports and exports, which rnacos 0.4 does not
-    /// support.
-    pub fn requires_feature_level_5(&self) -> bool {
-        let needs_level_5 = |(key, record): &(SyncKey, Option<SyncRecord>)| {
-            matches!(key, SyncKey::Namespace(_))
-                || record.is_some_and(|record| record.registry() != RegistryId::CURRENT_SYNC_TASK)
-        };
-        match self {
-            SyncEdit::Begin(task) => !task.bases.is_empty(),
-            SyncEdit::PutRecords(records) => records.iter().any(needs_level_5),
-            _ => false,
-        }
-    }
 }
 
 /// The reason why a change to the registry sync task was rejected.

@@ -287,7 +287,7 @@ fn merge_fields(current: Sides<&Fingerprint>, base: &ItemBase, rules: MergeRules
 fn base_fields(current: Sides<&Fingerprint>, synced: &Synced, mode: MergeMode) -> Sides<Fingerprint> {
     match synced {
         Some(synced) if !current.local.is_instance() || synced.local.is_instance() => synced.clone(),
-        // Feature level 5 stores only one MD5 per instance. A side that still has this MD5 is unchanged, so its fields
+        // A base from 0.5 has only one MD5 per instance. A side that still has this MD5 is unchanged, so its fields
         // serve as the base.
         Some(synced) if synced.local.md5 == current.local.md5 => Sides::both(current.local.clone()),
         Some(synced) if synced.remote.md5 == current.remote.md5 => Sides::both(current.remote.clone()),
