@@ -9,8 +9,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use loadtest::http::{Connection, encode_form, write_form, write_request};
-use loadtest::run::CONFIGS_PATH;
+use harness::http::{Connection, encode_form, write_form, write_request};
+use harness::load::CONFIGS_PATH;
 use md5::{Digest as _, Md5};
 use tokio::time::timeout;
 

@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use loadtest::child_process::ScratchDir;
-use loadtest::http::encode_form;
+use harness::child_process::ScratchDir;
+use harness::http::encode_form;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 

@@ -4,9 +4,9 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 use std::time::Duration;
 
-use loadtest::child_process::ScratchDir;
-use loadtest::grpc::{SdkClient, grpc_address};
-use loadtest::procfs::anonymous_rss_bytes;
+use harness::child_process::ScratchDir;
+use harness::grpc::{SdkClient, grpc_address};
+use harness::procfs::anonymous_rss_bytes;
 use proto::nacos::config::{ConfigBatchListenRequest, ListenContext};
 use proto::nacos::naming::{Instance, InstanceRequest, SubscribeServiceRequest};
 use tokio::net::TcpSocket;

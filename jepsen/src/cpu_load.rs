@@ -7,8 +7,8 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use loadtest::child_process::{Child, Program};
-use loadtest::procfs;
+use harness::child_process::{Child, Program};
+use harness::procfs;
 use tokio::time::{Instant, sleep};
 
 /// Maximum time for the load average to reach the threshold. The average follows the real load with a time constant of

@@ -14,7 +14,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use loadtest::child_process::ScratchDir;
+use harness::child_process::ScratchDir;
 use tokio::time::Instant;
 
 use crate::node::NodeSpec;

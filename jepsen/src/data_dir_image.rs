@@ -204,7 +204,7 @@ pub(crate) mod tests {
 
     #[test]
     fn image_replaces_directory_and_round_trips() {
-        let scratch = loadtest::child_process::ScratchDir::new(None, "jepsen-image").expect("scratch");
+        let scratch = harness::child_process::ScratchDir::new(None, "jepsen-image").expect("scratch");
         let dir = scratch.path().join("db");
         build_image(&[("aside/1-old", b"old")])
             .write(&dir)

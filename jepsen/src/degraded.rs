@@ -28,8 +28,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use clap::ValueEnum as _;
-use loadtest::child_process::ScratchDir;
-use loadtest::config_generator::SeededRng;
+use harness::child_process::ScratchDir;
+use harness::config_generator::SeededRng;
 use tokio::time::Instant;
 
 pub use self::condition::DegradedCondition;

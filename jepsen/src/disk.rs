@@ -222,7 +222,7 @@ fn shut_down_file_system(root: &File) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use loadtest::child_process::ScratchDir;
+    use harness::child_process::ScratchDir;
     use std::io::Write as _;
 
     /// Filling the disk and freeing the space both take effect immediately.

@@ -119,7 +119,7 @@ impl Drop for DiskProbe {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use loadtest::child_process::ScratchDir;
+    use harness::child_process::ScratchDir;
 
     #[test]
     fn slowest_sync_in_interval_is_reported() {

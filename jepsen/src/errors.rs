@@ -9,15 +9,15 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context as _;
-use loadtest::child_process::{ScratchDir, describe_exit_status, last_log_lines};
-use loadtest::ports;
+use harness::child_process::{ScratchDir, describe_exit_status, last_log_lines};
+use harness::ports;
 use tokio::time::{Instant, sleep};
 
 use crate::api::{Outcome, Reply};
 use crate::cluster::{CLUSTER_TOKEN_ENV, START_TIMEOUT};
 use crate::node::{Node, NodeSpec, POLL_INTERVAL};
 use crate::verdict::{Report, log_progress};
-use loadtest::run::CONFIGS_PATH;
+use harness::load::CONFIGS_PATH;
 
 mod corruption;
 mod disk_full;
@@ -338,7 +338,7 @@ async fn check_conflicting_settings(ground: &CaseEnvironment<'_>) -> anyhow::Res
 
 /// Publishes a config, and returns the server's response.
 async fn publish_and_get_response(node: &Node, key: &str, content: &str) -> Outcome<Reply> {
-    let form = loadtest::http::encode_form(&[
+    let form = harness::http::encode_form(&[
         ("dataId", key),
         ("group", crate::api::GROUP),
         ("content", content),

@@ -6,8 +6,8 @@
 use std::path::Path;
 use std::time::Duration;
 
-use loadtest::child_process::ScratchDir;
-use loadtest::procfs;
+use harness::child_process::ScratchDir;
+use harness::procfs;
 use tokio::time::Instant;
 
 use crate::api::{Client, Outcome};

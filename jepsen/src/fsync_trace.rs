@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::Context as _;
-use loadtest::child_process::ScratchDir;
-use loadtest::run::{LoadPlan, VerificationLevel, Workload};
+use harness::child_process::ScratchDir;
+use harness::load::{LoadPlan, VerificationLevel, Workload};
 use tokio::time::sleep;
 
 use crate::api::{Client, Outcome};
@@ -163,7 +163,7 @@ async fn count_writes_per_fsync(
     let mut runs = Vec::new();
     for clients in CLIENT_COUNTS {
         let from = unix_time_secs();
-        let figures = loadtest::run::run(load_plan(&cluster, clients)).await?;
+        let figures = harness::load::run(load_plan(&cluster, clients)).await?;
         runs.push((clients, figures, from, unix_time_secs()));
     }
     drop(cluster);

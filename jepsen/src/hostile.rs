@@ -10,9 +10,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use loadtest::child_process::ScratchDir;
-use loadtest::config_generator::SeededRng;
-use loadtest::procfs;
+use harness::child_process::ScratchDir;
+use harness::config_generator::SeededRng;
+use harness::procfs;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -79,7 +79,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &HostilePlan) -> any
     node.start()?;
     node.wait_until_writable(START_TIMEOUT).await?;
     let http = node.spec.address();
-    loadtest::grpc::wait_for_grpc_ports(&[http]).await?;
+    harness::grpc::wait_for_grpc_ports(&[http]).await?;
     let large = "x".repeat(LARGE_CONFIG_BYTES);
     let published = node
         .client(START_TIMEOUT)
@@ -188,7 +188,7 @@ async fn run_attack_round(
     for (attack, done) in counts.iter() {
         let stage = AttackContext {
             from: attack_source_address(attack.name),
-            to: loadtest::grpc::grpc_address(node.spec.address()),
+            to: harness::grpc::grpc_address(node.spec.address()),
             until,
             idle_connections: plan.idle_connections,
             busy_key: "listened-0".to_owned(),

@@ -7,7 +7,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use loadtest::child_process::ScratchDir;
+use harness::child_process::ScratchDir;
 
 use crate::chaos::faults::FaultGroup;
 use crate::chaos::network::PartitionMethod;

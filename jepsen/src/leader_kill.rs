@@ -4,8 +4,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use loadtest::child_process::ScratchDir;
-use loadtest::config_generator::SeededRng;
+use harness::child_process::ScratchDir;
+use harness::config_generator::SeededRng;
 use tokio::time::{Instant, sleep};
 
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};

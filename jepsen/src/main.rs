@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::{Args, Parser, Subcommand};
-use loadtest::child_process::ScratchDir;
+use harness::child_process::ScratchDir;
 
 use jepsen::chaos::faults::FaultGroup;
 use jepsen::chaos::network::{self, PartitionMethod};
@@ -678,7 +678,7 @@ mod tests {
     fn documented_commands_parse() {
         let program = Arguments::command();
         let subcommands: Vec<&str> = program.get_subcommands().map(clap::Command::get_name).collect();
-        for arguments in loadtest::doc_commands::documented_commands("jepsen", &subcommands) {
+        for arguments in harness::doc_commands::documented_commands("jepsen", &subcommands) {
             let parsed =
                 Arguments::try_parse_from(std::iter::once("jepsen".to_owned()).chain(arguments.clone()));
             assert!(parsed.is_ok(), "{arguments:?}: {}", parsed.unwrap_err());

@@ -4,8 +4,8 @@ use std::process::ExitStatus;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use loadtest::child_process::Child;
-pub use loadtest::node::NodeSpec;
+use harness::child_process::Child;
+pub use harness::node::NodeSpec;
 use rustix::process::Signal;
 use tokio::time::{Instant, sleep};
 
@@ -217,7 +217,7 @@ mod tests {
 
     #[test]
     fn extra_variables_override_defaults() {
-        let scratch = loadtest::child_process::ScratchDir::new(None, "jepsen-node").expect("scratch");
+        let scratch = harness::child_process::ScratchDir::new(None, "jepsen-node").expect("scratch");
         let mut spec =
             NodeSpec::standalone("/bin/true".into(), 1, 20000, scratch.path().join("n1")).expect("spec");
         let value = |spec: &NodeSpec, name: &str| {

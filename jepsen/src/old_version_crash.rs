@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use loadtest::child_process::{ScratchDir, last_log_lines};
-use loadtest::config_generator::ContentGenerator;
+use harness::child_process::{ScratchDir, last_log_lines};
+use harness::config_generator::ContentGenerator;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
-use loadtest::child_process::ScratchDir;
+use harness::child_process::ScratchDir;
 use tokio::time::Instant;
 
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};

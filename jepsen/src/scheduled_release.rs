@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::Context as _;
-use loadtest::child_process::ScratchDir;
-use loadtest::config_generator::SeededRng;
+use harness::child_process::ScratchDir;
+use harness::config_generator::SeededRng;
 use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, GROUP, Outcome, Reply, md5_hex};

@@ -4,10 +4,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use anyhow::Context as _;
-use loadtest::child_process::Program;
-use loadtest::grpc::SdkClient;
-use loadtest::http::encode_form;
-use loadtest::run::CONFIGS_PATH;
+use harness::child_process::Program;
+use harness::grpc::SdkClient;
+use harness::http::encode_form;
+use harness::load::CONFIGS_PATH;
 use proto::nacos::lock::LockOperationRequest;
 use proto::nacos::{Message, request_frame};
 use serde_json::Value;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use loadtest::child_process::ScratchDir;
+use harness::child_process::ScratchDir;
 use tokio::time::{Instant, sleep};
 
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};

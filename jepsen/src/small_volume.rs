@@ -8,7 +8,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use loadtest::child_process::ScratchDir;
+use harness::child_process::ScratchDir;
 use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, Outcome};

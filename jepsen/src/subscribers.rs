@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use loadtest::grpc::{PushHandler, SdkClient, grpc_address, ignore_pushes, parse_success};
-use loadtest::naming::{GROUP, REGISTER_REQUEST_TYPE, Registration};
+use harness::grpc::{PushHandler, SdkClient, grpc_address, ignore_pushes, parse_success};
+use harness::instances::{GROUP, REGISTER_REQUEST_TYPE, Registration};
 use proto::nacos::Message as _;
 use proto::nacos::naming::{
     InstanceResponse, NotifySubscriberRequest, SubscribeServiceRequest, SubscribeServiceResponse,

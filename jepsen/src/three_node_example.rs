@@ -6,8 +6,8 @@ use crate::api::{Client, Outcome, Reply};
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
 use crate::node::NodeSpec;
 use crate::verdict::Report;
-use loadtest::child_process::ScratchDir;
-use loadtest::run::CONFIGS_PATH;
+use harness::child_process::ScratchDir;
+use harness::load::CONFIGS_PATH;
 
 /// HTTP ports used in r-nacos' three-node example.
 const PORTS: [u16; 3] = [8848, 8849, 8850];
@@ -87,7 +87,7 @@ pub(crate) async fn start_example_cluster(
 fn use_example_ports(specs: &mut [NodeSpec]) {
     for (spec, port) in specs.iter_mut().zip(PORTS) {
         spec.http = port;
-        spec.grpc = port + loadtest::ports::GRPC_OFFSET;
+        spec.grpc = port + harness::ports::GRPC_OFFSET;
         spec.advertised = format!("127.0.0.1:{}", spec.grpc);
     }
     let founder = specs[0].advertised.clone();

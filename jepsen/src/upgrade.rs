@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use loadtest::child_process::ScratchDir;
+use harness::child_process::ScratchDir;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 

@@ -14,9 +14,9 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::Context as _;
-use loadtest::child_process::{ScratchDir, last_log_lines};
-use loadtest::config_generator::ContentGenerator;
-use loadtest::procfs;
+use harness::child_process::{ScratchDir, last_log_lines};
+use harness::config_generator::ContentGenerator;
+use harness::procfs;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 

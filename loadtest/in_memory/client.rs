@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use bytes::Bytes;
-use loadtest::frames::{
+use harness::frames::{
     ACK, DATA, END_STREAM, GOAWAY, HEADERS, RST_STREAM, SETTINGS, SETTINGS_ACK, STREAM_PATH, UNARY_PATH,
     encode_data, encode_headers, encode_preface,
 };

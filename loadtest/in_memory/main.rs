@@ -16,7 +16,7 @@ use anyhow::Context as _;
 use engine::listener::{self, ConnectionStreamKind, Limits};
 use engine::metrics::GrpcMetrics;
 use engine::shutdown::Shutdown;
-use loadtest::procfs;
+use harness::procfs;
 use rnacos::server::Server;
 use rnacos::settings::Settings;
 use tokio::task::JoinSet;

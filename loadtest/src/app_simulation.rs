@@ -12,17 +12,17 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use harness::config_generator::SeededRng;
+use harness::grpc::wait_for_grpc_ports;
+use harness::load::resolve_addresses;
+use harness::load::results::Latency;
+use harness::metrics::fetch_metric;
+use harness::procfs::{self, Usage};
 use serde::Serialize;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use self::application::SimulatedApplications;
-use crate::config_generator::SeededRng;
-use crate::grpc::wait_for_grpc_ports;
-use crate::metrics::fetch_metric;
-use crate::procfs::{self, Usage};
-use crate::results::Latency;
-use crate::run::resolve_addresses;
 
 // Phase names, as shown in the results.
 pub(crate) const APPLICATION_START_PHASE: &str = "arrive";

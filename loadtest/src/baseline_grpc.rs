@@ -10,6 +10,7 @@ use std::sync::{Arc, PoisonError};
 use bytes::Bytes;
 use h2::server::SendResponse;
 use h2::{Reason, RecvStream};
+use harness::instances::{GROUP, PORT, REGISTER_REQUEST_TYPE, instance_ip};
 use http::{HeaderMap, HeaderValue, Request, Response};
 use proto::grpc::FrameDecoder;
 use proto::nacos::config::{
@@ -28,7 +29,6 @@ use tokio::net::{TcpListener, TcpStream};
 
 use crate::baseline_push::{self, PushStream, Services};
 use crate::baseline_server::{BASELINE_INSTANCES_PER_SERVICE, BaselineServer};
-use crate::naming::{GROUP, PORT, REGISTER_REQUEST_TYPE, instance_ip};
 
 /// Responses that are encoded once at startup and reused for every request.
 pub(crate) struct EncodedResponses {
@@ -207,10 +207,10 @@ async fn build_response(message: Bytes, responses: &EncodedResponses, outlet: &A
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config_generator::ContentGenerator;
-    use crate::grpc::{SdkClient, grpc_address};
-    use crate::grpc_workload::{ExpectedResponse, GrpcConnection};
-    use crate::run::{VerificationLevel, Workload};
+    use harness::config_generator::ContentGenerator;
+    use harness::grpc::{SdkClient, grpc_address};
+    use harness::load::grpc_workload::{ExpectedResponse, GrpcConnection};
+    use harness::load::{VerificationLevel, Workload};
 
     #[tokio::test]
     async fn all_workloads_succeed_and_wrong_content_is_detected() {

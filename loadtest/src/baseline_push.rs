@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use h2::SendStream;
+use harness::instances::GROUP;
 use proto::nacos::config::ConfigChangeBatchListenResponse;
 use proto::nacos::naming::{
     Instance, InstanceRequest, NotifySubscriberRequest, ServiceInfo, SubscribeServiceRequest,
@@ -17,7 +18,6 @@ use proto::nacos::naming::{
 use proto::nacos::{self, Payload, Response as _};
 
 use crate::lock_ignoring_poison;
-use crate::naming::GROUP;
 
 /// A client's push stream; `None` until the client opens it.
 pub(crate) type PushStream = Mutex<Option<SendStream<Bytes>>>;
@@ -110,8 +110,8 @@ mod tests {
 
     #[tokio::test]
     async fn simulated_applications_get_correct_instance_lists() {
-        let port = crate::ports::free_port_pairs(1).expect("a free port")[0];
-        let dir = crate::child_process::ScratchDir::new(None, "floor").expect("a folder");
+        let port = harness::ports::free_port_pairs(1).expect("a free port")[0];
+        let dir = harness::child_process::ScratchDir::new(None, "floor").expect("a folder");
         let plan = SimulationPlan {
             name: "floor".to_owned(),
             addresses: vec![format!("127.0.0.1:{port}")],

@@ -19,6 +19,9 @@ use std::sync::{Arc, mpsc};
 
 use anyhow::Context as _;
 use bytes::Bytes;
+use harness::instances::{INSTANCE_PATH, instance_list_json};
+use harness::load::CONFIGS_PATH;
+use harness::ports::GRPC_OFFSET;
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::Incoming;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
@@ -29,9 +32,6 @@ use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 
 use crate::baseline_grpc::{self, EncodedResponses};
-use crate::naming::{INSTANCE_PATH, instance_list_json};
-use crate::ports::GRPC_OFFSET;
-use crate::run::CONFIGS_PATH;
 
 /// Maximum number of bytes in one append. Additional writes wait for the next append.
 const BATCH_BYTES_MAX: usize = 1 << 20;
@@ -217,4 +217,70 @@ fn text_response(status: StatusCode, body: Bytes) -> Response<Full<Bytes>> {
         .headers_mut()
         .insert(CONTENT_TYPE, HeaderValue::from_static("text/plain;charset=UTF-8"));
     response
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::SocketAddr;
+
+    use harness::grpc::{SdkClient, grpc_address, ignore_pushes};
+    use harness::http::Connection;
+    use harness::load::naming_workload::NamingClientState;
+    use harness::load::{LoadPlan, OperationError, VerificationLevel, Workload};
+
+    use super::serve;
+
+    /// The baseline server handles every workload, but stores no instances that could be checked.
+    #[tokio::test]
+    async fn baseline_server_serves_all_workloads_and_foreign_instances_are_detected() {
+        let scratch = harness::child_process::ScratchDir::new(None, "loadtest-naming").expect("scratch");
+        let port = harness::ports::free_port_pairs(1).expect("free ports")[0];
+        let dir = scratch.path().to_path_buf();
+        let server = tokio::spawn(async move { serve(port, &dir, Default::default()).await });
+        let address = SocketAddr::from(([127, 0, 0, 1], port));
+        let mut connection = loop {
+            match Connection::open(address).await {
+                Ok(connection) => break connection,
+                Err(_) if server.is_finished() => panic!("the server has exited: {:?}", server.await),
+                Err(_) => tokio::task::yield_now().await,
+            }
+        };
+        let part = |work, check| {
+            let plan = LoadPlan {
+                workload: work,
+                connections: 32,
+                check,
+                ..LoadPlan::for_stored_configs("127.0.0.1:1", 1, 64, 100)
+            };
+            NamingClientState::new(&plan, 3, &address.to_string())
+        };
+        for work in [Workload::Register, Workload::Beat, Workload::Query] {
+            let mut part = part(work, VerificationLevel::Length);
+            for turn in 0..3 {
+                let outcome = part.send_http_request(&mut connection, turn, turn).await;
+                assert!(outcome.is_ok(), "{work:?}");
+            }
+            assert_eq!(
+                part.acknowledged_registrations().count(),
+                if work == Workload::Register { 3 } else { 0 }
+            );
+        }
+        let wrong = part(Workload::Query, VerificationLevel::Content)
+            .send_http_request(&mut connection, 0, 5)
+            .await;
+        assert!(matches!(wrong, Err(OperationError::Wrong(_))));
+        let mut sdk = SdkClient::open(grpc_address(address), ignore_pushes())
+            .await
+            .expect("registers");
+        for work in [Workload::GrpcRegister, Workload::GrpcQuery] {
+            let outcome = part(work, VerificationLevel::Length)
+                .send_grpc_request(&mut sdk, 1, 1)
+                .await;
+            assert!(outcome.is_ok(), "{work:?}");
+        }
+        let wrong = part(Workload::GrpcQuery, VerificationLevel::Content)
+            .send_grpc_request(&mut sdk, 1, 5)
+            .await;
+        assert!(matches!(wrong, Err(OperationError::Wrong(_))));
+    }
 }

@@ -13,17 +13,16 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use harness::grpc::{
+    ClientOptions, PushHandler, SdkClient, grpc_address, ignore_pushes, parse_success, wait_for_grpc_ports,
+};
+use harness::instances::{GROUP, REGISTER_REQUEST_TYPE, Registration};
+use harness::procfs::{self, Usage};
 use proto::nacos::config::{ConfigBatchListenRequest, ConfigChangeBatchListenResponse, ListenContext};
 use proto::nacos::naming::{BatchInstanceRequest, BatchInstanceResponse, SubscribeServiceRequest};
 use proto::nacos::{Message, Payload};
 use serde::Serialize;
 use tokio::time::timeout;
-
-use crate::grpc::{
-    ClientOptions, PushHandler, SdkClient, grpc_address, ignore_pushes, parse_success, wait_for_grpc_ports,
-};
-use crate::naming::{GROUP, REGISTER_REQUEST_TYPE, Registration};
-use crate::procfs::{self, Usage};
 
 /// Timeout of a request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 use clap::Args;
+use harness::child_process::ScratchDir;
 use loadtest::capacity::{self, CapacityCase, CapacityPlan};
-use loadtest::child_process::ScratchDir;
 
 use crate::{print_figures, single_node};
 

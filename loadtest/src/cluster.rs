@@ -8,16 +8,16 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
+use harness::child_process::Child;
+use harness::cpu_quota::CpuQuota;
+use harness::load::{FSYNC_COUNT_METRIC, LoadPlan, VerificationLevel, Workload, run};
+use harness::metrics::{metric_sum, metrics_text};
+use harness::node::NodeSpec;
+use harness::procfs;
+use harness::readiness::start_serving;
 use serde::Serialize;
 
-use crate::child_process::Child;
-use crate::compared_servers::start_serving;
-use crate::cpu_quota::CpuQuota;
 use crate::delay_proxy::DelayProxy;
-use crate::metrics::{metric_sum, metrics_text};
-use crate::node::NodeSpec;
-use crate::procfs;
-use crate::run::{FSYNC_COUNT_METRIC, LoadPlan, VerificationLevel, Workload, run};
 use crate::statistics::upper_median;
 
 /// If every node uses less than this fraction of its CPU quota, the measurement was not CPU-bound.

@@ -4,9 +4,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use loadtest::child_process::ScratchDir;
+use harness::child_process::ScratchDir;
+use harness::load::Workload;
 use loadtest::cluster::{ClusterComparison, ClusterPlan, compare};
-use loadtest::workload::Workload;
 
 use crate::print_line;
 

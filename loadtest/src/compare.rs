@@ -11,12 +11,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use harness::child_process::ScratchDir;
+use harness::load::results::RunResults;
+use harness::load::{LoadPlan, Workload, run};
 use serde::{Deserialize, Serialize};
 
-use crate::child_process::ScratchDir;
 use crate::compared_servers::{RunningServer, ServerSpec};
-use crate::results::RunResults;
-use crate::run::{LoadPlan, Workload, run};
 use crate::statistics::{Summary, median};
 
 /// Settings of a server comparison, loaded from a JSON file.

@@ -8,14 +8,14 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
+use harness::grpc::{SdkClient, grpc_address, ignore_pushes};
+use harness::instances::{GROUP, instance_ip};
+use harness::procfs;
 use hdrhistogram::Histogram;
 use hickory_proto::op::{Edns, Message, MessageType, OpCode, Query, ResponseCode};
 use hickory_proto::rr::{Name, RecordType};
 
 use crate::capacity::register;
-use crate::grpc::{SdkClient, grpc_address, ignore_pushes};
-use crate::naming::{GROUP, instance_ip};
-use crate::procfs;
 
 /// Time after which a datagram counts as lost.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);

@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use clap::Args;
 use clap::builder::RangedU64ValueParser;
+use harness::child_process::{Child, Program, ScratchDir};
+use harness::grpc::SdkClient;
+use harness::ports;
 use hdrhistogram::Histogram;
-use loadtest::child_process::{Child, Program, ScratchDir};
 use loadtest::dns::{self, DnsLoadClient, DnsMeasurement};
-use loadtest::grpc::SdkClient;
-use loadtest::ports;
 use loadtest::statistics::upper_median;
 use tokio::time::sleep;
 

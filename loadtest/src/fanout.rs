@@ -11,15 +11,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
 
+use harness::grpc::{ClientOptions, PushHandler, SdkClient};
+use harness::load::results::{Latency, latency_histogram, record_latency};
+use harness::procfs;
 use proto::nacos::Payload;
 use serde::Serialize;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::grpc::{ClientOptions, PushHandler, SdkClient};
 use crate::idle_connections::open_connections_with_options;
-use crate::procfs;
-use crate::results::{Latency, latency_histogram, record_latency};
 
 pub mod config;
 

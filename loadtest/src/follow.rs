@@ -11,18 +11,18 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use harness::child_process::ScratchDir;
+use harness::config_generator::SeededRng;
+use harness::grpc::{SdkClient, grpc_address, ignore_pushes};
+use harness::load::stored_configs::join_all;
+use harness::procfs;
 use serde::Serialize;
 use serde_json::Value;
 use tokio::time::{Instant, sleep, timeout};
 
 use self::servers::RegistryClient;
 pub use self::servers::ServerBinary;
-use crate::child_process::ScratchDir;
-use crate::config_generator::SeededRng;
-use crate::grpc::{SdkClient, grpc_address, ignore_pushes};
 use crate::naming::fanout::register;
-use crate::procfs;
-use crate::stored_configs::join_all;
 
 /// Timeout of the initial sync. Exceeding it fails the run.
 const INITIAL_SYNC_TIMEOUT: Duration = Duration::from_secs(1_200);

@@ -10,13 +10,12 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::time::Duration;
 
+use harness::config_generator::ContentGenerator;
+use harness::load::stored_configs::{publish_all, read_back};
+use harness::load::{LoadPlan, resolve_addresses};
+use harness::procfs;
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
-
-use crate::config_generator::ContentGenerator;
-use crate::procfs;
-use crate::run::{LoadPlan, resolve_addresses};
-use crate::stored_configs::{publish_all, read_back};
 
 /// Interval at which memory and disk usage are sampled while the node is idle.
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
@@ -196,7 +195,7 @@ fn bytes_to_mib(bytes: u64) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::child_process::ScratchDir;
+    use harness::child_process::ScratchDir;
 
     #[test]
     fn disk_usage_counts_blocks_but_not_holes() {

@@ -5,6 +5,8 @@
 //! small reference node receive the same requests in short alternating batches (slices), and only the ratio of their
 //! costs is evaluated.
 
+use harness::procfs;
+
 mod server;
 mod verdict;
 
@@ -13,7 +15,6 @@ use self::server::Query;
 pub use self::verdict::{
     COST_GROWTH_RATIO_MAX, Cost, GrowthStep, HISTORY_GROWTH_RATIO_MAX, excessive_growth,
 };
-use crate::procfs;
 use crate::statistics::alternating_order;
 
 /// Number of final growth steps that are measured. Their median is not affected by one step with a full compaction.

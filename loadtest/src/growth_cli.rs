@@ -5,12 +5,12 @@ use std::process::Command;
 
 use anyhow::Context as _;
 use clap::Args;
-use loadtest::child_process::{Child, ScratchDir};
+use harness::child_process::{Child, ScratchDir};
+use harness::load::LoadPlan;
+use harness::node::NodeSpec;
 use loadtest::growth::{
     GrowingServer, GrowthStep, MEASURED_STEPS, compare_restored_node, excessive_growth, grow_and_compare,
 };
-use loadtest::node::NodeSpec;
-use loadtest::run::LoadPlan;
 
 use crate::{print_figures, print_line, single_node};
 

@@ -6,20 +6,19 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use anyhow::Context as _;
+use harness::config_generator::SeededRng;
+use harness::grpc::{
+    ClientOptions, PushHandler, SdkClient, grpc_address, ignore_pushes, parse_success, wait_for_grpc_ports,
+};
+use harness::load::resolve_addresses;
+use harness::load::results::{Latency, latency_histogram, record_latency};
+use harness::procfs::{self, Usage};
 use hdrhistogram::Histogram;
 use proto::nacos::remote::{HealthCheckRequest, HealthCheckResponse};
 use serde::Serialize;
 use tokio::sync::Semaphore;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, interval_at, sleep_until, timeout};
-
-use crate::config_generator::SeededRng;
-use crate::grpc::{
-    ClientOptions, PushHandler, SdkClient, grpc_address, ignore_pushes, parse_success, wait_for_grpc_ports,
-};
-use crate::procfs::{self, Usage};
-use crate::results::{Latency, latency_histogram, record_latency};
-use crate::run::resolve_addresses;
 
 /// Number of connections that are opened concurrently. It is below the listen backlog of every server.
 const CONCURRENT_CONNECTS_MAX: usize = 64;

@@ -10,11 +10,11 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::Args;
-use loadtest::child_process::ScratchDir;
-use loadtest::config_generator::ContentGenerator;
-use loadtest::node::NodeSpec;
-use loadtest::run::{LoadPlan, VerificationLevel, Workload};
-use loadtest::stored_configs;
+use harness::child_process::ScratchDir;
+use harness::config_generator::ContentGenerator;
+use harness::load::stored_configs;
+use harness::load::{LoadPlan, VerificationLevel, Workload};
+use harness::node::NodeSpec;
 
 use crate::{print_line, single_node};
 
@@ -157,7 +157,7 @@ async fn overwrite_configs(plan: &LoadPlan, address: SocketAddr, rounds: u32) ->
 
 /// Returns the number of operations.
 async fn run_timed_load(plan: LoadPlan, workload: Workload, seconds: u64) -> anyhow::Result<u64> {
-    let results = loadtest::run::run(LoadPlan {
+    let results = harness::load::run(LoadPlan {
         workload,
         duration: Duration::from_secs(seconds),
         // Reading writes back would be counted too.

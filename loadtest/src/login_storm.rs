@@ -12,6 +12,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::Context as _;
+use harness::grpc::{SdkClient, grpc_address, ignore_pushes, parse_success};
+use harness::http::Connection;
+use harness::load::results::{Latency, latency_histogram, record_latency};
 use hdrhistogram::Histogram;
 use proto::nacos::config::{ConfigQueryRequest, ConfigQueryResponse};
 use proto::nacos::request_frame;
@@ -19,11 +22,8 @@ use serde::Serialize;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, sleep_until, timeout};
 
-use crate::grpc::{SdkClient, grpc_address, ignore_pushes, parse_success};
-use crate::http::Connection;
 use crate::idle_connections::{EXTRA_FILE_DESCRIPTORS, raise_open_file_limit};
 use crate::logins::{login, publish, read_request};
-use crate::results::{Latency, latency_histogram, record_latency};
 
 /// Time limit for an application to log in and read its config.
 const APPLICATION_TIMEOUT: Duration = Duration::from_secs(30);

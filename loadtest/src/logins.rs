@@ -9,15 +9,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use harness::http::{Connection, encode_form, write_form};
+use harness::load::CONFIGS_PATH;
+use harness::load::results::{Latency, latency_histogram, record_latency};
+use harness::procfs;
 use hdrhistogram::Histogram;
 use serde::Serialize;
 use serde_json::Value;
 use tokio::time::{Instant, sleep_until};
 
-use crate::http::{Connection, encode_form, write_form};
-use crate::procfs;
-use crate::results::{Latency, latency_histogram, record_latency};
-use crate::run::CONFIGS_PATH;
 use crate::statistics::upper_median;
 
 /// Login path on every Nacos-compatible server.

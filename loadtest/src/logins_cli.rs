@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 use clap::Args;
-use loadtest::child_process::ScratchDir;
+use harness::child_process::ScratchDir;
 use loadtest::login_storm::{Accounts, LoginStormPlan, run_login_storms};
 use loadtest::logins::{AuthBenchmarkPlan, ServerUnderTest, enforce_authentication, measure_logins};
 

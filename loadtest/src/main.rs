@@ -7,16 +7,16 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use clap::{Args, Parser, Subcommand};
+use harness::child_process::{Child, ScratchDir};
+use harness::load::{FSYNC_COUNT_METRIC, LoadPlan, VerificationLevel, Workload, run};
+use harness::node::NodeSpec;
 
 use loadtest::baseline_server;
-use loadtest::child_process::{Child, ScratchDir};
 use loadtest::compare::Comparison;
 use loadtest::fanout::{FanoutPlan, config as fanout};
 use loadtest::footprint::{self, Footprint};
 use loadtest::idle_connections::{IdlePlan, hold_idle_connections};
 use loadtest::mcp_polling::{McpPollingPlan, measure_mcp_polling};
-use loadtest::node::NodeSpec;
-use loadtest::run::{FSYNC_COUNT_METRIC, LoadPlan, VerificationLevel, Workload, run};
 
 mod capacity_cli;
 mod cluster_cli;
@@ -568,7 +568,7 @@ mod tests {
         let in_table = [
             "fanout", "push", "storm", "spread", "fill", "company", "capacity", "idle", "tools",
         ];
-        for arguments in loadtest::doc_commands::documented_commands("loadtest", &in_table) {
+        for arguments in harness::doc_commands::documented_commands("loadtest", &in_table) {
             let parsed =
                 Arguments::try_parse_from(std::iter::once("loadtest".to_owned()).chain(arguments.clone()));
             assert!(parsed.is_ok(), "{arguments:?}: {}", parsed.unwrap_err());

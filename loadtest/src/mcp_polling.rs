@@ -7,6 +7,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::Context as _;
+use harness::grpc::{SdkClient, grpc_address, ignore_pushes, parse_success, wait_for_grpc_ports};
+use harness::load::resolve_addresses;
+use harness::load::results::{Latency, latency_histogram, record_latency};
+use harness::procfs;
 use hdrhistogram::Histogram;
 use proto::nacos::Json;
 use proto::nacos::ai::{
@@ -17,11 +21,7 @@ use serde_json::{json, value::to_raw_value};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, interval_at, sleep_until, timeout};
 
-use crate::grpc::{SdkClient, grpc_address, ignore_pushes, parse_success, wait_for_grpc_ports};
 use crate::idle_connections::open_connections;
-use crate::procfs;
-use crate::results::{Latency, latency_histogram, record_latency};
-use crate::run::resolve_addresses;
 
 /// Number of connections that release (publish) the MCP servers.
 const PUBLISHER_CONNECTIONS: usize = 32;

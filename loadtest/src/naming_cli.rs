@@ -5,8 +5,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use harness::child_process::ScratchDir;
+use harness::load::VerificationLevel;
 use loadtest::app_simulation::{self, SimulationPlan};
-use loadtest::child_process::ScratchDir;
 use loadtest::compare::Comparison;
 use loadtest::compared_servers::RunningServer;
 use loadtest::fanout::FanoutPlan;
@@ -16,7 +17,6 @@ use loadtest::naming::rolling_restart::RollingRestartPlan;
 use loadtest::naming::{
     bulk_registration as filling, fanout, propagation as spreading, rolling_restart as storming,
 };
-use loadtest::run::VerificationLevel;
 
 use crate::print_figures;
 

@@ -5,10 +5,10 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use harness::child_process::ScratchDir;
+use harness::grpc::{SdkClient, grpc_address, ignore_pushes, parse_success};
+use harness::http::{Connection, encode_form, write_form};
 use hdrhistogram::Histogram;
-use loadtest::child_process::ScratchDir;
-use loadtest::grpc::{SdkClient, grpc_address, ignore_pushes, parse_success};
-use loadtest::http::{Connection, encode_form, write_form};
 use proto::nacos::naming::{ServiceListRequest, ServiceListResponse};
 use tokio::time::sleep;
 
@@ -47,7 +47,7 @@ pub(super) async fn run(arguments: ServiceListArguments) -> anyhow::Result<()> {
 async fn list_repeatedly(address: SocketAddr, services: usize) -> anyhow::Result<Duration> {
     let mut client = SdkClient::open(grpc_address(address), ignore_pushes()).await?;
     let request = ServiceListRequest {
-        group_name: loadtest::naming::GROUP.into(),
+        group_name: harness::instances::GROUP.into(),
         page_no: 1,
         page_size: i32::MAX,
         ..ServiceListRequest::default()

@@ -332,6 +332,19 @@ fn packages_with_parsed_file_formats_are_pinned() {
     }
 }
 
+/// `loadtest` is a program. The code that it shares with tests belongs in `harness`.
+#[test]
+fn no_package_depends_on_loadtest() {
+    let metadata = cargo_metadata();
+    for package in metadata["packages"].as_array().expect("packages") {
+        let dependencies = package["dependencies"].as_array().expect("dependencies");
+        let uses_loadtest = dependencies
+            .iter()
+            .any(|dependency| dependency["name"] == "loadtest");
+        assert!(!uses_loadtest, "{} depends on loadtest", package["name"]);
+    }
+}
+
 /// Crates whose tests cannot hang on a wait, because they have no threads, sockets or processes.
 const CRATES_WITHOUT_WATCHDOG: [&str; 3] = ["raft", "proto", "rnacos-fuzz"];
 

@@ -1,6 +1,6 @@
 //! Large lists and configs: clients that accept gzip get the same data as other clients, in fewer bytes.
 
-use loadtest::frames::UNARY_PATH;
+use harness::frames::UNARY_PATH;
 use proto::nacos::config::{ConfigPublishRequest, ConfigQueryRequest};
 use proto::nacos::naming::{BatchInstanceRequest, Instance, ServiceQueryRequest, SubscribeServiceRequest};
 use proto::nacos::remote::ConnectionSetupRequest;

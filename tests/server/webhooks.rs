@@ -7,7 +7,7 @@ use support::wait::wait_until;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
-use loadtest::http::find_header;
+use harness::http::find_header;
 use serde_json::Value;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;

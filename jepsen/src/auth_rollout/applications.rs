@@ -7,9 +7,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
-use loadtest::grpc::{SdkClient, grpc_address, ignore_pushes};
-use loadtest::http::encode_form;
-use loadtest::naming::{
+use harness::grpc::{SdkClient, grpc_address, ignore_pushes};
+use harness::http::encode_form;
+use harness::instances::{
     GROUP, INSTANCE_PATH, InstanceList, PORT, REGISTER_REQUEST_TYPE, Registration, heartbeat_response_code,
     instance_ip,
 };
@@ -245,8 +245,8 @@ impl HttpApplication {
             let content = change.to_string();
             let key = [("dataId", config.as_str()), ("group", "logins")];
             let written = [key[0], key[1], ("content", &content)];
-            self.request("POST", loadtest::run::CONFIGS_PATH, &written).await;
-            let read = self.request("GET", loadtest::run::CONFIGS_PATH, &key).await;
+            self.request("POST", harness::load::CONFIGS_PATH, &written).await;
+            let read = self.request("GET", harness::load::CONFIGS_PATH, &key).await;
             // A follower may lag behind the node that acknowledged the write, but must never return content that was
             // not written.
             let is_content = |text: &str| text.parse::<u64>().is_ok_and(|read| read <= change);

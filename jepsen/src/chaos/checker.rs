@@ -389,7 +389,7 @@ impl<'a> LinearizationSearch<'a> {
 mod tests {
     use super::*;
     use crate::chaos::history::HistoryTimestamp;
-    use loadtest::config_generator::SeededRng;
+    use harness::config_generator::SeededRng;
 
     fn build_operation(action: Action, answer: OperationResult, from: u64, to: u64) -> Operation {
         let moment = |order| HistoryTimestamp { order, micros: order };

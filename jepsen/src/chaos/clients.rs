@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use loadtest::config_generator::SeededRng;
+use harness::config_generator::SeededRng;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use loadtest::config_generator::SeededRng;
+use harness::config_generator::SeededRng;
 use serde::Serialize;
 
 /// Groups of faults that can be requested for a run.

@@ -17,7 +17,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use loadtest::config_generator::SeededRng;
+use harness::config_generator::SeededRng;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use loadtest::config_generator::SeededRng;
+use harness::config_generator::SeededRng;
 use tokio::time::{Instant, sleep_until};
 
 use super::disks::Disks;

@@ -15,7 +15,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
-use loadtest::child_process::{Child, Program};
+use harness::child_process::{Child, Program};
 
 use super::partition_proxy::PartitionProxy;
 use crate::cluster::CLUSTER_TOKEN_ENV;

@@ -191,7 +191,7 @@ fn process_owns_socket(pid: u32, name: &str) -> io::Result<bool> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use loadtest::child_process::ScratchDir;
+    use harness::child_process::ScratchDir;
     use tokio::time::timeout;
 
     /// Cutting a link in one direction leaves the other open. Buffered data arrives after healing.

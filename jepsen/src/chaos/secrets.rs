@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
-use loadtest::config_generator::SeededRng;
+use harness::config_generator::SeededRng;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 

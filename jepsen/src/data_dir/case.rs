@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use loadtest::config_generator::SeededRng;
+use harness::config_generator::SeededRng;
 use md5::{Digest as _, Md5};
 
 use super::sample::{AUDIT_ROW_MARKER, OLD_VERSION_MARKER, SampleKind};

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use loadtest::child_process::Program;
+use harness::child_process::Program;
 use tokio::time::{Instant, sleep};
 
 use super::case::{self, Fault, FaultCase};

@@ -6,8 +6,8 @@ use std::path::Path;
 
 use anyhow::Context as _;
 use clap::ValueEnum as _;
-use loadtest::http::encode_form;
-use loadtest::run::CONFIGS_PATH;
+use harness::http::encode_form;
+use harness::load::CONFIGS_PATH;
 use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, GROUP, Outcome, Reply};

@@ -8,7 +8,7 @@ use std::io::Write as _;
 
 use anyhow::Context as _;
 use futures_util::future::{join_all, try_join_all};
-use loadtest::run::CONFIGS_PATH;
+use harness::load::CONFIGS_PATH;
 
 use super::condition::ReplicaState;
 use super::http::{CHANGED_CONFIG, NEW_CONTENT, OLD_CONTENT};

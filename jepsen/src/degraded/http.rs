@@ -1,7 +1,7 @@
 //! Checks of configs and ephemeral instances over HTTP.
 
-use loadtest::http::encode_form;
-use loadtest::run::CONFIGS_PATH;
+use harness::http::encode_form;
+use harness::load::CONFIGS_PATH;
 
 use super::condition::ReplicaState;
 use super::runner::{ConditionTest, NodeUnderTest};
@@ -38,7 +38,7 @@ pub(super) async fn publish_initial_configs(
 
 /// Writes configs during the fault, so that the degraded node misses them.
 pub(super) async fn write_during_fault(trial: &ConditionTest, admin: &Session) {
-    let mut rng = loadtest::config_generator::SeededRng::new(1);
+    let mut rng = harness::config_generator::SeededRng::new(1);
     let large: String = (0..LARGE_WRITE_BYTES / 8)
         .map(|_| format!("{:016x}", rng.next_u64()))
         .collect();

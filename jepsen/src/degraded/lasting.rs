@@ -21,7 +21,7 @@ mod returned_clients;
 use std::path::Path;
 use std::time::Duration;
 
-use loadtest::config_generator::SeededRng;
+use harness::config_generator::SeededRng;
 use tokio::time::Instant;
 
 use self::applications::Applications;

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::Context as _;
-use loadtest::config_generator::SeededRng;
+use harness::config_generator::SeededRng;
 
 use super::testbed::Testbed;
 use crate::session::Session;

@@ -2,7 +2,7 @@
 
 use anyhow::Context as _;
 use futures_util::future::join_all;
-use loadtest::config_generator::SeededRng;
+use harness::config_generator::SeededRng;
 
 use super::http::NEW_CONTENT;
 use super::runner::ConditionTest;

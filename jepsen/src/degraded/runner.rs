@@ -6,7 +6,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::{OptionFuture, join_all, try_join_all};
-use loadtest::config_generator::SeededRng;
+use harness::config_generator::SeededRng;
 use tokio::time::Instant;
 
 use super::condition::ReplicaState;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context as _;
-use loadtest::config_generator::SeededRng;
+use harness::config_generator::SeededRng;
 use tokio::time::sleep;
 
 use super::{DegradedPlan, repair};

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use loadtest::config_generator::SeededRng;
-use loadtest::frames::{
+use harness::config_generator::SeededRng;
+use harness::frames::{
     STREAM_PATH, UNARY_PATH, encode_data, encode_grpc_frame, encode_headers, encode_http2_frame,
     encode_message, encode_reset,
 };

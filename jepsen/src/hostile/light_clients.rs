@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use loadtest::grpc::{SdkClient, grpc_address, ignore_pushes, parse_success};
+use harness::grpc::{SdkClient, grpc_address, ignore_pushes, parse_success};
 use proto::nacos::config::{ConfigBatchListenRequest, ConfigChangeBatchListenResponse, ListenContext};
 use proto::nacos::naming::{Instance, InstanceRequest, InstanceResponse};
 use proto::nacos::request_frame;

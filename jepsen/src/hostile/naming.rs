@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use loadtest::config_generator::SeededRng;
-use loadtest::frames::encode_message;
-use loadtest::grpc::{CallError, SdkClient, grpc_address, parse_success};
+use harness::config_generator::SeededRng;
+use harness::frames::encode_message;
+use harness::grpc::{CallError, SdkClient, grpc_address, parse_success};
 use proto::nacos::naming::{
     BatchInstanceRequest, Instance, InstanceRequest, InstanceResponse, QueryServiceResponse,
     ServiceQueryRequest,

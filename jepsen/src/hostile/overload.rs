@@ -11,10 +11,10 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use futures_util::future::join_all;
-use loadtest::child_process::{Program, ScratchDir};
-use loadtest::cpu_quota::CpuQuota;
-use loadtest::grpc::{SdkClient, grpc_address, ignore_pushes};
-use loadtest::{ports, procfs};
+use harness::child_process::{Program, ScratchDir};
+use harness::cpu_quota::CpuQuota;
+use harness::grpc::{SdkClient, grpc_address, ignore_pushes};
+use harness::{ports, procfs};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -176,7 +176,7 @@ impl<'a> OverloadContext<'a> {
             let is_ready = async || matches!(client.call("GET", "/health").await, Outcome::Done(reply) if reply.status == 200);
             wait_until("a node is ready", START_TIMEOUT, is_ready).await?;
         }
-        loadtest::grpc::wait_for_grpc_ports(&cluster.addresses()).await?;
+        harness::grpc::wait_for_grpc_ports(&cluster.addresses()).await?;
         Ok(OverloadContext {
             plan,
             dir,

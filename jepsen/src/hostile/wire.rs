@@ -6,7 +6,7 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use loadtest::frames::{
+use harness::frames::{
     SETTINGS_ACK, STREAM_PATH, UNARY_PATH, encode_data, encode_headers, encode_message, encode_preface,
 };
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};

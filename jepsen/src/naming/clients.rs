@@ -9,8 +9,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use loadtest::config_generator::SeededRng;
-use loadtest::naming::Registration;
+use harness::config_generator::SeededRng;
+use harness::instances::Registration;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
@@ -303,11 +303,11 @@ impl HttpClient {
     /// Sends one heartbeat. Returns false if the servers do not know the instance.
     async fn heartbeat(&mut self, keeper: u32) -> bool {
         let right = |body: &str| {
-            let code = loadtest::naming::heartbeat_response_code(body.as_bytes());
+            let code = harness::instances::heartbeat_response_code(body.as_bytes());
             code == Some(10200) || code == Some(20404)
         };
         let tried = self.try_all_nodes(RequestKind::Beat, "", right).await;
-        if loadtest::naming::heartbeat_response_code(tried.body.as_bytes()) == Some(10200) {
+        if harness::instances::heartbeat_response_code(tried.body.as_bytes()) == Some(10200) {
             let answered = self.shared.log.now();
             self.shared.log.update_registration(keeper, |life| {
                 life.kept.push(tried.sent);

@@ -4,9 +4,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use loadtest::config_generator::SeededRng;
-use loadtest::grpc::{CallError, SdkClient, grpc_address, ignore_pushes, parse_success};
-use loadtest::naming::{DEREGISTER_REQUEST_TYPE, REGISTER_REQUEST_TYPE, Registration};
+use harness::config_generator::SeededRng;
+use harness::grpc::{CallError, SdkClient, grpc_address, ignore_pushes, parse_success};
+use harness::instances::{DEREGISTER_REQUEST_TYPE, REGISTER_REQUEST_TYPE, Registration};
 use proto::nacos::naming::InstanceResponse;
 use proto::nacos::remote::{HealthCheckRequest, HealthCheckResponse};
 use tokio::time::{sleep, timeout};

@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use loadtest::grpc::{PushHandler, SdkClient, grpc_address, parse_success};
-use loadtest::naming::{GROUP, InstanceList, instance_id_from_ip, list_request};
+use harness::grpc::{PushHandler, SdkClient, grpc_address, parse_success};
+use harness::instances::{GROUP, InstanceList, instance_id_from_ip, list_request};
 use proto::nacos::naming::{
     NotifySubscriberRequest, ServiceInfo, SubscribeServiceRequest, SubscribeServiceResponse,
 };

@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::time::Duration;
 
-use loadtest::child_process::ScratchDir;
-use loadtest::naming::{INSTANCE_PATH, InstanceList};
+use harness::child_process::ScratchDir;
+use harness::instances::{INSTANCE_PATH, InstanceList};
 use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, Outcome, Reply};

@@ -47,7 +47,7 @@ fn search(directory: &Path) -> anyhow::Result<bool> {
 
 #[cfg(test)]
 mod tests {
-    use loadtest::child_process::ScratchDir;
+    use harness::child_process::ScratchDir;
 
     use super::*;
 

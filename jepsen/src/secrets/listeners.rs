@@ -9,9 +9,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
-use loadtest::grpc::{PushHandler, SdkClient, grpc_address, ignore_pushes, parse_success};
-use loadtest::http::encode_form;
-use loadtest::run::CONFIGS_PATH;
+use harness::grpc::{PushHandler, SdkClient, grpc_address, ignore_pushes, parse_success};
+use harness::http::encode_form;
+use harness::load::CONFIGS_PATH;
 use proto::nacos::config::{
     ConfigBatchListenRequest, ConfigChangeBatchListenResponse, ConfigChangeNotifyRequest, ListenContext,
 };

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use loadtest::grpc::{SdkClient, grpc_address, ignore_pushes};
-use loadtest::http::{Connection, HttpResponse, encode_form, write_request};
-use loadtest::run::CONFIGS_PATH;
+use harness::grpc::{SdkClient, grpc_address, ignore_pushes};
+use harness::http::{Connection, HttpResponse, encode_form, write_request};
+use harness::load::CONFIGS_PATH;
 use proto::nacos::config::{ConfigQueryRequest, ConfigQueryResponse};
 use proto::nacos::remote::Ack;
 use proto::nacos::{Message as _, SUCCESS, code, request_frame};

@@ -10,6 +10,8 @@ use watchdog as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use harness::child_process::ScratchDir;
+use harness::load::{LoadPlan, Workload};
 use jepsen::chaos::ChaosTimeouts;
 use jepsen::chaos::faults::FaultGroup;
 use jepsen::chaos::network::PartitionMethod;
@@ -17,8 +19,6 @@ use jepsen::node::{Node, NodeSpec};
 use jepsen::verdict::{Report, Verdict};
 use jepsen::{chaos, first_starts, kill_all, leader_kill, pause_leader, three_node_example, upgrade};
 use libtest_mimic::{Arguments, Trial};
-use loadtest::child_process::ScratchDir;
-use loadtest::run::{LoadPlan, Workload};
 
 mod server;
 
@@ -243,7 +243,7 @@ const WARM_UP: Duration = Duration::from_millis(100);
 /// Duration of the measurement.
 const MEASUREMENT_DURATION: Duration = Duration::from_millis(700);
 
-async fn run_load(bug: &str, rate: Option<f64>, duration: Duration) -> loadtest::results::RunResults {
+async fn run_load(bug: &str, rate: Option<f64>, duration: Duration) -> harness::load::results::RunResults {
     let scratch = ScratchDir::new(None, "jepsen-mock").expect("scratch");
     let spec = NodeSpec::on_free_ports(&mock_binary_path(&scratch, bug), 1, scratch.path().join("n"));
     let mut node = Node::new(spec.expect("spec"));
@@ -262,5 +262,5 @@ async fn run_load(bug: &str, rate: Option<f64>, duration: Duration) -> loadtest:
         sync_metric: String::new(),
         ..LoadPlan::for_stored_configs(&address, pid, 200, 40)
     };
-    loadtest::run::run(plan).await.expect("carried out")
+    harness::load::run(plan).await.expect("carried out")
 }

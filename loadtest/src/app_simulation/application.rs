@@ -8,6 +8,10 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use anyhow::Context as _;
+use harness::config_generator::SeededRng;
+use harness::grpc::{ClientOptions, PushHandler, SdkClient, grpc_address, parse_success};
+use harness::instances::{GROUP, instance_id_from_ip};
+use harness::load::results::{latency_histogram, record_latency};
 use hdrhistogram::Histogram;
 use proto::nacos::config::{ConfigBatchListenRequest, ConfigChangeBatchListenResponse, ListenContext};
 use proto::nacos::naming::{
@@ -19,12 +23,8 @@ use tokio::sync::{Notify, Semaphore};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::lists::{APPLICATIONS_PER_SERVICE, ServiceView};
-use crate::config_generator::SeededRng;
-use crate::grpc::{ClientOptions, PushHandler, SdkClient, grpc_address, parse_success};
 use crate::lock_ignoring_poison;
 use crate::naming::fanout::{CHANGE_METADATA_KEY, register};
-use crate::naming::{GROUP, instance_id_from_ip};
-use crate::results::{latency_histogram, record_latency};
 
 /// Number of services that an application subscribes to, if that many exist.
 const SUBSCRIPTIONS_PER_APPLICATION: usize = 30;
@@ -272,7 +272,7 @@ async fn start_application(
         .collect();
     for service in services {
         let request = SubscribeServiceRequest {
-            namespace: crate::naming::NAMESPACE.into(),
+            namespace: harness::instances::NAMESPACE.into(),
             service_name: company.service_name(service).into(),
             group_name: GROUP.into(),
             subscribe: true,

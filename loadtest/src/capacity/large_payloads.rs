@@ -5,6 +5,9 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
+use harness::config_generator::SeededRng;
+use harness::grpc::{ClientOptions, PushHandler, SdkClient, parse_success};
+use harness::instances::GROUP;
 use proto::nacos::config::{
     ConfigPublishRequest, ConfigPublishResponse, ConfigQueryRequest, ConfigQueryResponse,
 };
@@ -15,9 +18,6 @@ use super::{
     CapacityPlan, LabelledResults, REQUEST_TIMEOUT, bytes_to_mib, for_each_client, register, send_request,
     subscribe_request,
 };
-use crate::config_generator::SeededRng;
-use crate::grpc::{ClientOptions, PushHandler, SdkClient, parse_success};
-use crate::naming::GROUP;
 
 const SERVICE: &str = "wide";
 /// One in every N subscribers decompresses and verifies its instance lists.
@@ -48,7 +48,7 @@ pub(super) async fn measure_large_list(plan: &CapacityPlan) -> anyhow::Result<La
     for number in 0..count {
         let skips_decompression = number % VERIFY_ONE_IN != 0;
         let on_push = if skips_decompression {
-            crate::grpc::ignore_pushes()
+            harness::grpc::ignore_pushes()
         } else {
             Arc::clone(&check)
         };

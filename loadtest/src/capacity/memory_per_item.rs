@@ -5,6 +5,9 @@ use std::ops::Range;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use harness::grpc::{SdkClient, parse_success};
+use harness::instances::GROUP;
+use harness::metrics::fetch_metric;
 use proto::nacos::naming::{QueryServiceResponse, ServiceQueryRequest};
 use tokio::time::{Instant, sleep};
 
@@ -12,9 +15,6 @@ use super::{
     BYTES_PER_WATCH_LABEL, CapacityCase, CapacityPlan, KIB_PER_CLIENT_LABEL, LabelledResults,
     REQUEST_TIMEOUT, WATCHING_CLIENTS, bytes_per_item, for_each_client, listen, register, send_request,
 };
-use crate::grpc::{SdkClient, parse_success};
-use crate::metrics::fetch_metric;
-use crate::naming::GROUP;
 use crate::naming::fanout::subscribe;
 
 /// Time to wait for pending pushes after the last request.

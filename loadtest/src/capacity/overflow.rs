@@ -5,13 +5,13 @@
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 
+use harness::grpc::{SdkClient, parse_success};
+use harness::metrics::fetch_metric;
 use proto::nacos::remote::{HealthCheckRequest, HealthCheckResponse};
 
 use super::{
     CONCURRENCY, CapacityPlan, LabelledResults, bytes_to_mib, for_each_client, listen, register, send_request,
 };
-use crate::grpc::{SdkClient, parse_success};
-use crate::metrics::fetch_metric;
 use crate::naming::fanout::subscribe;
 
 /// Number of listeners or instances per request.

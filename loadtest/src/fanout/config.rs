@@ -4,6 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use harness::grpc::{
+    ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success, wait_for_grpc_ports,
+};
+use harness::load::{GROUP, resolve_addresses};
 use proto::nacos::Message as _;
 use proto::nacos::config::{
     ConfigBatchListenRequest, ConfigChangeBatchListenResponse, ConfigChangeNotifyRequest,
@@ -12,10 +16,6 @@ use proto::nacos::config::{
 use tokio::time::timeout;
 
 use super::{FanoutPlan, FanoutResults, FanoutTarget, NOTIFICATION_TIMEOUT, PushMatcher, measure};
-use crate::grpc::{
-    ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success, wait_for_grpc_ports,
-};
-use crate::run::{GROUP, resolve_addresses};
 
 /// Measures the time from a config publish until each listener is notified.
 pub async fn run(plan: &FanoutPlan) -> anyhow::Result<FanoutResults> {

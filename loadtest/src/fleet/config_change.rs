@@ -5,6 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use harness::config_generator::ContentGenerator;
+use harness::grpc::{ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success};
+use harness::load::GROUP;
+use harness::procfs;
 use proto::nacos::config::{
     ConfigBatchListenRequest, ConfigChangeBatchListenResponse, ConfigChangeNotifyRequest,
     ConfigPublishRequest, ConfigPublishResponse, ConfigQueryRequest, ConfigQueryResponse, ListenContext,
@@ -13,11 +17,6 @@ use proto::nacos::{Message as _, Payload};
 use tokio::sync::{Notify, Semaphore, mpsc};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
-
-use crate::config_generator::ContentGenerator;
-use crate::grpc::{ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success};
-use crate::procfs;
-use crate::run::GROUP;
 
 const CONTENT_BYTES: usize = 10 << 10;
 const CONCURRENT_CONNECTS_MAX: usize = 64;

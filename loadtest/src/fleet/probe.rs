@@ -5,14 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use harness::grpc::{ClientOptions, SdkClient, ignore_pushes};
+use harness::load::results::{Latency, latency_histogram, record_latency};
 use proto::nacos::Payload;
 use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
 use crate::fanout::NOTIFICATION_TIMEOUT;
-use crate::grpc::{ClientOptions, SdkClient, ignore_pushes};
 use crate::naming::fanout::{CHANGE_METADATA_KEY, pushed_change_number, register, subscribe};
-use crate::results::{Latency, latency_histogram, record_latency};
 
 const CHANGE_INTERVAL: Duration = Duration::from_millis(20);
 

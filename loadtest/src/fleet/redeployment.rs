@@ -9,17 +9,17 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use futures_util::future::try_join_all;
+use harness::grpc::{ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success};
+use harness::instances::{DEREGISTER_REQUEST_TYPE, InstanceList, Registration};
+use harness::load::results::Latency;
+use harness::procfs;
 use proto::nacos::naming::{InstanceResponse, NotifySubscriberRequest};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::probe;
 use crate::fanout::NOTIFICATION_TIMEOUT;
-use crate::grpc::{ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success};
 use crate::idle_connections::open_connections_with_options;
 use crate::naming::fanout::{register, subscribe};
-use crate::naming::{DEREGISTER_REQUEST_TYPE, InstanceList, Registration};
-use crate::procfs;
-use crate::results::Latency;
 
 /// 5,000 instances are replaced within 100 s.
 const REPLACEMENT_INTERVAL: Duration = Duration::from_millis(20);

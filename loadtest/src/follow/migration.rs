@@ -12,6 +12,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use harness::child_process::ScratchDir;
+use harness::grpc::{PushHandler, SdkClient, grpc_address, parse_success};
+use harness::instances::InstanceList;
+use harness::metrics::metrics_text;
 use proto::nacos::naming::{NotifySubscriberRequest, SubscribeServiceRequest, SubscribeServiceResponse};
 use proto::nacos::{Message as _, Payload};
 use serde::Serialize;
@@ -22,11 +26,7 @@ pub use super::liveness::ListStats;
 use super::liveness::{LivenessTracker, RegistrySide};
 use super::servers::{GROUP, RegistryClient, ServerBinary};
 use super::service_name;
-use crate::child_process::ScratchDir;
 use crate::compared_servers::RunningServer;
-use crate::grpc::{PushHandler, SdkClient, grpc_address, parse_success};
-use crate::metrics::metrics_text;
-use crate::naming::InstanceList;
 use crate::naming::fanout::register;
 
 /// Number of instances of each service.
@@ -267,7 +267,7 @@ async fn run_application(instance: u32, route: MigrationSchedule, ledger: Arc<Li
         };
         attempts += 1;
         let registered = timeout(CONNECT_TIMEOUT, async {
-            let mut sdk = SdkClient::open(grpc_address(at), crate::grpc::ignore_pushes()).await?;
+            let mut sdk = SdkClient::open(grpc_address(at), harness::grpc::ignore_pushes()).await?;
             register(&mut sdk, &name, instance, &[]).await?;
             anyhow::Ok(sdk)
         });

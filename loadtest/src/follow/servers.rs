@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context as _;
+use harness::http::{Connection, encode_form, write_form, write_request};
+use harness::instances::{InstanceList, list_request};
+use harness::load::{CONFIGS_PATH, VerificationLevel};
 use serde_json::Value;
 use tokio::time::timeout;
 
 use crate::compared_servers::{ProcessSpec, RunningServer, ServerSpec};
-use crate::http::{Connection, encode_form, write_form, write_request};
-use crate::naming::{InstanceList, list_request};
-use crate::run::{CONFIGS_PATH, VerificationLevel};
 
 /// The API route for sync operations.
 pub(super) const SYNC_API_PATH: &str = "/nacos/v3/console/rnacos/follow";
@@ -20,7 +20,7 @@ pub(super) const SYNC_API_PATH: &str = "/nacos/v3/console/rnacos/follow";
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Group of all configs.
-pub(super) const GROUP: &str = crate::naming::GROUP;
+pub(super) const GROUP: &str = harness::instances::GROUP;
 
 /// A server binary: rnacos or r-nacos.
 #[derive(Debug, Clone)]

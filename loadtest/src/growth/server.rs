@@ -6,14 +6,13 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use futures_util::future::try_join_all;
+use harness::config_generator::{ContentGenerator, SeededRng};
+use harness::http::{Connection, encode_form, write_request};
+use harness::load::stored_configs::publish;
+use harness::load::{CONFIGS_PATH, GROUP, LoadPlan, REQUEST_TIMEOUT, data_id, resolve_addresses};
+use harness::procfs;
 use serde_json::Value;
 use tokio::time::timeout;
-
-use crate::config_generator::{ContentGenerator, SeededRng};
-use crate::http::{Connection, encode_form, write_request};
-use crate::procfs;
-use crate::run::{CONFIGS_PATH, GROUP, LoadPlan, REQUEST_TIMEOUT, data_id, resolve_addresses};
-use crate::stored_configs::publish;
 
 /// Number of extra configs that the readiness probe has published.
 const PROBE_CONFIGS: u32 = 1;

@@ -7,20 +7,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use harness::grpc::{SdkClient, ignore_pushes, wait_for_grpc_ports};
+use harness::http::Connection;
+use harness::instances::{InstanceList, list_request};
+use harness::load::resolve_addresses;
+use harness::load::results::Latency;
+use harness::load::stored_configs::join_all;
+use harness::procfs;
 use serde::Serialize;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::fanout::register;
 use super::heartbeats::HeartbeatClients;
-use super::{InstanceList, list_request};
-use crate::grpc::{SdkClient, ignore_pushes, wait_for_grpc_ports};
-use crate::http::Connection;
 use crate::idle_connections::open_connections;
-use crate::procfs;
-use crate::results::Latency;
-use crate::run::resolve_addresses;
-use crate::stored_configs::join_all;
 use crate::traffic::Traffic;
 
 /// Maximum time to register all instances.

@@ -8,18 +8,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use harness::grpc::{
+    ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success, wait_for_grpc_ports,
+};
+use harness::instances::{GROUP, InstanceList, REGISTER_REQUEST_TYPE, Registration, instance_id_from_ip};
+use harness::load::resolve_addresses;
 use proto::nacos::naming::{
     InstanceResponse, NotifySubscriberRequest, SubscribeServiceRequest, SubscribeServiceResponse,
 };
 use proto::nacos::{Message as _, Payload};
 use tokio::time::timeout;
 
-use super::{GROUP, InstanceList, REGISTER_REQUEST_TYPE, Registration, instance_id_from_ip};
 use crate::fanout::{FanoutPlan, FanoutResults, FanoutTarget, NOTIFICATION_TIMEOUT, PushMatcher, measure};
-use crate::grpc::{
-    ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success, wait_for_grpc_ports,
-};
-use crate::run::resolve_addresses;
 
 /// Number of instances in the service besides the one that changes.
 const UNCHANGED_INSTANCE_COUNT: u32 = 9;
@@ -86,7 +86,7 @@ pub(crate) fn pushed_change_number(push: &Payload) -> Option<u32> {
 /// Subscribes to a service over a connection.
 pub async fn subscribe(sdk: &mut SdkClient, service: &str) -> anyhow::Result<()> {
     let request = SubscribeServiceRequest {
-        namespace: super::NAMESPACE.into(),
+        namespace: harness::instances::NAMESPACE.into(),
         service_name: service.into(),
         group_name: GROUP.into(),
         subscribe: true,
@@ -144,7 +144,7 @@ mod tests {
     use proto::nacos::naming::{Instance, ServiceInfo};
 
     use super::*;
-    use crate::naming::instance_ip;
+    use harness::instances::instance_ip;
 
     #[test]
     fn push_matches_only_its_change() {

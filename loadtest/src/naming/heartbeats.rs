@@ -10,14 +10,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use anyhow::Context as _;
+use harness::config_generator::SeededRng;
+use harness::http::Connection;
+use harness::instances::{Registration, heartbeat_response_code};
+use harness::load::results::{latency_histogram, record_latency};
 use hdrhistogram::Histogram;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
-
-use super::{Registration, heartbeat_response_code};
-use crate::config_generator::SeededRng;
-use crate::http::Connection;
-use crate::results::{latency_histogram, record_latency};
 
 /// Interval between two heartbeats of an instance, the same as in SDKs.
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);

@@ -10,6 +10,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use harness::grpc::{PushHandler, SdkClient, grpc_address, ignore_pushes, wait_for_grpc_ports};
+use harness::http::Connection;
+use harness::instances::{InstanceList, Registration, instance_id_from_ip, list_request};
+use harness::load::resolve_addresses;
+use harness::load::results::{Latency, latency_histogram, record_latency};
+use harness::load::stored_configs::join_all;
 use hdrhistogram::Histogram;
 use proto::nacos::naming::NotifySubscriberRequest;
 use proto::nacos::{Message as _, Payload};
@@ -18,12 +24,6 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::fanout::{register, subscribe};
-use super::{InstanceList, Registration, instance_id_from_ip, list_request};
-use crate::grpc::{PushHandler, SdkClient, grpc_address, ignore_pushes, wait_for_grpc_ports};
-use crate::http::Connection;
-use crate::results::{Latency, latency_histogram, record_latency};
-use crate::run::resolve_addresses;
-use crate::stored_configs::join_all;
 
 /// Time after which a registration counts as missing on a node.
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(10);

@@ -11,19 +11,19 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::Context as _;
+use harness::grpc::{PushHandler, SdkClient, grpc_address, ignore_pushes, wait_for_grpc_ports};
+use harness::instances::InstanceList;
+use harness::load::resolve_addresses;
+use harness::load::results::{Latency, latency_histogram, record_latency};
+use harness::procfs;
 use proto::nacos::naming::NotifySubscriberRequest;
 use proto::nacos::{Message as _, Payload};
 use serde::Serialize;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::InstanceList;
 use super::fanout::{register, subscribe};
-use crate::grpc::{PushHandler, SdkClient, grpc_address, ignore_pushes, wait_for_grpc_ports};
 use crate::idle_connections::open_connections;
-use crate::procfs;
-use crate::results::{Latency, latency_histogram, record_latency};
-use crate::run::resolve_addresses;
 
 /// Maximum time to open a connection and register over it.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -338,7 +338,7 @@ mod tests {
     use proto::nacos::naming::{Instance, ServiceInfo};
 
     use super::*;
-    use crate::naming::instance_ip;
+    use harness::instances::instance_ip;
 
     fn push_payload(instances: &[u32]) -> Payload {
         let instance = |number: &u32| Instance {

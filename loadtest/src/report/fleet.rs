@@ -2,6 +2,9 @@
 
 use std::net::SocketAddr;
 
+use harness::grpc::wait_for_grpc_ports;
+use harness::load::resolve_addresses;
+
 use super::results::{Sample, SectionResults};
 use super::servers::{Servers, Topology};
 use super::tables::with_thousands_separators;
@@ -9,8 +12,6 @@ use super::{ReportOptions, progress};
 use crate::compared_servers::RunningServer;
 use crate::fleet::config_change;
 use crate::fleet::redeployment::{self, RedeploymentPlan, RedeploymentResults};
-use crate::grpc::wait_for_grpc_ports;
-use crate::run::resolve_addresses;
 
 const INSTANCES_PER_SUBSCRIBER: usize = 10;
 

@@ -6,6 +6,8 @@
 use std::time::Duration;
 
 use anyhow::Context as _;
+use harness::load::{LoadPlan, Workload};
+use harness::procfs;
 
 use super::results::{Sample, SectionResults, Server};
 use super::servers::{Servers, Topology};
@@ -13,9 +15,8 @@ use super::tables::with_thousands_separators;
 use super::{ReportOptions, operations, progress};
 use crate::capacity::{self, CapacityCase, CapacityPlan};
 use crate::compared_servers::RunningServer;
+use crate::footprint;
 use crate::naming::bulk_registration::{BulkRegistrationPlan, RegistrationProtocol, register_and_measure};
-use crate::run::{LoadPlan, Workload};
-use crate::{footprint, procfs};
 
 const LISTENERS_PER_CLIENT: usize = 100;
 

@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use harness::load::{LoadPlan, Workload, run};
+use harness::procfs::wait_until_idle;
+
 use super::results::{SectionResults, Server};
 use super::servers::{Servers, Topology};
 use super::tables::with_thousands_separators;
 use super::{ReportOptions, progress};
 use crate::compared_servers::RunningServer;
-use crate::procfs::wait_until_idle;
-use crate::run::{LoadPlan, Workload, run};
 use crate::statistics::is_steady;
 
 pub(super) const HTTP_PUBLISH_LABEL: &str = "publish over HTTP";

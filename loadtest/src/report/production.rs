@@ -2,14 +2,14 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
+use harness::http::{Connection, write_request};
+use harness::load::CONFIGS_PATH;
+use harness::load::stored_configs::join_all;
 use tokio::net::TcpSocket;
 
 use super::results::Server;
 use crate::compared_servers::RunningServer;
-use crate::http::{Connection, write_request};
 use crate::logins::{USERS, create_user_tokens, enforce_authentication, post, wait_for_administrator};
-use crate::run::CONFIGS_PATH;
-use crate::stored_configs::join_all;
 
 pub(super) const ADMIN_PASSWORD: &str = "a password for load tests";
 const CLIENT_ADDRESSES: u32 = 20_000;

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use harness::child_process::ScratchDir;
+use harness::load::Workload;
+
 use super::ReportOptions;
 use super::results::{SectionResults, Server};
-use crate::child_process::ScratchDir;
 use crate::cluster::{ClusterPlan, compare};
-use crate::run::Workload;
 
 pub(super) const RATE_LABELS: [&str; 2] = [
     "publishes per second, one node",

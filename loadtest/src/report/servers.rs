@@ -8,17 +8,17 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use harness::child_process::ScratchDir;
+use harness::http::{Connection, write_request};
+use harness::load::REQUEST_TIMEOUT;
+use harness::procfs::wait_until_idle;
 use rustix::process::Signal;
 use tokio::time::timeout;
 
 use super::results::Server;
 use super::{ReportOptions, production};
-use crate::child_process::ScratchDir;
 use crate::compare::Comparison;
 use crate::compared_servers::{RunningServer, ServerSpec};
-use crate::http::{Connection, write_request};
-use crate::procfs::wait_until_idle;
-use crate::run::REQUEST_TIMEOUT;
 use crate::statistics::alternating_order;
 
 /// Maximum time for a server to finish the background work of its startup or of an earlier measurement.

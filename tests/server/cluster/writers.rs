@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 
-use loadtest::http::ExchangeError;
+use harness::http::ExchangeError;
 use support::http::request;
 use support::wait::TEST_TIMEOUT;
 use tokio::sync::watch;

@@ -5,7 +5,7 @@ use std::io::{Cursor, Read};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use loadtest::http::encode_form;
+use harness::http::encode_form;
 use serde_json::Value;
 use support::http::{HttpResponse, MULTIPART_CONTENT_TYPE, Request, build_zip, encode_multipart, request};
 use support::wait::{retry_with_timeout, wait_until};

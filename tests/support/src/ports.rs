@@ -2,5 +2,5 @@
 
 /// Returns a free port. The port 1,000 above it, where SDKs expect gRPC, is reserved as well.
 pub fn next_free_port() -> u16 {
-    loadtest::ports::free_port_pair().expect("a free port")
+    harness::ports::free_port_pair().expect("a free port")
 }

@@ -12,7 +12,7 @@ use std::process::{Command, Output, Stdio};
 use std::sync::{Mutex, MutexGuard, mpsc};
 
 use engine::local_command::{LocalCommand, LocalResponse};
-use loadtest::child_process::Child;
+use harness::child_process::Child;
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use serde_json::Value;
 use tempfile::TempDir;

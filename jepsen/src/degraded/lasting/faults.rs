@@ -8,7 +8,7 @@ use std::time::Duration;
 use std::{fmt, fs};
 
 use clap::ValueEnum as _;
-use loadtest::config_generator::SeededRng;
+use harness::config_generator::SeededRng;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::name_server::NameServer;

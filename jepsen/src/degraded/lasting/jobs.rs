@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use loadtest::grpc::{SdkClient, grpc_address, ignore_pushes};
+use harness::grpc::{SdkClient, grpc_address, ignore_pushes};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::Context as _;
-use loadtest::child_process::{Child, Program};
+use harness::child_process::{Child, Program};
 use tokio::time::Instant;
 
 use crate::degraded::runner::AVAILABILITY_TIMEOUT;

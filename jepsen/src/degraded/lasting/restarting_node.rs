@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use loadtest::grpc::{SdkClient, grpc_address, ignore_pushes};
+use harness::grpc::{SdkClient, grpc_address, ignore_pushes};
 use proto::nacos::config::ConfigQueryRequest;
 use tokio::time::{Instant, sleep};
 

@@ -10,8 +10,8 @@ use bytes::Bytes;
 use flate2::read::GzDecoder;
 use h2::client::{ResponseFuture, SendRequest};
 use h2::{RecvStream, SendStream};
+use harness::frames::{self, STREAM_PATH, UNARY_PATH};
 use http::Request;
-use loadtest::frames::{self, STREAM_PATH, UNARY_PATH};
 use proto::grpc::FrameDecoder;
 use proto::nacos::remote::{
     ConnectionSetupRequest, HealthCheckRequest, ServerCheckRequest, ServerCheckResponse,

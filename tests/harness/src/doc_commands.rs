@@ -16,7 +16,7 @@ const DOC_PAGES_WITH_COMMANDS: [&str; 4] = [
 /// # Panics
 /// Panics if a page cannot be read, or if there are no commands. Only tests call this.
 pub fn documented_commands(program: &str, unnamed: &[&str]) -> Vec<Vec<String>> {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let mut found = Vec::new();
     for page in DOC_PAGES_WITH_COMMANDS {
         let text = std::fs::read_to_string(root.join(page)).unwrap_or_else(|error| panic!("{page}: {error}"));

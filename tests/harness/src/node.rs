@@ -6,8 +6,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use crate::child_process::{Child, Program};
-use crate::compared_servers::start_serving;
-use crate::run::VerificationLevel;
+use crate::load::VerificationLevel;
+use crate::readiness::start_serving;
 
 /// Parameters of a node. They are the same on every start, as in a real deployment.
 #[derive(Debug, Clone)]

@@ -7,8 +7,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::config_generator::ContentGenerator;
 use crate::http::Connection;
-use crate::results::ErrorCounts;
-use crate::run::{
+use crate::load::results::ErrorCounts;
+use crate::load::{
     CATCH_UP_TIMEOUT, LoadPlan, RECONNECT_DELAY, REQUEST_TIMEOUT, data_id, get_request, publish_request,
 };
 
@@ -16,7 +16,7 @@ use crate::run::{
 const SETUP_CONNECTIONS: usize = 32;
 
 /// Publishes version 0 of every key, and waits until every node returns the last published configs.
-pub(crate) async fn publish_all(
+pub async fn publish_all(
     plan: &LoadPlan,
     addresses: &[SocketAddr],
     contents: &ContentGenerator,
@@ -81,7 +81,7 @@ pub async fn publish(
 }
 
 /// Checks that every node returns the last acknowledged version of every key. `versions` contains (key, version) pairs.
-pub(crate) async fn read_back(
+pub async fn read_back(
     plan: &LoadPlan,
     addresses: &[SocketAddr],
     contents: &ContentGenerator,
@@ -139,7 +139,7 @@ async fn wait_for_version(
 }
 
 /// Runs the futures concurrently on this task. Returns their results, or the first error.
-pub(crate) async fn join_all<T, F>(futures: impl Iterator<Item = F>) -> anyhow::Result<Vec<T>>
+pub async fn join_all<T, F>(futures: impl Iterator<Item = F>) -> anyhow::Result<Vec<T>>
 where
     F: Future<Output = anyhow::Result<T>>,
 {

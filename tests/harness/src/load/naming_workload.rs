@@ -11,20 +11,20 @@ use proto::nacos::Payload;
 use proto::nacos::naming::{InstanceResponse, QueryServiceResponse, ServiceQueryRequest};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{
-    GROUP, InstanceList, REGISTER_REQUEST_TYPE, Registration, heartbeat_response_code, list_request,
-};
 use crate::grpc::{
     ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success, wait_for_grpc_ports,
 };
 use crate::http::Connection;
-use crate::results::ErrorCounts;
-use crate::run::{
+use crate::instances::{
+    GROUP, InstanceList, REGISTER_REQUEST_TYPE, Registration, heartbeat_response_code, list_request,
+};
+use crate::load::results::ErrorCounts;
+use crate::load::stored_configs::join_all;
+use crate::load::{
     CATCH_UP_TIMEOUT, LoadPlan, OperationError, RECONNECT_DELAY, REQUEST_TIMEOUT, check_response,
     classify_call_error,
 };
-use crate::stored_configs::join_all;
-use crate::workload::{VerificationLevel, Workload};
+use crate::load::{VerificationLevel, Workload};
 
 /// Number of instances in each queried service.
 pub(crate) const INSTANCES_PER_SERVICE: u32 = 10;
@@ -84,7 +84,7 @@ impl InstanceLayout {
 
 /// State of one connection.
 #[derive(Debug)]
-pub(crate) struct NamingClientState {
+pub struct NamingClientState {
     layout: InstanceLayout,
     workload: Workload,
     check: VerificationLevel,
@@ -100,7 +100,8 @@ pub(crate) struct NamingClientState {
 }
 
 impl NamingClientState {
-    pub(crate) fn new(plan: &LoadPlan, number: usize, authority: &str) -> Self {
+    /// Creates the state of the connection with this number.
+    pub fn new(plan: &LoadPlan, number: usize, authority: &str) -> Self {
         Self {
             layout: InstanceLayout::new(plan),
             workload: plan.workload,
@@ -116,7 +117,7 @@ impl NamingClientState {
     }
 
     /// Sends one request over HTTP. `turn` counts the requests, `roll` is a random number.
-    pub(crate) async fn send_http_request(
+    pub async fn send_http_request(
         &mut self,
         connection: &mut Connection,
         turn: u32,
@@ -156,7 +157,7 @@ impl NamingClientState {
     }
 
     /// Sends one request over gRPC.
-    pub(crate) async fn send_grpc_request(
+    pub async fn send_grpc_request(
         &mut self,
         sdk: &mut SdkClient,
         turn: u32,
@@ -172,7 +173,7 @@ impl NamingClientState {
         let service = roll % self.services;
         let name = self.layout.service_name(service);
         let request = ServiceQueryRequest {
-            namespace: super::NAMESPACE.into(),
+            namespace: crate::instances::NAMESPACE.into(),
             service_name: name.as_str().into(),
             group_name: GROUP.into(),
             ..Default::default()
@@ -201,7 +202,7 @@ impl NamingClientState {
     }
 
     /// Returns the time, service and instance ID of every acknowledged registration.
-    pub(crate) fn acknowledged_registrations(&self) -> impl Iterator<Item = (Instant, u32, u32)> + '_ {
+    pub fn acknowledged_registrations(&self) -> impl Iterator<Item = (Instant, u32, u32)> + '_ {
         self.registered.iter().map(|(at, turn)| {
             let (service, instance) = self.layout.new_instance(self.number, *turn);
             (*at, service, instance)
@@ -522,7 +523,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::naming::instance_list_json;
+    use crate::instances::instance_list_json;
 
     #[test]
     fn new_instances_are_unique_with_one_per_connection_and_service() {
@@ -573,56 +574,5 @@ mod tests {
             3,
             stranger.as_bytes()
         ));
-    }
-
-    /// The baseline server handles every workload, but stores no instances that could be checked.
-    #[tokio::test]
-    async fn baseline_server_serves_all_workloads_and_foreign_instances_are_detected() {
-        let scratch = crate::child_process::ScratchDir::new(None, "loadtest-naming").expect("scratch");
-        let port = crate::ports::free_port_pairs(1).expect("free ports")[0];
-        let dir = scratch.path().to_path_buf();
-        let floor =
-            tokio::spawn(async move { crate::baseline_server::serve(port, &dir, Default::default()).await });
-        let address = SocketAddr::from(([127, 0, 0, 1], port));
-        let mut connection = loop {
-            match Connection::open(address).await {
-                Ok(connection) => break connection,
-                Err(_) if floor.is_finished() => panic!("the floor has ended: {:?}", floor.await),
-                Err(_) => tokio::task::yield_now().await,
-            }
-        };
-        let part = |work, check| {
-            let mut plan = LoadPlan::for_test(work, 32, 100);
-            plan.check = check;
-            NamingClientState::new(&plan, 3, &address.to_string())
-        };
-        for work in [Workload::Register, Workload::Beat, Workload::Query] {
-            let mut part = part(work, VerificationLevel::Length);
-            for turn in 0..3 {
-                let outcome = part.send_http_request(&mut connection, turn, turn).await;
-                assert!(outcome.is_ok(), "{work:?}");
-            }
-            assert_eq!(
-                part.acknowledged_registrations().count(),
-                if work == Workload::Register { 3 } else { 0 }
-            );
-        }
-        let wrong = part(Workload::Query, VerificationLevel::Content)
-            .send_http_request(&mut connection, 0, 5)
-            .await;
-        assert!(matches!(wrong, Err(OperationError::Wrong(_))));
-        let mut sdk = SdkClient::open(grpc_address(address), ignore_pushes())
-            .await
-            .expect("registers");
-        for work in [Workload::GrpcRegister, Workload::GrpcQuery] {
-            let outcome = part(work, VerificationLevel::Length)
-                .send_grpc_request(&mut sdk, 1, 1)
-                .await;
-            assert!(outcome.is_ok(), "{work:?}");
-        }
-        let wrong = part(Workload::GrpcQuery, VerificationLevel::Content)
-            .send_grpc_request(&mut sdk, 1, 5)
-            .await;
-        assert!(matches!(wrong, Err(OperationError::Wrong(_))));
     }
 }

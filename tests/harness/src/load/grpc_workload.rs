@@ -10,11 +10,11 @@ use proto::nacos::remote::{HealthCheckRequest, HealthCheckResponse};
 
 use crate::config_generator::ContentGenerator;
 use crate::grpc::{CallError, ClientOptions, SdkClient, ignore_pushes, parse_success};
-use crate::run::{GROUP, OperationError, VerificationLevel, Workload, classify_call_error};
+use crate::load::{GROUP, OperationError, VerificationLevel, Workload, classify_call_error};
 
 /// The gRPC connection of one client. It is opened on demand.
 #[derive(Debug)]
-pub(crate) struct GrpcConnection {
+pub struct GrpcConnection {
     address: SocketAddr,
     options: ClientOptions,
     token: Option<String>,
@@ -22,17 +22,22 @@ pub(crate) struct GrpcConnection {
 }
 
 /// The key, version and size that a response is verified against.
-pub(crate) struct ExpectedResponse<'a> {
-    pub(crate) contents: &'a ContentGenerator,
-    pub(crate) key: u32,
-    pub(crate) version: u32,
-    pub(crate) check: VerificationLevel,
-    pub(crate) size: usize,
+pub struct ExpectedResponse<'a> {
+    /// Generator of the expected contents.
+    pub contents: &'a ContentGenerator,
+    /// Number of the config.
+    pub key: u32,
+    /// Version of its content.
+    pub version: u32,
+    /// How thoroughly the response is verified.
+    pub check: VerificationLevel,
+    /// Content size in bytes.
+    pub size: usize,
 }
 
 impl GrpcConnection {
     /// Creates a client for a gRPC address, without connecting.
-    pub(crate) fn new(address: SocketAddr, work: Workload, token: Option<String>) -> Self {
+    pub fn new(address: SocketAddr, work: Workload, token: Option<String>) -> Self {
         let options = if work.is_naming() {
             ClientOptions::JAVA_NAMING_CLIENT
         } else {
@@ -63,7 +68,7 @@ impl GrpcConnection {
     }
 
     /// Sends one request. `content` is the content of a write.
-    pub(crate) async fn send_once(
+    pub async fn send_once(
         &mut self,
         work: Workload,
         data_id: &str,

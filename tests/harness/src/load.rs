@@ -11,20 +11,26 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::config_generator::{ContentGenerator, SeededRng};
 use crate::grpc::{self, CallError};
-use crate::grpc_workload::{ExpectedResponse, GrpcConnection};
 use crate::http::{Connection, ExchangeError, append_form_field, encode_form, write_form, write_request};
 use crate::metrics::fetch_metric;
-use crate::naming::workload::{self as naming, NamingClientState};
 use crate::procfs;
-use crate::results::{ErrorCounts, Latency, ResourceUsage, RunResults, latency_histogram, record_latency};
-use crate::stored_configs::{publish_all, read_back};
-pub use crate::workload::{VerificationLevel, Workload};
+use grpc_workload::{ExpectedResponse, GrpcConnection};
+use naming_workload::{self as naming, NamingClientState};
+use results::{ErrorCounts, Latency, ResourceUsage, RunResults, latency_histogram, record_latency};
+use stored_configs::{publish_all, read_back};
+pub use workload::{VerificationLevel, Workload};
+
+pub mod grpc_workload;
+pub mod naming_workload;
+pub mod results;
+pub mod stored_configs;
+mod workload;
 
 /// HTTP path for publishing and reading configs on every Nacos-compatible server.
 pub const CONFIGS_PATH: &str = "/nacos/v1/cs/configs";
 
 /// Timeout of a request.
-pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long the verification of acknowledged writes waits for a lagging follower.
 pub(crate) const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -75,7 +81,7 @@ impl LoadPlan {
     }
 
     /// Opens the HTTP connection with this number.
-    pub(crate) async fn connect(&self, address: SocketAddr, number: usize) -> anyhow::Result<Connection> {
+    pub async fn connect(&self, address: SocketAddr, number: usize) -> anyhow::Result<Connection> {
         let opened = Connection::open(address).await;
         let connection = opened.with_context(|| format!("failed to connect to {address}"))?;
         Ok(connection.with_token(self.token(number)))
@@ -188,7 +194,7 @@ pub async fn run(plan: LoadPlan) -> anyhow::Result<RunResults> {
 }
 
 /// Resolves each `host:port`.
-pub(crate) fn resolve_addresses(addresses: &[String]) -> anyhow::Result<Vec<SocketAddr>> {
+pub fn resolve_addresses(addresses: &[String]) -> anyhow::Result<Vec<SocketAddr>> {
     anyhow::ensure!(!addresses.is_empty(), "no address specified");
     addresses
         .iter()
@@ -518,9 +524,12 @@ impl Client {
 }
 
 /// The reason that an operation failed.
-pub(crate) enum OperationError {
+pub enum OperationError {
+    /// The server rejected the request.
     Refused(String),
+    /// The response was incorrect.
     Wrong(String),
+    /// The connection failed.
     Broken(String),
 }
 
@@ -591,9 +600,10 @@ fn connection_key(plan: &LoadPlan, number: usize, place: u32) -> u32 {
 }
 
 /// Group of all configs in load tests. It distinguishes them from real ones, so that they can be removed.
-pub(crate) const GROUP: &str = "loadtest";
+pub const GROUP: &str = "loadtest";
 
-pub(crate) fn data_id(plan: &LoadPlan, key: u32) -> String {
+/// Returns the Data ID of the config with this number.
+pub fn data_id(plan: &LoadPlan, key: u32) -> String {
     match plan.workload.is_write() {
         true => format!("load.write.{:x}.{key}", plan.seed),
         false => format!("load.read.{:x}.{}.{key}", plan.seed, plan.size),

@@ -103,7 +103,7 @@ pub fn cpu_by_thread_name(pid: u32) -> io::Result<BTreeMap<String, Duration>> {
 }
 
 /// Waits until the processes use almost no CPU time, or until `limit` has passed.
-pub(crate) async fn wait_until_idle(pids: &[u32], limit: Duration) -> io::Result<()> {
+pub async fn wait_until_idle(pids: &[u32], limit: Duration) -> io::Result<()> {
     const CPU_SAMPLE_INTERVAL: Duration = Duration::from_millis(300);
     const IDLE_CPU_MAX: Duration = Duration::from_millis(10);
     let started = tokio::time::Instant::now();
