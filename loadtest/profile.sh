@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Where the CPU of a request goes, for one node and for the floor: µs by layer, and the function that takes most.
+# Where the CPU of a request goes, for one node and for the baseline server: µs by layer, and the function that takes most.
 #   CARGO_PROFILE_RELEASE_STRIP=none cargo build --release -p rnacos -p loadtest && loadtest/profile.sh [WORK…]
 # WORK is a value of `loadtest run --work`. Needs `perf`, and the permission to profile the kernel.
 set -euo pipefail
@@ -8,9 +8,9 @@ set -euo pipefail
 works=("$@")
 [ $# -gt 0 ] || works=(write grpc-write register grpc-register)
 
-start_floor() {
+start_baseline() {
   mkdir "$scratch/db"
-  "$built/loadtest" floor --port "$RNACOS_HTTP_PORT" --dir "$scratch/db" > "$scratch/log" &
+  "$built/loadtest" baseline-server --port "$RNACOS_HTTP_PORT" --dir "$scratch/db" > "$scratch/log" &
   started=$!
   until (exec 3<> "/dev/tcp/127.0.0.1/$RNACOS_HTTP_PORT") 2> /dev/null; do
     kill -0 "$started"
@@ -29,7 +29,7 @@ by_layer() {
     { gsub(/^ +| +$/, "", $2); sub(/ +$/, "", $3); samples = $1 + 0; all += samples; functions[$3] += samples }
     $2 ~ /^applier/                               { layers["applier"] += samples; next }
     $2 ~ /^(state-|fjall)/                        { layers["state writer"] += samples; next }
-    $2 ~ /^(log-|floor-log)/                      { layers["log writer"] += samples; next }
+    $2 ~ /^(log-|baseline-log)/                      { layers["log writer"] += samples; next }
     $3 ~ /^\[k\]|recv|send|writev|epoll|syscall/  { layers["kernel"] += samples; next }
     $3 ~ /(rnacos|domain|engine|raft|proto|loadtest|md5)::/ { layers["own code"] += samples; next }
     $3 ~ /(hyper|h2|http|httparse|tokio|mio)::/   { layers["HTTP and tokio"] += samples; next }
@@ -54,9 +54,9 @@ profile() {
 }
 
 for work in "${works[@]}"; do
-  for server in floor rnacos; do
+  for server in baseline rnacos; do
     echo "== $work, $server"
-    if [ "$server" = floor ]; then start_floor; else start; fi
+    if [ "$server" = baseline ]; then start_baseline; else start; fi
     profile "$work"
     stop
     rm -rf "$scratch/db"

@@ -52,7 +52,7 @@ others
 wait "$searching"
 if [ "$instances" -gt 0 ]; then
   echo "== $instances instances of $((instances / 10)) services"
-  "$built/loadtest" fill --address "127.0.0.1:$RNACOS_HTTP_PORT" --over grpc --connections 100 --instances "$instances" \
+  "$built/loadtest" bulk-registration --address "127.0.0.1:$RNACOS_HTTP_PORT" --over grpc --connections 100 --instances "$instances" \
     --services $((instances / 10)) --rest 60 > "$scratch/fill" &
   filling=$!
   until curl -s "$url/v3/admin/ns/ops/metrics?onlyStatus=false" | grep -q "\"instanceCount\":${instances}[,}]"; do sleep 1; done

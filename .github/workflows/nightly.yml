@@ -27,7 +27,7 @@ jobs:
         target/quick/rnacos
         target/quick/jepsen
         target/quick/loadtest
-  containers:
+  install-containers:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:

@@ -169,7 +169,7 @@ try {
   await server.start();
   await load('run', '--work', 'write', '--keys', String(CONFIGS), '--connections', '32', '--seconds', '30');
   void load(
-    'fill',
+    'bulk-registration',
     '--over',
     'grpc',
     '--instances',
@@ -179,7 +179,7 @@ try {
     '--rest',
     '1800',
   );
-  void load('idle', '--clients', String(CLIENTS), '--seconds', '1800');
+  void load('idle-connections', '--clients', String(CLIENTS), '--seconds', '1800');
   const metric = async name =>
     Number(
       (await server.call('GET', '/metrics')).text

@@ -42,7 +42,7 @@ pub struct AuthRolloutPlan {
 
 /// Upgrades the cluster, creates the users, enforces authentication, and restarts every node once more.
 pub async fn run(server: &Path, scratch: &ScratchDir, plan: &AuthRolloutPlan) -> anyhow::Result<Report> {
-    let mut report = Report::new("logins");
+    let mut report = Report::new("auth-rollout");
     let mut specs = NodeSpec::cluster(&plan.from, NODES, scratch.path())?;
     for spec in &mut specs {
         spec.set(CLUSTER_TOKEN_ENV.0, CLUSTER_TOKEN_ENV.1);

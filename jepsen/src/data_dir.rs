@@ -63,7 +63,7 @@ pub struct DataDirTestPlan {
 
 /// Creates the sample data directories, and runs the selected fault cases on them.
 pub async fn run(server: &Path, scratch: &ScratchDir, plan: &DataDirTestPlan) -> anyhow::Result<Report> {
-    let mut report = Report::new("folder");
+    let mut report = Report::new("data-dir");
     report.add_measurement("seed", plan.seed);
     let mut benches = create_sample_dirs(server, scratch, plan, &mut report).await?;
     let mut cases = select_cases(&mut benches, plan, &mut report).await?;
@@ -90,7 +90,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &DataDirTestPlan) ->
             Ok(outcome) => outcome.to_owned(),
             Err(wrong) => {
                 let again = format!(
-                    "jepsen folder --seed {} --on {} --only '{case}'",
+                    "jepsen data-dir --seed {} --on {} --only '{case}'",
                     plan.seed, case.sample_kind
                 );
                 report.add_violation(format!("{case}: {wrong}\n    reproduce with: {again}"));

@@ -29,7 +29,7 @@ const MEASUREMENT_DURATION: Duration = Duration::from_secs(3);
 
 /// Traces single writes through a cluster of three nodes. Then counts fsyncs under load with one node and with three.
 pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> {
-    let mut report = Report::new("syncs");
+    let mut report = Report::new("fsync-trace");
     if !strace::is_available() {
         report.mark_incomplete("strace is unavailable (not installed, or tracing is not permitted)");
         return Ok(report);
@@ -195,7 +195,7 @@ async fn count_writes_per_fsync(
 
 fn load_plan(cluster: &Cluster, clients: usize) -> LoadPlan {
     LoadPlan {
-        name: "syncs".to_owned(),
+        name: "fsync-trace".to_owned(),
         addresses: cluster.addresses().iter().map(ToString::to_string).collect(),
         workload: Workload::Write,
         connections: clients,

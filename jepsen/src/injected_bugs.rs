@@ -122,7 +122,7 @@ pub async fn run(
     output: &Path,
     plan: &BugDetectionPlan,
 ) -> anyhow::Result<Report> {
-    let mut report = Report::new("seeded");
+    let mut report = Report::new("injected-bugs");
     report.add_measurement("first seed", plan.first_seed);
     require_bug_injection_build(server, scratch).await?;
     let wanted = |bug: &&InjectedBug| plan.only.is_empty() || plan.only.iter().any(|only| only == bug.name);

@@ -42,13 +42,13 @@ struct Arguments {
 #[derive(Debug, Subcommand)]
 enum Scenario {
     /// Run r-nacos' documented three-node config example: publish and read on each node.
-    Announcement {
+    ThreeNodeExample {
         /// Use the ports of the r-nacos example (8848 to 8850, 9848 to 9850) instead of free ports.
         #[arg(long)]
         own_ports: bool,
     },
     /// Run r-nacos' documented three-node naming example: register and list on each node.
-    NamingAnnouncement {
+    NamingThreeNodeExample {
         /// Use the ports of the r-nacos example (8848 to 8850, 9848 to 9850) instead of free ports.
         #[arg(long)]
         own_ports: bool,
@@ -81,7 +81,7 @@ enum Scenario {
         rounds: usize,
     },
     /// Kill the leader at the scheduled time of a change; check that the change is published exactly once.
-    GivenTime {
+    ScheduledRelease {
         /// Number of times to kill the leader.
         #[arg(long, default_value_t = 100)]
         count: usize,
@@ -129,7 +129,7 @@ enum Scenario {
     /// Run a rolling upgrade of three nodes from an older version, a rollback and a second upgrade, under load.
     Upgrade(UpgradeArguments),
     /// Upgrade a cluster of an older version, then enforce authentication; check that no application is rejected.
-    Logins {
+    AuthRollout {
         /// Path to the server binary of the older version.
         #[arg(long, value_name = "OLD_BINARY")]
         from: PathBuf,
@@ -138,18 +138,18 @@ enum Scenario {
         patience: u32,
     },
     /// Start nodes with stale or duplicated data directories; check that the rest of the cluster keeps serving.
-    OldFolders,
+    StaleDataDirs,
     /// Restore an outdated copy of a node's data directory; check that no data is lost, or that the cluster reports the
     /// loss.
-    PutBack,
+    RestoredDataDir,
     /// Kill a node of an older version under full load; check that this version opens its data directory intact.
-    OldCrash(old_version_crash::CrashUpgradePlan),
+    OldVersionCrash(old_version_crash::CrashUpgradePlan),
     /// Corrupt each file of a data directory and fail each startup system call; check that no data is lost or served
     /// incorrectly.
-    Folder(data_dir::DataDirTestPlan),
+    DataDir(data_dir::DataDirTestPlan),
     /// Simulate a year with few writes; check that disk and memory usage stay proportional to the data (requires
     /// faketime).
-    QuietYear(year_simulation::YearSimulationPlan),
+    YearSimulation(year_simulation::YearSimulationPlan),
     /// Use ever-new names and client addresses; check that memory levels off.
     Churn {
         /// Duration of the run.
@@ -157,11 +157,11 @@ enum Scenario {
         minutes: u64,
     },
     /// Use strace to check that a majority syncs before each response, and count the writes per sync.
-    Syncs,
+    FsyncTrace,
     /// Inject random faults while clients read, write and compare-and-set registers; check linearizability.
     Chaos(ChaosArguments),
     /// Check that the chaos and naming scenarios detect each injected bug (needs `--features seeded-bugs`).
-    Seeded(InjectedBugsArguments),
+    InjectedBugs(InjectedBugsArguments),
     /// Send hostile traffic to the gRPC port; check that well-behaved clients are still served.
     Hostile(HostileArguments),
     /// Check that misconfigured servers report clear, actionable errors.
@@ -375,7 +375,7 @@ fn try_main() -> anyhow::Result<u8> {
     // This must run before any thread or directory is created, since it may re-execute the command inside a namespace.
     match &mut arguments.scenario {
         Scenario::Chaos(chaos) => chaos.network = network::enter_network_namespace(chaos.network)?,
-        Scenario::Seeded(seeded) => seeded.network = network::enter_network_namespace(seeded.network)?,
+        Scenario::InjectedBugs(bugs) => bugs.network = network::enter_network_namespace(bugs.network)?,
         Scenario::Naming(naming) => naming.network = network::enter_network_namespace(naming.network)?,
         Scenario::Degraded(plan) => plan.network = network::enter_network_namespace(PartitionMethod::Auto)?,
         _ => {}
@@ -410,8 +410,8 @@ fn try_main() -> anyhow::Result<u8> {
 
 async fn run(scenario: Scenario, server: &std::path::Path, scratch: &ScratchDir) -> anyhow::Result<Report> {
     match scenario {
-        Scenario::Announcement { own_ports } => three_node_example::run(server, scratch, own_ports).await,
-        Scenario::NamingAnnouncement { own_ports } => {
+        Scenario::ThreeNodeExample { own_ports } => three_node_example::run(server, scratch, own_ports).await,
+        Scenario::NamingThreeNodeExample { own_ports } => {
             naming::three_node_example::run(server, scratch, own_ports).await
         }
         Scenario::Naming(naming) => run_naming_series(server, scratch, naming).await,
@@ -426,7 +426,7 @@ async fn run(scenario: Scenario, server: &std::path::Path, scratch: &ScratchDir)
             let syncs: Vec<Duration> = sync_ms.into_iter().map(Duration::from_millis).collect();
             slow_disks::run(server, scratch, &syncs, rounds).await
         }
-        Scenario::GivenTime {
+        Scenario::ScheduledRelease {
             count,
             clocks,
             library,
@@ -453,7 +453,7 @@ async fn run(scenario: Scenario, server: &std::path::Path, scratch: &ScratchDir)
         }
         Scenario::Scale { writers, rate } => scale::run(server, scratch, writers, rate).await,
         Scenario::Upgrade(upgrade) => run_upgrade(server, scratch, upgrade).await,
-        Scenario::Logins { from, patience } => {
+        Scenario::AuthRollout { from, patience } => {
             let from = resolve_older_binary(&from)?;
             auth_rollout::run(
                 server,
@@ -465,18 +465,18 @@ async fn run(scenario: Scenario, server: &std::path::Path, scratch: &ScratchDir)
             )
             .await
         }
-        Scenario::OldFolders => stale_data_dirs::run(server, scratch).await,
-        Scenario::PutBack => restored_data_dir::run(server, scratch).await,
-        Scenario::OldCrash(mut plan) => {
+        Scenario::StaleDataDirs => stale_data_dirs::run(server, scratch).await,
+        Scenario::RestoredDataDir => restored_data_dir::run(server, scratch).await,
+        Scenario::OldVersionCrash(mut plan) => {
             plan.from = resolve_older_binary(&plan.from)?;
             old_version_crash::run(server, scratch, &plan).await
         }
-        Scenario::Folder(plan) => data_dir::run(server, scratch, &plan).await,
-        Scenario::QuietYear(plan) => year_simulation::run(server, scratch, &plan).await,
+        Scenario::DataDir(plan) => data_dir::run(server, scratch, &plan).await,
+        Scenario::YearSimulation(plan) => year_simulation::run(server, scratch, &plan).await,
         Scenario::Churn { minutes } => churn::run(server, scratch, minutes).await,
-        Scenario::Syncs => fsync_trace::run(server, scratch).await,
+        Scenario::FsyncTrace => fsync_trace::run(server, scratch).await,
         Scenario::Chaos(chaos) => run_chaos_series(server, scratch, chaos).await,
-        Scenario::Seeded(seeded) => run_injected_bugs(server, scratch, seeded).await,
+        Scenario::InjectedBugs(bugs) => run_injected_bugs(server, scratch, bugs).await,
         Scenario::Hostile(hostile) => run_hostile(server, scratch, hostile).await,
         Scenario::Errors { only } => errors::run(server, scratch, &only).await,
     }
@@ -547,16 +547,16 @@ async fn run_hostile(
 async fn run_injected_bugs(
     server: &std::path::Path,
     scratch: &ScratchDir,
-    seeded: InjectedBugsArguments,
+    bugs: InjectedBugsArguments,
 ) -> anyhow::Result<Report> {
     let plan = injected_bugs::BugDetectionPlan {
-        only: seeded.only,
-        first_seed: seeded.seed.unwrap_or_else(chaos::seed_from_clock),
-        duration: Duration::from_secs(seeded.seconds),
-        runs: seeded.runs,
-        network: seeded.network,
+        only: bugs.only,
+        first_seed: bugs.seed.unwrap_or_else(chaos::seed_from_clock),
+        duration: Duration::from_secs(bugs.seconds),
+        runs: bugs.runs,
+        network: bugs.network,
     };
-    injected_bugs::run(server, scratch, &seeded.output, &plan).await
+    injected_bugs::run(server, scratch, &bugs.output, &plan).await
 }
 
 /// A series of runs with consecutive seeds.

@@ -56,7 +56,7 @@ struct WriteCount {
 /// Writes to a node of the older version, and kills it. The new version must then serve all data, both on its first
 /// start and after it is killed too.
 pub async fn run(server: &Path, scratch: &ScratchDir, plan: &CrashUpgradePlan) -> anyhow::Result<Report> {
-    let mut report = Report::new("old-crash");
+    let mut report = Report::new("old-version-crash");
     let mut spec = NodeSpec::cluster(&plan.from, 1, scratch.path())?.remove(0);
     // Raise the write timeout: a busy machine could otherwise cause a timeout, and a client stops at its first one.
     spec.set("RNACOS_WRITE_TIMEOUT_MS", "60000");

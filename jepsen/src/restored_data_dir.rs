@@ -28,7 +28,7 @@ const STALE_MAJORITY_PERIOD: Duration = Duration::from_secs(3);
 
 /// Restores an older copy of a data directory, and waits until all acknowledged writes exist or a loss is reported.
 pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> {
-    let mut report = Report::new("put-back");
+    let mut report = Report::new("restored-data-dir");
     let mut cluster = Cluster::start_on_loopback(server, 3, scratch.path()).await?;
     log_progress("copying the data directory of node 2 and restarting it; stopping node 3");
     cluster.nodes[1].terminate(SHUTDOWN_TIMEOUT).await?;

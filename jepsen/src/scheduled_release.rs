@@ -48,7 +48,7 @@ pub struct ScheduledReleasePlan {
 
 /// Kills the leader `count` times at a scheduled time. Each change must be published exactly once.
 pub async fn run(server: &Path, scratch: &ScratchDir, plan: ScheduledReleasePlan) -> anyhow::Result<Report> {
-    let mut report = Report::new("given-time");
+    let mut report = Report::new("scheduled-release");
     report.add_measurement("seed", plan.seed);
     let mut specs = NodeSpec::cluster(server, 3, scratch.path())?;
     let offsets: Vec<Duration> = (0..3).map(|place| plan.clocks * place / 2).collect();

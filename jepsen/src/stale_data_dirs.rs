@@ -32,7 +32,7 @@ const WRITE_LATENCY_MAX: Duration = Duration::from_secs(2);
 
 /// Runs each scenario with an outdated, foreign or duplicated data directory.
 pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> {
-    let mut report = Report::new("old-folders");
+    let mut report = Report::new("stale-data-dirs");
     let specs = NodeSpec::cluster(server, 3, scratch.path())?;
     let mut stranger = create_foreign_cluster_node(server, &specs, scratch.path()).await?;
     let mut cluster = Cluster::bootstrap(specs).await?;

@@ -20,7 +20,7 @@ const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(2);
 /// With `own_ports` the nodes use the ports of that example (8848 to 8850 and 9848 to 9850); otherwise they use
 /// free ports.
 pub async fn run(server: &std::path::Path, scratch: &ScratchDir, own_ports: bool) -> anyhow::Result<Report> {
-    let mut report = Report::new("announcement");
+    let mut report = Report::new("three-node-example");
     let cluster = start_example_cluster(server, scratch, own_ports, &mut report).await?;
     let mut responses = 0;
     for (place, writer) in cluster.addresses().into_iter().enumerate() {

@@ -84,7 +84,7 @@ struct YearSimulation {
 
 /// Simulates the days, and checks the size of the data directory and the memory usage at startup.
 pub async fn run(server: &Path, scratch: &ScratchDir, plan: &YearSimulationPlan) -> anyhow::Result<Report> {
-    let mut report = Report::new("quiet-year");
+    let mut report = Report::new("year-simulation");
     let mut year = YearSimulation::begin(server, scratch, plan).await?;
     for day in 1..=plan.days {
         if let Err(error) = year.simulate_day(day, plan).await {

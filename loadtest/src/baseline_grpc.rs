@@ -85,14 +85,14 @@ impl EncodedResponses {
 /// The service that is returned for every query.
 fn fixed_service_info() -> ServiceInfo<'static> {
     let instance = |number| Instance {
-        instance_id: format!("{}#{PORT}#DEFAULT#{GROUP}@@floor", instance_ip(number)).into(),
+        instance_id: format!("{}#{PORT}#DEFAULT#{GROUP}@@baseline", instance_ip(number)).into(),
         ip: instance_ip(number).to_string().into(),
         port: PORT.into(),
-        service_name: format!("{GROUP}@@floor").into(),
+        service_name: format!("{GROUP}@@baseline").into(),
         ..Default::default()
     };
     ServiceInfo {
-        name: "floor".into(),
+        name: "baseline".into(),
         group_name: GROUP.into(),
         hosts: (0..BASELINE_INSTANCES_PER_SERVICE).map(instance).collect(),
         last_ref_time: 1_763_802_000_123,

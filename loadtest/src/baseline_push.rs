@@ -1,5 +1,5 @@
 //! The part of the baseline server that stores services and pushes their instance lists, as a lower bound for
-//! the application simulation (`loadtest company`).
+//! the application simulation (`loadtest app-simulation`).
 //!
 //! A list is encoded once per change, and every subscriber gets the same bytes. Acknowledgements are read and
 //! discarded. Nothing is retried, coalesced or removed.
@@ -111,9 +111,9 @@ mod tests {
     #[tokio::test]
     async fn simulated_applications_get_correct_instance_lists() {
         let port = harness::ports::free_port_pairs(1).expect("a free port")[0];
-        let dir = harness::child_process::ScratchDir::new(None, "floor").expect("a folder");
+        let dir = harness::child_process::ScratchDir::new(None, "baseline").expect("a folder");
         let plan = SimulationPlan {
-            name: "floor".to_owned(),
+            name: "baseline".to_owned(),
             addresses: vec![format!("127.0.0.1:{port}")],
             pids: Vec::new(),
             applications: 20,

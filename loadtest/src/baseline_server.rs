@@ -74,7 +74,7 @@ pub struct BaselineServerOptions {
 /// Serves on 127.0.0.1 until the process exits.
 pub async fn serve(port: u16, directory: &Path, plan: BaselineServerOptions) -> anyhow::Result<()> {
     std::fs::create_dir_all(directory)?;
-    let path = directory.join("floor.log");
+    let path = directory.join("baseline.log");
     let file = OpenOptions::new()
         .create(true)
         .append(true)
@@ -84,17 +84,17 @@ pub async fn serve(port: u16, directory: &Path, plan: BaselineServerOptions) -> 
     let syncs = Arc::new(AtomicU64::new(0));
     let counter = Arc::clone(&syncs);
     std::thread::Builder::new()
-        .name("floor-log".into())
+        .name("baseline-log".into())
         .spawn(move || run_log_writer(file, &queue, plan.syncs, &counter))?;
-    let floor = Arc::new(BaselineServer {
+    let baseline = Arc::new(BaselineServer {
         content: Bytes::from(vec![b'x'; plan.content_bytes]),
-        list: Bytes::from(instance_list_json("floor", 0..BASELINE_INSTANCES_PER_SERVICE)),
+        list: Bytes::from(instance_list_json("baseline", 0..BASELINE_INSTANCES_PER_SERVICE)),
         log,
         syncs,
     });
 
     let responses = Arc::new(EncodedResponses::new(
-        Arc::clone(&floor),
+        Arc::clone(&baseline),
         plan.content_bytes,
         plan.pushes,
     ));
@@ -104,9 +104,9 @@ pub async fn serve(port: u16, directory: &Path, plan: BaselineServerOptions) -> 
     loop {
         let (stream, _) = listener.accept().await?;
         stream.set_nodelay(true)?;
-        let floor = Arc::clone(&floor);
+        let baseline = Arc::clone(&baseline);
         tokio::spawn(async move {
-            let service = service_fn(move |request| handle_request(Arc::clone(&floor), request));
+            let service = service_fn(move |request| handle_request(Arc::clone(&baseline), request));
             // An error here means that the client has disconnected, which is normal.
             let _ = hyper::server::conn::http1::Builder::new()
                 .pipeline_flush(true)
@@ -144,13 +144,13 @@ fn run_log_writer(mut file: File, queue: &mpsc::Receiver<PendingWrite>, sync: bo
 }
 
 async fn handle_request(
-    floor: Arc<BaselineServer>,
+    baseline: Arc<BaselineServer>,
     request: Request<Incoming>,
 ) -> Result<Response<Full<Bytes>>, Infallible> {
     let path_is_configs = request.uri().path() == CONFIGS_PATH;
     if let Some(below) = request.uri().path().strip_prefix(INSTANCE_PATH) {
         return Ok(match (request.method().clone(), below) {
-            (Method::GET, "/list") => text_response(StatusCode::OK, floor.list.clone()),
+            (Method::GET, "/list") => text_response(StatusCode::OK, baseline.list.clone()),
             (Method::PUT, "/beat") => text_response(StatusCode::OK, Bytes::from_static(HEARTBEAT_RESPONSE)),
             (Method::POST, "") => match request.into_body().collect().await {
                 Ok(_) => text_response(StatusCode::OK, Bytes::from_static(b"ok")),
@@ -160,10 +160,10 @@ async fn handle_request(
         });
     }
     Ok(match (request.method(), path_is_configs) {
-        (&Method::GET, true) => text_response(StatusCode::OK, floor.content.clone()),
+        (&Method::GET, true) => text_response(StatusCode::OK, baseline.content.clone()),
         (&Method::POST, true) => {
             let done = match request.into_body().collect().await {
-                Ok(body) => floor.append(body.to_bytes()).await,
+                Ok(body) => baseline.append(body.to_bytes()).await,
                 Err(_) => false,
             };
             if done {
@@ -173,10 +173,12 @@ async fn handle_request(
             }
         }
         (&Method::GET, false) if request.uri().path() == "/metrics" => {
-            let count = floor.syncs.load(Ordering::Relaxed);
+            let count = baseline.syncs.load(Ordering::Relaxed);
             text_response(
                 StatusCode::OK,
-                Bytes::from(format!("# TYPE floor_syncs counter\nfloor_syncs_total {count}\n")),
+                Bytes::from(format!(
+                    "# TYPE baseline_syncs counter\nbaseline_syncs_total {count}\n"
+                )),
             )
         }
         _ => text_response(StatusCode::NOT_FOUND, Bytes::new()),

@@ -90,7 +90,10 @@ pub(super) async fn run(arguments: DnsArguments) -> anyhow::Result<()> {
 
 async fn start_echo_server(port: u16) -> anyhow::Result<MeasuredServer> {
     let scratch = ScratchDir::new(None, "loadtest-echo")?;
-    let (path, arguments) = (std::env::current_exe()?, ["echo", "--port", &port.to_string()]);
+    let (path, arguments) = (
+        std::env::current_exe()?,
+        ["dns-echo", "--port", &port.to_string()],
+    );
     let server = Program::new(path, &arguments, scratch.path(), "output.log").start()?;
     let mut client = DnsLoadClient::new(port, server.pid(), 1_000, None)?;
     wait_until_ready(&mut client).await?;

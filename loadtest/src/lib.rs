@@ -6,7 +6,7 @@
 //!
 //! - [`fanout`]: time until listeners are notified; [`idle_connections`]: many idle connections;
 //! - [`mcp_polling`]: many clients that poll for MCP servers;
-//! - [`logins`]: the cost of token validation; [`login_storm`]: many applications that log in simultaneously;
+//! - [`authentication`]: the cost of token validation; [`login_storm`]: many applications that log in simultaneously;
 //! - [`capacity`]: memory and bytes sent at maximum scale; [`app_simulation`]: many applications over a working day;
 //! - [`follow`]: the cost of syncing with another registry, and the lists that subscribers see during a migration;
 //! - [`dns`]: the cost of a DNS query compared with a UDP echo;
@@ -18,6 +18,7 @@
 //! - [`report`]: measures and writes the published benchmarks.
 
 pub mod app_simulation;
+pub mod authentication;
 mod baseline_grpc;
 mod baseline_push;
 pub mod baseline_server;
@@ -34,7 +35,6 @@ pub mod footprint;
 pub mod growth;
 pub mod idle_connections;
 pub mod login_storm;
-pub mod logins;
 pub mod mcp_polling;
 pub mod naming;
 pub mod report;

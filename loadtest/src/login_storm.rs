@@ -22,8 +22,8 @@ use serde::Serialize;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, sleep_until, timeout};
 
+use crate::authentication::{login, publish, read_request};
 use crate::idle_connections::{EXTRA_FILE_DESCRIPTORS, raise_open_file_limit};
-use crate::logins::{login, publish, read_request};
 
 /// Time limit for an application to log in and read its config.
 const APPLICATION_TIMEOUT: Duration = Duration::from_secs(30);

@@ -18,13 +18,13 @@ use loadtest::footprint::{self, Footprint};
 use loadtest::idle_connections::{IdlePlan, hold_idle_connections};
 use loadtest::mcp_polling::{McpPollingPlan, measure_mcp_polling};
 
+mod authentication_cli;
 mod capacity_cli;
 mod cluster_cli;
 mod dns_cli;
 mod follow_cli;
 mod growth_cli;
 mod instructions_cli;
-mod logins_cli;
 mod naming_cli;
 mod service_list_cli;
 
@@ -32,7 +32,7 @@ mod service_list_cli;
 #[derive(Debug, Parser)]
 #[command(version, about)]
 struct Arguments {
-    /// Number of worker threads of the generator (or of the baseline server, `floor`).
+    /// Number of worker threads of the generator (or of the baseline server).
     #[arg(long, global = true, default_value_t = 2)]
     workers: usize,
     #[command(subcommand)]
@@ -42,28 +42,27 @@ struct Arguments {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Publish and read configs, and register, heartbeat and query instances, over HTTP and gRPC.
-    #[command(visible_alias = "config")]
     Run(RunArguments),
     /// Simulate many applications through startup, idle time, instance changes and a node failure, and verify their
     /// instance lists.
-    Company(naming_cli::SimulationArguments),
+    AppSimulation(naming_cli::SimulationArguments),
     /// Measure the memory and traffic of one node at maximum scale, and its behaviour beyond its limits.
     Capacity(capacity_cli::CapacityArguments),
     /// Publish a config that many gRPC clients listen to, and measure the time until each is notified.
     Fanout(FanoutArguments),
     /// Change an instance of a service that many gRPC clients subscribe to, and measure the time until each is
     /// notified.
-    Push(naming_cli::PushArguments),
+    NamingFanout(naming_cli::PushArguments),
     /// Perform a rolling restart of a service's instances, and count the pushes to its subscribers.
-    Storm(naming_cli::RollingRestartArguments),
+    RollingRestart(naming_cli::RollingRestartArguments),
     /// Register many instances, keep them alive, and measure resource usage; restart one node of a cluster.
-    Fill(naming_cli::BulkRegistrationArguments),
+    BulkRegistration(naming_cli::BulkRegistrationArguments),
     /// Register on each node of a cluster in turn, and measure the replication delay.
-    Spread(naming_cli::PropagationArguments),
+    Propagation(naming_cli::PropagationArguments),
     /// Hold idle gRPC connections with heartbeats and churn, and report the server's memory usage.
-    Idle(IdleArguments),
+    IdleConnections(IdleArguments),
     /// Measure CPU usage and latency while thousands of clients poll for MCP servers, as SDKs do.
-    Tools(McpPollingArguments),
+    McpPolling(McpPollingArguments),
     /// Publish many configs once, and measure the memory and disk usage of the node.
     Footprint(FootprintArguments),
     /// Fill a node with a million configs, and check that the cost per write, page and config stays constant.
@@ -73,11 +72,11 @@ enum Command {
     /// Sync with another registry, and measure the initial sync, propagation delays and resource usage.
     Follow(follow_cli::SyncArguments),
     /// Migrate applications from r-nacos to three nodes, with failures, and check the lists that subscribers receive.
-    Moving(follow_cli::MigrationArguments),
+    FollowMigration(follow_cli::MigrationArguments),
     /// Measure the cost of token validation, and the effect of password guessing on read latency.
-    Logins(logins_cli::LoginsArguments),
+    Authentication(authentication_cli::LoginsArguments),
     /// Log in many applications simultaneously with one account, and measure the effect on other clients.
-    Fleet(logins_cli::LoginStormArguments),
+    LoginStorm(authentication_cli::LoginStormArguments),
     /// Compare the cost of a write in a three-node cluster and on a single node, by node, thread and message.
     Cluster(cluster_cli::ClusterArguments),
     /// Compare the cost of a DNS query with a UDP echo, with few and with many services.
@@ -86,9 +85,9 @@ enum Command {
     ServiceList(service_list_cli::ServiceListArguments),
     /// Run a UDP echo server, for `dns`.
     #[command(hide = true)]
-    Echo(dns_cli::EchoArguments),
+    DnsEcho(dns_cli::EchoArguments),
     /// Run a minimal baseline server with precomputed responses and group commit, as a lower bound for costs.
-    Floor(BaselineServerArguments),
+    BaselineServer(BaselineServerArguments),
     /// Start the servers described in a JSON file, measure them alternately, and print ratios.
     Compare(CompareArguments),
     /// Measure rnacos, r-nacos and Nacos, and rewrite the tables of the benchmarks page and the READMEs.
@@ -285,33 +284,37 @@ fn main() -> anyhow::Result<()> {
     runtime.block_on(async {
         match arguments.command {
             Command::Run(config) => Box::pin(run_load(config)).await,
-            Command::Company(company) => Box::pin(naming_cli::run_simulation(company)).await,
+            Command::AppSimulation(simulation) => Box::pin(naming_cli::run_simulation(simulation)).await,
             Command::Capacity(capacity) => Box::pin(capacity_cli::run(capacity)).await,
-            Command::Push(push) => Box::pin(naming_cli::run_push_latency(push)).await,
-            Command::Storm(storm) => Box::pin(naming_cli::run_rolling_restart(storm)).await,
-            Command::Fill(fill) => Box::pin(naming_cli::run_bulk_registration(fill)).await,
-            Command::Spread(spread) => Box::pin(naming_cli::run_propagation(spread)).await,
+            Command::NamingFanout(fanout) => Box::pin(naming_cli::run_push_latency(fanout)).await,
+            Command::RollingRestart(restart) => Box::pin(naming_cli::run_rolling_restart(restart)).await,
+            Command::BulkRegistration(registration) => {
+                Box::pin(naming_cli::run_bulk_registration(registration)).await
+            }
+            Command::Propagation(propagation) => Box::pin(naming_cli::run_propagation(propagation)).await,
             Command::Fanout(fanout) => Box::pin(run_fanout(fanout)).await,
-            Command::Idle(idle) => Box::pin(run_idle_connections(idle)).await,
-            Command::Tools(tools) => Box::pin(run_mcp_polling(tools)).await,
+            Command::IdleConnections(idle) => Box::pin(run_idle_connections(idle)).await,
+            Command::McpPolling(polling) => Box::pin(run_mcp_polling(polling)).await,
             Command::Footprint(arguments) => Box::pin(run_footprint(arguments)).await,
             Command::Growth(growth) => Box::pin(growth_cli::run_growth(growth)).await,
             Command::Follow(follow) => Box::pin(follow_cli::run(follow)).await,
-            Command::Moving(moving) => Box::pin(follow_cli::run_migration(moving)).await,
+            Command::FollowMigration(migration) => Box::pin(follow_cli::run_migration(migration)).await,
             Command::Instructions(count) => Box::pin(instructions_cli::run(count)).await,
-            Command::Logins(logins) => Box::pin(logins_cli::run(logins)).await,
-            Command::Fleet(fleet) => Box::pin(logins_cli::run_login_storm(fleet)).await,
+            Command::Authentication(authentication) => {
+                Box::pin(authentication_cli::run(authentication)).await
+            }
+            Command::LoginStorm(storm) => Box::pin(authentication_cli::run_login_storm(storm)).await,
             Command::Cluster(cluster) => Box::pin(cluster_cli::run(cluster)).await,
             Command::ServiceList(list) => Box::pin(service_list_cli::run(list)).await,
             Command::Dns(dns) => Box::pin(dns_cli::run(dns)).await,
-            Command::Echo(echo) => loadtest::dns::run_echo_server(echo.port).await,
-            Command::Floor(floor) => {
+            Command::DnsEcho(echo) => loadtest::dns::run_echo_server(echo.port).await,
+            Command::BaselineServer(baseline) => {
                 let plan = baseline_server::BaselineServerOptions {
-                    content_bytes: floor.size,
-                    syncs: !floor.no_sync,
-                    pushes: floor.pushes,
+                    content_bytes: baseline.size,
+                    syncs: !baseline.no_sync,
+                    pushes: baseline.pushes,
                 };
-                baseline_server::serve(floor.port, &floor.dir, plan).await
+                baseline_server::serve(baseline.port, &baseline.dir, plan).await
             }
             Command::Report(options) => Box::pin(loadtest::report::run(&options)).await,
             Command::Compare(compare) => Box::pin(run_compare(compare)).await,
@@ -565,9 +568,7 @@ mod tests {
 
     #[test]
     fn documented_commands_parse() {
-        let in_table = [
-            "fanout", "push", "storm", "spread", "fill", "company", "capacity", "idle", "tools",
-        ];
+        let in_table = ["fanout", "app-simulation", "capacity"];
         for arguments in harness::doc_commands::documented_commands("loadtest", &in_table) {
             let parsed =
                 Arguments::try_parse_from(std::iter::once("loadtest".to_owned()).chain(arguments.clone()));

@@ -14,15 +14,13 @@ use loadtest::fanout::FanoutPlan;
 use loadtest::naming::bulk_registration::{BulkRegistrationPlan, RegistrationProtocol};
 use loadtest::naming::propagation::PropagationPlan;
 use loadtest::naming::rolling_restart::RollingRestartPlan;
-use loadtest::naming::{
-    bulk_registration as filling, fanout, propagation as spreading, rolling_restart as storming,
-};
+use loadtest::naming::{bulk_registration, fanout, propagation, rolling_restart};
 
 use crate::print_figures;
 
 #[derive(Debug, Args)]
 struct ServerArguments {
-    /// Comparison file with the servers to start and measure alternately. The baseline server (`floor`) is skipped
+    /// Comparison file with the servers to start and measure alternately. The baseline server is skipped
     /// unless --peer selects it.
     #[arg(long, conflicts_with_all = ["address", "pid"], required_unless_present = "address")]
     peers: Option<PathBuf>,
@@ -144,7 +142,7 @@ pub(crate) async fn run_simulation(arguments: SimulationArguments) -> anyhow::Re
                 continue;
             };
             for peer in &comparison.peers {
-                let scratch = ScratchDir::new(None, "loadtest-company")?;
+                let scratch = ScratchDir::new(None, "loadtest-app-simulation")?;
                 let tested = BenchmarkTarget::from_running(RunningServer::start(peer, scratch.path()).await?);
                 are_well &= run_simulation_on_server(&arguments, *applications, tested).await?;
             }
@@ -193,7 +191,7 @@ pub(crate) struct PushArguments {
 }
 
 pub(crate) async fn run_push_latency(arguments: PushArguments) -> anyhow::Result<()> {
-    let scratch = ScratchDir::new(None, "loadtest-push")?;
+    let scratch = ScratchDir::new(None, "loadtest-naming-fanout")?;
     let all = arguments.servers.start_all(&scratch).await?;
     let mut missing = 0;
     for _ in 0..arguments.servers.rounds.max(1) {
@@ -232,7 +230,7 @@ pub(crate) struct RollingRestartArguments {
 }
 
 pub(crate) async fn run_rolling_restart(arguments: RollingRestartArguments) -> anyhow::Result<()> {
-    let scratch = ScratchDir::new(None, "loadtest-storm")?;
+    let scratch = ScratchDir::new(None, "loadtest-rolling-restart")?;
     let all = arguments.servers.start_all(&scratch).await?;
     let mut missing = 0;
     for _ in 0..arguments.servers.rounds.max(1) {
@@ -245,7 +243,7 @@ pub(crate) async fn run_rolling_restart(arguments: RollingRestartArguments) -> a
                 duration: Duration::from_secs_f64(arguments.seconds),
                 pids: tested.pids.clone(),
             };
-            let figures = storming::run(&plan).await?;
+            let figures = rolling_restart::run(&plan).await?;
             missing += figures.missing;
             arguments.servers.print_results(&figures)?;
         }
@@ -290,7 +288,7 @@ pub(crate) async fn run_bulk_registration(arguments: BulkRegistrationArguments) 
                 continue;
             };
             for peer in &comparison.peers {
-                let scratch = ScratchDir::new(None, "loadtest-fill")?;
+                let scratch = ScratchDir::new(None, "loadtest-bulk-registration")?;
                 let tested = BenchmarkTarget::from_running(RunningServer::start(peer, scratch.path()).await?);
                 missing += run_bulk_registration_on_server(&arguments, *over, tested).await?;
             }
@@ -316,7 +314,7 @@ async fn run_bulk_registration_on_server(
         settle: Duration::from_secs(10),
         idle_period: Duration::from_secs_f64(arguments.rest),
     };
-    let mut full = filling::register_and_measure(plan).await?;
+    let mut full = bulk_registration::register_and_measure(plan).await?;
     let last = tested.addresses.len() - 1;
     if let Some(running) = tested.running.as_mut().filter(|_| last > 0) {
         full.measure_restart(|| {
@@ -341,7 +339,7 @@ pub(crate) struct PropagationArguments {
 }
 
 pub(crate) async fn run_propagation(arguments: PropagationArguments) -> anyhow::Result<()> {
-    let scratch = ScratchDir::new(None, "loadtest-spread")?;
+    let scratch = ScratchDir::new(None, "loadtest-propagation")?;
     let mut all = arguments.servers.start_all(&scratch).await?;
     // A comparison file may contain single nodes, which cannot be measured here.
     all.retain(|tested| tested.addresses.len() > 1);
@@ -349,7 +347,7 @@ pub(crate) async fn run_propagation(arguments: PropagationArguments) -> anyhow::
     let mut missing = 0;
     for _ in 0..arguments.servers.rounds.max(1) {
         for tested in &all {
-            let figures = spreading::run(&PropagationPlan {
+            let figures = propagation::run(&PropagationPlan {
                 name: tested.name.clone(),
                 addresses: tested.addresses.clone(),
                 registrations: arguments.registrations,

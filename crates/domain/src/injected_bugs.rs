@@ -1,6 +1,6 @@
 //! Injected bugs (feature `seeded-bugs`), which the test harness must detect.
 //!
-//! `jepsen seeded` starts servers with one of these bugs at a time and succeeds only if the chaos tests detect each of
+//! `jepsen injected-bugs` starts servers with one of these bugs at a time and succeeds only if the chaos tests detect each of
 //! them. `bash tests/suites/sdk/run --broken` does the same for bugs that SDKs can detect. Without the feature no bug
 //! can be enabled: every check below is a constant `false`, and the variable `SEEDED_BUG` has no effect.
 //!

@@ -29,7 +29,7 @@ const LIST_QUERY: &str =
 
 /// Starts three nodes with the settings of the r-nacos example, registers an instance on each, and lists them on each.
 pub async fn run(server: &Path, scratch: &ScratchDir, own_ports: bool) -> anyhow::Result<Report> {
-    let mut report = Report::new("naming-announcement");
+    let mut report = Report::new("naming-three-node-example");
     let cluster = start_example_cluster(server, scratch, own_ports, &mut report).await?;
     for (place, (node, (port, ip))) in cluster.addresses().into_iter().zip(INSTANCES).enumerate() {
         let form = format!(

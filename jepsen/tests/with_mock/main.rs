@@ -37,7 +37,7 @@ fn main() {
             run_pause_leader(bug).await
         }),
     ];
-    for scenario in "announcement first_starts kill_all upgrade leader_kill pause_leader".split(' ') {
+    for scenario in "three_node_example first_starts kill_all upgrade leader_kill pause_leader".split(' ') {
         let name = format!("correct_server_passes_{scenario}");
         trials.push(trial(&name, async || correct_server_passes(scenario).await));
     }
@@ -160,7 +160,7 @@ async fn correct_server_passes(scenario: &str) {
     let scratch = ScratchDir::new(None, "jepsen-mock").expect("scratch");
     let right = mock_binary_path(&scratch, "right");
     let report = match scenario {
-        "announcement" => three_node_example::run(&right, &scratch, false).await,
+        "three_node_example" => three_node_example::run(&right, &scratch, false).await,
         "first_starts" => first_starts::run(&right, &scratch, 2, "none", 0.0).await,
         "kill_all" => kill_all::run(&right, &scratch, 3, 1, 1).await,
         "upgrade" => Ok(run_upgrade("right").await),

@@ -119,7 +119,7 @@ struct MigrationSchedule {
 /// Starts all servers and applications, migrates the applications, and checks the instance lists that
 /// subscribers receive.
 pub async fn run(plan: &MigrationPlan) -> anyhow::Result<MigrationResults> {
-    let scratch = ScratchDir::new(None, "loadtest-moving")?;
+    let scratch = ScratchDir::new(None, "loadtest-follow-migration")?;
     let r_nacos = ServerBinary {
         path: plan.r_nacos.clone(),
         is_r_nacos: true,

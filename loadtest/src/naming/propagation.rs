@@ -69,7 +69,7 @@ pub struct PropagationResults {
 
 impl fmt::Display for PropagationResults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:<24} spread {} registrations", self.name, self.registrations)?;
+        write!(f, "{:<24} {} registrations", self.name, self.registrations)?;
         let kinds = ["HTTP", "gRPC"].iter().enumerate();
         for (place, kind) in kinds {
             let (acknowledged, listed, reported) = (

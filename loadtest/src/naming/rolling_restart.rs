@@ -93,7 +93,7 @@ impl fmt::Display for RollingRestartResults {
         let per_client = |amount: u64| amount / self.clients.max(1) as u64;
         write!(
             f,
-            "{:<24} storm {} restarts in {:.1} s, {} subscribers: {} pushes ({} each), {} MiB ({} KiB each), \
+            "{:<24} {} restarts in {:.1} s, {} subscribers: {} pushes ({} each), {} MiB ({} KiB each), \
              {} empty, fewest hosts {}, settled p50 {} max {} µs",
             self.name,
             self.instances,

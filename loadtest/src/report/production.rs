@@ -8,8 +8,10 @@ use harness::load::stored_configs::join_all;
 use tokio::net::TcpSocket;
 
 use super::results::Server;
+use crate::authentication::{
+    USERS, create_user_tokens, enforce_authentication, post, wait_for_administrator,
+};
 use crate::compared_servers::RunningServer;
-use crate::logins::{USERS, create_user_tokens, enforce_authentication, post, wait_for_administrator};
 
 pub(super) const ADMIN_PASSWORD: &str = "a password for load tests";
 const CLIENT_ADDRESSES: u32 = 20_000;

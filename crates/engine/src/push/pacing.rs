@@ -29,7 +29,7 @@ const LARGE_PUSH_BYTES: u64 = 64 << 20;
 /// Minimum length of a coalescing window. It reduces the load on SDKs, which compare all instances after each
 /// push.
 const COALESCING_WINDOW_MIN: Duration = Duration::from_millis(10);
-/// Cost of notifying one subscriber, excluding the per-byte cost (measured with `loadtest push`).
+/// Cost of notifying one subscriber, excluding the per-byte cost (measured with `loadtest naming-fanout`).
 const COST_PER_SUBSCRIBER_NS: u64 = 20_000;
 /// Cost of sending a byte: copying it into a frame and through TLS or the kernel.
 const COST_PER_BYTE_NS: u64 = 2;

@@ -86,7 +86,7 @@ impl Workload {
 pub enum VerificationLevel {
     /// Check every byte or instance, and verify acknowledged writes on every address after the run.
     Content,
-    /// Check only the status and the length or number of instances. For the baseline server (`floor`), which stores no
+    /// Check only the status and the length or number of instances. For the baseline server, which stores no
     /// readable data.
     Length,
 }

@@ -30,7 +30,7 @@ def build_loadtest(binary: Path) -> Path:
 def enter_namespaces(arguments: argparse.Namespace, parts: list[str]) -> None:
     """Replaces this process by one in new namespaces."""
     more = ["--inside"]
-    if "fleet" in parts and not arguments.loadtest:
+    if "login-storm" in parts and not arguments.loadtest:
         more += ["--loadtest", str(build_loadtest(arguments.server))]
     if "keycloak" in parts:
         keycloak.download(TARGET / "keycloak")
@@ -39,21 +39,21 @@ def enter_namespaces(arguments: argparse.Namespace, parts: list[str]) -> None:
 
 
 def main() -> None:
-    parser = testkit.parser(__doc__, "debug", ("slapd", "fleet", "samba", "keycloak"))
+    parser = testkit.parser(__doc__, "debug", ("slapd", "login-storm", "samba", "keycloak"))
     parser.add_argument("--loadtest", type=Path, help="the load generator; it is built if this is not given")
     parser.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)
     arguments = parser.parse_args()
     binary, parts = arguments.server, arguments.only
     if not arguments.inside:
         enter_namespaces(arguments, parts)
-    with testkit.Suite("logins") as suite:
+    with testkit.Suite("sso") as suite:
         hosts = suite.folder / "hosts"
         hosts.write_text(HOSTS)
         execute("ip", "link", "set", "lo", "up")
         execute("mount", "--bind", hosts, "/etc/hosts")
-        if "slapd" in parts or "fleet" in parts:
+        if "slapd" in parts or "login-storm" in parts:
             with suite.case("slapd") as case:
-                openldap.run(binary, case.folder, arguments.loadtest if "fleet" in parts else None)
+                openldap.run(binary, case.folder, arguments.loadtest if "login-storm" in parts else None)
         if "samba" in parts:
             with suite.case("samba") as case:
                 samba_domain.run(binary, case.folder)

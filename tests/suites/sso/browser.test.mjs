@@ -14,7 +14,7 @@ const people = new People();
 const at = { nodes: [] };
 
 before(async () => {
-  at.folder = mkdtempSync(join(tmpdir(), 'rnacos-logins-'));
+  at.folder = mkdtempSync(join(tmpdir(), 'rnacos-sso-'));
   at.browser = await startBrowser();
   at.proxy = await startProxy();
   const common = {

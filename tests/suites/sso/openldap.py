@@ -36,7 +36,7 @@ def check_mass_logins(node: Node, slapd: directory.Slapd, loadtest: Path) -> Non
     for user in here:
         node.request("POST", "/v1/auth/users", username=user, password=directory.password(user))
         node.request("POST", "/v1/auth/roles", username=user, role="shop")
-    command = [str(loadtest), "fleet", "--address", node.address, "--password", testkit.PASSWORD]
+    command = [str(loadtest), "login-storm", "--address", node.address, "--password", testkit.PASSWORD]
     command += ["--clients", str(FLEET), "--json"]
     for kind, users in (("directory", there), ("local", here)):
         file = slapd.folder / f"{kind}.accounts"

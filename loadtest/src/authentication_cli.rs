@@ -1,4 +1,4 @@
-//! The `logins` and `fleet` (login storm) subcommands. `logins` starts two servers, one of which enforces
+//! The `authentication` and `login-storm` subcommands. The first starts two servers, one of which enforces
 //! authentication.
 
 use std::net::SocketAddr;
@@ -7,8 +7,8 @@ use std::path::PathBuf;
 use anyhow::Context as _;
 use clap::Args;
 use harness::child_process::ScratchDir;
+use loadtest::authentication::{AuthBenchmarkPlan, ServerUnderTest, enforce_authentication, measure_logins};
 use loadtest::login_storm::{Accounts, LoginStormPlan, run_login_storms};
-use loadtest::logins::{AuthBenchmarkPlan, ServerUnderTest, enforce_authentication, measure_logins};
 
 use crate::{print_figures, single_node};
 
@@ -32,7 +32,7 @@ pub(super) struct LoginsArguments {
 
 pub(super) async fn run(arguments: LoginsArguments) -> anyhow::Result<()> {
     let start = async |settings: &[(&str, &str)]| {
-        let scratch = ScratchDir::new(None, "loadtest-logins")?;
+        let scratch = ScratchDir::new(None, "loadtest-authentication")?;
         let mut node = single_node(&arguments.server, &scratch)?;
         node.set("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD);
         settings.iter().for_each(|(name, value)| node.set(name, value));
