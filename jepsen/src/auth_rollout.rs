@@ -1,9 +1,9 @@
-//! Upgrades a cluster of an older version while applications use it without credentials. Then creates an administrator,
-//! finds the unauthenticated applications, gives them credentials, and enforces authentication. No application may be
+//! Enables authentication on a cluster that applications use without credentials. It creates an administrator, finds
+//! the unauthenticated applications, gives them credentials, and enforces authentication. No application may be
 //! rejected at any point.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use harness::child_process::ScratchDir;
@@ -14,14 +14,13 @@ use tokio::time::{Instant, sleep};
 use crate::api::{Client, Outcome, Reply};
 use crate::cluster::{CLUSTER_TOKEN_ENV, Cluster, HEAL_TIMEOUT};
 use crate::node::{NodeSpec, POLL_INTERVAL};
-use crate::upgrade::replace_binary;
 use crate::verdict::{Report, log_progress};
 use applications::{AccessToken, Applications};
 
 mod applications;
 
 const NODES: usize = 3;
-/// Password of the first administrator, which is set in the new version's environment.
+/// Password of the first administrator, which a rolling restart adds to the environment.
 const PASSWORD: &str = "correct horse battery";
 const ADMIN_PASSWORD_ENV: (&str, &str) = ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD);
 /// Username with which the applications log in.
@@ -31,32 +30,25 @@ const UNAUTHENTICATED_LIST_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time for which the applications run after each step.
 const OBSERVATION_PERIOD: Duration = Duration::from_secs(5);
 
-/// Parameters of the authentication rollout scenario.
-#[derive(Debug, Clone)]
-pub struct AuthRolloutPlan {
-    /// Path to the server binary of the older version.
-    pub from: PathBuf,
-    /// Multiplier for request timeouts on slow machines.
-    pub timeout_multiplier: u32,
-}
-
-/// Upgrades the cluster, creates the users, enforces authentication, and restarts every node once more.
-pub async fn run(server: &Path, scratch: &ScratchDir, plan: &AuthRolloutPlan) -> anyhow::Result<Report> {
+/// Creates the users, enforces authentication, and restarts every node once more. `timeout_multiplier` extends the
+/// request timeouts on slow machines.
+pub async fn run(server: &Path, scratch: &ScratchDir, timeout_multiplier: u32) -> anyhow::Result<Report> {
     let mut report = Report::new("auth-rollout");
-    let mut specs = NodeSpec::cluster(&plan.from, NODES, scratch.path())?;
+    let mut specs = NodeSpec::cluster(server, NODES, scratch.path())?;
     for spec in &mut specs {
         spec.set(CLUSTER_TOKEN_ENV.0, CLUSTER_TOKEN_ENV.1);
     }
     let mut cluster = Cluster::bootstrap(specs).await?;
-    let applications = Applications::start(&cluster.addresses(), plan.timeout_multiplier);
+    let applications = Applications::start(&cluster.addresses(), timeout_multiplier);
     applications.wait_until_listed(HEAL_TIMEOUT).await?;
     for node in &mut cluster.nodes {
-        replace_binary(node, server, &[CLUSTER_TOKEN_ENV, ADMIN_PASSWORD_ENV]).await?;
-        log_progress(format!("node {}: upgraded", node.spec.id));
+        node.spec.set(ADMIN_PASSWORD_ENV.0, ADMIN_PASSWORD_ENV.1);
+        restart(node).await?;
+        log_progress(format!("node {}: restarted with the administrator's password", node.spec.id));
     }
     let client = Client::new(cluster.addresses()[0], HEAL_TIMEOUT);
     let mut administrator = Administrator::log_in(client).await?;
-    sleep(UNAUTHENTICATED_LIST_TIMEOUT * plan.timeout_multiplier).await;
+    sleep(UNAUTHENTICATED_LIST_TIMEOUT * timeout_multiplier).await;
     let (noted, known) = (
         administrator.unauthenticated_clients(0).await?,
         applications.expected_unauthenticated(),

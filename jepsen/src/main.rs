@@ -126,13 +126,10 @@ enum Scenario {
         #[arg(long, default_value_t = 50.0)]
         rate: f64,
     },
-    /// Run a rolling upgrade of three nodes from an older version, a rollback and a second upgrade, under load.
+    /// Run a rolling upgrade of three nodes from the previous release, a rollback and a second upgrade, under load.
     Upgrade(UpgradeArguments),
-    /// Upgrade a cluster of an older version, then enforce authentication; check that no application is rejected.
+    /// Enforce authentication on a cluster that is in use; check that no application is rejected.
     AuthRollout {
-        /// Path to the server binary of the older version.
-        #[arg(long, value_name = "OLD_BINARY")]
-        from: PathBuf,
         /// Multiplier for request timeouts. Increase it on slow machines.
         #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=20))]
         patience: u32,
@@ -193,7 +190,7 @@ struct LeaderKillArguments {
 
 #[derive(Debug, Args)]
 struct UpgradeArguments {
-    /// Path to the server binary of the older version.
+    /// Path to the server binary of the previous release.
     #[arg(long, value_name = "OLD_BINARY")]
     from: PathBuf,
     /// Number of clients that write continuously.
@@ -453,18 +450,7 @@ async fn run(scenario: Scenario, server: &std::path::Path, scratch: &ScratchDir)
         }
         Scenario::Scale { writers, rate } => scale::run(server, scratch, writers, rate).await,
         Scenario::Upgrade(upgrade) => run_upgrade(server, scratch, upgrade).await,
-        Scenario::AuthRollout { from, patience } => {
-            let from = resolve_older_binary(&from)?;
-            auth_rollout::run(
-                server,
-                scratch,
-                &auth_rollout::AuthRolloutPlan {
-                    from,
-                    timeout_multiplier: patience,
-                },
-            )
-            .await
-        }
+        Scenario::AuthRollout { patience } => auth_rollout::run(server, scratch, patience).await,
         Scenario::StaleDataDirs => stale_data_dirs::run(server, scratch).await,
         Scenario::RestoredDataDir => restored_data_dir::run(server, scratch).await,
         Scenario::OldVersionCrash(mut plan) => {

@@ -1,5 +1,5 @@
-//! Performs a rolling upgrade from an older version to this one, while clients write, read and listen. Then rolls back
-//! to the older version, which is possible while the feature level is pinned, and finally upgrades again.
+//! Performs a rolling upgrade from the previous release to this one, while clients write, read and listen. Then rolls
+//! back, which is possible while the feature level is pinned, and finally upgrades again.
 //!
 //! Like SDKs, the clients try the next node after an error or a timeout. Individual requests may therefore fail, but a
 //! request that is retried for [`RETRY_WINDOW`] must succeed.
@@ -40,13 +40,13 @@ const CHANGE_INTERVAL: Duration = Duration::from_millis(300);
 /// Maximum time for which the server holds a long poll. It is shorter than in SDKs, so that polls also begin and end
 /// while a node is being upgraded.
 const POLL_HOLD_TIME: Duration = Duration::from_secs(10);
-/// Setting that pins the feature level of the cluster, so that a rollback remains possible.
-const PINNED_FEATURE_LEVEL: (&str, &str) = ("RNACOS_FEATURE_LEVEL_MAX", "1");
+/// Setting that holds the cluster at the feature level of the previous release, so that a rollback remains possible.
+const PINNED_FEATURE_LEVEL: (&str, &str) = ("RNACOS_FEATURE_LEVEL_MAX", "8");
 
 /// Parameters of the rolling upgrade scenario.
 #[derive(Debug, Clone)]
 pub struct UpgradePlan {
-    /// Path to the server binary of the older version.
+    /// Path to the server binary of the previous release.
     pub from: PathBuf,
     /// Number of clients that write continuously and do not retry failed writes.
     pub writers: usize,
@@ -114,7 +114,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &UpgradePlan) -> any
 
 /// Stops a node with SIGTERM and restarts it with the other version's binary. Returns when the node accepts writes, so
 /// that the next node can be replaced.
-pub(crate) async fn replace_binary(
+async fn replace_binary(
     node: &mut Node,
     binary: &Path,
     settings: &[(&str, &str)],

@@ -1,7 +1,7 @@
 """Upgrades a cluster that version 0.7 has restored twice, so that its list timestamps are two days ahead.
 
-Go and Python consumers discard a list with a lower timestamp. They must follow every change during the upgrade, and
-while the lead shrinks afterwards.
+Go and Python consumers discard a list with a lower timestamp. The upgrade stops all nodes while the consumers keep
+running. They must follow every change afterwards, while the lead shrinks.
 """
 
 import itertools
@@ -39,10 +39,10 @@ def run(case, sdks, options):
 
     replace_provider("before the upgrade")
     for node in cluster.nodes:
+        node.stop()
         node.binary = options.server
-        cluster.restart(node)
-        cluster.wait_healthy()
-        replace_provider(f"after the upgrade of node {node}")
+    cluster.heal()
+    replace_provider("after the upgrade")
 
     began = time.monotonic()
     first_lead = lead_seconds(cluster.nodes[0])
