@@ -44,7 +44,10 @@ pub async fn run(server: &Path, scratch: &ScratchDir, timeout_multiplier: u32) -
     for node in &mut cluster.nodes {
         node.spec.set(ADMIN_PASSWORD_ENV.0, ADMIN_PASSWORD_ENV.1);
         restart(node).await?;
-        log_progress(format!("node {}: restarted with the administrator's password", node.spec.id));
+        log_progress(format!(
+            "node {}: restarted with the administrator's password",
+            node.spec.id
+        ));
     }
     let client = Client::new(cluster.addresses()[0], HEAL_TIMEOUT);
     let mut administrator = Administrator::log_in(client).await?;

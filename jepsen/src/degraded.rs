@@ -102,16 +102,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &DegradedPlan) -> an
         return Ok(report);
     }
     let template = InitialData::create(server, &scratch.path().join("template")).await?;
-    if !template.supports_secrets {
-        report.add_measurement("secrets", "the server does not support them");
-    }
     for condition in select_conditions(plan, seed) {
-        if condition.requires_secrets() && !template.supports_secrets {
-            report.mark_incomplete_unless(plan.only.is_empty(), || {
-                format!("the condition {condition} needs a server that supports secrets")
-            });
-            continue;
-        }
         let (started, directory) = (Instant::now(), scratch.path().join(condition.to_string()));
         let rng = SeededRng::new(seed.wrapping_mul(100).wrapping_add(condition as u64));
         let result = Box::pin(runner::run(&template, &directory, plan, condition, rng))

@@ -114,11 +114,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &UpgradePlan) -> any
 
 /// Stops a node with SIGTERM and restarts it with the other version's binary. Returns when the node accepts writes, so
 /// that the next node can be replaced.
-async fn replace_binary(
-    node: &mut Node,
-    binary: &Path,
-    settings: &[(&str, &str)],
-) -> anyhow::Result<()> {
+async fn replace_binary(node: &mut Node, binary: &Path, settings: &[(&str, &str)]) -> anyhow::Result<()> {
     let status = node.terminate(SHUTDOWN_TIMEOUT).await?;
     anyhow::ensure!(
         status.is_some(),

@@ -85,7 +85,7 @@ pub(super) fn configure_node(spec: &mut NodeSpec) -> std::io::Result<()> {
 
 impl SecretWorkload {
     /// Creates the secrets and their configs, and starts the clients. Returns `None` if the server does not
-    /// support secrets.
+    /// support secrets, like the mock in `jepsen/tests`.
     pub(super) async fn start(
         cluster: &mut Cluster,
         plan: &ChaosPlan,
@@ -209,7 +209,6 @@ impl SecretWorkload {
 impl SharedState {
     async fn create_secret(&self, secret: usize, limits: ChaosTimeouts) -> anyhow::Result<()> {
         let (admin, configs) = (&self.admins[0], &self.configs[secret]);
-        // A new cluster rejects secrets until it has raised its feature level.
         retry(limits.start, || self.rotate(0, 0, secret, limits.start)).await?;
         for config in configs {
             retry(limits.start, || config.publish(admin)).await?;

@@ -3,7 +3,6 @@
 use std::fmt;
 use std::time::Duration;
 
-use anyhow::Context as _;
 use clap::ValueEnum as _;
 use tokio::time::sleep;
 
@@ -144,14 +143,6 @@ impl DegradedCondition {
         self.accepts_writes_between_phases() && self != Self::TwoDamaged
     }
 
-    /// Whether the condition can be tested only on a server that supports secrets.
-    pub(super) fn requires_secrets(self) -> bool {
-        matches!(
-            self,
-            Self::KeyMissing | Self::SecretLagging | Self::WrongKeyRestore
-        )
-    }
-
     /// Whether a node cannot decrypt secrets under this condition.
     pub(super) fn lacks_secret_key(self, is_affected: bool) -> bool {
         self == Self::WrongKeyRestore || (self == Self::KeyMissing && is_affected)
@@ -223,17 +214,14 @@ impl DegradedCondition {
     pub(super) async fn inject_second_phase(
         self,
         bed: &mut Testbed,
-        probe: Option<&SecretProbe>,
+        probe: &SecretProbe,
     ) -> anyhow::Result<()> {
         let affected = bed.affected;
         match self {
             Self::TwoDamaged => repair::corrupt_other_nodes(bed).await?,
             Self::RestartedCutOff => bed.isolate(affected)?,
             Self::KeyMissing => replace_key_file(bed.node_spec(affected), None)?,
-            Self::WrongKeyRestore => {
-                let probe = probe.context("the server does not support secrets")?;
-                secret_faults::restore_with_wrong_key(bed, probe).await?;
-            }
+            Self::WrongKeyRestore => secret_faults::restore_with_wrong_key(bed, probe).await?,
             Self::OldCopy => {
                 bed.stop(affected).await?;
                 std::fs::remove_dir_all(bed.data_dir(affected))?;

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use futures_util::future::{OptionFuture, join_all, try_join_all};
+use futures_util::future::{join_all, try_join_all};
 use harness::config_generator::SeededRng;
 use tokio::time::Instant;
 
@@ -99,11 +99,7 @@ pub(super) async fn run(
     dns::register_initial_instance(&trial, &admin).await?;
     let revocation = RevocationCheck::prepare(&admin, &mut rng).await?;
     let applications = Box::pin(Applications::start(&trial, &bed, &admin, plan)).await?;
-    let probe = match template.supports_secrets {
-        true => Some(Box::pin(SecretProbe::prepare(&bed, &admin, &applications)).await?),
-        false => None,
-    };
-    let probe = probe.as_ref();
+    let probe = &Box::pin(SecretProbe::prepare(&bed, &admin, &applications)).await?;
     let schedules = ScheduledJobs::prepare(template, &bed, &admin).await?;
 
     condition.inject_first_phase(&mut bed).await?;
@@ -130,9 +126,7 @@ pub(super) async fn run(
         trial.record_check("recovery within 90 s", recovered);
     }
     let recovery = ended.elapsed();
-    if let Some(probe) = probe {
-        Box::pin(check_secrets_after_recovery(&trial, &bed, &applications, probe)).await;
-    }
+    Box::pin(check_secrets_after_recovery(&trial, &bed, &applications, probe)).await;
     Ok(ConditionTestResult {
         checks: trial.checks.into_inner(),
         violations: trial
@@ -144,17 +138,12 @@ pub(super) async fn run(
 }
 
 /// Changes data through the majority, so that the affected node misses the changes.
-async fn write_during_fault(
-    trial: &ConditionTest,
-    bed: &Testbed,
-    admin: &Session,
-    probe: Option<&SecretProbe>,
-) {
+async fn write_during_fault(trial: &ConditionTest, bed: &Testbed, admin: &Session, probe: &SecretProbe) {
     http::write_during_fault(trial, admin).await;
     tokio::join!(
         commands::write_during_fault(trial, bed, admin),
         dns::write_during_fault(trial, admin),
-        OptionFuture::from(probe.map(|probe| probe.write_during_fault(trial, admin)))
+        probe.write_during_fault(trial, admin)
     );
 }
 
@@ -164,7 +153,7 @@ async fn check_degraded_cluster(
     bed: &Testbed,
     admin: &Session,
     applications: &Applications,
-    probe: Option<&SecretProbe>,
+    probe: &SecretProbe,
 ) {
     let targets = join_all(
         bed.nodes()
@@ -180,9 +169,7 @@ async fn check_degraded_cluster(
     tokio::join!(
         probes::check_cluster_status(trial, bed),
         applications.check_failover(trial, &targets),
-        OptionFuture::from(
-            probe.map(|probe| secret_faults::check_secret_fault_effects(trial, bed, &targets, probe))
-        )
+        secret_faults::check_secret_fault_effects(trial, bed, &targets, probe)
     );
 }
 
@@ -223,10 +210,10 @@ async fn run_all_checks(
     bed: &Testbed,
     target: &NodeUnderTest,
     applications: &Applications,
-    probe: Option<&SecretProbe>,
+    probe: &SecretProbe,
 ) {
     tokio::join!(
-        OptionFuture::from(probe.map(|probe| Box::pin(probe.check_node(trial, bed, target, applications)))),
+        Box::pin(probe.check_node(trial, bed, target, applications)),
         Box::pin(probes::check_health_probes(trial, bed, target)),
         Box::pin(http::check_http(trial, target)),
         Box::pin(dns::check_dns(trial, target)),
@@ -241,7 +228,7 @@ async fn verify_recovery(
     bed: &Testbed,
     applications: &Applications,
     schedules: &ScheduledJobs,
-    probe: Option<&SecretProbe>,
+    probe: &SecretProbe,
 ) -> anyhow::Result<()> {
     bed.check_healthy().await?;
     let admins = try_join_all(bed.nodes().map(|node| Session::login(bed.node_spec(node), ADMIN))).await?;
@@ -264,11 +251,9 @@ async fn verify_recovery(
         trial.ledger.verify(admin).await?;
         schedules.verify(admin).await?;
     }
-    if let Some(probe) = probe {
-        probe.verify(applications).await?;
-        for node in bed.nodes() {
-            secret_faults::check_missing_key_is_reported(bed, probe, node, false).await?;
-        }
+    probe.verify(applications).await?;
+    for node in bed.nodes() {
+        secret_faults::check_missing_key_is_reported(bed, probe, node, false).await?;
     }
     schedules.verify_backups(bed).await
 }

@@ -33,7 +33,6 @@ pub(super) struct InitialData {
     backup: PathBuf,
     /// Scheduled backups of another cluster that had the same node ID.
     pub(super) foreign_backups: PathBuf,
-    pub(super) supports_secrets: bool,
 }
 
 impl InitialData {
@@ -57,13 +56,11 @@ impl InitialData {
             Ok(())
         })
         .await?;
-        let supports_secrets = secrets::server_supports_secrets(&node.spec).await?;
         node.terminate(START_TIMEOUT).await?;
         Ok(InitialData {
             server: server.to_owned(),
             backup,
             foreign_backups,
-            supports_secrets,
         })
     }
 }

@@ -164,17 +164,13 @@ impl RegistryClient {
     /// Starts syncing with the other server.
     pub(super) async fn start_sync(&mut self, other: SocketAddr) -> anyhow::Result<()> {
         let url = format!("http://{other}");
-        let started = tokio::time::Instant::now();
-        loop {
-            let (status, body) = self.send_form("POST", SYNC_API_PATH, &[("url", &url)]).await?;
-            if status == 200 {
-                return Ok(());
-            }
-            // A new cluster needs a moment after startup to reach the required feature level.
-            let is_late = started.elapsed() > REQUEST_TIMEOUT;
-            anyhow::ensure!(!is_late, "follow: {status} {}", String::from_utf8_lossy(&body));
-            tokio::time::sleep(Duration::from_millis(200)).await;
-        }
+        let (status, body) = self.send_form("POST", SYNC_API_PATH, &[("url", &url)]).await?;
+        anyhow::ensure!(
+            status == 200,
+            "follow: {status} {}",
+            String::from_utf8_lossy(&body)
+        );
+        Ok(())
     }
 
     /// Returns the sync status.
