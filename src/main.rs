@@ -5,9 +5,9 @@ use std::process::ExitCode;
 use cli::{DevServer, StartupAction, report_failure};
 use engine::error::with_causes;
 use engine::platform::{self, StopSignals};
-use engine::settings::{LoadedSettings, ProgramSettings, Settings};
+use engine::settings::{LoadedSettings, Settings};
 use engine::telemetry;
-use rnacos::server::Server;
+use rnacos::server::{Server, Tuning};
 
 /// The global allocator. With the C library's allocator, a write needs 20% more CPU time and 100,000 configs need 40
 /// MiB more memory, because its arenas retain free gaps between long-lived configs. mimalloc is as fast but retains 10
@@ -35,8 +35,8 @@ fn main() -> ExitCode {
     match cli::start() {
         StartupAction::Server(loaded) => serve(*loaded, run),
         StartupAction::Dev(loaded, dev) => {
-            let code = serve(*loaded, async |_, program| {
-                Box::pin(run_dev(&dev, program)).await.map(|()| ExitCode::SUCCESS)
+            let code = serve(*loaded, async |_| {
+                Box::pin(run_dev(&dev)).await.map(|()| ExitCode::SUCCESS)
             });
             dev.delete_data_dir().map_or_else(report_failure, |()| code)
         }
@@ -44,15 +44,9 @@ fn main() -> ExitCode {
     }
 }
 
-fn serve(
-    loaded: LoadedSettings,
-    run: impl AsyncFnOnce(Settings, ProgramSettings) -> Result<ExitCode, String>,
-) -> ExitCode {
+fn serve(loaded: LoadedSettings, run: impl AsyncFnOnce(Settings) -> Result<ExitCode, String>) -> ExitCode {
     let LoadedSettings {
-        settings,
-        program,
-        warnings,
-        ..
+        settings, warnings, ..
     } = loaded;
     // Dropping this guard flushes the queued log lines.
     let logs = match telemetry::start(&settings.operation.log_filter, settings.operation.log_format) {
@@ -68,7 +62,7 @@ fn serve(
         .enable_all()
         .build();
     let outcome = match &runtime {
-        Ok(runtime) => runtime.block_on(run(settings, program)),
+        Ok(runtime) => runtime.block_on(run(settings)),
         Err(error) => Err(error.to_string()),
     };
     match outcome {
@@ -81,13 +75,13 @@ fn serve(
     }
 }
 
-async fn run(settings: Settings, program: ProgramSettings) -> Result<ExitCode, String> {
+async fn run(settings: Settings) -> Result<ExitCode, String> {
     let Ok(mut signals) = StopSignals::listen() else {
         return Err("failed to install signal handlers".to_owned());
     };
     loop {
         let started = tokio::select! {
-            started = Server::start_program(settings.clone(), program.clone()) => started,
+            started = Server::start_tuned(settings.clone(), Tuning::default()) => started,
             () = signals.next() => return Ok(ExitCode::SUCCESS),
         };
         let server = started.map_err(|error| with_causes(error.as_ref()))?;
@@ -126,12 +120,12 @@ async fn run(settings: Settings, program: ProgramSettings) -> Result<ExitCode, S
 }
 
 /// Runs the server of `rnacos dev`. Corrupt tables are never repaired, because the data is discarded on exit.
-async fn run_dev(dev: &DevServer, program: ProgramSettings) -> Result<(), String> {
+async fn run_dev(dev: &DevServer) -> Result<(), String> {
     let endings = dev.shutdown_triggers();
     let mut endings = endings.map_err(|error| format!("failed to install signal handlers: {error}"))?;
     // Startup is not cancelled on a signal: a startup thread could recreate the data directory after it was
     // deleted.
-    let start = async |settings| Server::start_program(settings, program.clone()).await;
+    let start = async |settings| Server::start_tuned(settings, Tuning::default()).await;
     let (server, settings) = dev.start(start).await?;
     let ready = async {
         let prepared = server.prepared().await;

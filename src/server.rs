@@ -26,6 +26,7 @@ use self::membership::removal_detection::Removal;
 use self::start::external_auth::create_authenticator;
 use self::start::initialization::InitializedNode;
 use self::start::observers::Observers;
+#[doc(hidden)]
 pub use self::start::tuning::Tuning;
 use self::start::wiring::ServiceBuildContext;
 use crate::grpc::Gateway;
@@ -38,7 +39,7 @@ use engine::cluster::PeerServer;
 use engine::consensus::{Handle, Node, NodeParams};
 use engine::discovery::Discovery;
 use engine::listener::Listener;
-use engine::settings::{self, ProgramSettings, Settings};
+use engine::settings::{self, Settings};
 use engine::shutdown::Shutdown;
 
 /// How long a stopping leader waits for the new leader to be elected after a leadership transfer.
@@ -82,47 +83,53 @@ impl Server {
     ///
     /// # Cancel safety
     /// If the future is dropped, the next start finishes initializing the data directory.
-    pub async fn start(settings: Settings) -> anyhow::Result<Server> {
-        Server::start_boxed(settings, ProgramSettings::default(), Tuning::default()).await
+    pub async fn start(settings: crate::settings::Settings) -> anyhow::Result<Server> {
+        Server::start_boxed(settings.0, Tuning::default()).await
     }
 
-    /// Like [`Server::start`], with custom internal limits.
+    /// Address of the HTTP port.
+    pub fn http_address(&self) -> SocketAddr {
+        self.http_address
+    }
+
+    /// Address of the gRPC port, used by SDKs and by other nodes.
+    pub fn grpc_address(&self) -> SocketAddr {
+        self.grpc_address
+    }
+
+    /// Stops the server: a leader transfers leadership, pending requests complete, then the raft core and the peer
+    /// connections shut down. Returns false if any of this timed out.
+    ///
+    /// The service manager is notified, and kills the process if it does not exit by itself.
+    pub async fn stop(self) -> bool {
+        start::systemd_notify::notify_stopping();
+        self.shut_down_components().await
+    }
+}
+
+/// For the `rnacos` binary, the tests and the benchmarks. These methods are not part of the library API.
+#[doc(hidden)]
+impl Server {
+    /// Like [`Server::start`], with the internal settings type and custom limits.
     ///
     /// # Errors
     /// The same as [`Server::start`]; also fails if the limits contradict each other.
     pub async fn start_tuned(settings: Settings, tuning: Tuning) -> anyhow::Result<Server> {
-        Server::start_boxed(settings, ProgramSettings::default(), tuning).await
-    }
-
-    /// Like [`Server::start`], with the additional settings of the `rnacos` program.
-    ///
-    /// # Errors
-    /// The same as [`Server::start`].
-    #[doc(hidden)]
-    pub async fn start_program(settings: Settings, program: ProgramSettings) -> anyhow::Result<Server> {
-        Server::start_boxed(settings, program, Tuning::default()).await
+        Server::start_boxed(settings, tuning).await
     }
 
     /// The body of an `async fn` is compiled in every crate that awaits it. A trait object is compiled only here.
-    fn start_boxed(
-        settings: Settings,
-        program: ProgramSettings,
-        tuning: Tuning,
-    ) -> BoxFuture<'static, anyhow::Result<Server>> {
+    fn start_boxed(settings: Settings, tuning: Tuning) -> BoxFuture<'static, anyhow::Result<Server>> {
         let assets = Assets {
             console: assets::CONSOLE,
             console_hash: assets::CONSOLE_HASH,
             openapi: assets::OPENAPI,
         };
         assets.install();
-        Box::pin(Server::start_components(settings, program, tuning))
+        Box::pin(Server::start_components(settings, tuning))
     }
 
-    async fn start_components(
-        settings: Settings,
-        program: ProgramSettings,
-        tuning: Tuning,
-    ) -> anyhow::Result<Server> {
+    async fn start_components(settings: Settings, tuning: Tuning) -> anyhow::Result<Server> {
         if !settings.network.param_check {
             domain::model::validate::allow_any_characters();
         }
@@ -160,7 +167,6 @@ impl Server {
 
         let foundation = ServiceBuildContext {
             settings: &settings,
-            program: &program,
             tuning: &tuning,
             ports: &ports,
             connections: &connections,
@@ -201,18 +207,7 @@ impl Server {
         })
     }
 
-    /// Address of the HTTP port.
-    pub fn http_address(&self) -> SocketAddr {
-        self.http_address
-    }
-
-    /// Address of the gRPC port, used by SDKs and by other nodes.
-    pub fn grpc_address(&self) -> SocketAddr {
-        self.grpc_address
-    }
-
     /// The gRPC gateway, for a benchmark that connects SDKs without sockets.
-    #[doc(hidden)]
     pub fn gateway(&self) -> Option<Arc<Gateway>> {
         self.gateway.upgrade()
     }
@@ -227,7 +222,6 @@ impl Server {
     ///
     /// # Errors
     /// The setup took more than a minute.
-    #[doc(hidden)]
     pub async fn prepared(&self) -> anyhow::Result<()> {
         let is_prepared = |reader: Arc<Reader>| {
             let directory = reader.access_directory();
@@ -332,15 +326,6 @@ impl Server {
         start::data_dir::open(start::data_dir::reacquire_lock(&settings).await?, &settings, true)
             .await
             .map(drop)
-    }
-
-    /// Stops the server: a leader transfers leadership, pending requests complete, then the raft core and the peer
-    /// connections shut down. Returns false if any of this timed out.
-    ///
-    /// The service manager is notified, and kills the process if it does not exit by itself.
-    pub async fn stop(self) -> bool {
-        start::systemd_notify::notify_stopping();
-        self.shut_down_components().await
     }
 
     async fn shut_down_components(self) -> bool {

@@ -15,10 +15,10 @@ use std::time::Duration;
 use anyhow::Context as _;
 use engine::listener::{self, ConnectionStreamKind, Limits};
 use engine::metrics::GrpcMetrics;
+use engine::settings::Settings;
 use engine::shutdown::Shutdown;
 use harness::procfs;
-use rnacos::server::Server;
-use rnacos::settings::Settings;
+use rnacos::server::{Server, Tuning};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -58,7 +58,7 @@ async fn measure(count: u32) -> anyhow::Result<()> {
         ("RNACOS_HTTP_PORT", "0"),
         ("RNACOS_HTTP_CONSOLE_PORT", "0"),
     ])?;
-    let server = Server::start(settings).await?;
+    let server = Server::start_tuned(settings, Tuning::default()).await?;
     server.prepared().await?;
     let (local, running) = (server.grpc_address(), Shutdown::new());
     let limits = Limits {

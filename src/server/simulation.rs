@@ -55,7 +55,6 @@ impl SimulatedNode {
             let writer = parts.writer.metrics();
             let (log, handle, requests) = SimulatedLog::start(parts)?;
             let context = ServiceBuildContext {
-                program: &engine::settings::ProgramSettings::default(),
                 settings: &settings,
                 tuning: &tuning,
                 ports: &ports,

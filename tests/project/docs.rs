@@ -33,7 +33,7 @@ fn generated_tables() -> [(&'static str, &'static str, String); 10] {
         (
             "docs/reference/routes.md",
             "routes",
-            rnacos::http::route_table::routes_markdown(),
+            rnacos_http::route_table::routes_markdown(),
         ),
         (
             "docs/reference/metrics.md",

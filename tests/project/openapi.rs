@@ -1,6 +1,6 @@
 //! Checks that docs/openapi.json describes every route. It is generated from the route table. Operations that Nacos
 //! also has are described from the requests and responses of `tests/server/conformance.rs`, and the others from
-//! `rnacos::http::openapi`. `REWRITE=1 cargo test --workspace --test project openapi` updates it.
+//! `rnacos_http::openapi`. `REWRITE=1 cargo test --workspace --test project openapi` updates it.
 
 mod operations;
 mod responses;
@@ -10,9 +10,9 @@ mod validating_client;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
-use rnacos::http::openapi;
-use rnacos::http::route_table::{self, ROUTES};
-use rnacos::http::routes::{Route, RouteAccess, Verb};
+use rnacos_http::openapi;
+use rnacos_http::route_table::{self, ROUTES};
+use rnacos_http::routes::{Route, RouteAccess, Verb};
 use serde_json::{Value, json};
 
 use schemas::Schemas;

@@ -6,7 +6,7 @@ mod renewal;
 
 use std::fmt::Write as _;
 
-use rnacos::http::route_table::ROUTES;
+use rnacos_http::route_table::ROUTES;
 use serde_json::Value;
 
 use support::accounts::{

@@ -17,7 +17,7 @@ mod v3;
 
 use std::collections::BTreeSet;
 
-use rnacos::http::route_table::ROUTES;
+use rnacos_http::route_table::ROUTES;
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 

@@ -422,7 +422,7 @@ async fn every_route_survives_garbage_input() {
         "pageNo=-1&pageSize=99999999999",
         "dataId&dataId&&&==&=%20",
     ];
-    for route in rnacos::http::route_table::ROUTES.iter() {
+    for route in rnacos_http::route_table::ROUTES.iter() {
         for text in nonsense {
             let method = route.method.as_str();
             let response = server

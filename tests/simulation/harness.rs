@@ -6,11 +6,11 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use engine::consensus::simulation::LogRequests;
+use engine::settings::Settings;
 use http::{Request, Response};
 use http_body_util::{BodyExt as _, Full};
 use hyper_util::rt::TokioIo;
 use rnacos::server::simulation::SimulatedNode;
-use rnacos::settings::Settings;
 use tempfile::TempDir;
 use tokio::io::DuplexStream;
 

@@ -255,7 +255,7 @@ async fn simulate(seed: u64) -> Verdict {
 
 fn start_leader() -> JoinHandle<()> {
     let services = world(|w| Arc::clone(&w.node.services.migration.sync_dependencies));
-    tokio::spawn(rnacos::service::follow::loops::leader::run(services))
+    tokio::spawn(rnacos_service::follow::loops::leader::run(services))
 }
 
 async fn join(task: JoinHandle<()>) {

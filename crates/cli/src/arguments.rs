@@ -320,7 +320,7 @@ pub(crate) struct ParsedCommandLine {
 
 /// Reason why the command line or the settings were rejected.
 #[derive(Debug, thiserror::Error)]
-pub enum ArgumentsError {
+pub(crate) enum ArgumentsError {
     /// An invalid command line. `--help` and `--version` are reported in the same way.
     #[error(transparent)]
     CommandLine(clap::Error),

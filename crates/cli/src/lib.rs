@@ -23,7 +23,6 @@ mod export;
 mod follow;
 mod health;
 mod import;
-pub mod invocation;
 mod last_synced;
 mod limit;
 mod machine;

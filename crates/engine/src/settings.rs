@@ -1,8 +1,8 @@
 //! Server settings. The order of precedence is: flag, environment, env file, default. All values are validated before
 //! the server starts, and all errors are reported together.
 //!
-//! The sources are plain maps, so tests can use them without a process. Only [`environment`] and
-//! [`read_file`] use the real environment and file system.
+//! The sources are plain maps, so tests can use them without a process. Only [`environment`],
+//! [`read_file`] and [`Settings::with`] use the real environment and file system.
 
 mod access;
 mod definitions;
@@ -102,6 +102,8 @@ pub struct Network {
     pub console: Option<SocketAddr>,
     /// Whether the console port was set explicitly.
     pub console_is_wanted: bool,
+    /// The URL at which users open the console, without a trailing slash.
+    pub console_url: Option<String>,
     /// A path prefix for all routes besides `/nacos`, without a trailing slash.
     pub context_path: Option<String>,
     /// Number of runtime threads.
@@ -345,21 +347,11 @@ pub enum LogFormat {
     Json,
 }
 
-/// Settings that are not part of the library API, because a new field in [`Settings`] would break struct literals.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct ProgramSettings {
-    /// The URL at which users open the console, without a trailing slash.
-    pub console_url: Option<String>,
-}
-
 /// The settings of a node, with the warnings for its operator.
 #[derive(Clone, Debug)]
 pub struct LoadedSettings {
     /// The validated server settings.
     pub settings: Settings,
-    /// The settings that only the `rnacos` program has.
-    pub program: ProgramSettings,
     /// Warnings about unknown setting names and settings without effect, logged once logging has started. Excludes
     /// those in [`Settings::carried`], which the running server repeats.
     pub warnings: Vec<String>,
@@ -380,6 +372,14 @@ pub fn read(
 ) -> Result<LoadedSettings, Mistakes> {
     let mut sources = Sources::new(flags, environment);
     sources.add_file(file, &read_file);
+    load(sources, read_file)
+}
+
+/// Reads and validates the settings. `read_file` also inspects the data directory and the files of Nacos.
+fn load(
+    mut sources: Sources,
+    read_file: impl Fn(&Path) -> io::Result<Vec<u8>>,
+) -> Result<LoadedSettings, Mistakes> {
     let refusals = nacos::compat::adopt(&mut sources, &read_file);
     sources.detect_existing_data(|dir| {
         let mut files = ["FORMAT", "mark"].iter();
@@ -431,9 +431,6 @@ pub fn read(
     {
         sources.warn_once(nacos::compat::EMPTY_START_WARNING.to_owned());
     }
-    let program = ProgramSettings {
-        console_url: sources.read_optional("RNACOS_CONSOLE_URL", value_parsers::parse_console_url),
-    };
     let warnings = sources.warnings();
     let is_data_local = is_new || read_file(&Marker::Local.path(&settings.storage.dir)).is_ok();
     if Exposure::of(&settings, is_data_local) == Exposure::Local {
@@ -453,7 +450,6 @@ pub fn read(
     sources.finish()?;
     Ok(LoadedSettings {
         settings,
-        program,
         warnings,
         printed,
     })
@@ -481,8 +477,7 @@ pub fn read_file(path: &Path) -> io::Result<Vec<u8>> {
 }
 
 impl Settings {
-    /// The default settings with some overrides (name, value). For tests and tools that start a server within their own
-    /// process.
+    /// Like [`read`], with only these flags (setting name, value), and without the environment and an env file.
     ///
     /// # Errors
     /// Same as [`read`].
@@ -491,9 +486,9 @@ impl Settings {
             .iter()
             .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
             .collect();
-        let mut sources = Sources::new(given, BTreeMap::new());
-        let settings = Settings::from_sources(&mut sources);
-        sources.finish().map(|()| settings)
+        let sources = Sources::new(given, BTreeMap::new());
+        let loaded = load(sources, read_file)?;
+        Ok(loaded.settings)
     }
 }
 

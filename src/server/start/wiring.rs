@@ -51,14 +51,13 @@ use crate::service::{MigrationServices, NamingServices, OperationalServices, Ser
 use domain::state::Reader;
 use engine::consensus::Handle;
 use engine::probe::AddressGuard;
-use engine::settings::{ProgramSettings, Settings};
+use engine::settings::Settings;
 use engine::shutdown::Shutdown;
 use storage::WriterMetrics;
 
 /// The dependencies from which the services are built.
 pub(crate) struct ServiceBuildContext<'a> {
     pub(crate) settings: &'a Settings,
-    pub(crate) program: &'a ProgramSettings,
     pub(crate) tuning: &'a Tuning,
     pub(crate) ports: &'a Ports,
     pub(crate) connections: &'a PeerConnections,
@@ -198,7 +197,6 @@ fn build_shared_dependencies(from: &ServiceBuildContext<'_>) -> SharedDependenci
         from.ports.http_address.port(),
         Arc::clone(&from.writer),
         settings,
-        from.program,
     );
     SharedDependencies {
         log,

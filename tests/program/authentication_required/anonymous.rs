@@ -6,8 +6,8 @@ use std::time::Duration;
 use hickory_proto::op::{Message, MessageType, OpCode, Query, ResponseCode};
 use hickory_proto::rr::RecordType;
 use proto::nacos::remote::ServerCheckRequest;
-use rnacos::http::route_table::ROUTES;
-use rnacos::http::routes::{Route, RouteAccess};
+use rnacos_http::route_table::ROUTES;
+use rnacos_http::routes::{Route, RouteAccess};
 use tokio::task::JoinSet;
 
 use support::grpc_client::{CallOutcome, Client, setup_request};

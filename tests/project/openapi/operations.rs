@@ -1,7 +1,7 @@
-//! Renders the operations that `rnacos::http::openapi` describes.
+//! Renders the operations that `rnacos_http::openapi` describes.
 
-use rnacos::http::openapi::{Operation, Parameter, Presence, Response};
-use rnacos::http::routes::{Route, Verb};
+use rnacos_http::openapi::{Operation, Parameter, Presence, Response};
+use rnacos_http::routes::{Route, Verb};
 use serde_json::{Map, Value, json};
 
 use super::schemas::Schemas;

@@ -227,7 +227,7 @@ async fn check_proposal_routes(api: &mut ValidatingClient) {
         "{id}&revision={}",
         api.call("listProposals", &id).await[0]["revision"]
     );
-    let in_an_hour = rnacos::clock::wall_ms() + 3_600_000;
+    let in_an_hour = engine::clock::wall_ms() + 3_600_000;
     api.call(
         "updateProposal",
         &format!("{proposal}&action=schedule&atMs={in_an_hour}"),

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use rnacos::http::openapi::{self, Response, SchemaFn};
-use rnacos::http::route_table;
+use rnacos_http::openapi::{self, Response, SchemaFn};
+use rnacos_http::route_table;
 use schemars::SchemaGenerator;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};

@@ -4,8 +4,8 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
-use rnacos::http::openapi::{self, Operation, Presence, Response};
-use rnacos::http::route_table;
+use rnacos_http::openapi::{self, Operation, Presence, Response};
+use rnacos_http::route_table;
 use serde_json::{Value, json};
 use support::http::{HttpResponse, MULTIPART_CONTENT_TYPE, encode_form, encode_multipart, request};
 use support::wait::wait_until;

@@ -1,7 +1,7 @@
 //! Routes that require authentication before the first administrator exists.
 
-use rnacos::http::route_table::ROUTES;
-use rnacos::http::routes::{Route, RouteAccess};
+use rnacos_http::route_table::ROUTES;
+use rnacos_http::routes::{Route, RouteAccess};
 
 use support::accounts::PASSWORD;
 use support::cluster::Node;

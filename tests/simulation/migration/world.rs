@@ -7,11 +7,11 @@ use std::sync::Arc;
 
 use domain::follow::SyncKeyRange;
 use domain::model::PageRequest;
+use engine::settings::Settings;
 use http::Method;
 use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rnacos::server::simulation::SimulatedNode;
-use rnacos::settings::Settings;
 use tokio::task::{AbortHandle, Id};
 use tokio::time::Instant;
 

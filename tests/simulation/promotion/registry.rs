@@ -3,9 +3,9 @@
 use std::cell::RefCell;
 
 use bytes::Bytes;
+use engine::settings::Settings;
 use http::Request;
 use rnacos::server::simulation::SimulatedNode;
-use rnacos::settings::Settings;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

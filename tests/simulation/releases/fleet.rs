@@ -7,8 +7,8 @@ use bytes::Bytes;
 use domain::config::ClientConfigVersion;
 use domain::model::{ConfigKey, Md5, SecretPins};
 use domain::secret::SecretReader;
-use rnacos::service::config::listen::{ClientNamespaceSpelling, ListenedConfig};
-use rnacos::service::config::watch::{ConfigWatch, ListenerInfo};
+use rnacos_service::config::listen::{ClientNamespaceSpelling, ListenedConfig};
+use rnacos_service::config::watch::{ConfigWatch, ListenerInfo};
 
 use super::cluster::{key, node};
 use super::model::Config;

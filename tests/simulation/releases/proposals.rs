@@ -28,7 +28,7 @@ pub(super) struct Open {
 /// Lets three seconds pass, and publishes the proposals that become due.
 pub(super) async fn run_scheduler() {
     let services = node(|it| Arc::clone(&it.services));
-    let publisher = rnacos::service::proposals::run_scheduled_publisher(
+    let publisher = rnacos_service::proposals::run_scheduled_publisher(
         Arc::clone(&services.proposals),
         Arc::clone(services.cluster.clock()),
     );

@@ -27,7 +27,7 @@ struct Site {
     node: SimulatedNode,
     settings: Settings,
     grpc: Arc<ListenerState>,
-    gateway: Arc<rnacos::grpc::Gateway>,
+    gateway: Arc<rnacos_grpc::Gateway>,
     stopping: Shutdown,
     _tasks: JoinSet<()>,
     _directory: TempDir,
@@ -123,7 +123,7 @@ impl Side {
         }
         let (node, mut requests) = start_node(settings.clone()).await;
         let stopping = Shutdown::new();
-        let gateway = rnacos::grpc::Gateway::new(Arc::clone(&node.services), false, stopping.clone());
+        let gateway = rnacos_grpc::Gateway::new(Arc::clone(&node.services), false, stopping.clone());
         let metrics = Arc::clone(&node.services.operation.metrics.grpc);
         let grpc = ListenerState::new(
             None,
@@ -135,7 +135,7 @@ impl Side {
             &stopping,
         );
         let mut tasks = JoinSet::new();
-        tasks.spawn(rnacos::service::follow::loops::leader::run(Arc::clone(
+        tasks.spawn(rnacos_service::follow::loops::leader::run(Arc::clone(
             &node.services.migration.sync_dependencies,
         )));
         tasks.spawn_local(async move {

@@ -137,20 +137,6 @@ impl Handle {
             .await
     }
 
-    /// The name of [`Handle::propose_with_author`] before version 0.5.
-    ///
-    /// # Errors
-    /// Same as [`Handle::propose`].
-    #[deprecated(since = "0.5.0", note = "renamed to `propose_with_author`")]
-    pub async fn propose_by(
-        &self,
-        author: Option<Author>,
-        command: Command,
-        deadline: Instant,
-    ) -> Result<Outcome, ProposeError> {
-        self.propose_with_author(author, command, deadline).await
-    }
-
     /// Like [`Handle::propose_with_author`], but also records the [access
     /// revision](domain::state::Envelope::access_revision) at which permissions were checked.
     ///

@@ -37,12 +37,6 @@ pub struct Counts {
 }
 
 impl NodeStatus {
-    /// True if no leader is known and this node is out of disk space.
-    #[deprecated(since = "0.3.0", note = "use `is_full` and `leader`")]
-    pub fn lacks_room_to_lead(&self) -> bool {
-        self.is_full() && self.leader().is_none()
-    }
-
     /// Status of a node that has just started.
     pub fn of(identity: Identity) -> NodeStatus {
         NodeStatus {

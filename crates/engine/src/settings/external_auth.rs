@@ -50,12 +50,6 @@ impl Company {
         xxhash_rust::xxh3::xxh3_64(format!("{ldap}{oidc}").as_bytes())
     }
 
-    /// The name of [`Company::has_group_mapping_for_role`] before version 0.5.
-    #[deprecated(since = "0.5.0", note = "renamed to `has_group_mapping_for_role`")]
-    pub fn names_role(&self, role: &str) -> bool {
-        self.has_group_mapping_for_role(role)
-    }
-
     /// True if a setting maps external groups to this role.
     pub fn has_group_mapping_for_role(&self, role: &str) -> bool {
         let ldap = self.ldap.iter().map(|ldap| &ldap.roles);

@@ -133,6 +133,7 @@ fn read_network_settings(sources: &mut Sources, memory_bytes: usize) -> Network 
         nonlocal_reason: None,
         console,
         console_is_wanted: sources.is_explicit("RNACOS_HTTP_CONSOLE_PORT"),
+        console_url: sources.read_optional("RNACOS_CONSOLE_URL", value_parsers::parse_console_url),
         context_path: read_context_path(sources),
         http_port,
         grpc_port,

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use domain::model::{Subnet, address};
 use engine::clock;
 use engine::cluster::Identity;
-use engine::settings::{Exposure, ProgramSettings, Settings};
+use engine::settings::{Exposure, Settings};
 
 /// Disk space that must remain free while a file is received, in bytes.
 const FREE_BYTES_MIN: u64 = 256 << 20;
@@ -79,7 +79,6 @@ impl ThisNode {
         http_port: u16,
         writer: Arc<WriterMetrics>,
         settings: &Settings,
-        program: &ProgramSettings,
     ) -> ThisNode {
         let cluster_id = identity.cluster_id.map(|id| id.to_string());
         ThisNode {
@@ -100,7 +99,7 @@ impl ThisNode {
             } else {
                 "http"
             },
-            console_url: program.console_url.clone(),
+            console_url: settings.network.console_url.clone(),
             external_auth_fingerprint: settings.access.company.fingerprint(),
             feature_level,
             data_dir: settings.storage.dir.clone(),
