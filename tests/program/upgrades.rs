@@ -1,7 +1,6 @@
 //! Replacing only the binary of commit 3f045f5 keeps the server working, even where the meaning of a setting has
 //! changed. Each test starts from a data directory of that commit.
 
-use crate::archived_data::lock_cluster_ports;
 use crate::released::responses;
 use std::fs;
 use std::path::Path;
@@ -10,12 +9,9 @@ use std::process::Command;
 use serde_json::Value;
 
 use support::ports;
-use support::process::{Node, rnacos_command, run_and_capture_output, unpack_release_fixture, wait_for_port};
+use support::process::{Node, rnacos_command, run_and_capture_output, unpack_release_fixture};
 
 const OLD_RELEASE_COMMIT: &str = "3f045f5";
-
-/// Cluster token of the data directory fixtures from earlier releases.
-const CLUSTER_TOKEN: &str = "0123456789abcdef0123";
 
 /// Builds the server command with the fixture node's settings, new ports and extra environment variables.
 pub(crate) fn server_command(dir: &Path, environment: &[(&str, &str)]) -> (Command, u16) {
@@ -58,19 +54,16 @@ fn read_log(dir: &Path) -> String {
 }
 
 #[test]
-fn directory_with_quotes_in_name_stays_in_use() {
+fn directory_with_quotes_in_name_must_be_moved() {
     let unpacked = unpack_release_fixture(OLD_RELEASE_COMMIT);
     let dir = unpacked.path().join("one");
     fs::rename(dir.join("db1"), dir.join("\"db1\"")).expect("a name");
     let quoted = [("RNACOS_DATA_DIR", "\"db1\"")];
-    let node = start(&dir, &quoted);
-    assert_data_intact(&node, &dir);
-    node.stop();
+    let reason = start_expecting_error(&dir, &quoted);
     assert!(!dir.join("db1").exists());
 
-    // The warning contains the commands that move the data.
-    let log = read_log(&dir);
-    let (_, commands) = log.split_once("run `").expect("a warning");
+    // The error contains the commands that move the data.
+    let (_, commands) = reason.split_once("run `").expect("a remedy");
     let (commands, _) = commands.split_once('`').expect("commands");
     let mut shell = Command::new("sh");
     let moved = shell.args(["-ec", commands]).current_dir(&dir).status();
@@ -92,41 +85,10 @@ fn data_next_to_quoted_directory_stays_in_use() {
     let node = start(&dir, &[("RNACOS_DATA_DIR", "\"db1\"")]);
     assert_data_intact(&node, &dir);
     node.stop();
-    assert!(read_log(&dir).contains("That data is not used"));
-}
-
-/// The first node gets a quoted cluster token from the environment. The other nodes treat the quotes as part of the
-/// token, as the earlier release did.
-#[test]
-fn nodes_with_quoted_cluster_token_interoperate() {
-    let unpacked = unpack_release_fixture(OLD_RELEASE_COMMIT);
-    let dir = unpacked.path().join("three");
-    let nodes = lock_cluster_ports();
-    for (file, http) in *nodes {
-        wait_for_port(http);
-        wait_for_port(http + 1_000);
-        let text = fs::read_to_string(dir.join(file)).expect("settings");
-        let quoted = text.replace(CLUSTER_TOKEN, &format!("'\"{CLUSTER_TOKEN}\"'"));
-        assert_ne!(text, quoted);
-        fs::write(dir.join(file), quoted).expect("settings");
-    }
-    let started = nodes.map(|(file, http)| {
-        let mut program = rnacos_command(&dir);
-        program.args(["-e", file]);
-        if file == "env1" {
-            program.env("RNACOS_CLUSTER_TOKEN", format!("\"{CLUSTER_TOKEN}\""));
-        }
-        Node::start_with_command(program, http, &dir.join("log"))
-    });
-    for node in &started {
-        node.wait_until_ready();
-        assert_data_intact(node, &dir);
-    }
-    started.into_iter().for_each(Node::stop);
 }
 
 #[test]
-fn secrets_keep_quotes_if_unquoted_value_is_invalid() {
+fn quotes_do_not_make_weak_secrets_valid() {
     let unpacked = unpack_release_fixture(OLD_RELEASE_COMMIT);
     let dir = unpacked.path().join("one");
     // Without the quotes, the cluster token is too short, and the server identity is the well-known value from
@@ -136,48 +98,9 @@ fn secrets_keep_quotes_if_unquoted_value_is_invalid() {
         ("RNACOS_SERVER_IDENTITY_KEY", "\"serverIdentity\""),
         ("RNACOS_SERVER_IDENTITY_VALUE", "\"security\""),
     ];
-    let node = start(&dir, &environment);
-    assert_data_intact(&node, &dir);
-    node.stop();
-    let empty = [("RNACOS_DATA_DIR", "new")];
-    let reason = start_expecting_error(&dir, &[&environment[..], &empty[..]].concat());
-    assert!(
-        reason.contains("RNACOS_CLUSTER_TOKEN") && reason.contains("RNACOS_SERVER_IDENTITY_VALUE"),
-        "{reason}"
-    );
-}
-
-#[test]
-fn password_stored_with_quotes_keeps_quotes() {
-    let unpacked = unpack_release_fixture(OLD_RELEASE_COMMIT);
-    let dir = unpacked.path().join("one");
-    let node = start(&dir, &[]);
-    let stored = recorded_responses(&dir);
-    let login = |node: &Node, password: &str| {
-        let target = format!("/nacos/v1/auth/users/login?username=nacos&password={password}");
-        node.send_request("POST", &target)
-    };
-    let response = login(&node, stored["administrator"][0][1].as_str().expect("a password"));
-    let response = response.json();
-    let target = "/nacos/v1/auth/users?username=nacos&newPassword=%22Long-enough-1%22";
-    let changed =
-        node.send_request_with_token(response["accessToken"].as_str().expect("a token"), "PUT", target);
-    assert_eq!(changed.status, 200, "{}", changed.body);
-    node.stop();
-
-    let node = start(&dir, &[("RNACOS_INIT_ADMIN_PASSWORD", "\"Long-enough-1\"")]);
-    assert_eq!(login(&node, "%22Long-enough-1%22").status, 200);
-    assert_eq!(login(&node, "Long-enough-1").status, 403);
-    // Commands in the same container get the same environment.
-    let mut command = rnacos_command(&dir);
-    let url = format!("\"http://{}\"", node.http_address());
-    let command = command.args(["config", "ls"]).env("RNACOS_URL", url);
-    let command = command
-        .env("RNACOS_USER", "\"nacos\"")
-        .env("RNACOS_PASSWORD", "\"Long-enough-1\"");
-    assert!(run_and_capture_output(command).status.success());
-    node.stop();
-    assert!(read_log(&dir).contains("the password of nacos starts and ends with a quote"));
+    let reason = start_expecting_error(&dir, &environment);
+    assert!(reason.contains("RNACOS_CLUSTER_TOKEN"), "{reason}");
+    assert!(reason.contains("RNACOS_SERVER_IDENTITY_VALUE"), "{reason}");
 }
 
 #[test]

@@ -8,13 +8,13 @@ mod access;
 mod definitions;
 mod dns;
 mod env_file;
+mod existing_data;
 mod exposure;
 mod external_auth;
 mod initial_data;
 mod nacos;
 mod persistent_volume_check;
 mod proxy;
-mod quoted_values;
 mod reading;
 mod service_links;
 mod sources;
@@ -83,7 +83,7 @@ pub struct Settings {
     pub access: Access,
     /// Operational settings: logging, timeouts and metrics.
     pub operation: Operation,
-    /// Warnings about settings carried over from Nacos or an earlier version that the operator should change.
+    /// Warnings about settings that the operator should change. The running server repeats them.
     pub carried: Vec<String>,
 }
 
@@ -387,6 +387,7 @@ fn load(
     });
     let mut settings = Settings::from_sources(&mut sources);
     let mut reasons = refusals.always;
+    reasons.extend(sources.existing_data().start_refusal.clone());
     let is_new = !sources.existing_data().has_data;
     if is_new {
         reasons.extend(refusals.without_data);

@@ -421,7 +421,7 @@ impl Access {
         let known = self.settings.server_identity.as_ref();
         known
             .zip(given)
-            .is_some_and(|((_, value), given)| value.forms().any(|value| constant_time_eq(value, given)))
+            .is_some_and(|((_, value), given)| constant_time_eq(value.expose(), given))
     }
 
     /// Name of the header that carries the Nacos server identity (`RNACOS_SERVER_IDENTITY_KEY`).

@@ -125,8 +125,10 @@ impl Backups {
     /// Returns whether `given` is the backup token from the settings, and that token is long enough to be safe from
     /// guessing.
     pub fn is_valid_token(&self, given: &str) -> bool {
-        let mut tokens = self.token.iter().flat_map(settings::Secret::forms);
-        tokens.any(|token| token.len() >= settings::BACKUP_TOKEN_BYTES_MIN && constant_time_eq(token, given))
+        let token = self.token.as_ref().map(settings::Secret::expose);
+        token.is_some_and(|token| {
+            token.len() >= settings::BACKUP_TOKEN_BYTES_MIN && constant_time_eq(token, given)
+        })
     }
 
     /// True once this node has caught up, and no other cluster takes precedence.

@@ -64,9 +64,6 @@ pub(crate) async fn prepare_access_control(
 /// Makes the leader create the first administrator. Returns once the token signing secret exists, and also the
 /// administrator if the settings name one.
 async fn run_initial_setup(handle: &Handle, reader: &Reader, settings: &settings::Access) {
-    if let Some((user, password)) = &settings.first_administrator {
-        warn_if_password_quoted(reader, user, password).await;
-    }
     let failures = FailureLog::new("initializing access control");
     loop {
         let directory = reader.access_directory();
@@ -101,26 +98,6 @@ async fn run_initial_setup(handle: &Handle, reader: &Reader, settings: &settings
 async fn wait_until_current(handle: &Handle) {
     while handle.read_index(clock::now() + APPLY_TIMEOUT).await.is_err() {
         tokio::time::sleep(SECRETS_CHECK_INTERVAL).await;
-    }
-}
-
-/// Warns if an earlier version has stored the quotes around RNACOS_INIT_ADMIN_PASSWORD as a part of the password.
-async fn warn_if_password_quoted(reader: &Reader, user: &str, password: &settings::Secret) {
-    let stored = reader
-        .access_directory()
-        .user(user)
-        .map(|user| user.password.clone());
-    let (Some(stored), Some(quoted)) = (stored, password.expose_quoted()) else {
-        return;
-    };
-    let quoted = quoted.to_owned();
-    let is_quoted = tokio::task::spawn_blocking(move || stored.verify(&quoted)).await;
-    if is_quoted.unwrap_or(false) {
-        tracing::warn!(
-            "the password of {user} starts and ends with a quote, because an earlier version created the user from a \
-             quoted RNACOS_INIT_ADMIN_PASSWORD: include the quotes when you log in, or set a new password (rnacos \
-             user reset-password {user})"
-        );
     }
 }
 

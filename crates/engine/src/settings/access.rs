@@ -215,7 +215,7 @@ fn read_first_administrator(sources: &mut Sources) -> Option<(String, Secret)> {
     // the password.
     let is_new = !sources.existing_data().has_data;
     let password =
-        sources.read_secret(
+        sources.read_optional(
             ADMIN_PASSWORD_SETTING,
             |text| match PasswordHash::check_password_length(text) {
                 Err(error) if is_new => Err(error.to_string()),
@@ -231,7 +231,7 @@ fn read_first_administrator(sources: &mut Sources) -> Option<(String, Secret)> {
 
 fn read_server_identity(sources: &mut Sources, strong_passwords: bool) -> Option<(String, Secret)> {
     let header = sources.read_optional("RNACOS_SERVER_IDENTITY_KEY", value_parsers::parse_string);
-    let value = sources.read_secret("RNACOS_SERVER_IDENTITY_VALUE", |text| {
+    let value = sources.read_optional("RNACOS_SERVER_IDENTITY_VALUE", |text| {
         Ok(Secret::new(text.to_owned()))
     });
     if header.is_some() != value.is_some() {
@@ -249,9 +249,6 @@ fn read_server_identity(sources: &mut Sources, strong_passwords: bool) -> Option
         header.eq_ignore_ascii_case(WELL_KNOWN_IDENTITY.0) && value.expose() == WELL_KNOWN_IDENTITY.1
     });
     if is_known && strong_passwords {
-        if let Some(quoted) = sources.legacy_quoted_value("RNACOS_SERVER_IDENTITY_VALUE") {
-            return pair.map(|(header, _)| (header, Secret::new(quoted)));
-        }
         sources.report_error(
             "RNACOS_SERVER_IDENTITY_VALUE",
             "this key and value are published in Nacos tutorials, so anyone could access the server: choose another \

@@ -202,7 +202,7 @@ impl StoredSecret {
 
 /// Reads a secret that is either in the setting `name` or in the file that the setting `file` names.
 fn read_stored_secret(sources: &mut Sources, name: &'static str, file: &'static str) -> Option<StoredSecret> {
-    let text = sources.read_secret(name, |text| Ok(Secret::new(text.to_owned())));
+    let text = sources.read_optional(name, |text| Ok(Secret::new(text.to_owned())));
     let path = sources.read_optional(file, value_parsers::parse_string);
     match (text, path) {
         (Some(text), Some(_)) => {

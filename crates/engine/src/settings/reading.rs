@@ -42,9 +42,14 @@ impl Settings {
             founding_refusal: nacos.bootstrap_refusal_reason(),
             ..cluster
         };
-        let stored = sources.existing_data().warnings.iter().cloned();
+        let ineffective = sources.persistent_warnings().iter().cloned();
         let exposed = access.company.exposure();
-        let carried = nacos.warnings.into_iter().chain(stored).chain(exposed).collect();
+        let carried = nacos
+            .warnings
+            .into_iter()
+            .chain(ineffective)
+            .chain(exposed)
+            .collect();
         Settings {
             network,
             storage,
@@ -240,8 +245,7 @@ fn read_storage_settings(sources: &mut Sources) -> Storage {
         DEFAULT_DATA_DIR.to_owned()
     });
     let dir = sources.read_or_default("RNACOS_DATA_DIR", value_parsers::parse_string, || dir);
-    let dir = sources.existing_data().quoted_folder.clone().unwrap_or(dir);
-    let backup_token = sources.read_secret("RNACOS_BACKUP_TOKEN", value_parsers::parse_secret);
+    let backup_token = sources.read_optional("RNACOS_BACKUP_TOKEN", value_parsers::parse_secret);
     if backup_token
         .as_ref()
         .is_some_and(|token| token.expose().len() < BACKUP_TOKEN_BYTES_MIN)
@@ -321,7 +325,7 @@ fn read_cluster_settings(sources: &mut Sources, network: &Network) -> Cluster {
              not both",
         );
     }
-    let token = sources.read_secret("RNACOS_CLUSTER_TOKEN", value_parsers::parse_secret);
+    let token = sources.read_optional("RNACOS_CLUSTER_TOKEN", value_parsers::parse_secret);
     let peer_tls = read_peer_tls(sources);
     let level = |text: &str| {
         let parsed = value_parsers::parse_integer_in_range(text, FEATURE_LEVEL_FLOOR.into(), 1_000);
@@ -456,7 +460,7 @@ fn read_operational_settings(sources: &mut Sources, memory_bytes: usize) -> Oper
         webhook_networks: sources
             .read_optional("RNACOS_WEBHOOK_NETWORKS", value_parsers::parse_networks)
             .unwrap_or_default(),
-        http_proxy: sources.read_secret("RNACOS_HTTP_PROXY", value_parsers::parse_proxy_url),
+        http_proxy: sources.read_optional("RNACOS_HTTP_PROXY", value_parsers::parse_proxy_url),
         no_proxy: sources.read_optional("RNACOS_NO_PROXY", super::proxy::parse_no_proxy),
         log_filter: sources.read_or_default("RUST_LOG", value_parsers::parse_string, || "info".to_owned()),
         log_format: sources.read_or_default("RNACOS_LOG_FORMAT", format, LogFormat::default),

@@ -5,7 +5,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use super::definitions::{SETTINGS, UNSUPPORTED_VARIABLES, find};
-use super::quoted_values::ExistingData;
+use super::existing_data::ExistingData;
 use super::{env_file, service_links, value_parsers};
 
 /// Variables of the commands in the crate `cli`. The server does not use them.
@@ -104,8 +104,9 @@ pub struct Sources {
     file_warnings: Vec<String>,
     /// Warnings about Kubernetes service links and Nacos settings, which are logged only at startup.
     startup_warnings: Vec<String>,
-    /// Existing data of an earlier server version, which affects how quoted values are interpreted.
-    stored: ExistingData,
+    /// Warnings that the running server repeats until the settings are changed.
+    persistent_warnings: Vec<String>,
+    existing_data: ExistingData,
     errors: Vec<Mistake>,
     /// Name, effective value (secrets masked) and source of each setting, in the order in which they were read.
     effective_values: Vec<(String, String, ValueSource)>,
@@ -128,7 +129,8 @@ impl Sources {
             path,
             file_warnings: Vec::new(),
             startup_warnings: links,
-            stored: ExistingData::default(),
+            persistent_warnings: Vec::new(),
+            existing_data: ExistingData::default(),
             errors: Vec::new(),
             effective_values: Vec::new(),
         }
@@ -162,20 +164,23 @@ impl Sources {
         }
     }
 
-    /// Looks for data of an earlier version, which may affect how the settings are interpreted (`ExistingData`).
-    /// `holds_data` returns whether a node has used a directory.
+    /// Inspects the data directory. `holds_data` returns whether a node has used a directory.
     pub fn detect_existing_data(&mut self, holds_data: impl Fn(&Path) -> bool) {
-        self.stored = ExistingData::detect(self, holds_data);
+        self.existing_data = ExistingData::detect(self, holds_data);
     }
 
-    /// Existing data of an earlier server version, which affects how quoted values are interpreted.
+    /// The result of [`Sources::detect_existing_data`].
     pub(super) fn existing_data(&self) -> &ExistingData {
-        &self.stored
+        &self.existing_data
     }
 
     /// Adds a warning that the running server repeats until the settings are changed.
     pub(super) fn warn(&mut self, sentence: String) {
-        self.stored.warnings.push(sentence);
+        self.persistent_warnings.push(sentence);
+    }
+
+    pub(super) fn persistent_warnings(&self) -> &[String] {
+        &self.persistent_warnings
     }
 
     pub(super) fn warn_once(&mut self, sentence: String) {
@@ -242,13 +247,7 @@ impl Sources {
         };
         self.effective_values
             .push((name.to_owned(), shown.clone(), source.clone()));
-        let parsed = parse(&text).or_else(|expected| {
-            let earlier = self
-                .legacy_quoted_value(name)
-                .and_then(|quoted| parse(&quoted).ok());
-            earlier.ok_or(expected)
-        });
-        match parsed {
+        match parse(&text) {
             Ok(value) => Some(value),
             Err(expected) => {
                 self.errors.push(Mistake {
@@ -261,32 +260,9 @@ impl Sources {
         }
     }
 
-    /// Reads a secret, including the quoted form that an earlier version may have used.
-    pub(super) fn read_secret(
-        &mut self,
-        name: &'static str,
-        parse: impl Fn(&str) -> value_parsers::ParseResult<value_parsers::Secret>,
-    ) -> Option<value_parsers::Secret> {
-        let secret = self.read_optional(name, parse)?;
-        Some(secret.with_quoted_form(self.quoted_value(name)))
-    }
-
-    /// Returns the value including its quotes, if this node has existing data. An earlier version ran with that value,
-    /// so it stays usable even if the unquoted value is invalid.
-    pub(super) fn legacy_quoted_value(&self, name: &str) -> Option<String> {
-        self.quoted_value(name).filter(|_| self.stored.has_data)
-    }
-
     /// Returns the effective value of a variable, if it was set. The variable need not be a known setting.
     pub(super) fn value(&self, name: &str) -> Option<String> {
         self.look_up(name).map(|(value, _)| value)
-    }
-
-    /// Returns the value including its surrounding quotes; `None` if it was not quoted.
-    pub(super) fn quoted_value(&self, name: &str) -> Option<String> {
-        let (text, source) = self.raw_value(name)?;
-        let is_quoted = !matches!(source, ValueSource::File(_)) && env_file::strip_quotes(text).is_some();
-        is_quoted.then(|| text.to_owned())
     }
 
     /// True if the setting was set explicitly.
@@ -321,8 +297,8 @@ impl Sources {
         Some((text, source))
     }
 
-    /// The effective raw value and its source.
-    fn raw_value(&self, name: &str) -> Option<(&str, ValueSource)> {
+    /// The effective value before quotes are removed, and its source.
+    pub(super) fn raw_value(&self, name: &str) -> Option<(&str, ValueSource)> {
         let mut sources = [
             (&self.flags, ValueSource::Flag),
             (&self.environment, ValueSource::Environment),
@@ -346,7 +322,7 @@ impl Sources {
             let path = self.path.display();
             let in_file = self.file.get(name)?;
             let (value, source) = self.look_up(name)?;
-            if value == *in_file || self.quoted_value(name).as_ref() == Some(in_file) {
+            if value == *in_file {
                 return None;
             }
             Some(match source {

@@ -498,7 +498,7 @@ fn quotes_passed_by_docker_are_stripped() {
     assert_eq!(settings.network.http_port, 18848);
     assert_eq!(settings.cluster.join_address, None);
     let token = settings.cluster.token.unwrap();
-    assert!(token.forms().eq(["a-secret", "\"a-secret\""]));
+    assert_eq!(token.expose(), "a-secret");
     assert_eq!(
         settings.access.first_administrator.unwrap().1.expose(),
         "correct horse"
@@ -506,7 +506,11 @@ fn quotes_passed_by_docker_are_stripped() {
     // In a file, inner quotes are intentional.
     let file = "RNACOS_CLUSTER_TOKEN='\"a-secret\"'\n";
     let settings = load_settings(&["-e", "env01"], &[], file).unwrap().settings;
-    assert!(settings.cluster.token.unwrap().forms().eq(["\"a-secret\""]));
+    assert_eq!(settings.cluster.token.unwrap().expose(), "\"a-secret\"");
+    // The same notation keeps them in the environment.
+    let env = [("RNACOS_CLUSTER_TOKEN", "'\"a-secret\"'")];
+    let settings = load_settings(&[], &env, "").unwrap().settings;
+    assert_eq!(settings.cluster.token.unwrap().expose(), "\"a-secret\"");
 }
 
 #[test]

@@ -7,37 +7,17 @@ use domain::model::Subnet;
 
 /// A string that is never shown, not even by `Debug`.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Secret {
-    text: String,
-    /// The secret including its surrounding quotes, if it was quoted.
-    quoted: Option<String>,
-}
+pub struct Secret(String);
 
 impl Secret {
     /// Wraps `text` so that it does not appear in logs.
     pub fn new(text: String) -> Secret {
-        Secret { text, quoted: None }
-    }
-
-    /// Adds the quoted form in which the secret was given, if there is one.
-    pub(super) fn with_quoted_form(self, quoted: Option<String>) -> Secret {
-        Secret { quoted, ..self }
+        Secret(text)
     }
 
     /// Returns the secret in plaintext. Call this only where the value is needed.
     pub fn expose(&self) -> &str {
-        &self.text
-    }
-
-    /// Returns the secret including its surrounding quotes; `None` if it was not quoted. Earlier versions treated the
-    /// quotes as part of the secret, so other nodes, scripts and stored data may still have it in this form.
-    pub fn expose_quoted(&self) -> Option<&str> {
-        self.quoted.as_deref()
-    }
-
-    /// Returns the unquoted secret and, if it was quoted, also the quoted form that earlier versions used.
-    pub fn forms(&self) -> impl Iterator<Item = &str> {
-        std::iter::once(self.expose()).chain(self.expose_quoted())
+        &self.0
     }
 }
 

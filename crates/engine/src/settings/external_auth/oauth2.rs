@@ -36,7 +36,7 @@ struct RawOauth2Settings {
 
 impl RawOauth2Settings {
     fn from_sources(sources: &mut Sources) -> RawOauth2Settings {
-        let client_secret = sources.read_secret(OAUTH2_CLIENT_SECRET_SETTING, |text| {
+        let client_secret = sources.read_optional(OAUTH2_CLIENT_SECRET_SETTING, |text| {
             Ok(Secret::new(text.to_owned()))
         });
         let mut text = |name| sources.read_optional(name, value_parsers::parse_string);
