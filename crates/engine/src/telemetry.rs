@@ -3,6 +3,9 @@
 //! The log destination can block forever, for example a pipe that no process reads, or a terminal with scroll lock. A
 //! separate thread therefore writes the log, and receives the lines through a bounded queue. When the queue is full,
 //! lines are dropped and counted, and the count is included in the next line that can be written.
+//!
+//! `tracing-appender` does not fit: if its queue is full at exit, it prints to standard output. That is often the same
+//! blocked pipe, so the process would never exit.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -28,7 +31,7 @@ const FLUSH_WAIT: Duration = Duration::from_millis(500);
 /// Starts logging to standard error. Lines that cannot be written are dropped.
 ///
 /// # Errors
-/// `filter` is not a valid `tracing` filter (such as `info` or `info,rnacos=debug`), or logging was already started.
+/// `filter` is not a valid `tracing` filter (such as `info` or `info,engine=debug`), or logging was already started.
 pub fn start(filter: &str, format: LogFormat) -> Result<Guard, String> {
     let text = filter;
     let filter = EnvFilter::try_new(with_default_levels(filter))
@@ -86,16 +89,20 @@ static CURRENT_LOG_LEVELS: Mutex<Option<LogLevels>> = Mutex::new(None);
 
 /// Maps prefixes of Nacos logger names to the corresponding modules.
 const NACOS_LOGGER_MODULES: &[(&str, &[&str])] = &[
-    ("naming", &["rnacos::discovery", "rnacos::service"]),
-    ("config", &["rnacos::service"]),
-    ("core", &["rnacos", "raft", "storage"]),
-    ("remote", &["rnacos::grpc", "rnacos::http"]),
-    ("protocol-raft", &["raft", "rnacos::consensus"]),
-    ("alipay-jraft", &["raft", "rnacos::consensus"]),
-    ("protocol-distro", &["rnacos::discovery"]),
-    ("nacos-cluster", &["rnacos::cluster", "rnacos::consensus"]),
-    ("rnacos", &["rnacos"]),
+    ("naming", &["engine::discovery", "rnacos_service"]),
+    ("config", &["rnacos_service"]),
+    ("core", &["rnacos", "engine", "raft", "storage"]),
+    ("remote", &["engine::listener", "rnacos_grpc", "rnacos_http"]),
+    ("protocol-raft", &["raft", "engine::consensus"]),
+    ("alipay-jraft", &["raft", "engine::consensus"]),
+    ("protocol-distro", &["engine::discovery"]),
+    ("nacos-cluster", &["engine::cluster", "engine::consensus"]),
+    // A filter matches by prefix, so `rnacos` includes crates such as `rnacos_http`.
+    ("rnacos", &["rnacos", "engine"]),
 ];
+
+/// Prefixes of the log targets whose level can be set individually.
+const MODULE_PREFIXES: [&str; 3] = ["rnacos::", "rnacos_", "engine"];
 
 /// Changes the level of a logger on this node until it restarts. `name` is a Nacos logger or a module of this server.
 ///
@@ -109,7 +116,7 @@ pub fn set_level(name: &str, level: &str) -> Result<(), String> {
         ));
     }
     let name = name.trim();
-    let is_module = name.starts_with("rnacos::")
+    let is_module = MODULE_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
         && name
             .chars()
             .all(|c| c.is_ascii_alphanumeric() || matches!(c, ':' | '_'));
@@ -122,7 +129,7 @@ pub fn set_level(name: &str, level: &str) -> Result<(), String> {
         None => {
             let names: Vec<_> = NACOS_LOGGER_MODULES.iter().map(|(name, _)| *name).collect();
             return Err(format!(
-                "unknown logger {name:?}: expected {}, or a module such as rnacos::http",
+                "unknown logger {name:?}: expected {}, or a module such as rnacos_http",
                 names.join(", ")
             ));
         }
@@ -151,49 +158,10 @@ pub fn set_level(name: &str, level: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// The crates named `rnacos_NAME`. In filters and log lines they appear as `rnacos::NAME`.
-const PREFIXED_CRATES: [&str; 4] = ["dns", "grpc", "http", "service"];
-
 /// Adds default levels, which `filter` can override. The HTTP/2 library logs a warning for each connection with too
 /// many resets, without its address, so any client could fill the disk with them.
 fn with_default_levels(filter: &str) -> String {
-    let in_this_crate = filter.split(',').filter_map(engine_filter_directive);
-    let in_other_crates = filter.split(',').filter_map(|directive| {
-        let inner = directive.trim().strip_prefix("rnacos::")?;
-        PREFIXED_CRATES
-            .iter()
-            .any(|name| inner.starts_with(name))
-            .then(|| format!("rnacos_{inner}"))
-    });
-    let below = in_this_crate
-        .chain(in_other_crates)
-        .fold(String::new(), |below, directive| below + "," + &directive);
-    format!("h2=error,{filter}{below}")
-}
-
-/// Translates a filter directive to the modules of this crate. In filters and log lines they appear under `rnacos`,
-/// like all other modules of the server.
-fn engine_filter_directive(directive: &str) -> Option<String> {
-    let inner = directive.trim().strip_prefix("rnacos")?;
-    if let Some(inner) = inner.strip_prefix("::grpc") {
-        let inner = inner.strip_prefix("::listener").unwrap_or(inner);
-        return Some(format!("engine::listener{inner}"));
-    }
-    Some(format!("engine{inner}"))
-}
-
-/// The name under which log lines show a module of the server; see [`engine_filter_directive`].
-fn displayed_log_target(target: &str) -> Option<String> {
-    if let Some(inner) = target.strip_prefix("rnacos_") {
-        return Some(format!("rnacos::{inner}"));
-    }
-    let inner = target.strip_prefix("engine::")?;
-    let place = if inner.starts_with("listener") {
-        "grpc::"
-    } else {
-        ""
-    };
-    Some(format!("rnacos::{place}{inner}"))
+    format!("h2=error,{filter}")
 }
 
 /// Number of lines dropped since the start of the process because they could not be written in time.
@@ -205,7 +173,7 @@ pub fn dropped_lines() -> u64 {
 static DROPPED_LOG_LINES: AtomicU64 = AtomicU64::new(0);
 
 /// Creates a writer and the thread that writes its lines to `sink`.
-pub fn spawn_log_writer(sink: impl Write + Send + 'static) -> (LogWriterFactory, Guard) {
+fn spawn_log_writer(sink: impl Write + Send + 'static) -> (LogWriter, Guard) {
     let (lines, queue) = sync_channel(QUEUE_LINES_MAX);
     let done = Arc::new(AtomicBool::new(false));
     let thread = std::thread::Builder::new()
@@ -216,51 +184,28 @@ pub fn spawn_log_writer(sink: impl Write + Send + 'static) -> (LogWriterFactory,
         })
         .ok();
     let last = lines.clone();
-    (LogWriterFactory { lines }, Guard { done, last, thread })
+    (LogWriter { lines }, Guard { done, last, thread })
 }
 
-/// Creates a [`LogLineWriter`] for each event. Cheap to clone.
-#[derive(Clone, Debug)]
-pub struct LogWriterFactory {
-    lines: SyncSender<Vec<u8>>,
-}
-
-/// The writer for one event. `tracing` writes each line in a single call.
+/// Passes lines to the writer thread. `tracing` writes each line in a single call.
 #[derive(Debug)]
-pub struct LogLineWriter {
+struct LogWriter {
     lines: SyncSender<Vec<u8>>,
-    /// For a module outside the root crate: its real log target, and the target under `rnacos` that the log line shows.
-    renamed: Option<(String, String)>,
 }
 
-impl<'a> MakeWriter<'a> for LogWriterFactory {
-    type Writer = LogLineWriter;
+impl<'a> MakeWriter<'a> for LogWriter {
+    type Writer = &'a LogWriter;
 
-    fn make_writer(&'a self) -> LogLineWriter {
-        LogLineWriter {
-            lines: self.lines.clone(),
-            renamed: None,
-        }
-    }
-
-    fn make_writer_for(&'a self, event: &tracing::Metadata<'_>) -> LogLineWriter {
-        let target = event.target();
-        LogLineWriter {
-            lines: self.lines.clone(),
-            renamed: displayed_log_target(target).map(|shown| (target.to_owned(), shown)),
-        }
+    fn make_writer(&'a self) -> &'a LogWriter {
+        self
     }
 }
 
-impl Write for LogLineWriter {
+impl Write for &LogWriter {
     /// Never blocks and never fails: code that logs must not fail because of the log.
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        let text = String::from_utf8_lossy(line);
-        let whole = match &self.renamed {
-            Some((name, shown)) => escape_control_characters(&text.replacen(name, shown, 1)),
-            None => escape_control_characters(&text),
-        };
-        if let Err(TrySendError::Full(_)) = self.lines.try_send(whole) {
+        let escaped = escape_control_characters(&String::from_utf8_lossy(line));
+        if let Err(TrySendError::Full(_)) = self.lines.try_send(escaped) {
             DROPPED_LOG_LINES.fetch_add(1, Ordering::Relaxed);
         }
         Ok(line.len())
@@ -394,51 +339,6 @@ mod tests {
             let filter = EnvFilter::try_new(with_default_levels(given)).expect(given);
             assert_eq!(filter.to_string(), shown);
         }
-    }
-
-    #[test]
-    fn rnacos_filter_applies_to_engine_modules() {
-        for (given, added) in [
-            ("rnacos=debug", "engine=debug"),
-            ("warn,rnacos::cluster::door=trace", "engine::cluster::door=trace"),
-            ("rnacos::grpc=debug", "engine::listener=debug,rnacos_grpc=debug"),
-            (
-                "rnacos::grpc::listener=off",
-                "engine::listener=off,rnacos_grpc::listener=off",
-            ),
-        ] {
-            assert_eq!(with_default_levels(given), format!("h2=error,{given},{added}"));
-        }
-        assert_eq!(
-            displayed_log_target("engine::cluster::door").as_deref(),
-            Some("rnacos::cluster::door")
-        );
-        assert_eq!(
-            displayed_log_target("engine::listener").as_deref(),
-            Some("rnacos::grpc::listener")
-        );
-        assert_eq!(
-            displayed_log_target("rnacos_http::server").as_deref(),
-            Some("rnacos::http::server")
-        );
-        assert_eq!(displayed_log_target("rnacos::server"), None);
-    }
-
-    #[test]
-    fn log_line_shows_module_under_rnacos() {
-        let (sender, lines) = mpsc::channel();
-        let (writer, guard) = spawn_log_writer(RecordingSink(sender));
-        let subscriber = tracing_subscriber::fmt()
-            .with_writer(writer)
-            .with_ansi(false)
-            .finish();
-        tracing::subscriber::with_default(subscriber, || tracing::warn!("engine::telemetry"));
-        drop(guard);
-        let line = String::from_utf8(lines.recv().expect("a line")).expect("text");
-        assert!(
-            line.ends_with("WARN rnacos::telemetry::tests: engine::telemetry\n"),
-            "{line}"
-        );
     }
 
     #[test]
