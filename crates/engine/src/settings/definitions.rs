@@ -286,7 +286,7 @@ pub const SETTINGS: &[Setting] = &[
         "config-db-dir",
         "DIR",
         "nacos_db",
-        "Legacy name of RNACOS_DATA_DIR. A relative path is resolved against the working directory.",
+        "The r-nacos name of RNACOS_DATA_DIR. A relative path is resolved against the working directory.",
     ),
     define_setting(
         STORAGE_HELP_GROUP,
