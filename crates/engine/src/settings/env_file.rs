@@ -4,11 +4,12 @@
 //! quotes (with the escapes `\n`, `\t`, `\"`, `\\`) or in single quotes (literal). An unquoted value ends at ` #`.
 //! There is no variable substitution: `$` is literal.
 //!
-//! Windows, Unix and classic Mac line endings are accepted. The encoding is UTF-8, or UTF-16 as Windows editors save
-//! it; comments may be in any encoding. Lines that are valid but probably unintended produce warnings.
+//! Lines end with LF or CRLF. The encoding is UTF-8, or UTF-16 with a byte order mark; comments may be in any
+//! encoding. Lines that are valid but probably unintended produce warnings.
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
+
+use encoding_rs::UTF_8;
 
 use super::definitions;
 
@@ -39,10 +40,9 @@ pub fn parse(bytes: &[u8]) -> Result<EnvFile, Vec<MalformedLine>> {
     let mut file = EnvFile::default();
     let mut lines_of = BTreeMap::new();
     let mut errors = Vec::new();
-    let bytes = from_utf16(bytes);
-    let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes);
-    for (line, bytes) in (1..).zip(split_lines(bytes)) {
-        let setting = match parse_line(bytes) {
+    let (text, _, _) = UTF_8.decode(bytes);
+    for (line, content) in (1..).zip(text.lines()) {
+        let setting = match parse_line(content) {
             Ok(Some(setting)) => setting,
             Ok(None) => continue,
             Err(problem) => {
@@ -65,49 +65,20 @@ pub fn parse(bytes: &[u8]) -> Result<EnvFile, Vec<MalformedLine>> {
 
 /// Blanks the malformed lines that do not concern rnacos. `None` if there are none.
 pub fn without_foreign_errors(bytes: &[u8]) -> Option<Vec<u8>> {
-    let bytes = from_utf16(bytes);
-    let lines = || split_lines(bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes));
-    let is_foreign = |line: &[u8]| {
-        parse_line(line).is_err()
-            && !String::from_utf8_lossy(line)
-                .replace('\0', "")
-                .to_uppercase()
-                .contains("RNACOS")
-    };
-    lines().any(is_foreign).then(|| {
-        Vec::from_iter(lines().map(|line| if is_foreign(line) { &[][..] } else { line })).join(&b'\n')
-    })
+    let (text, _, _) = UTF_8.decode(bytes);
+    let mentions_rnacos = |line: &str| line.replace('\0', "").to_uppercase().contains("RNACOS");
+    let is_foreign = |line: &str| parse_line(line).is_err() && !mentions_rnacos(line);
+    if !text.lines().any(is_foreign) {
+        return None;
+    }
+
+    let lines = text.lines().map(|line| if is_foreign(line) { "" } else { line });
+    Some(Vec::from_iter(lines).join("\n").into_bytes())
 }
 
-/// Converts UTF-16 to UTF-8. UTF-16 is detected by its byte-order mark, or by the zero byte of the first letter. Other
-/// input is returned unchanged.
-pub(super) fn from_utf16(bytes: &[u8]) -> Cow<'_, [u8]> {
-    let unit: fn([u8; 2]) -> u16 = match bytes {
-        [0xff, 0xfe, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] => u16::from_be_bytes,
-        [letter, 0, ..] if *letter != 0 => u16::from_le_bytes,
-        [0, letter, ..] if *letter != 0 => u16::from_be_bytes,
-        _ => return Cow::Borrowed(bytes),
-    };
-    let (pairs, _odd) = bytes.as_chunks();
-    let text = char::decode_utf16(pairs.iter().map(|pair| unit(*pair)));
-    let text: String = text.map(|c| c.unwrap_or(char::REPLACEMENT_CHARACTER)).collect();
-    Cow::Owned(text.into_bytes())
-}
-
-/// Splits the input into lines, without their terminators: `\n`, `\r\n` or `\r`.
-fn split_lines(text: &[u8]) -> impl Iterator<Item = &[u8]> {
-    let mut rest = Some(text);
-    std::iter::from_fn(move || {
-        let text = rest.take()?;
-        let Some(end) = text.iter().position(|byte| matches!(byte, b'\r' | b'\n')) else {
-            return Some(text);
-        };
-        let (line, tail) = text.split_at(end);
-        rest = tail.strip_prefix(b"\r\n").or_else(|| tail.get(1..));
-        Some(line)
-    })
-}
+/// The error for text with NUL characters.
+pub(super) const NUL_CHARACTERS_MESSAGE: &str =
+    "found NUL characters, as in UTF-16 without a byte order mark: save the file as UTF-8";
 
 /// A line that assigns a value.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -159,12 +130,19 @@ pub(super) fn has_variable_reference(value: &str) -> bool {
     variables.any(|rest| rest.starts_with(|c: char| c.is_ascii_alphabetic() || matches!(c, '_' | '{' | '(')))
 }
 
-fn parse_line(line: &[u8]) -> Result<Option<Assignment>, String> {
-    if matches!(line.trim_ascii_start(), [] | [b'#', ..]) {
+fn parse_line(line: &str) -> Result<Option<Assignment>, String> {
+    let line = line.trim();
+    // IMPORTANT: these checks also apply to comments, which could otherwise hide the rest of the file.
+    if line.contains('\0') {
+        return Err(NUL_CHARACTERS_MESSAGE.to_owned());
+    }
+    if line.contains('\r') {
+        return Err("found a CR without LF: save the file with LF or CRLF line endings".to_owned());
+    }
+    if line.is_empty() || line.starts_with('#') {
         return Ok(None);
     }
-    let line = String::from_utf8_lossy(line);
-    let line = line.trim();
+
     let line = line.strip_prefix("export ").map_or(line, str::trim_start);
     let (name, value) = line
         .split_once('=')
@@ -266,7 +244,7 @@ mod tests {
     use super::*;
 
     fn parse_single_line(line: &str) -> Result<String, String> {
-        parse_line(line.as_bytes()).map(|setting| setting.expect("a setting").value)
+        parse_line(line).map(|setting| setting.expect("a setting").value)
     }
 
     #[test]
@@ -313,7 +291,7 @@ mod tests {
 
     /// Parses the same env file in the encodings and line endings of different editors.
     #[test]
-    fn common_encodings_and_line_endings_are_parsed() {
+    fn encodings_and_line_endings_are_parsed_or_named() {
         let text = "# 端口\nA=1\n\n  # d\nB=\"名\"\n";
         let expected = parse(text.as_bytes()).unwrap();
         assert_eq!(expected.values.get("B").map(String::as_str), Some("名"));
@@ -325,13 +303,19 @@ mod tests {
         for saved in [
             marked.clone().into_bytes(),
             text.replace('\n', "\r\n").into_bytes(),
-            text.replace('\n', "\r").into_bytes(),
             little(&marked),
             big(&marked),
-            little(text),
-            big(text),
         ] {
             assert_eq!(parse(&saved), Ok(expected.clone()), "{saved:?}");
+        }
+
+        for (saved, cause) in [
+            (text.replace('\n', "\r").into_bytes(), "CR without LF"),
+            (little(text), "UTF-16 without a byte order mark"),
+            (big(text), "UTF-16 without a byte order mark"),
+        ] {
+            let errors = parse(&saved).unwrap_err();
+            assert!(errors[0].problem.contains(cause), "{errors:?}");
         }
     }
 

@@ -5,7 +5,11 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use encoding_rs::{UTF_8, WINDOWS_1252};
+use java_properties::PropertiesIter;
+
 use crate::settings::Sources;
+use crate::settings::env_file::NUL_CHARACTERS_MESSAGE;
 
 /// The files that Nacos reads, in order of precedence. Images before 2.2 have the first.
 const FILES: [&str; 2] = ["init.d/custom.properties", "conf/application.properties"];
@@ -112,20 +116,9 @@ impl Properties {
 
     /// Returns whether the file was read.
     fn add_file(&mut self, path: &Path, read_file: ReadFile<'_>) -> bool {
-        let parse = |file: Vec<u8>| {
-            let file = crate::settings::env_file::from_utf16(&file);
-            let file = without_comments(file.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&file));
-            // The space keeps the library from looking for a byte order mark. It panics at an incomplete one.
-            let file = [b" ".as_slice(), &file].concat();
-            // The library's message may quote a password.
-            java_properties::read(&file[..]).map_err(|error| {
-                io::Error::other(format!("line {} is invalid", error.line_number().unwrap_or(1)))
-            })
-        };
-        match read_file(path).and_then(parse) {
+        match read_file(path).and_then(|bytes| parse_file(&bytes)) {
             Ok(pairs) => {
-                let pairs =
-                    BTreeMap::from_iter(pairs.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+                let pairs = pairs.iter().map(|(name, value)| (name.as_str(), value.as_str()));
                 self.add_pairs(&path.display().to_string(), pairs);
                 return true;
             }
@@ -203,16 +196,40 @@ impl Properties {
     }
 }
 
-/// Blanks comment lines. Unlike Java, the library decodes escapes in them, and fails on `# C:\users`.
-fn without_comments(file: &[u8]) -> Vec<u8> {
-    let mut is_continued = false;
-    let lines = file.split(|byte| *byte == b'\n').map(|line| {
-        let text = line.trim_ascii();
-        let is_comment = !is_continued && matches!(text, [b'#' | b'!', ..]) && !text.contains(&b'\r');
-        is_continued = !is_comment && text.ends_with(b"\\");
-        if is_comment { &[] } else { line }
+/// Parses a properties file. Without a byte order mark, each byte is one character, as in Java.
+fn parse_file(bytes: &[u8]) -> io::Result<BTreeMap<String, String>> {
+    let (text, encoding, _) = WINDOWS_1252.decode(bytes);
+    if text.contains('\0') {
+        return Err(io::Error::other(NUL_CHARACTERS_MESSAGE));
+    }
+    let text = without_comments(&text);
+    if text.contains(char::REPLACEMENT_CHARACTER) {
+        let name = encoding.name();
+        let message = format!("the file has the byte order mark of {name}, but is not valid {name}");
+        return Err(io::Error::other(message));
+    }
+
+    let mut pairs = BTreeMap::new();
+    let parsed = PropertiesIter::new_with_encoding(text.as_bytes(), UTF_8).read_into(|name, value| {
+        pairs.insert(name, value);
     });
-    Vec::from_iter(lines).join(&b'\n')
+    // The library's message may quote a password.
+    parsed
+        .map_err(|error| io::Error::other(format!("line {} is invalid", error.line_number().unwrap_or(1))))?;
+    Ok(pairs)
+}
+
+/// Blanks comment lines. Unlike Java, the library decodes escapes in them, and fails on `# C:\users`.
+fn without_comments(text: &str) -> String {
+    let mut is_continued = false;
+    let lines = text.split('\n').map(|line| {
+        let trimmed = line.trim_ascii();
+        // As in Java, a CR alone also ends a line.
+        let is_comment = !is_continued && trimmed.starts_with(['#', '!']) && !trimmed.contains('\r');
+        is_continued = !is_comment && trimmed.ends_with('\\');
+        if is_comment { "" } else { line }
+    });
+    Vec::from_iter(lines).join("\n")
 }
 
 fn split_placeholder(text: &str) -> Option<(&str, &str, &str)> {
@@ -228,4 +245,45 @@ fn split_placeholder(text: &str) -> Option<(&str, &str, &str)> {
 /// Spring treats `server.servlet.context-path`, `server.servlet.contextPath` and `SERVER_SERVLET_CONTEXTPATH` as equal.
 fn normalize(name: &str) -> String {
     name.to_ascii_lowercase().replace(['.', '_', '-', '[', ']'], "")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn utf16(text: &str) -> Vec<u8> {
+        text.encode_utf16().flat_map(u16::to_le_bytes).collect()
+    }
+
+    #[test]
+    fn files_of_java_and_of_windows_editors_are_parsed() {
+        let expected = BTreeMap::from([("a".to_owned(), "é".to_owned())]);
+        for saved in [
+            b"# \xb6\xcb\na=\xe9\n".to_vec(),
+            b"# comment\ra=\\u00e9\r".to_vec(),
+            "\u{feff}# 端口\r\na=é\r\n".into(),
+            utf16("\u{feff}# 端口\r\na=é\r\n"),
+        ] {
+            assert_eq!(parse_file(&saved).unwrap(), expected, "{saved:?}");
+        }
+    }
+
+    #[test]
+    fn wrong_encoding_is_named() {
+        for (saved, cause) in [
+            (utf16("# comment\na=1\n"), "UTF-16 without a byte order mark"),
+            (b"\xef\xbb\xbfa=\xe9\n".to_vec(), "not valid UTF-8"),
+        ] {
+            let message = parse_file(&saved).unwrap_err().to_string();
+            assert!(message.contains(cause), "{message}");
+        }
+    }
+
+    /// The library panics if its input is an incomplete byte order mark.
+    #[test]
+    fn incomplete_byte_order_mark_is_text() {
+        for saved in [&b"\xef"[..], b"\xef\xbb", b"\xff", "\u{feff}\u{fec0}".as_bytes()] {
+            assert_eq!(parse_file(saved).unwrap().len(), 1, "{saved:?}");
+        }
+    }
 }
