@@ -77,7 +77,7 @@ fn connection_limit_scales_with_memory_unless_set() {
     assert_eq!(connections(&[("RNACOS_MEMORY", "24GiB")]), 276_707);
     let both = [("RNACOS_MEMORY", "24GiB"), ("RNACOS_GRPC_CONNECTIONS_MAX", "7")];
     assert_eq!(connections(&both), 7);
-    for wrong in ["24", "0", "much", "1.5GiB"] {
+    for wrong in ["24", "0", "much", "1,5GiB"] {
         assert_eq!(
             setting_errors(load_settings(&[], &[("RNACOS_MEMORY", wrong)], "")).len(),
             1,

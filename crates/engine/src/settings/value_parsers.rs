@@ -2,6 +2,9 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use jiff::{Span, SpanRelativeTo};
 
 use domain::model::Subnet;
 
@@ -190,37 +193,21 @@ pub(super) fn parse_node_id(value: &str) -> ParseResult<u64> {
 
 /// Parses a size with an optional unit: `536870912`, `512MiB`, `512M`, `1g`. Units are powers of 1024.
 pub(super) fn parse_byte_size(value: &str) -> ParseResult<u64> {
-    let expected = || "expected a number of bytes with an optional unit (KiB, MiB or GiB)".to_owned();
-    let digits = value.trim_end_matches(|c: char| c.is_ascii_alphabetic());
-    let unit = value.get(digits.len()..).unwrap_or_default().to_ascii_lowercase();
-    let factor: u64 = match unit.as_str() {
-        "" | "b" => 1,
-        "k" | "kb" | "kib" => 1 << 10,
-        "m" | "mb" | "mib" => 1 << 20,
-        "g" | "gb" | "gib" => 1 << 30,
-        "t" | "tb" | "tib" => 1 << 40,
-        _ => return Err(expected()),
-    };
-    let number: u64 = digits.trim_end().parse().map_err(|_| expected())?;
-    number.checked_mul(factor).ok_or_else(expected)
+    let size = parse_size::Config::new().with_binary().parse_size(value);
+    size.map_err(|_| "expected a number of bytes with an optional unit (KiB, MiB or GiB)".to_owned())
 }
 
 /// Parses a duration of at least a minute, with its unit: `90m`, `6h`, `1d`.
 ///
 /// # Errors
 /// Returns a description of the expected format.
-pub fn parse_interval(value: &str) -> Result<std::time::Duration, String> {
-    let expected = || "expected a duration such as 90m, 6h or 1d".to_owned();
-    let (number, unit) = value.split_at(value.trim_end_matches(|c: char| c.is_ascii_alphabetic()).len());
-    let seconds: u64 = match unit.to_ascii_lowercase().as_str() {
-        "m" | "min" => 60,
-        "h" => 3_600,
-        "d" => 86_400,
-        _ => return Err(expected()),
-    };
-    let number: u64 = number.trim_end().parse().map_err(|_| expected())?;
-    let seconds = number.checked_mul(seconds).filter(|&seconds| seconds > 0);
-    seconds.map(std::time::Duration::from_secs).ok_or_else(expected)
+pub fn parse_interval(value: &str) -> Result<Duration, String> {
+    let span = value.to_ascii_lowercase().parse::<Span>();
+    let signed = span.and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()));
+    match signed.and_then(Duration::try_from) {
+        Ok(duration) if duration >= Duration::from_secs(60) => Ok(duration),
+        _ => Err("expected a duration such as 90m, 6h or 1d".to_owned()),
+    }
 }
 
 /// Parses a comma-separated list of origins, as browsers send them.
@@ -278,7 +265,30 @@ mod tests {
         assert!(parse_byte_size("").is_err());
         assert!(parse_byte_size("-1").is_err());
         assert!(parse_byte_size("99999999999999g").is_err());
-        assert!(parse_byte_size("1.5g").is_err());
+        assert!(parse_byte_size("1,5g").is_err());
+        assert_eq!(parse_byte_size("1.5g"), Ok(3 << 29));
+        assert_eq!(parse_byte_size("512MB"), Ok(512 << 20));
+    }
+
+    #[test]
+    fn intervals_of_at_least_a_minute_are_parsed() {
+        for (given, minutes) in [
+            ("1m", 1),
+            ("90M", 90),
+            ("5 min", 5),
+            ("6h", 360),
+            ("2d", 2_880),
+            ("1h30m", 90),
+        ] {
+            assert_eq!(
+                parse_interval(given),
+                Ok(Duration::from_secs(minutes * 60)),
+                "{given}"
+            );
+        }
+        for bad in ["", "90", "0m", "30s", "-1h", "1mo", "99999999999999d"] {
+            assert!(parse_interval(bad).is_err(), "{bad}");
+        }
     }
 
     #[test]
