@@ -134,7 +134,7 @@ impl Server {
             domain::model::validate::allow_any_characters();
         }
         let proxy = settings.operation.proxy();
-        let authenticator = create_authenticator(&settings.access.company, proxy).await?;
+        let authenticator = create_authenticator(&settings.access.external_auth, proxy).await?;
         let level = tuning.feature_level;
         let InitializedNode {
             settings,

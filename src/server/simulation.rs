@@ -37,7 +37,7 @@ impl SimulatedNode {
             let tuning = Tuning::default();
             let stopping = Shutdown::new();
             let authenticator =
-                start::external_auth::create_authenticator(&settings.access.company, None).await?;
+                start::external_auth::create_authenticator(&settings.access.external_auth, None).await?;
             let level = tuning.feature_level;
             let InitializedNode {
                 settings,

@@ -57,7 +57,7 @@ use self::webhook::WebhookCommand;
 use crate::output::warn;
 use crate::profile;
 use crate::server_selection::ServerSelection;
-use engine::settings::{self, LoadedSettings, Mistakes, SETTINGS, Setting, parse_interval};
+use engine::settings::{self, LoadedSettings, SETTINGS, Setting, SettingErrors, parse_interval};
 
 /// The command-line arguments, other than the settings.
 #[derive(Clone, Debug, Parser)]
@@ -326,7 +326,7 @@ pub(crate) enum ArgumentsError {
     CommandLine(clap::Error),
     /// Invalid settings.
     #[error(transparent)]
-    Mistakes(Mistakes),
+    Settings(SettingErrors),
 }
 
 /// Reads the command line and the settings of this process.
@@ -406,7 +406,7 @@ where
         })
     };
     let loaded = settings::read(flags.clone(), environment.clone(), file, read_file)
-        .map_err(ArgumentsError::Mistakes)?;
+        .map_err(ArgumentsError::Settings)?;
     let selection = ServerSelection {
         url,
         profile,
@@ -516,7 +516,7 @@ fn load_dev_settings(
     let flags = crate::dev::with_dev_defaults(&command, flags).map_err(|reason| conflict(&reason))?;
     let no_file = |_: &Path| Err(io::ErrorKind::NotFound.into());
     let loaded =
-        settings::read(flags.clone(), BTreeMap::new(), None, no_file).map_err(ArgumentsError::Mistakes)?;
+        settings::read(flags.clone(), BTreeMap::new(), None, no_file).map_err(ArgumentsError::Settings)?;
     let action = Action::Dev(command, flags);
     Ok(ParsedCommandLine {
         action,

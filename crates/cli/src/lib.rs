@@ -133,7 +133,7 @@ fn report_invalid_arguments(rejection: ArgumentsError) -> ExitCode {
             }
             .into()
         }
-        ArgumentsError::Mistakes(errors) => report_failure(errors),
+        ArgumentsError::Settings(errors) => report_failure(errors),
     }
 }
 

@@ -28,7 +28,7 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-pub use self::access::{Access, ClientAuthentication, Guarded};
+pub use self::access::{Access, AuthMode, ClientAuthentication};
 pub use self::definitions::{
     SETTINGS, Setting, UNSUPPORTED_VARIABLES, UnsupportedVariable, find, settings_markdown,
     unsupported_variables_markdown,
@@ -39,13 +39,13 @@ pub use self::env_file::{
 };
 pub use self::exposure::{Exposure, choice_required_message};
 pub use self::external_auth::{
-    CALLBACK_PATHS, Company, GroupRoles, Ldap, LdapLogin, LdapUrl, Oidc, Provider, StoredSecret,
+    CALLBACK_PATHS, ExternalAuth, GroupRoles, Ldap, LdapLogin, LdapUrl, Oidc, Provider, StoredSecret,
 };
 pub use self::initial_data::{DataLocation, InitialData};
 pub use self::nacos::nacos_variables_markdown;
 use self::persistent_volume_check::VolumeProblem;
 pub use self::proxy::{NoProxyHosts, Proxy};
-pub use self::sources::{CLI_VARIABLES, Mistake, Mistakes, Sources, ValueSource};
+pub use self::sources::{CLI_VARIABLES, SettingError, SettingErrors, Sources, ValueSource};
 pub use self::value_parsers::{Secret, parse_boolean, parse_host_port, parse_interval};
 use crate::tls::peer::PeerTls;
 use domain::model::Subnet;
@@ -84,7 +84,7 @@ pub struct Settings {
     /// Operational settings: logging, timeouts and metrics.
     pub operation: Operation,
     /// Warnings about settings that the operator should change. The running server repeats them.
-    pub carried: Vec<String>,
+    pub persistent_warnings: Vec<String>,
 }
 
 /// Settings for ports and sockets.
@@ -209,7 +209,7 @@ pub struct Cluster {
     /// If true, the node answers only probes, and leaves its data directory to `rnacos restore` and `rnacos recover`.
     pub is_in_maintenance: bool,
     /// If set, this node must not bootstrap a cluster. Contains the error message with the reason and the fix.
-    pub founding_refusal: Option<String>,
+    pub bootstrap_refusal: Option<String>,
     /// If set, a server must not start with these settings, for this reason. Commands can still use them.
     pub start_refusal: Option<String>,
 }
@@ -353,7 +353,7 @@ pub struct LoadedSettings {
     /// The validated server settings.
     pub settings: Settings,
     /// Warnings about unknown setting names and settings without effect, logged once logging has started. Excludes
-    /// those in [`Settings::carried`], which the running server repeats.
+    /// those in [`Settings::persistent_warnings`], which the running server repeats.
     pub warnings: Vec<String>,
     /// Output of `--print-settings`.
     pub printed: String,
@@ -369,7 +369,7 @@ pub fn read(
     environment: BTreeMap<String, String>,
     file: Option<&Path>,
     read_file: impl Fn(&Path) -> io::Result<Vec<u8>>,
-) -> Result<LoadedSettings, Mistakes> {
+) -> Result<LoadedSettings, SettingErrors> {
     let mut sources = Sources::new(flags, environment);
     sources.add_file(file, &read_file);
     load(sources, read_file)
@@ -379,7 +379,7 @@ pub fn read(
 fn load(
     mut sources: Sources,
     read_file: impl Fn(&Path) -> io::Result<Vec<u8>>,
-) -> Result<LoadedSettings, Mistakes> {
+) -> Result<LoadedSettings, SettingErrors> {
     let refusals = nacos::compat::adopt(&mut sources, &read_file);
     sources.detect_existing_data(|dir| {
         let mut files = ["FORMAT", "mark"].iter();
@@ -394,17 +394,17 @@ fn load(
     }
     let is_single = settings.cluster.members.len() <= 1 && settings.cluster.join_address.is_none();
     if is_new && is_single {
-        reasons.extend(refusals.founding);
+        reasons.extend(refusals.bootstrap);
         reasons.extend(
             settings
                 .missing_choice_refusal()
                 .filter(|_| settings.cluster.auto_init),
         );
-    } else if !refusals.founding.is_empty() {
-        let earlier = settings.cluster.founding_refusal.take();
-        let all = Vec::from_iter(earlier.into_iter().chain(refusals.founding.iter().cloned()));
-        settings.cluster.founding_refusal = Some(all.join("\n"));
-        settings.carried.extend(refusals.founding);
+    } else if !refusals.bootstrap.is_empty() {
+        let earlier = settings.cluster.bootstrap_refusal.take();
+        let all = Vec::from_iter(earlier.into_iter().chain(refusals.bootstrap.iter().cloned()));
+        settings.cluster.bootstrap_refusal = Some(all.join("\n"));
+        settings.persistent_warnings.extend(refusals.bootstrap);
     }
     if settings.storage.requires_volume {
         let mounts = read_file(Path::new("/proc/self/mountinfo")).unwrap_or_default();
@@ -439,7 +439,7 @@ fn load(
         sources.show_default(&["RNACOS_SDK_HOST", "RNACOS_CONSOLE_HOST"], &host);
     }
     let mut printed = sources.render_effective_settings();
-    for warning in warnings.iter().chain(&settings.carried) {
+    for warning in warnings.iter().chain(&settings.persistent_warnings) {
         printed.push_str(&format!("# warning: {warning}\n"));
     }
     printed.extend(
@@ -482,7 +482,7 @@ impl Settings {
     ///
     /// # Errors
     /// Same as [`read`].
-    pub fn with(overrides: &[(&str, &str)]) -> Result<Settings, Mistakes> {
+    pub fn with(overrides: &[(&str, &str)]) -> Result<Settings, SettingErrors> {
         let given = overrides
             .iter()
             .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))

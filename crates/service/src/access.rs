@@ -58,7 +58,7 @@ use domain::access::{
 };
 use domain::state::Reader;
 use engine::clock;
-use engine::settings::{self, Exposure, Guarded};
+use engine::settings::{self, AuthMode, Exposure};
 use login_history::LoginHistory;
 use login_limiter::LoginFailureLimiter;
 use password_verification::PasswordVerifier;
@@ -169,9 +169,9 @@ impl Access {
             ApiArea::Applications if self.always_requires_application_logins() => LoginRequirement::Always,
             ApiArea::Applications => LoginRequirement::BySwitch,
             ApiArea::Administration => match self.settings.administration {
-                Guarded::Never => LoginRequirement::Never,
-                Guarded::FromFirstAdministrator => self.automatic_administration_requirement(),
-                Guarded::Always => LoginRequirement::Always,
+                AuthMode::Never => LoginRequirement::Never,
+                AuthMode::FromFirstAdministrator => self.automatic_administration_requirement(),
+                AuthMode::Always => LoginRequirement::Always,
             },
             ApiArea::Access if self.settings.access => LoginRequirement::Always,
             ApiArea::Access => LoginRequirement::Never,

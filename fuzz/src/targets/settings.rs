@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use engine::settings::{LoadedSettings, Mistakes, read};
+use engine::settings::{LoadedSettings, SettingErrors, read};
 
 /// Checks that parsing a settings file is deterministic and that secrets are not printed.
 pub fn check(data: &[u8]) {
@@ -28,7 +28,7 @@ pub fn check(data: &[u8]) {
     }
 }
 
-fn read_file(data: &[u8]) -> Result<LoadedSettings, Mistakes> {
+fn read_file(data: &[u8]) -> Result<LoadedSettings, SettingErrors> {
     let file = Some(Path::new("settings.env"));
     read(BTreeMap::new(), BTreeMap::new(), file, |_| Ok(data.to_vec()))
 }

@@ -154,7 +154,7 @@ pub(crate) fn check_platform(plan: ClusterInitPlan) -> anyhow::Result<()> {
 /// Fails if the settings try to enable authentication in a way that has no effect, because the new cluster would be
 /// unprotected.
 fn check_may_bootstrap(settings: &settings::Cluster) -> anyhow::Result<()> {
-    match &settings.founding_refusal {
+    match &settings.bootstrap_refusal {
         Some(rejection) => bail!("{rejection}"),
         None => Ok(()),
     }

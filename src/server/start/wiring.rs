@@ -239,7 +239,7 @@ fn build_operator_notices(
             webhooks: Arc::clone(&operation.webhooks),
             consensus: from.handle.clone(),
             listed_members: from.settings.cluster.members.clone(),
-            legacy_settings: from.settings.carried.clone(),
+            legacy_settings: from.settings.persistent_warnings.clone(),
             newer_database: Default::default(),
         },
         CapacityGauges {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::external_auth::{self, Company};
+use super::external_auth::{self, ExternalAuth};
 use super::{Exposure, Secret, Sources, value_parsers};
 use domain::access::{PasswordHash, TokenKeys};
 
@@ -23,13 +23,13 @@ const ADMIN_PASSWORD_SETTING: &str = "RNACOS_INIT_ADMIN_PASSWORD";
 #[derive(Clone, Debug)]
 pub struct Access {
     /// When the application APIs (configs, services, locks) require a login while the cluster-wide switch is off. Only
-    /// [`Guarded::Always`] enforces it. With [`Guarded::FromFirstAdministrator`] and `None`, requests that would be
+    /// [`AuthMode::Always`] enforces it. With [`AuthMode::FromFirstAdministrator`] and `None`, requests that would be
     /// rejected are recorded.
-    pub applications: Option<Guarded>,
+    pub applications: Option<AuthMode>,
     /// Whom the node serves. The server sets it when it has inspected the data directory.
     pub exposure: Exposure,
     /// When the administration APIs (namespaces, cluster, switches) require a login.
-    pub administration: Guarded,
+    pub administration: AuthMode,
     /// Whether the v1 and v2 routes for namespaces and health count as application APIs, as in Nacos 2.
     pub scripts_are_applications: bool,
     /// Whether managing users, roles and permissions requires a login.
@@ -48,7 +48,7 @@ pub struct Access {
     /// Lifetime of web console tokens in seconds.
     pub console_ttl_s: u32,
     /// SSO and LDAP settings.
-    pub company: Company,
+    pub external_auth: ExternalAuth,
     /// Maximum number of failed logins per user and address within a minute. Further attempts are rejected without
     /// checking the password.
     pub failures_per_minute: u32,
@@ -64,7 +64,7 @@ pub struct Access {
 
 /// When a group of APIs requires a login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Guarded {
+pub enum AuthMode {
     /// A login is never required.
     Never,
     /// A login is required once the cluster has its first administrator.
@@ -88,7 +88,7 @@ pub enum ClientAuthentication {
 impl Access {
     /// Whether applications must log in, whatever the cluster-wide switch says.
     pub fn requires_logins(&self) -> bool {
-        self.applications == Some(Guarded::Always)
+        self.applications == Some(AuthMode::Always)
     }
 
     /// What these settings decide about client authentication.
@@ -101,12 +101,12 @@ impl Access {
     }
 }
 
-impl fmt::Display for Guarded {
+impl fmt::Display for AuthMode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Guarded::Never => "false",
-            Guarded::FromFirstAdministrator => "auto",
-            Guarded::Always => "true",
+            AuthMode::Never => "false",
+            AuthMode::FromFirstAdministrator => "auto",
+            AuthMode::Always => "true",
         })
     }
 }
@@ -124,7 +124,7 @@ impl PartialEq for Access {
                     access.strong_passwords,
                     access.audit_days,
                 ),
-                (access.token_keys.is_some(), access.company.clone()),
+                (access.token_keys.is_some(), access.external_auth.clone()),
             )
         };
         plain(self) == plain(other)
@@ -136,13 +136,13 @@ impl Eq for Access {}
 /// Reads the access settings. `is_local` is true if all ports listen on this machine only.
 pub(super) fn read(sources: &mut Sources, is_local: bool) -> Access {
     let administration = |text: &str| match text.to_ascii_lowercase().as_str() {
-        "auto" => Ok(Guarded::FromFirstAdministrator),
+        "auto" => Ok(AuthMode::FromFirstAdministrator),
         text => value_parsers::parse_boolean(text)
             .map(auth_requirement)
             .map_err(|_| "expected auto, true or false".to_owned()),
     };
     let applications = |text: &str| match text.to_ascii_lowercase().as_str() {
-        "observe" => Ok(Guarded::FromFirstAdministrator),
+        "observe" => Ok(AuthMode::FromFirstAdministrator),
         text => value_parsers::parse_boolean(text)
             .map(auth_requirement)
             .map_err(|_| "expected observe, true or false".to_owned()),
@@ -180,7 +180,7 @@ pub(super) fn read(sources: &mut Sources, is_local: bool) -> Access {
         // Until the server has decided, assume the case that never opens anything.
         exposure: Exposure::BySwitch,
         administration: sources.read_or_default("RNACOS_ENABLE_ADMIN_AUTH", administration, || {
-            Guarded::FromFirstAdministrator
+            AuthMode::FromFirstAdministrator
         }),
         scripts_are_applications: sources.is_nacos_mode() && !sources.is_explicit("RNACOS_ENABLE_ADMIN_AUTH"),
         access: access || !is_local,
@@ -195,12 +195,12 @@ pub(super) fn read(sources: &mut Sources, is_local: bool) -> Access {
         strong_passwords,
         ai_is_public: sources.read_or_default("RNACOS_AI_PUBLIC", value_parsers::parse_boolean, || false),
         server_identity: read_server_identity(sources, strong_passwords),
-        company: external_auth::read(sources),
+        external_auth: external_auth::read(sources),
     }
 }
 
-fn auth_requirement(always: bool) -> Guarded {
-    if always { Guarded::Always } else { Guarded::Never }
+fn auth_requirement(always: bool) -> AuthMode {
+    if always { AuthMode::Always } else { AuthMode::Never }
 }
 
 fn read_first_administrator(sources: &mut Sources) -> Option<(String, Secret)> {

@@ -16,7 +16,7 @@ const PASSWORD_LOGIN_SETTING: &str = "RNACOS_PASSWORD_LOGIN";
 
 /// How users and applications log in with external accounts (SSO and LDAP).
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Company {
+pub struct ExternalAuth {
     /// LDAP settings; `None` if LDAP is not configured.
     pub ldap: Option<Ldap>,
     /// SSO (OIDC or OAuth 2) settings; `None` if SSO is not configured.
@@ -25,7 +25,7 @@ pub struct Company {
     pub with_passwords: bool,
 }
 
-impl Company {
+impl ExternalAuth {
     /// True if SSO or LDAP is configured.
     pub fn is_used(&self) -> bool {
         self.ldap.is_some() || self.oidc.is_some()
@@ -64,7 +64,7 @@ impl Company {
 }
 
 /// Reads the SSO and LDAP settings.
-pub(super) fn read(sources: &mut Sources) -> Company {
+pub(super) fn read(sources: &mut Sources) -> ExternalAuth {
     let ldap = ldap::read(sources);
     let plain = oauth2::read(sources);
     let oidc = oidc::read(sources);
@@ -73,17 +73,17 @@ pub(super) fn read(sources: &mut Sources) -> Company {
              remove one of them";
         sources.report_error(oauth2::OAUTH2_ENABLE_SETTING, expected);
     }
-    let company = Company {
+    let external_auth = ExternalAuth {
         ldap,
         oidc: oidc.or(plain),
         with_passwords: sources
             .read_or_default(PASSWORD_LOGIN_SETTING, value_parsers::parse_boolean, || true),
     };
-    if !company.with_passwords && !company.is_used() {
+    if !external_auth.with_passwords && !external_auth.is_used() {
         let expected = "users would be unable to log in: also set RNACOS_OIDC_ISSUER or RNACOS_LDAP_URL (docs/guides/sso.md)";
         sources.report_error(PASSWORD_LOGIN_SETTING, expected);
     }
-    company
+    external_auth
 }
 
 /// Mapping from external groups to roles.

@@ -305,16 +305,16 @@ fn check_nacos_variables(given: impl Fn(&str) -> Option<String>) -> NacosVariabl
             }
         }
     }
-    let mut carried = NacosVariableReport::default();
+    let mut report = NacosVariableReport::default();
     for (names, variable) in found {
         let verb = if names.len() == 1 { "has" } else { "have" };
         let sentence = format!("{} {verb} no effect: {}", names.join(", "), variable.advice);
         if variable.effect == NacosVariableHandling::Refused {
-            carried.refusals.push((sentence.clone(), names.join(" and ")));
+            report.refusals.push((sentence.clone(), names.join(" and ")));
         }
-        carried.warnings.push(sentence);
+        report.warnings.push(sentence);
     }
-    carried
+    report
 }
 
 /// The names under which Spring, and thus Nacos, finds a variable: `NACOS_CORE_AUTH_ENABLED`, `nacos_core_auth_enabled`

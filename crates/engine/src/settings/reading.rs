@@ -39,12 +39,12 @@ impl Settings {
         let operation = read_operational_settings(sources, memory_bytes);
         let nacos = nacos::check_sources(sources);
         let cluster = Cluster {
-            founding_refusal: nacos.bootstrap_refusal_reason(),
+            bootstrap_refusal: nacos.bootstrap_refusal_reason(),
             ..cluster
         };
         let ineffective = sources.persistent_warnings().iter().cloned();
-        let exposed = access.company.exposure();
-        let carried = nacos
+        let exposed = access.external_auth.exposure();
+        let persistent_warnings = nacos
             .warnings
             .into_iter()
             .chain(ineffective)
@@ -59,7 +59,7 @@ impl Settings {
             dns,
             access,
             operation,
-            carried,
+            persistent_warnings,
         }
     }
 }
@@ -350,7 +350,7 @@ fn read_cluster_settings(sources: &mut Sources, network: &Network) -> Cluster {
         token,
         feature_level_max: level_max.and_then(|level| u32::try_from(level).ok()),
         is_in_maintenance: read_maintenance(sources, node_id),
-        founding_refusal: None,
+        bootstrap_refusal: None,
         start_refusal: None,
     }
 }

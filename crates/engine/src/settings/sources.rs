@@ -58,7 +58,7 @@ impl fmt::Display for ValueSource {
 
 /// A validation error in one setting or settings file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Mistake {
+pub struct SettingError {
     /// Name of the setting, or of the file.
     pub name: String,
     /// The given value, if it may be shown, and its source.
@@ -69,9 +69,9 @@ pub struct Mistake {
 
 /// All settings errors. Never empty.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub struct Mistakes(pub Vec<Mistake>);
+pub struct SettingErrors(pub Vec<SettingError>);
 
-impl fmt::Display for Mistakes {
+impl fmt::Display for SettingErrors {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0.len() {
             1 => writeln!(f, "invalid setting:")?,
@@ -107,7 +107,7 @@ pub struct Sources {
     /// Warnings that the running server repeats until the settings are changed.
     persistent_warnings: Vec<String>,
     existing_data: ExistingData,
-    errors: Vec<Mistake>,
+    errors: Vec<SettingError>,
     /// Name, effective value (secrets masked) and source of each setting, in the order in which they were read.
     effective_values: Vec<(String, String, ValueSource)>,
 }
@@ -144,7 +144,7 @@ impl Sources {
             Err(error) if named.is_none() && error.kind() == std::io::ErrorKind::NotFound => return,
             Err(error) => {
                 let expected = format!("expected a readable text file with KEY=VALUE lines ({error})");
-                return self.errors.push(Mistake {
+                return self.errors.push(SettingError {
                     name: self.path.display().to_string(),
                     given: None,
                     expected,
@@ -156,7 +156,7 @@ impl Sources {
                 self.file = without_empty_values(file.values);
                 self.file_warnings = file.warnings;
             }
-            Err(malformed) => self.errors.extend(malformed.into_iter().map(|line| Mistake {
+            Err(malformed) => self.errors.extend(malformed.into_iter().map(|line| SettingError {
                 name: self.path.display().to_string(),
                 given: None,
                 expected: line.to_string(),
@@ -250,7 +250,7 @@ impl Sources {
         match parse(&text) {
             Ok(value) => Some(value),
             Err(expected) => {
-                self.errors.push(Mistake {
+                self.errors.push(SettingError {
                     name: name.to_owned(),
                     given: Some((shown, source)),
                     expected,
@@ -280,7 +280,7 @@ impl Sources {
                 (text, source)
             }
         });
-        self.errors.push(Mistake {
+        self.errors.push(SettingError {
             name: name.to_owned(),
             given,
             expected: expected.to_owned(),
@@ -424,11 +424,11 @@ impl Sources {
     ///
     /// # Errors
     /// Returns all errors that were recorded.
-    pub fn finish(self) -> Result<(), Mistakes> {
+    pub fn finish(self) -> Result<(), SettingErrors> {
         if self.errors.is_empty() {
             Ok(())
         } else {
-            Err(Mistakes(self.errors))
+            Err(SettingErrors(self.errors))
         }
     }
 

@@ -18,7 +18,11 @@ fn read_missing_file(_: &Path) -> io::Result<Vec<u8>> {
 }
 
 /// Reads settings from flags, the environment and the file `env01`, which `-e env01` names.
-fn load_settings(arguments: &[&str], pairs: &[(&str, &str)], file: &str) -> Result<LoadedSettings, Mistakes> {
+fn load_settings(
+    arguments: &[&str],
+    pairs: &[(&str, &str)],
+    file: &str,
+) -> Result<LoadedSettings, SettingErrors> {
     let mut flags = BTreeMap::new();
     let mut named = None;
     for pair in arguments.chunks(2) {
@@ -42,7 +46,7 @@ fn load_settings(arguments: &[&str], pairs: &[(&str, &str)], file: &str) -> Resu
     })
 }
 
-fn setting_errors(result: Result<LoadedSettings, Mistakes>) -> Vec<Mistake> {
+fn setting_errors(result: Result<LoadedSettings, SettingErrors>) -> Vec<SettingError> {
     match result {
         Err(errors) => errors.0,
         other => panic!("mistakes expected, got {other:?}"),
@@ -192,7 +196,7 @@ fn all_errors_are_reported_with_name_value_and_expectation() {
         "RNACOS_CONFIG_MAX_CONTENT",
     ];
     assert_eq!(names, expected);
-    let text = Mistakes(wrong).to_string();
+    let text = SettingErrors(wrong).to_string();
     assert!(text.starts_with("5 invalid settings:\n"), "{text}");
     assert!(
         text.contains("  RNACOS_HTTP_PORT=abc (environment): expected a port (0 to 65535)\n"),

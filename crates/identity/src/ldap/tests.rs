@@ -28,7 +28,7 @@ fn test_authenticator(directory: &MockLdapServer, more: &[(&str, &str)]) -> Ldap
     let is_direct = more.iter().any(|(name, _)| *name == "RNACOS_LDAP_USER_DN");
     let all = [&settings[..], if is_direct { &[] } else { &account[..] }, more].concat();
     let settings = Settings::with(&all).expect("settings");
-    LdapAuthenticator::new(&settings.access.company.ldap.expect("a directory")).expect("a usable one")
+    LdapAuthenticator::new(&settings.access.external_auth.ldap.expect("a directory")).expect("a usable one")
 }
 
 fn user_entry(uid: &str, id: &str, groups: &[&str]) -> MockEntry {
@@ -352,7 +352,11 @@ async fn r_nacos_settings_find_entries_by_uid_or_cn() {
             ("RNACOS_LDAP_USER_BASE_DN", BASE_DN),
             ("RNACOS_LDAP_USER_FILTER", filter),
         ];
-        let settings = Settings::with(&theirs).expect("settings").access.company.ldap;
+        let settings = Settings::with(&theirs)
+            .expect("settings")
+            .access
+            .external_auth
+            .ldap;
         let logins = LdapAuthenticator::new(&settings.expect("a directory")).expect("a usable one");
         for user in ["ann", "bob"] {
             assert_eq!(try_login(&logins, user, "wrong").await.0, LdapOutcome::Refused);

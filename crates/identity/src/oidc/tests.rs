@@ -31,7 +31,7 @@ fn test_authenticator(provider: &MockOidcProvider, more: &[(&str, &str)]) -> Oid
 fn authenticator_from_settings(settings: &[(&str, &str)]) -> OidcAuthenticator {
     let settings = Settings::with(settings).expect("settings");
     OidcAuthenticator::new(
-        &settings.access.company.oidc.expect("a provider"),
+        &settings.access.external_auth.oidc.expect("a provider"),
         settings.operation.proxy(),
     )
     .expect("a usable one")

@@ -17,7 +17,7 @@ use domain::model::{Page, PageRequest};
 use domain::state::{Command, Feature, Outcome, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
-use engine::settings::{self, Company};
+use engine::settings::{self, ExternalAuth};
 use engine::shutdown::Shutdown;
 
 /// Default name of the first administrator, as in Nacos.
@@ -31,7 +31,7 @@ pub struct Accounts {
     /// Whether new passwords must satisfy the password policy.
     pub(super) strong_passwords: bool,
     /// Defines the roles that are mapped from SSO and LDAP groups.
-    external_auth: Company,
+    external_auth: ExternalAuth,
     stopping: Shutdown,
 }
 
@@ -142,7 +142,7 @@ impl Accounts {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
             strong_passwords: settings.strong_passwords,
-            external_auth: settings.company.clone(),
+            external_auth: settings.external_auth.clone(),
             stopping: shared.stopping.clone(),
         }
     }

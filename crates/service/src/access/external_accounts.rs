@@ -69,7 +69,7 @@ impl ExternalAuthenticator {
     /// # Errors
     /// A file or a filter is invalid.
     pub fn new(
-        settings: &settings::Company,
+        settings: &settings::ExternalAuth,
         proxy: Option<settings::Proxy>,
     ) -> std::result::Result<ExternalAuthenticator, SetupError> {
         Ok(ExternalAuthenticator {

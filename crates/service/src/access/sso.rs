@@ -53,7 +53,7 @@ impl SsoLoginError {
 impl Access {
     /// Returns the login methods that the login page offers.
     pub fn login_methods(&self) -> LoginMethods {
-        let settings = &self.settings.company;
+        let settings = &self.settings.external_auth;
         let oidc = self.external_auth.oidc.as_ref();
         LoginMethods {
             with_form: settings.with_passwords || settings.ldap.is_some(),
@@ -177,7 +177,7 @@ impl Access {
     /// are always allowed, so that a provider outage does not lock everyone out.
     pub fn is_console_login_denied(&self, who: &Identity) -> bool {
         let Identity::User(name) = who else { return false };
-        if self.settings.company.with_passwords {
+        if self.settings.external_auth.with_passwords {
             return false;
         }
         let directory = self.user_directory();

@@ -14,7 +14,7 @@ use super::{Access, AccessDenied, Credentials, Identity};
 use domain::access::{Claims, TokenError};
 use engine::clock;
 use engine::cluster::FailureLogLimiter;
-use engine::settings::Guarded;
+use engine::settings::AuthMode;
 
 /// Maximum number of entries in the unauthorized request log. A full shard evicts its oldest entry.
 const UNAUTHORIZED_ENTRIES_MAX: usize = 10_000;
@@ -275,7 +275,7 @@ impl Credentials<'_> {
 impl Access {
     /// True while applications are served without a login and such requests are recorded.
     pub fn is_recording_unauthorized_requests(&self) -> bool {
-        self.settings.applications != Some(Guarded::Never)
+        self.settings.applications != Some(AuthMode::Never)
             && self.state.borrow_access_directory().has_administrator()
             && !self.requires_auth(super::ApiArea::Applications)
     }

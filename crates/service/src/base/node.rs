@@ -100,7 +100,7 @@ impl ThisNode {
                 "http"
             },
             console_url: settings.network.console_url.clone(),
-            external_auth_fingerprint: settings.access.company.fingerprint(),
+            external_auth_fingerprint: settings.access.external_auth.fingerprint(),
             feature_level,
             data_dir: settings.storage.dir.clone(),
             writer,

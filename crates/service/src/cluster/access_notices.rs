@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use super::notices::Notice;
 use crate::access::api_tokens::ListedApiToken;
 use crate::access::{Access, ApiArea};
-use engine::settings::{Guarded, Settings};
+use engine::settings::{AuthMode, Settings};
 
 /// Collects the notices about access control on this node.
 #[derive(Debug)]
@@ -24,7 +24,7 @@ impl AccessNotices {
     /// Creates the collector for a node with these settings.
     pub fn new(access: Arc<Access>, settings: &Settings) -> AccessNotices {
         let mut openings = Vec::new();
-        if settings.access.administration == Guarded::Never {
+        if settings.access.administration == AuthMode::Never {
             openings.push(("RNACOS_ENABLE_ADMIN_AUTH=false", "the admin API"));
         }
         if !settings.access.access {

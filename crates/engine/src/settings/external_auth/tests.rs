@@ -1,7 +1,7 @@
 //! Tests of the SSO and LDAP settings, with in-memory sources.
 
 use super::*;
-use crate::settings::{Mistakes, Settings};
+use crate::settings::{SettingErrors, Settings};
 
 const LDAP_SETTINGS_FIXTURE: [(&str, &str); 4] = [
     ("RNACOS_LDAP_URL", "ldaps://ldap.example.com"),
@@ -10,8 +10,8 @@ const LDAP_SETTINGS_FIXTURE: [(&str, &str); 4] = [
     ("RNACOS_LDAP_USER_BASE_DN", "ou=people,dc=example,dc=com"),
 ];
 
-fn external_auth_settings(pairs: &[(&str, &str)]) -> Result<Company, Mistakes> {
-    Settings::with(pairs).map(|settings| settings.access.company)
+fn external_auth_settings(pairs: &[(&str, &str)]) -> Result<ExternalAuth, SettingErrors> {
+    Settings::with(pairs).map(|settings| settings.access.external_auth)
 }
 
 /// Returns the names of the invalid settings, and the complete error message.
@@ -57,9 +57,9 @@ fn ldap_url_without_tls_needs_a_choice_about_starttls() {
             ("RNACOS_LDAP_STARTTLS", choice),
             LDAP_SETTINGS_FIXTURE[3],
         ];
-        let company = external_auth_settings(&settings).unwrap();
-        assert_eq!(company.exposure().next(), None);
-        assert_eq!(company.ldap.unwrap().starttls, starttls);
+        let external_auth = external_auth_settings(&settings).unwrap();
+        assert_eq!(external_auth.exposure().next(), None);
+        assert_eq!(external_auth.ldap.unwrap().starttls, starttls);
     }
 }
 
@@ -187,9 +187,9 @@ const OIDC_SETTINGS_FIXTURE: [(&str, &str); 4] = [
 
 #[test]
 fn oidc_needs_four_settings_and_has_defaults() {
-    let company = external_auth_settings(&OIDC_SETTINGS_FIXTURE).unwrap();
-    assert!(company.is_used() && company.exposure().next().is_none());
-    let oidc = company.oidc.unwrap();
+    let external_auth = external_auth_settings(&OIDC_SETTINGS_FIXTURE).unwrap();
+    assert!(external_auth.is_used() && external_auth.exposure().next().is_none());
+    let oidc = external_auth.oidc.unwrap();
     assert_eq!(oidc.scopes, "openid profile email");
     assert_eq!(oidc.user_claims, ["preferred_username", "email", "sub"]);
     assert_eq!((oidc.groups_claim.as_str(), oidc.audience), ("groups", None));

@@ -59,7 +59,7 @@ pub(in crate::settings) struct Refusals {
     pub(in crate::settings) always: Vec<String>,
     pub(in crate::settings) without_data: Vec<String>,
     /// Settings that protect or locate data, and have no effect here. They only prevent the creation of a cluster.
-    pub(in crate::settings) founding: Vec<String>,
+    pub(in crate::settings) bootstrap: Vec<String>,
 }
 
 /// Adds the settings of Nacos to the sources. Outside this mode, only warns about them.
@@ -120,8 +120,8 @@ pub(in crate::settings) fn adopt(sources: &mut Sources, read_file: ReadFile<'_>)
         );
         sources.adopt("RNACOS_REQUIRE_VOLUME", "true", MODE_SETTING);
     }
-    let mut founding = Vec::from_iter(adopt_database(sources, &nacos, read_file).err());
-    founding.extend(protections::find_dropped(sources, &nacos));
+    let mut bootstrap = Vec::from_iter(adopt_database(sources, &nacos, read_file).err());
+    bootstrap.extend(protections::find_dropped(sources, &nacos));
     let mut without_data = Vec::new();
     let auth = auth_refusal(sources, &nacos);
     let topology = topology_refusal(sources, &nacos, read_file);
@@ -140,7 +140,7 @@ pub(in crate::settings) fn adopt(sources: &mut Sources, read_file: ReadFile<'_>)
     Refusals {
         always: nacos.errors.into_iter().chain(auth).chain(topology).collect(),
         without_data,
-        founding,
+        bootstrap,
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 
-use crate::settings::{DataLocation, Guarded, LoadedSettings, read};
+use crate::settings::{AuthMode, DataLocation, LoadedSettings, read};
 
 const VOLUME: (&str, &str) = ("mountinfo", "1 0 0:1 / / rw\n2 1 8:1 /a /home/nacos/data rw");
 
@@ -34,18 +34,21 @@ fn each_source_overrides_the_previous_ones() {
     )];
     let mut variables = String::new();
     for (added, expected) in [
-        ("JAVA_OPT_EXT=-Dnacos.core.auth.enabled=true", Guarded::Never),
-        ("B=true", Guarded::Always),
-        ("NACOS_CORE_AUTH_ENABLED=false", Guarded::Never),
+        ("JAVA_OPT_EXT=-Dnacos.core.auth.enabled=true", AuthMode::Never),
+        ("B=true", AuthMode::Always),
+        ("NACOS_CORE_AUTH_ENABLED=false", AuthMode::Never),
         (
             "JAVA_TOOL_OPTIONS=-Dnacos.core.auth.enabled=true",
-            Guarded::Always,
+            AuthMode::Always,
         ),
-        ("JDK_JAVA_OPTIONS=-Dnacos.core.auth.enabled=false", Guarded::Never),
-        ("JAVA_OPT=-Dnacos.core.auth.enabled=true", Guarded::Always),
-        ("NACOS_AUTH_ENABLE=false", Guarded::Never),
-        ("JAVA_OPT_EXT=--nacos.core.auth.enabled=true", Guarded::Always),
-        ("RNACOS_ENABLE_OPEN_API_AUTH=false", Guarded::Never),
+        (
+            "JDK_JAVA_OPTIONS=-Dnacos.core.auth.enabled=false",
+            AuthMode::Never,
+        ),
+        ("JAVA_OPT=-Dnacos.core.auth.enabled=true", AuthMode::Always),
+        ("NACOS_AUTH_ENABLE=false", AuthMode::Never),
+        ("JAVA_OPT_EXT=--nacos.core.auth.enabled=true", AuthMode::Always),
+        ("RNACOS_ENABLE_OPEN_API_AUTH=false", AuthMode::Never),
     ] {
         variables = format!("{variables} {added}");
         let settings = load(&variables, &file).settings;
@@ -103,7 +106,7 @@ fn database_is_adopted_but_keys_are_not() {
         "{printed}"
     );
     assert_eq!(
-        (settings.carried, settings.cluster.start_refusal),
+        (settings.persistent_warnings, settings.cluster.start_refusal),
         (Vec::new(), None)
     );
 }
@@ -248,10 +251,13 @@ fn dropped_protection_prevents_only_the_creation_of_a_cluster() {
         for settings in [with_data.settings, joining.settings] {
             assert_eq!(settings.cluster.start_refusal, None, "{properties}");
             assert!(
-                settings.cluster.founding_refusal.unwrap().contains(remedy),
+                settings.cluster.bootstrap_refusal.unwrap().contains(remedy),
                 "{properties}"
             );
-            assert!(settings.carried.join(" ").contains(remedy), "{properties}");
+            assert!(
+                settings.persistent_warnings.join(" ").contains(remedy),
+                "{properties}"
+            );
         }
     }
 }
@@ -266,7 +272,7 @@ fn properties_without_an_effect_in_nacos_are_accepted() {
     )
     .settings;
     assert_eq!(
-        (settings.cluster.start_refusal, settings.carried),
+        (settings.cluster.start_refusal, settings.persistent_warnings),
         (None, Vec::new())
     );
 
