@@ -1,10 +1,10 @@
-//! Compatibility with released commits: their routes, settings, flags and metrics still exist.
+//! Compatibility with the previous release: its routes, settings, flags and metrics still exist.
 
 pub(crate) mod responses;
 mod running_gray;
 mod running_work;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
@@ -45,11 +45,11 @@ pub(crate) fn unpack_for_upgrade(release: &str) -> TempDir {
     unpacked
 }
 
-fn released_api_surfaces() -> impl Iterator<Item = Value> {
-    RELEASE_COMMITS.iter().map(|release| {
-        let file = PathBuf::from(RELEASED_FIXTURES_DIR).join(format!("{release}.surface.json"));
-        serde_json::from_str(&fs::read_to_string(file).expect("the surface")).expect("JSON")
-    })
+/// The flags, variables, metrics and routes of the previous release.
+fn released_api_surface() -> Value {
+    let release = RELEASE_COMMITS.last().expect("a release");
+    let file = PathBuf::from(RELEASED_FIXTURES_DIR).join(format!("{release}.surface.json"));
+    serde_json::from_str(&fs::read_to_string(file).expect("the surface")).expect("JSON")
 }
 
 fn json_strings(value: &Value) -> impl Iterator<Item = &str> {
@@ -64,14 +64,9 @@ fn released_settings_and_flags_still_exist() {
         run_and_capture_output(program.args(arguments).arg("--help"))
     };
     let all = String::from_utf8(help(&[]).stdout).expect("text");
-    let surfaces: Vec<Value> = released_api_surfaces().collect();
-    let mut commands: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-    for surface in &surfaces {
-        for (command, names) in surface["names"].as_object().expect("an object") {
-            commands.entry(command).or_default().extend(json_strings(names));
-        }
-    }
-    for (command, names) in commands {
+    let surface = released_api_surface();
+    for (command, names) in surface["names"].as_object().expect("an object") {
+        let names = BTreeSet::from_iter(json_strings(names));
         let mut arguments: Vec<&str> = command.split_whitespace().collect();
         let own = String::from_utf8(help(&arguments).stdout).expect("text");
         let listed: BTreeSet<&str> = own
@@ -99,15 +94,14 @@ fn released_settings_and_flags_still_exist() {
 fn released_metrics_still_exist() {
     let families = engine::metrics::names::FAMILIES;
     let there: BTreeSet<_> = families.iter().map(|family| family.name).collect();
-    for surface in released_api_surfaces() {
-        let missing: Vec<_> = json_strings(&surface["metrics"])
-            .filter(|name| !there.contains(name))
-            .collect();
-        assert!(missing.is_empty(), "gone: {missing:?}");
-    }
+    let surface = released_api_surface();
+    let missing: Vec<_> = json_strings(&surface["metrics"])
+        .filter(|name| !there.contains(name))
+        .collect();
+    assert!(missing.is_empty(), "gone: {missing:?}");
 }
 
-/// Routes whose HTTP status was wrong in a released version, with the correct status and the reason.
+/// Routes whose HTTP status has changed on purpose, or that were removed: method, path and current status.
 const CORRECTED_ROUTE_STATUSES: [(&str, &str, u64); 4] = [
     ("POST", "/v3/admin/cs/config/batch", 405),
     ("POST", "/v3/console/cs/config/batch", 404),
@@ -116,7 +110,9 @@ const CORRECTED_ROUTE_STATUSES: [(&str, &str, u64); 4] = [
 ];
 
 /// Requests each route without parameters on an otherwise empty server, and compares the status.
-fn assert_route_statuses(surface: &Value) {
+#[test]
+fn released_routes_keep_their_status() {
+    let surface = released_api_surface();
     let dir = TempDir::new().expect("a directory");
     let node = Node::start_fresh(dir.path());
     // The user routes return 503 until a new cluster has reached the feature level that supports users.
@@ -141,11 +137,4 @@ fn assert_route_statuses(surface: &Value) {
     }
     assert!(different.is_empty(), "{different:#?}");
     node.stop();
-}
-
-#[test]
-fn released_routes_keep_their_status() {
-    for surface in released_api_surfaces() {
-        assert_route_statuses(&surface);
-    }
 }

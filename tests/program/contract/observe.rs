@@ -14,7 +14,8 @@ pub(super) const CASES: &str = include_str!("cases.txt");
 const PASSWORD: &str = "correct-horse-9";
 
 /// Input files used by the CLI test cases, as name and content.
-const INPUT_FILES: [(&str, &str); 7] = [
+const INPUT_FILES: [(&str, &str); 8] = [
+    ("key", "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=\n"),
     ("one", "value: 1\n"),
     ("two", "value: 2\n"),
     ("password", PASSWORD),
@@ -108,7 +109,10 @@ impl<'a> ServerFixture<'a> {
 pub(super) fn run_cases(program: &Path, json: bool) -> String {
     let site = ServerFixture::start(
         program,
-        &format!("RNACOS_INIT_ADMIN_PASSWORD={PASSWORD}\nRNACOS_WEBHOOK_NETWORKS=127.0.0.0/8\n"),
+        &format!(
+            "RNACOS_INIT_ADMIN_PASSWORD={PASSWORD}\nRNACOS_WEBHOOK_NETWORKS=127.0.0.0/8\n\
+             RNACOS_SECRETS_KEY_FILE=key\n"
+        ),
     );
     let other = ServerFixture::start(program, "RNACOS_ENABLE_CONSOLE_AUTH=false\n");
     let flag = if json { " --json" } else { "" };
@@ -117,10 +121,6 @@ pub(super) fn run_cases(program: &Path, json: bool) -> String {
         let (line, input) = line.split_at(line.find(" < ").unwrap_or(line.len()));
         let done = site.run(&format!("{line}{flag}{input}"));
         let code = done.status.code().expect("an exit code");
-        if json && code == 2 {
-            // Version 0.4 rejects `--json` for some commands, and later cases depend on their effect.
-            site.run(&format!("{line}{input}"));
-        }
         format!(
             "{case}{flag} => {code} {}\n",
             output_shape(&String::from_utf8_lossy(&done.stdout))
