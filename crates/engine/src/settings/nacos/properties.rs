@@ -222,14 +222,14 @@ fn parse_file(bytes: &[u8]) -> io::Result<BTreeMap<String, String>> {
 /// Blanks comment lines. Unlike Java, the library decodes escapes in them, and fails on `# C:\users`.
 fn without_comments(text: &str) -> String {
     let mut is_continued = false;
-    let lines = text.split('\n').map(|line| {
+    // As in Java, a CR alone also ends a line.
+    let lines = text.lines().flat_map(|line| line.split('\r')).map(|line| {
         let trimmed = line.trim_ascii();
-        // As in Java, a CR alone also ends a line.
-        let is_comment = !is_continued && trimmed.starts_with(['#', '!']) && !trimmed.contains('\r');
+        let is_comment = !is_continued && trimmed.starts_with(['#', '!']);
         is_continued = !is_comment && trimmed.ends_with('\\');
         if is_comment { "" } else { line }
     });
-    Vec::from_iter(lines).join("\n")
+    lines.flat_map(|line| [line, "\n"]).collect()
 }
 
 fn split_placeholder(text: &str) -> Option<(&str, &str, &str)> {
@@ -260,7 +260,7 @@ mod tests {
         let expected = BTreeMap::from([("a".to_owned(), "é".to_owned())]);
         for saved in [
             b"# \xb6\xcb\na=\xe9\n".to_vec(),
-            b"# comment\ra=\\u00e9\r".to_vec(),
+            b"# C:\\users\ra=\\u00e9\r".to_vec(),
             "\u{feff}# 端口\r\na=é\r\n".into(),
             utf16("\u{feff}# 端口\r\na=é\r\n"),
         ] {
