@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use self::heartbeats::Heartbeats;
 use super::{Client, ClientError, ResourceKey, Result, first_field_as_string, parse_page};
-use domain::model::address;
+use domain::model::{address, wildcard};
 
 /// Maximum number of instances changed with one request.
 const INSTANCES_PER_REQUEST: usize = 500;
@@ -110,7 +110,8 @@ impl Client {
             return self.fetch_service_list(namespace, pattern).await;
         }
         let mut found = self.fetch_service_list(namespace, "").await?;
-        found.retain(|service| matches_wildcards(&service.name, pattern));
+        let unanchored = format!("*{pattern}*");
+        found.retain(|service| wildcard::matches(&unanchored, &service.name));
         Ok(found)
     }
 
@@ -428,14 +429,6 @@ impl Client {
         }
         Ok(count)
     }
-}
-
-/// Whether a name contains the parts between the `*` wildcards of a pattern, in order.
-fn matches_wildcards(name: &str, pattern: &str) -> bool {
-    let rest = pattern
-        .split('*')
-        .try_fold(name, |rest, part| Some(rest.split_once(part)?.1));
-    rest.is_some()
 }
 
 fn parse_instances(rows: Value) -> Vec<Instance> {

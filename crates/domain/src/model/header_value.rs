@@ -26,12 +26,8 @@ pub struct Md5Hex(InlineAscii<32>);
 
 impl Md5Hex {
     pub(super) fn new(digest: &[u8; 16]) -> Md5Hex {
-        const DIGITS: &[u8; 16] = b"0123456789abcdef";
         let mut text = [0; 32];
-        for (pair, byte) in text.chunks_exact_mut(2).zip(digest) {
-            pair[0] = DIGITS[usize::from(byte >> 4)];
-            pair[1] = DIGITS[usize::from(byte & 15)];
-        }
+        const_hex::encode_to_slice(digest, &mut text).expect("two digits for each byte");
         Md5Hex(InlineAscii(text))
     }
 

@@ -19,19 +19,11 @@ impl Md5 {
 
     /// Parses 32 hexadecimal digits in upper or lower case; `None` for any other string.
     pub fn from_hex(text: &str) -> Option<Md5> {
-        let digits = text.as_bytes();
-        if digits.len() != 32 {
+        // The decoder would accept a `0x` prefix.
+        if text.len() != 32 {
             return None;
         }
-        let mut digest = [0; 16];
-        let mut all = 0;
-        for (byte, pair) in digest.iter_mut().zip(digits.chunks_exact(2)) {
-            let high = HEX_DIGITS[usize::from(pair[0])];
-            let low = HEX_DIGITS[usize::from(pair[1])];
-            *byte = (high << 4) | (low & 15);
-            all |= high | low;
-        }
-        (all < 16).then_some(Md5(digest))
+        const_hex::decode_to_array(text).ok().map(Md5)
     }
 
     /// Reads the 16 bytes returned by [`Md5::as_bytes`].
@@ -54,19 +46,6 @@ impl Md5 {
         Md5Hex::new(&self.0)
     }
 }
-
-/// Lookup table with the value of each hexadecimal digit, and 255 for other bytes. Listener lists contain thousands of
-/// MD5s, and a table lookup is several times faster than range comparisons.
-const HEX_DIGITS: [u8; 256] = {
-    let mut values = [255; 256];
-    let mut value = 0;
-    while value < 16 {
-        values[b"0123456789abcdef"[value] as usize] = value as u8;
-        values[b"0123456789ABCDEF"[value] as usize] = value as u8;
-        value += 1;
-    }
-    values
-};
 
 impl fmt::Debug for Md5 {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -92,6 +71,8 @@ mod tests {
         for bad in [
             "",
             "5a",
+            "0x5a8a83c40ada249c61f6b20210c9448c",
+            "0x8a83c40ada249c61f6b20210c9448c",
             "5a8a83c40ada249c61f6b20210c9448g",
             "5a8a83c40ada249c61f6b20210c9448cc",
         ] {

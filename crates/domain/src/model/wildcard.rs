@@ -22,7 +22,7 @@ pub fn matches_bytes(pattern: &[u8], text: &[u8]) -> bool {
         return rest.is_empty();
     };
     for piece in pieces {
-        let Some(at) = find_subslice(rest, piece) else {
+        let Some(at) = memchr::memmem::find(rest, piece) else {
             return false;
         };
         rest = &rest[at + piece.len()..];
@@ -42,23 +42,6 @@ pub fn overlaps(one: &str, other: &str) -> bool {
     let starts_agree = one_start.starts_with(other_start) || other_start.starts_with(one_start);
     let ends_agree = one_end.ends_with(other_end) || other_end.ends_with(one_end);
     starts_agree && ends_agree
-}
-
-/// Position of the first occurrence of `needle`. The first byte is searched for separately, because the compiler
-/// vectorises that loop; contents can be large.
-fn find_subslice(text: &[u8], needle: &[u8]) -> Option<usize> {
-    let Some((&first, tail)) = needle.split_first() else {
-        return Some(0);
-    };
-    let mut from = 0;
-    while let Some(at) = text.get(from..)?.iter().position(|&byte| byte == first) {
-        let start = from + at;
-        if text[start + 1..].starts_with(tail) {
-            return Some(start);
-        }
-        from = start + 1;
-    }
-    None
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use form_urlencoded::byte_serialize;
 use http::StatusCode;
 use http::header::{HeaderName, HeaderValue};
 use serde::Serialize;
@@ -210,15 +211,16 @@ fn poll_reply(changed: &[ListenedConfig], is_short: bool) -> Reply {
     if changed.is_empty() {
         return reply::reply(StatusCode::OK, Some(JSON_UTF8), "");
     }
+    // `byte_serialize` escapes the same characters as `java.net.URLEncoder`.
     let mut text = String::with_capacity(64 * changed.len());
     for entry in changed {
-        java_url_encode(entry.key.data_id(), &mut text);
+        text.extend(byte_serialize(entry.key.data_id().as_bytes()));
         text.push_str("%02");
-        java_url_encode(entry.key.group(), &mut text);
+        text.extend(byte_serialize(entry.key.group().as_bytes()));
         // As in Nacos, a blank namespace is omitted.
         if let Some(namespace) = entry.namespace().filter(|namespace| !namespace.is_empty()) {
             text.push_str("%02");
-            java_url_encode(namespace, &mut text);
+            text.extend(byte_serialize(namespace.as_bytes()));
         }
         text.push_str("%01");
     }
@@ -245,24 +247,6 @@ fn legacy_poll_headers(changed: &[ListenedConfig], result: &str) -> [(HeaderName
         (PROBE_RESPONSE_HEADER, names.collect()),
         (PROBE_RESPONSE_NEW_HEADER, result.to_owned()),
     ]
-}
-
-/// Encodes like `java.net.URLEncoder`.
-fn java_url_encode(text: &str, encoded: &mut String) {
-    const HEX: &[u8; 16] = b"0123456789ABCDEF";
-    for byte in text.bytes() {
-        match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'.' | b'-' | b'*' | b'_' => {
-                encoded.push(char::from(byte))
-            }
-            b' ' => encoded.push('+'),
-            byte => {
-                encoded.push('%');
-                encoded.push(char::from(HEX[usize::from(byte >> 4)]));
-                encoded.push(char::from(HEX[usize::from(byte & 15)]));
-            }
-        }
-    }
 }
 
 /// Listening clients in the format of the Java server. The misspelled field name is part of the protocol.
@@ -522,8 +506,5 @@ mod tests {
         );
         let new = "a%3Ab%02g%01a%02g%01a%02g%02PUBLIC%01";
         assert_eq!(reply.headers().get(PROBE_RESPONSE_NEW_HEADER).unwrap(), new);
-        let mut encoded = String::new();
-        java_url_encode("a.b-c_d* é", &mut encoded);
-        assert_eq!(encoded, "a.b-c_d*+%C3%A9");
     }
 }
