@@ -3,12 +3,11 @@
 use std::net::IpAddr;
 use std::str::FromStr;
 
+use ipnet::IpNet;
+
 /// A range of addresses with a common prefix, such as `10.0.0.0/8` or `fd00::/8`, or a single address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Subnet {
-    address: IpAddr,
-    bits: u8,
-}
+pub struct Subnet(IpNet);
 
 /// The string is not a valid address range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -19,38 +18,31 @@ impl FromStr for Subnet {
     type Err = InvalidSubnet;
 
     fn from_str(text: &str) -> Result<Subnet, InvalidSubnet> {
-        let (address, bits) = match text.split_once('/') {
-            Some((address, bits)) => (address, Some(bits.parse().map_err(|_cause| InvalidSubnet)?)),
-            None => (text, None),
+        let network = match text.parse::<IpAddr>() {
+            Ok(address) => IpNet::from(address),
+            Err(_) => text.parse().map_err(|_cause| InvalidSubnet)?,
         };
-        let address: IpAddr = address.parse().map_err(|_cause| InvalidSubnet)?;
-        let longest = if address.is_ipv4() { 32 } else { 128 };
-        let bits: u8 = bits.unwrap_or(longest);
-        if bits > longest {
-            return Err(InvalidSubnet);
-        }
         // `::ffff:10.0.0.1` is the IPv4-mapped form of `10.0.0.1`, with a 96-bit prefix before the address.
-        Ok(match (address.to_canonical(), bits.checked_sub(96)) {
-            (address @ IpAddr::V4(_), Some(bits)) => Subnet { address, bits },
-            _ => Subnet { address, bits },
-        })
+        let network = match (
+            network.addr().to_canonical(),
+            network.prefix_len().checked_sub(96),
+        ) {
+            (address @ IpAddr::V4(_), Some(bits)) => {
+                IpNet::new(address, bits).map_err(|_cause| InvalidSubnet)?
+            }
+            _ => network,
+        };
+        Ok(Subnet(network))
     }
 }
 
 impl Subnet {
     /// Returns whether the address is in the range.
-    pub fn contains(&self, other: IpAddr) -> bool {
-        let other = if self.address.is_ipv4() {
-            other.to_canonical()
-        } else {
-            other
-        };
-        let same_bits = match (self.address, other) {
-            (IpAddr::V4(own), IpAddr::V4(other)) => (own.to_bits() ^ other.to_bits()).leading_zeros(),
-            (IpAddr::V6(own), IpAddr::V6(other)) => (own.to_bits() ^ other.to_bits()).leading_zeros(),
-            _ => return false,
-        };
-        same_bits >= u32::from(self.bits)
+    pub fn contains(&self, address: IpAddr) -> bool {
+        match self.0 {
+            IpNet::V4(_) => self.0.contains(&address.to_canonical()),
+            IpNet::V6(_) => self.0.contains(&address),
+        }
     }
 }
 
