@@ -291,7 +291,7 @@ async fn host_header_omits_default_port() {
         ("http://a.test:80", "a.test"),
         ("http://a.test:443", "a.test:443"),
         ("http://[fd00::1]", "[fd00::1]"),
-        ("http://[fd00::1%eth0]:81", "[fd00::1]:81"),
+        ("http://[fd00::1]:81", "[fd00::1]:81"),
     ] {
         let proxied = Route {
             proxy: Some(direct_route(at).url),
@@ -405,10 +405,13 @@ fn url_parsing_preserves_host_and_path_prefix() {
     for (text, parsed) in [
         ("localhost:1", "http://localhost:1"),
         ("HTTPS://Nacos_1.test/", "https://Nacos_1.test:443"),
-        ("http://nacos.1/a%20b/配置?c#d", "http://nacos.1:80/a%20b/配置"),
+        (
+            "http://nacos.1/a%20b/配置?c#d",
+            "http://nacos.1:80/a%20b/%E9%85%8D%E7%BD%AE",
+        ),
         ("http://me:secret@[::1]:80/a/b/", "http://[::1]:80/a/b"),
         ("http://me:12/secret@a.test", "http://a.test"),
-        ("me:50%@[fe80::1%eth0]:1/%5D", "http://[fe80::1%eth0]:1/%5D"),
+        ("me:50%@[fe80::1]:1/%5D", "http://[fe80::1]:1/%5D"),
     ] {
         assert_eq!(format!("{:?}", Url::parse(text).expect(text)), parsed);
     }
@@ -445,6 +448,7 @@ fn invalid_url_errors_omit_passwords() {
         "a\nb",
         "http://a\\b",
         "http://[::1",
+        "http://[fe80::1%eth0]",
         "http://me:secret@a b",
     ] {
         let error = Url::parse(wrong).expect_err(wrong).to_string();

@@ -75,40 +75,32 @@ impl Url {
         if has_blanks || !(is_tls || scheme.eq_ignore_ascii_case("http")) {
             return Err(wrong());
         }
-        let (rest, zone) = split_ipv6_zone(rest);
-        // For `http` the parser behaves like browsers: it drops port 80 and rejects hosts such as `nacos.1`. It does
-        // neither for an unknown scheme. Each `%` is escaped, so that decoding yields the parts as written.
-        let url = url::Url::parse(&format!("server://{}", rest.replace('%', "%25"))).map_err(|_| wrong())?;
-        let as_written = |part| percent_decode_str(part).decode_utf8_lossy().into_owned();
+        // For `http` the parser drops port 80, which must not turn into `http_port`. An unknown scheme has no default.
+        let url = url::Url::parse(&format!("server://{rest}")).map_err(|_| wrong())?;
         let host = url
             .host_str()
             .filter(|host| !host.is_empty() && !host.contains('%'));
         let has_login = !url.username().is_empty() || url.password().is_some();
         Ok(Url {
             is_tls,
-            host: host.ok_or_else(wrong)?.trim_matches(['[', ']']).to_owned() + zone,
+            host: host.ok_or_else(wrong)?.trim_matches(['[', ']']).to_owned(),
             port: url.port().unwrap_or(if is_tls { 443 } else { http_port }),
-            prefix: as_written(url.path().trim_end_matches('/')),
+            prefix: url.path().trim_end_matches('/').to_owned(),
             credentials: has_login.then(|| {
                 let parts = [url.username(), url.password().unwrap_or_default()];
-                let written = parts.map(as_written).join(":");
+                let written = parts.join(":");
                 UrlCredentials(percent_decode_str(&written).collect())
             }),
         })
     }
 
     /// The value of the `Host` header. As in browsers, the default port is omitted, because some servers derive their
-    /// own name from the header. The zone of an address is meaningless to another machine (RFC 6874, section 4).
+    /// own name from the header.
     pub(crate) fn host_header(&self) -> String {
-        let host = self.host.split('%').next().unwrap_or_default();
-        let host = if host.contains(':') {
-            format!("[{host}]")
-        } else {
-            host.to_owned()
-        };
         match (self.is_tls, self.port) {
-            (true, 443) | (false, 80) => host,
-            (_, port) => format!("{host}:{port}"),
+            (true, 443) | (false, 80) if self.host.contains(':') => format!("[{}]", self.host),
+            (true, 443) | (false, 80) => self.host.clone(),
+            _ => self.authority(),
         }
     }
 
@@ -119,19 +111,5 @@ impl Url {
         } else {
             format!("{}:{}", self.host, self.port)
         }
-    }
-}
-
-/// Splits the IPv6 zone ID off an address such as `[fe80::1%eth0]:8848`. The parser does not support zones.
-fn split_ipv6_zone(text: &str) -> (String, &str) {
-    let server = text.split(['/', '?', '#']).next().unwrap_or_default();
-    let host = server.rfind('@').map_or(0, |at| at + 1);
-    match (server[host..].find('%'), server[host..].find(']')) {
-        (Some(start), Some(end)) if start < end => {
-            let start = host + start;
-            let end = host + end;
-            ([&text[..start], &text[end..]].concat(), &text[start..end])
-        }
-        _ => (text.to_owned(), ""),
     }
 }
