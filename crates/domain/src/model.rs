@@ -24,6 +24,7 @@ mod secret_pins;
 mod service_key;
 mod subnet;
 mod suggestion;
+pub mod text;
 mod time;
 mod url_credentials;
 pub mod validate;

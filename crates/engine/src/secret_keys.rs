@@ -6,11 +6,13 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use encoding_rs::UTF_8;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
 use crate::tls::Reloadable;
+use domain::model::text::{InvalidText, reject_binary};
 use domain::secret::{AUTH_TAG_BYTES, EncryptedValue, KeyFingerprint, SecretId};
 
 /// Size of an encryption key, in bytes.
@@ -31,6 +33,9 @@ pub enum KeyFileError {
     /// The file is too large to be a key file.
     #[error("the file is larger than {FILE_BYTES_MAX} bytes")]
     TooLarge,
+    /// The file is not text.
+    #[error("{0}")]
+    Encoding(#[from] InvalidText),
     /// This line, starting at 1, is not a key.
     #[error("line {0} is not a key of {KEY_BYTES} bytes in base64; create one with `rnacos secret new-key`")]
     InvalidLine(usize),
@@ -86,13 +91,16 @@ impl KeyRing {
     ///
     /// # Errors
     /// The file is invalid.
-    pub fn parse(text: &[u8]) -> Result<KeyRing, KeyFileError> {
-        if text.len() > FILE_BYTES_MAX {
+    pub fn parse(file: &[u8]) -> Result<KeyRing, KeyFileError> {
+        if file.len() > FILE_BYTES_MAX {
             return Err(KeyFileError::TooLarge);
         }
-        let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text);
-        let lines = (1..).zip(text.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii));
-        let lines = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with(b"#"));
+        // Invalid bytes are harmless in a comment, and make any other line invalid.
+        let text = Zeroizing::new(UTF_8.decode(file).0.into_owned());
+        reject_binary(&text)?;
+
+        let lines = (1..).zip(text.lines().map(str::trim_ascii));
+        let lines = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#'));
         let keys = lines.map(|(number, line)| parse_key(line).ok_or(KeyFileError::InvalidLine(number)));
         let keys = keys.collect::<Result<Vec<_>, _>>()?;
         (!keys.is_empty())
@@ -155,7 +163,7 @@ impl KeyRing {
     }
 }
 
-fn parse_key(line: &[u8]) -> Option<(KeyFingerprint, LessSafeKey)> {
+fn parse_key(line: &str) -> Option<(KeyFingerprint, LessSafeKey)> {
     let bytes = Zeroizing::new(STANDARD.decode(line).ok()?);
     let key = LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &bytes).ok()?);
     Some((KeyFingerprint(*Sha256::digest(&*bytes).first_chunk()?), key))
@@ -194,6 +202,26 @@ mod tests {
             both.encrypt(value.key, &id, b"hunter2").unwrap().ciphertext,
             value.ciphertext
         );
+    }
+
+    #[test]
+    fn utf16_needs_byte_order_mark_and_comments_may_have_any_encoding() {
+        let key = generate_key();
+        let fingerprints = |file: &[u8]| KeyRing::parse(file).map(|ring| ring.fingerprints());
+        let expected = fingerprints(key.as_bytes()).unwrap();
+        let utf16 = Vec::from_iter(
+            format!("\u{feff}{key}\r\n")
+                .encode_utf16()
+                .flat_map(u16::to_le_bytes),
+        );
+        let gbk_comment = [b"# \xd6\xd0\n", key.as_bytes()].concat();
+
+        assert_eq!(fingerprints(&utf16).unwrap(), expected);
+        assert_eq!(fingerprints(&gbk_comment).unwrap(), expected);
+        assert!(matches!(
+            fingerprints(&utf16[2..]),
+            Err(KeyFileError::Encoding(_))
+        ));
     }
 
     #[test]

@@ -6,6 +6,7 @@ use std::path::Path;
 use domain::ai::mcp::relocate_config_content;
 use domain::archive::{Archive, ArchiveError, ConfigDescriptor, infer_config_type_name};
 use domain::model::NamespaceId;
+use domain::model::text::reject_binary;
 
 use crate::item::{Config, Item, ItemName, SkippedItem, SourceEvent};
 use crate::notice::Topic;
@@ -41,11 +42,8 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCall
         let name = |about: &ConfigDescriptor| ItemName::new(namespace, &about.group, &about.data_id);
         let read = archive.read_config(position, CONTENT_BYTES_MAX);
         let read = read.and_then(|(about, content)| {
-            if is_utf16(&content) {
-                Err("the content is UTF-16; save it as UTF-8".to_owned())
-            } else {
-                Ok((about, content))
-            }
+            reject_binary(&content).map_err(|error| error.to_string())?;
+            Ok((about, content))
         });
         if let Ok((about, _)) = &read
             && is_cipher_data_id(&about.data_id)
@@ -102,11 +100,6 @@ fn report_metadata_mismatches(unlisted: &[String], missing: &[String], each: Ite
         )
     };
     missing.iter().try_for_each(|name| each(lost(name)))
-}
-
-/// Whether a string that is valid UTF-8 is actually UTF-16 without a byte order mark, in which every second byte is 0.
-pub fn is_utf16(text: &str) -> bool {
-    text.bytes().filter(|byte| *byte == 0).count() > text.len() / 4
 }
 
 /// Returns the config attributes stored in the archive. A config type that can be inferred from the Data ID is cleared,

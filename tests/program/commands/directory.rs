@@ -161,15 +161,7 @@ fn common_encodings_and_line_endings_are_accepted() {
     for (name, bytes) in texts {
         write_file(dir, &format!("tree/g/{name}"), bytes);
     }
-    let reported = run(dir, &["config", "push", "tree", "--yes"]);
-    assert!(
-        reported.contains("mark.yaml: the file is read without its byte order mark"),
-        "{reported}"
-    );
-    assert!(
-        reported.contains("utf16.yaml: the file is read as UTF-8"),
-        "{reported}"
-    );
+    run(dir, &["config", "push", "tree", "--yes"]);
     let get = |name: &str| run(dir, &["config", "get", name, "-g", "g"]);
     assert_eq!(
         (&*get("crlf.yaml"), &*get("end.yaml")),

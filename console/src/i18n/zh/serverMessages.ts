@@ -441,7 +441,7 @@ export const server: Record<string, string> = {
   'No configuration selected': '没有选择配置',
   'invalid zip file: {}': '该文件不是可读取的 zip 文件：{1}',
   'a config in the manifest has a field that is not a string': '有配置的某个字段不是文本',
-  'the file is not valid UTF-8': '该文件不是 UTF-8 编码',
+  'invalid {} in line {}; save the file as UTF-8': '第 {2} 行不是有效的 {1}，请将文件另存为 UTF-8',
   '{} is listed twice, with different fields': '{1} 被列出两次，且字段不同',
   'YAML aliases are not supported': '不支持别名',
   'the archive entry exceeds {} bytes': '条目超过 {1} 字节',
@@ -545,7 +545,8 @@ export const server: Record<string, string> = {
   'line {}: {}': '第 {1} 行：{2}',
   'the file is not valid UTF-16; save it as UTF-8': '文件不是有效的 UTF-16，请另存为 UTF-8',
   'the file is compressed; extract the dump first': '文件已压缩，请先解压',
-  'unknown encoding; save the file as UTF-8': '无法识别编码，请将文件另存为 UTF-8',
+  'the file is binary, or UTF-16 without a byte order mark; save it as UTF-8':
+    '该文件是二进制文件，或不带字节顺序标记（BOM）的 UTF-16，请另存为 UTF-8',
   'invalid DELIMITER': 'DELIMITER 无效',
   'the file ends inside this statement; it is incomplete, or lacks the final `;`':
     '文件在这条语句中间结束：文件不完整，或缺少结尾的 `;`',

@@ -19,9 +19,9 @@ use crate::confirm::{ConfirmationSource, confirm};
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Exit, Failure, Output};
 use client::{Attributes, ListedConfig, ReleaseOptions};
+use domain::model::text::decode_text;
 use domain::model::{self, Md5};
 use engine::terminal::print_error;
-use migration::directory::decode;
 
 pub(super) async fn push(
     context: Context,
@@ -43,7 +43,7 @@ pub(super) async fn push(
     check_layout(dir, &listing)?;
     let mut desired_configs = Vec::new();
     let mut read_errors = Vec::new();
-    let mut notes: Vec<_> = listing
+    let notes: Vec<_> = listing
         .misplaced
         .iter()
         .map(|problem| format!("! {problem}\n"))
@@ -59,12 +59,6 @@ pub(super) async fn push(
                 continue;
             }
         };
-        if !file.conversion.is_empty() {
-            notes.push(format!(
-                "! {group}/{data_id}: the file is read {}\n",
-                file.conversion
-            ));
-        }
         let descriptor = metadata.get(&format!("{group}/{data_id}")).cloned();
         let attributes = descriptor
             .as_ref()
@@ -360,7 +354,7 @@ async fn pull_config(
 
 /// Whether a file has this content, regardless of its encoding.
 fn file_has_content(file: Option<&[u8]>, content: &str) -> bool {
-    file.is_some_and(|file| file == content.as_bytes() || decode(file).is_ok_and(|file| file.text == content))
+    file.is_some_and(|file| file == content.as_bytes() || decode_text(file).is_ok_and(|text| text == content))
 }
 
 /// Returns the files of configs that no longer exist, after the user confirms their deletion.

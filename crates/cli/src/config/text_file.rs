@@ -4,11 +4,20 @@ use std::io::Read as _;
 use std::path::Path;
 
 use crate::Failure;
+use domain::model::Md5;
+use domain::model::text::decode_text;
 use engine::settings::CONTENT_BYTES_MAX;
-use migration::directory::{TextFile, decode};
 
 /// Maximum file size, equal to the largest config that a server accepts.
 const FILE_BYTES_MAX: u64 = CONTENT_BYTES_MAX;
+
+/// File content in the form in which it will be published.
+pub(crate) struct TextFile {
+    /// The decoded content.
+    pub(crate) text: String,
+    /// MD5 of the file itself.
+    pub(crate) md5: Md5,
+}
 
 /// Reads a text file, or standard input for `-`. Supports UTF-8 with or without a byte order mark, and UTF-16
 /// with a byte order mark.
@@ -30,7 +39,11 @@ pub(crate) fn read_text(path: &Path) -> Result<TextFile, Failure> {
             FILE_BYTES_MAX >> 20
         )));
     }
-    decode(&bytes).map_err(file_error)
+    let text = decode_text(&bytes).map_err(|error| file_error(error.to_string()))?;
+    Ok(TextFile {
+        text: text.into_owned(),
+        md5: Md5::of(&bytes),
+    })
 }
 
 /// Reads the content of a config from a file. Fails for an empty file, which servers reject without giving a reason.

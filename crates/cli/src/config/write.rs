@@ -134,8 +134,6 @@ pub(super) struct NewContent<'a> {
     pub(super) replaces_all_attributes: bool,
     /// The MD5 that the config must currently have, from `--if-md5`.
     pub(super) if_md5: Option<&'a str>,
-    /// Describes the conversion applied to the file's bytes; empty if there was none.
-    pub(super) conversion: &'a str,
 }
 
 pub(super) async fn put_file(mut context: Context, command: &PutCommand) -> CommandResult {
@@ -162,7 +160,6 @@ pub(super) async fn put_file(mut context: Context, command: &PutCommand) -> Comm
         },
         replaces_all_attributes: false,
         if_md5: command.if_md5.as_deref(),
-        conversion: file.conversion,
     };
     let Some(seconds) = command.wait else {
         return put(&mut context, name, &new, options).await;
@@ -308,9 +305,6 @@ pub(super) async fn try_put(
     };
     let released = options.publish(context, name, config).await?;
     let mut message = options.outcome_message(name, ConfigOperation::Publish, &released);
-    if !new.conversion.is_empty() {
-        message.push_str(&format!(" {}", new.conversion));
-    }
     if options.release_options.is_dry_run {
         message.push_str(diff.trim_end());
     }

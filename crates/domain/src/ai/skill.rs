@@ -17,6 +17,7 @@ use zip::{CompressionMethod, ZipArchive, ZipWriter};
 use super::version::Version;
 use super::{JsonObject, string_field};
 use crate::archive::paths;
+use crate::model::text::decode_text;
 
 /// Maximum size of a zip file, in bytes.
 pub const ZIP_BYTES_MAX: usize = 10 << 20;
@@ -278,9 +279,8 @@ fn declared_version(fields: &front_matter::Fields, files: &Files) -> Result<Opti
         )
     });
     let beside = || {
-        let json = &files.get(META_FILE_NAME)?.content[..];
-        let meta: JsonObject =
-            serde_json::from_slice(json.strip_prefix("\u{feff}".as_bytes()).unwrap_or(json)).ok()?;
+        let json = decode_text(&files.get(META_FILE_NAME)?.content).ok()?;
+        let meta: JsonObject = serde_json::from_str(&json).ok()?;
         Some((
             META_FILE_NAME.to_owned(),
             string_field(&meta, "version")?.to_owned(),

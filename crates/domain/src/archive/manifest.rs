@@ -3,16 +3,15 @@
 //!
 //! Nacos and r-nacos ignore unknown fields in `.metadata.yml`. rnacos writes all attributes there.
 
-use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::Display;
 
 use base64::Engine as _;
-use encoding_rs::UTF_8;
 use saphyr_parser::{Event, Parser, ScalarStyle};
 
 use super::yaml_1_1::{self, ReplacedCharacters};
 use super::{ConfigDescriptor, paths};
+use crate::model::text::decode_text;
 use crate::model::{Attributes, ConfigType, SecretPins};
 
 /// Format of an archive's manifest.
@@ -135,7 +134,7 @@ impl ManifestFormat {
     pub(super) fn read(self, text: &[u8], files: usize) -> Result<Manifest, String> {
         match self {
             ManifestFormat::V1 => {
-                let text = decode_manifest_text(text).map_err(|reason| self.error_message(reason))?;
+                let text = decode_text(text).map_err(|reason| self.error_message(reason))?;
                 let lines = text.lines().filter(|line| !line.trim().is_empty());
                 let pair = |line: &str| {
                     let (key, name) = line.split_once(".app=")?;
@@ -172,8 +171,8 @@ pub const MANIFEST_FILE_NAME: &str = ".metadata.yml";
 /// # Errors
 /// The reason why the manifest is invalid.
 pub fn read_manifest(text: &[u8]) -> Result<BTreeMap<String, ConfigDescriptor>, String> {
-    let read = decode_manifest_text(text)
-        .map_err(str::to_owned)
+    let read = decode_text(text)
+        .map_err(|reason| reason.to_string())
         .and_then(|text| parse_rows_any_yaml_version(&text));
     read.map_err(|reason| ManifestFormat::V2.error_message(reason))
 }
@@ -185,16 +184,6 @@ pub fn write_manifest(configs: &BTreeMap<String, ConfigDescriptor>) -> String {
         ManifestFormat::V2.append_config(about, path, &mut text);
     }
     ManifestFormat::V2.finish(text)
-}
-
-/// Decodes a manifest. Windows editors write a byte order mark, and some use UTF-16.
-fn decode_manifest_text(text: &[u8]) -> Result<Cow<'_, str>, &'static str> {
-    let (text, _, is_broken) = UTF_8.decode(text);
-    if is_broken {
-        Err("the file is not valid UTF-8")
-    } else {
-        Ok(text)
-    }
 }
 
 /// The property key that identifies a config in a V1 manifest. Only the last dot of the Data ID is replaced by `~`.

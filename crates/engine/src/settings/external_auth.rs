@@ -11,6 +11,7 @@ pub use self::ldap::{Ldap, LdapLogin, LdapUrl};
 pub use self::oidc::{CALLBACK_PATHS, Oidc, Provider};
 use super::{Secret, Sources, read_file, value_parsers};
 use domain::access::{ADMINISTRATOR_ROLE, MAPPED_ROLES_MAX, NAME_BYTES_MAX};
+use domain::model::text::decode_text;
 
 const PASSWORD_LOGIN_SETTING: &str = "RNACOS_PASSWORD_LOGIN";
 
@@ -191,7 +192,7 @@ impl StoredSecret {
         let wrong =
             |reason: &dyn std::fmt::Display| io::Error::other(format!("{}: {reason}", path.display()));
         let bytes = read_file(path).map_err(|error| wrong(&error))?;
-        let text = String::from_utf8(bytes).map_err(|_| wrong(&"the secret file is not valid UTF-8"))?;
+        let text = decode_text(&bytes).map_err(|error| wrong(&error))?;
         let text = text.trim_end_matches(['\r', '\n']);
         if text.is_empty() {
             return Err(wrong(&"the secret file is empty"));

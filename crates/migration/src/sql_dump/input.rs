@@ -3,9 +3,10 @@
 
 use std::io::Read;
 
-use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE};
+use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8};
 
 use super::{Fault, Parsed};
+use domain::model::text::InvalidText;
 
 const CHUNK_BYTES: u64 = 64 << 10;
 /// Number of bytes that [`Input::peek`] returns at least, except at the end.
@@ -54,7 +55,8 @@ impl Input<'_> {
         self.has_ended =
             ((&mut *self.reader).take(CHUNK_BYTES).read_to_end(&mut chunk)? as u64) < CHUNK_BYTES;
         if self.offset == 0 {
-            let (encoding, mark_bytes) = detect_encoding(&chunk)?;
+            check_is_text(&chunk)?;
+            let (encoding, mark_bytes) = Encoding::for_bom(&chunk).unwrap_or((UTF_8, 0));
             self.decoder = (encoding != UTF_8).then(|| encoding.new_decoder_without_bom_handling());
             chunk.drain(..mark_bytes);
         }
@@ -72,14 +74,13 @@ impl Input<'_> {
     }
 }
 
-fn detect_encoding(head: &[u8]) -> Parsed<(&'static Encoding, usize)> {
+/// Rejects a file whose first bytes show that it is not SQL, so that the error names the cause.
+fn check_is_text(head: &[u8]) -> Parsed<()> {
     match head {
         [0x1f, 0x8b, ..] | [b'P', b'K', 3, 4, ..] => {
             Err(Fault::file("the file is compressed; extract the dump first"))
         }
-        [0, 0, ..] | [_, _, 0, 0, ..] => Err(Fault::file("unknown encoding; save the file as UTF-8")),
-        [_, 0, ..] => Ok((UTF_16LE, 0)),
-        [0, ..] => Ok((UTF_16BE, 0)),
-        _ => Ok(Encoding::for_bom(head).unwrap_or((UTF_8, 0))),
+        [0, ..] | [_, 0, ..] | [_, _, 0, 0, ..] => Err(Fault::file(&InvalidText::Binary.to_string())),
+        _ => Ok(()),
     }
 }

@@ -51,6 +51,18 @@ async fn sample_is_the_same_in_every_encoding() {
 }
 
 #[tokio::test]
+async fn utf16_without_byte_order_mark_or_with_invalid_bytes_is_rejected() {
+    for (file, reason) in [
+        (&b"-\0-\0"[..], "without a byte order mark"),
+        (b"\0-\0-", "without a byte order mark"),
+        (b"\xff\xfe#\0\x00\xd8\n\0", "not valid UTF-16"),
+    ] {
+        let error = contents(file).await.unwrap_err();
+        assert!(error.contains(reason), "{error}");
+    }
+}
+
+#[tokio::test]
 async fn changes_that_are_not_executed_are_rejected_with_their_line() {
     let cases: &[(&[u8], &str)] = &[
         (b"INSERT INTO config_info VALUES (1, 'a', 'b')", "ends inside"),

@@ -6,9 +6,11 @@
 
 use std::collections::BTreeMap;
 
+use encoding_rs::UTF_8;
 use saphyr_parser::{Event, Parser};
 
 use super::InvalidSkill;
+use crate::model::text::{decode_text, first_malformed_line, reject_binary};
 
 /// The fields that the registry reads. A dot denotes a nested field.
 const KNOWN_FIELDS: [&str; 4] = ["name", "description", "version", "metadata.version"];
@@ -26,14 +28,12 @@ pub(super) type Fields = BTreeMap<&'static str, Field>;
 
 /// Reads the fields of a `SKILL.md`.
 pub(super) fn read(main: &[u8]) -> Result<Fields, InvalidSkill> {
-    let main = std::str::from_utf8(main).map_err(|error| {
-        let before = main.iter().take(error.valid_up_to());
-        InvalidSkill::Encoding(before.filter(|byte| **byte == b'\n').count() + 1)
-    })?;
-    if main.starts_with("-\0") || main.starts_with("\0-") {
-        return Err(InvalidSkill::Encoding(1));
+    // Agents receive the file unchanged, so UTF-16 is not converted.
+    let (main, is_malformed) = UTF_8.decode_with_bom_removal(main);
+    reject_binary(&main).map_err(|_cause| InvalidSkill::Encoding(1))?;
+    if is_malformed {
+        return Err(InvalidSkill::Encoding(first_malformed_line(&main)));
     }
-    let main = main.trim_start_matches('\u{feff}');
     let main = main.replace("\r\n", "\n").replace('\r', "\n");
     let (yaml, _) = split_front_matter(&main).ok_or(InvalidSkill::MissingFrontMatter)?;
     let mut fields = Fields::new();
@@ -46,7 +46,7 @@ pub(super) fn read(main: &[u8]) -> Result<Fields, InvalidSkill> {
 /// Splits the file into the front matter and the remainder, which starts at the second `---` line.
 fn split_front_matter(main: &str) -> Option<(&str, &str)> {
     let (first, rest) = main.split_once('\n')?;
-    if first.trim_start_matches('\u{feff}').trim_end() != "---" {
+    if first.trim_end() != "---" {
         return None;
     }
     let mut at = 0;
@@ -62,12 +62,15 @@ fn split_front_matter(main: &str) -> Option<(&str, &str)> {
 /// Whether two `SKILL.md` files differ at most in the `version:` line of the front matter. Nacos and rnacos 0.3 write
 /// that line when they store a skill.
 pub(super) fn differ_only_in_version(one: &[u8], other: &[u8]) -> bool {
-    fn without_version(main: &[u8]) -> Option<(Vec<&str>, &str)> {
-        let (yaml, rest) = split_front_matter(std::str::from_utf8(main).ok()?)?;
+    fn without_version(main: &str) -> Option<(Vec<&str>, &str)> {
+        let (yaml, rest) = split_front_matter(main)?;
         let lines = yaml.lines().filter(|line| !line.starts_with("version:"));
         Some((lines.collect(), rest))
     }
-    without_version(one).is_some_and(|one| Some(one) == without_version(other))
+    let (Ok(one), Ok(other)) = (decode_text(one), decode_text(other)) else {
+        return false;
+    };
+    without_version(&one).is_some_and(|one| Some(one) == without_version(&other))
 }
 
 /// Adds the fields of the mapping that starts at `first_line`. Returns false, and adds nothing, if the text is not a

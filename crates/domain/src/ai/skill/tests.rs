@@ -185,6 +185,7 @@ fn error_names_missing_skill_md_field() {
             "line 3: invalid UTF-8",
         ),
         (b"\xff\xfe-\0-\0-\0", "line 1: invalid UTF-8"),
+        (b"-\0-\0-\0", "line 1: invalid UTF-8"),
         (
             b"---\nname: a\ndescription: b\nversion: 2026.03.01\n---\n",
             "line 4: version",
