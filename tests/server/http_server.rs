@@ -1,10 +1,13 @@
 //! HTTP requests over real sockets: which are accepted, which are rejected with which message, and that rejected ones
 //! change nothing.
 
+use std::io::Cursor;
 use std::sync::Arc;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+use zip::write::SimpleFileOptions;
+use zip::{CompressionMethod, ZipWriter};
 
 use support::http::{MULTIPART_CONTENT_TYPE, encode_multipart, exchange, read_response};
 use support::test_server::TestServer;
@@ -178,6 +181,44 @@ async fn cas_create_if_absent_succeeds_only_once() {
         .get(&format!("{CONFIGS_PATH}?dataId=org.example.Api&group=mapping"))
         .await;
     assert_eq!(read.body, "app-1");
+    server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn large_upload_is_imported_with_fields_around_its_file() {
+    let server = TestServer::start_ready(&[]).await;
+    let content = "0123456789\r\n".repeat(40_000);
+    let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
+    let uncompressed = SimpleFileOptions::default().compression_method(CompressionMethod::Stored);
+    for number in 0..10 {
+        zip.start_file(format!("g/{number}"), uncompressed)
+            .expect("an entry");
+        std::io::Write::write_all(&mut zip, content.as_bytes()).expect("its content");
+    }
+    let zip = zip.finish().expect("a zip file").into_inner();
+    let start = encode_multipart(&[("policy", "OVERWRITE")], Some(&zip));
+    let start = start.strip_suffix(b"--b--\r\n").expect("the closing boundary");
+    let end = encode_multipart(&[("namespaceId", "public")], None);
+    let upload = async |body: Vec<u8>| {
+        let request = server.request("POST", "/nacos/v3/admin/cs/config/import");
+        request.body(MULTIPART_CONTENT_TYPE, body).await
+    };
+
+    let truncated = upload(start.to_vec()).await;
+    assert_eq!(truncated.status, 400, "{truncated:?}");
+    assert!(truncated.body.contains("no closing boundary"), "{truncated:?}");
+
+    server.post(CONFIGS_PATH, "dataId=9&group=g&content=old").await;
+    assert_eq!(upload([start, &end].concat()).await.data()["succCount"], 10);
+    let imported = server.get(&format!("{CONFIGS_PATH}?dataId=9&group=g")).await;
+    assert!(imported.body == content);
+
+    // Only the file may exceed the limit for bodies in memory.
+    let field = "x".repeat(32 << 20);
+    assert_eq!(
+        upload(encode_multipart(&[("policy", &field)], None)).await.status,
+        413
+    );
     server.close().await;
 }
 

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::str::FromStr;
 use std::sync::OnceLock;
 
-use super::multipart::MultipartFields;
+use super::multipart::MultipartForm;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};
 use engine::error::Error;
 use rnacos_service::api_code::truncate_input;
@@ -31,9 +31,12 @@ pub(super) enum FormError {
     /// The `Content-Type` of a multipart form does not name its boundary.
     #[error("Content-Type multipart/form-data has no boundary: let the HTTP client set this header")]
     NoBoundary,
-    /// The last boundary of a multipart form is missing.
-    #[error("the multipart form has no closing boundary at the start of a line")]
+    /// A multipart form ends before its last boundary, or within the headers of a part.
+    #[error("the multipart form has no closing boundary at the start of a line, or a part has no headers")]
     Unfinished,
+    /// The headers of a part are invalid.
+    #[error("invalid multipart form: {}", truncate_input(.0))]
+    Multipart(String),
     /// A part of a multipart form has no name.
     #[error("a part of the multipart form has no name (Content-Disposition: form-data; name=...)")]
     NoName,
@@ -78,7 +81,7 @@ pub(super) struct Params<'a> {
     pairs: Vec<(Cow<'a, str>, Cow<'a, str>)>,
     version: ApiVersion,
     /// Names of the parameters that were sent as files.
-    files: Vec<Cow<'a, str>>,
+    files: Vec<&'a str>,
     /// The requested config or service, if the permission check has parsed its name.
     pub(super) checked_config: OnceLock<ConfigKey>,
     pub(super) checked_service: OnceLock<ServiceKey>,
@@ -120,15 +123,14 @@ impl<'a> Params<'a> {
     ///
     /// # Errors
     /// As [`Params::parse`].
-    pub(super) fn parse_multipart(
-        query: &'a [u8],
-        mut parts: MultipartFields<'a>,
-    ) -> Result<Params<'a>, FormError> {
+    pub(super) fn parse_multipart(query: &'a [u8], form: &'a MultipartForm) -> Result<Params<'a>, FormError> {
         let mut params = Params::parse(query, b"")?;
-        for part in parts.by_ref() {
-            params.add(part)?;
+        for field in &form.fields {
+            params.add(Ok((Cow::from(&field.name), Cow::from(&field.value))))?;
+            if field.is_file {
+                params.files.push(&field.name);
+            }
         }
-        params.files = parts.into_file_fields();
         Ok(params)
     }
 
@@ -255,7 +257,7 @@ impl<'a> Params<'a> {
         names.filter(|name| !is_superseded(name)).find_map(|name| {
             let plain = name.strip_suffix("[]").unwrap_or(name);
             let is_list = plain != name && !REPEATABLE_PARAMS.contains(&plain) && self.get(plain).is_none();
-            let is_file = self.files.iter().any(|file| file == name);
+            let is_file = self.files.contains(&name);
             (is_list || is_file || !seen.insert(name)).then_some(plain)
         })
     }

@@ -1,13 +1,14 @@
 //! A request as handlers receive it: completely read, with all parameters in one list.
 
 use std::net::{IpAddr, SocketAddr};
+use std::sync::OnceLock;
 
 use bytes::Bytes;
 use http::header::{CONTENT_TYPE, HeaderValue};
 use http::{HeaderMap, Method, Uri};
 
-use super::form::{self, Params};
-use super::multipart::MultipartFields;
+use super::form::{self, FormError, Params};
+use super::multipart::MultipartForm;
 use super::server::request_origin::ProxyInfo;
 use super::uploaded_file::Upload;
 use engine::error::{Error, Result};
@@ -25,8 +26,10 @@ pub(super) struct Request {
     pub headers: HeaderMap,
     /// Body of the request.
     pub body: Bytes,
-    /// The uploaded file of a large form, stored on disk. `body` then contains an empty file in its place.
+    /// The uploaded file of a large form, stored on disk. `body` is then empty.
     pub upload: Option<Upload>,
+    /// The multipart form. A large one is parsed while it is received, and any other when it is first needed.
+    pub multipart: OnceLock<Box<std::result::Result<MultipartForm, FormError>>>,
     /// The query of a very long request line, which does not fit into a [`Uri`].
     pub long_query: Option<Bytes>,
     /// Remote address of the connection.
@@ -56,15 +59,13 @@ impl Request {
             Some(query) => query.as_ref(),
             None => self.uri.query().unwrap_or_default().as_bytes(),
         };
-        let params = match self.headers.get(CONTENT_TYPE).map(HeaderValue::as_bytes) {
+        let params = match self.headers.get(CONTENT_TYPE) {
             // A body without a content type is treated as a form.
             None => Params::parse(query, &self.body),
-            Some(kind) if is_content_type(kind, b"application/x-www-form-urlencoded") => {
+            Some(kind) if is_content_type(kind.as_bytes(), b"application/x-www-form-urlencoded") => {
                 Params::parse(query, &self.body)
             }
-            Some(kind) if is_content_type(kind, b"multipart/form-data") => {
-                MultipartFields::new(kind, &self.body).and_then(|parts| Params::parse_multipart(query, parts))
-            }
+            Some(kind) if is_multipart(kind) => Params::parse_multipart(query, self.multipart_form(kind)?),
             Some(_) => Params::parse(query, &[]),
         };
         params.map_err(|broken| Error::Invalid(broken.to_string()))
@@ -75,13 +76,16 @@ impl Request {
     /// # Errors
     /// The form cannot be parsed.
     pub(super) fn file(&self) -> Result<Option<Bytes>> {
-        let kind = self.headers.get(CONTENT_TYPE).map(HeaderValue::as_bytes);
-        let Some(kind) = kind.filter(|kind| is_content_type(kind, b"multipart/form-data")) else {
-            return Ok(None);
-        };
-        let file = MultipartFields::new(kind, &self.body).and_then(MultipartFields::file);
-        let file = file.map_err(|broken| Error::Invalid(broken.to_string()))?;
-        Ok(file.map(|bytes| self.body.slice_ref(bytes)))
+        match self.headers.get(CONTENT_TYPE) {
+            Some(kind) if is_multipart(kind) => Ok(self.multipart_form(kind)?.file.clone()),
+            _ => Ok(None),
+        }
+    }
+
+    fn multipart_form(&self, content_type: &HeaderValue) -> Result<&MultipartForm> {
+        let parse = || Box::new(MultipartForm::parse(content_type, self.body.clone()));
+        let form = self.multipart.get_or_init(parse).as_ref();
+        form.as_ref().map_err(|broken| Error::Invalid(broken.to_string()))
     }
 
     /// The last segment of the path, decoded. Some routes have a parameter there.
@@ -173,6 +177,11 @@ pub(super) fn is_content_type(content_type: &[u8], wanted: &[u8]) -> bool {
     kind.is_some_and(|kind| kind.eq_ignore_ascii_case(wanted))
 }
 
+/// Whether a body with this `Content-Type` is a multipart form.
+pub(super) fn is_multipart(content_type: &HeaderValue) -> bool {
+    is_content_type(content_type.as_bytes(), b"multipart/form-data")
+}
+
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
@@ -194,6 +203,7 @@ pub(super) mod tests {
             headers: map,
             body: Bytes::copy_from_slice(body.as_bytes()),
             upload: None,
+            multipart: OnceLock::new(),
             long_query: None,
             peer: SocketAddr::from(([10, 0, 0, 9], 1234)),
             proxying: ProxyInfo::Unchecked,

@@ -5,10 +5,13 @@ use super::*;
 type Fields = Result<Vec<(String, String)>, FormError>;
 
 fn parse_fields(content_type: &str, body: &[u8]) -> Fields {
-    let parts = MultipartFields::new(content_type.as_bytes(), body)?;
-    parts
-        .map(|part| part.map(|(name, value)| (name.into_owned(), value.into_owned())))
-        .collect()
+    let content_type = content_type.parse().expect("a header value");
+    let form = MultipartForm::parse(&content_type, Bytes::copy_from_slice(body))?;
+    Ok(form
+        .fields
+        .into_iter()
+        .map(|field| (field.name, field.value))
+        .collect())
 }
 
 fn expected_fields(pairs: &[(&str, &str)]) -> Fields {
@@ -36,14 +39,19 @@ fn bodies_of_common_clients_are_parsed() {
         parse_fields("Multipart/Form-Data; boundary=\"5b1\"", power_shell.as_bytes()),
         expected_fields(&[("group", "g"), ("content", "")])
     );
-    let preamble = "This is a multipart message.\r\n--b\r\nContent-Disposition: form-data; name=\"a\\\\\\\"\"\r\n\r\n\
-        1\r\n--bc\r\n--b--and an epilogue\r\n--b\r\n";
+    let preamble = "This is a multipart message.\r\n--b\r\nContent-Disposition: form-data; name=\"a\\\"b\"\r\n\r\n\
+        1\r\n--c\r\n--b--and an epilogue\r\n--b\r\n";
     assert_eq!(
         parse_fields(
             "multipart/form-data; charset=UTF-8; boundary=b",
             preamble.as_bytes()
         ),
-        expected_fields(&[("a\\\"", "1\r\n--bc")])
+        expected_fields(&[("a\"b", "1\r\n--c")])
+    );
+    let java = "--===17===\r\nContent-Disposition: form-data; name=\"a\"\r\n\r\n1\r\n--===17===--\r\n";
+    assert_eq!(
+        parse_fields("multipart/form-data; boundary====17===", java.as_bytes()),
+        expected_fields(&[("a", "1")])
     );
     assert_eq!(
         parse_fields("multipart/form-data; boundary=b", b"--b--\r\n"),
@@ -102,17 +110,70 @@ fn part_may_specify_charset() {
 }
 
 #[test]
+fn file_is_decoded_like_any_text_file() {
+    let parse_file = |content: &[u8]| {
+        // The file name is in GBK.
+        let head = b"--b\r\nContent-Disposition: form-data; name=content; filename=\"\xd6\xd0\"\r\n\r\n";
+        parse_fields(
+            "multipart/form-data; boundary=b",
+            &[head, content, b"\r\n--b--"].concat(),
+        )
+    };
+    for content in [&b"k=v"[..], b"\xef\xbb\xbfk=v", b"\xff\xfek\0=\0v\0"] {
+        assert_eq!(parse_file(content), expected_fields(&[("content", "k=v")]));
+    }
+    assert_eq!(
+        parse_file(b"k\0=\0v\0"),
+        Err(FormError::Charset("content".to_owned()))
+    );
+}
+
+#[tokio::test]
+async fn file_is_extracted_for_any_chunking() {
+    let head = b"--xyz\r\nContent-Disposition: form-data; name=\"policy\"\r\n\r\nSKIP\r\n--xyz\r\n\
+        Content-Disposition: form-data; name=\"file\"; filename=\"a.zip\"\r\n\r\n";
+    let tail = b"\r\n--xyz\r\nContent-Disposition: form-data; name=\"namespaceId\"\r\n\r\ndev\r\n--xyz--\r\n";
+    let content_type = HeaderValue::from_static("multipart/form-data; boundary=xyz");
+    for file in [
+        &b""[..],
+        b"PK\x03\x04 zip",
+        b"\r\n--xy",
+        b"\r\n\r\n--xy",
+        &[b'-'; 200],
+    ] {
+        let body = [head, file, tail].concat();
+        for size in 1..body.len() {
+            let chunks = stream::iter(body.chunks(size)).then(async |chunk| {
+                tokio::task::yield_now().await;
+                Bytes::copy_from_slice(chunk)
+            });
+            let mut reader = FormReader::new(&content_type, chunks).expect("a boundary");
+            let part = reader.read_until_file().await.expect("a form").expect("a file");
+            assert_eq!(
+                part.bytes().await.expect("its content"),
+                file,
+                "in chunks of {size}"
+            );
+
+            let form = reader.finish(None).await.expect("a form");
+            let values = Vec::from_iter(form.fields.iter().map(|field| &field.value));
+            assert_eq!(values, ["SKIP", "dev"], "in chunks of {size}");
+        }
+    }
+}
+
+#[test]
 fn malformed_bodies_are_rejected() {
     let kind = "multipart/form-data; boundary=b";
     let part = "--b\r\nContent-Disposition: form-data; name=a\r\n\r\n1";
     for (content_type, body, broken) in [
         ("multipart/form-data", part, FormError::NoBoundary),
         ("multipart/form-data; boundary=", part, FormError::NoBoundary),
-        ("multipart/form-data; boundary=\"b", part, FormError::NoBoundary),
+        ("multipart/form-data; boundary=\"\"", part, FormError::NoBoundary),
         (kind, "", FormError::Unfinished),
         (kind, "a=1", FormError::Unfinished),
         (kind, part, FormError::Unfinished),
-        (kind, "--b\r\n\r\n1\r\n--b--", FormError::NoName),
+        (kind, "--b\r\n\r\n1\r\n--b--", FormError::Unfinished),
         (
             kind,
             "--b\r\nContent-Disposition: form-data\r\n\r\n1\r\n--b--",
@@ -121,7 +182,7 @@ fn malformed_bodies_are_rejected() {
         (
             kind,
             "--b\r\nContent-Disposition: form-data; name=a\r\n--b--",
-            FormError::NoName,
+            FormError::Unfinished,
         ),
     ] {
         assert_eq!(

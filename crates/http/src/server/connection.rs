@@ -5,8 +5,8 @@ use std::future::{Future, poll_fn};
 use std::net::{IpAddr, SocketAddr};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::pin;
-use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, OnceLock};
 use std::task::Poll;
 use std::time::Duration;
 
@@ -36,7 +36,6 @@ use crate::reply::{self, JSON, Reply, TEXT_PLAIN_UTF8, with_result_code};
 use crate::request::Request;
 use crate::router::{self, RouteMatch};
 use crate::routes::{Call, RequiredData, Route};
-use crate::uploaded_file::Upload;
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::listener::coalesce_wakeups;
@@ -123,7 +122,11 @@ async fn handle_one_request(
         Err(rejection) => rejection.into_reply(found),
         Ok(long_query) => match read_form(services, found, body, &head.headers, &mut read).await {
             Err(rejection) => rejection.into_reply(found),
-            Ok((body, upload)) => {
+            Ok((body, received)) => {
+                let (upload, multipart) = match received {
+                    Some(received) => (Some(received.file), OnceLock::from(received.form)),
+                    None => (None, OnceLock::new()),
+                };
                 let request = Request {
                     local_path_len,
                     proxying: ProxyInfo::from_headers(
@@ -136,6 +139,7 @@ async fn handle_one_request(
                     headers: head.headers,
                     body,
                     upload,
+                    multipart,
                     long_query,
                     peer,
                 };
@@ -240,7 +244,7 @@ async fn read_form(
     body: Incoming,
     headers: &HeaderMap,
     read: &mut BodyReadProgress,
-) -> std::result::Result<(Bytes, Option<Upload>), BodyRejection> {
+) -> std::result::Result<(Bytes, Option<upload::ReceivedUpload>), BodyRejection> {
     let route = if let RouteMatch::Route(_, route, _) = found {
         Some(route)
     } else {
@@ -250,9 +254,9 @@ async fn read_form(
         return Ok((read_body(body, headers, read).await?, None));
     }
     read.content_length = declared_length(headers).map(|length| length as u64);
-    let (rest, upload) = upload::receive_upload(services, body, headers).await?;
-    read.is_complete = true;
-    Ok((rest, Some(upload)))
+    let received = Box::pin(upload::receive_upload(services, body, headers)).await?;
+    read.is_complete = received.form.is_ok();
+    Ok((Bytes::new(), Some(received)))
 }
 
 /// The response to a request whose handler has failed. `permissions` is set if the handler has checked permissions.
