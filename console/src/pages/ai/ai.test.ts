@@ -68,28 +68,54 @@ test('a variable keeps its published settings until it is removed from the templ
   ]);
 });
 
+interface ZipOptions {
+  /** Encodes the paths, which are UTF-8 by default. */
+  encodePath?: (path: string) => Buffer;
+  /** The uncompressed size that each entry declares instead of its real one. */
+  declaredBytes?: number;
+}
+
 /** A zip file without sizes in its local headers, as streaming writers produce. */
-function zipOf(files: Record<string, string | Buffer>): Blob {
+function zipOf(files: Record<string, string | Buffer>, { encodePath, declaredBytes }: ZipOptions = {}): Blob {
   const [bodies, entries]: [Buffer[], Buffer[]] = [[], []];
   for (const [path, content] of Object.entries(files)) {
-    const [name, packed, entry] = [Buffer.from(path), deflateRawSync(content), Buffer.alloc(46)];
-    const fields = {
+    const name = encodePath?.(path) ?? Buffer.from(path);
+    const packed = deflateRawSync(content);
+    const entry = recordOf(46, {
       0: 0x02014b50,
       10: 8,
       16: crc32(content),
       20: packed.length,
+      24: declaredBytes ?? Buffer.byteLength(content),
       28: name.length,
       42: Buffer.concat(bodies).length,
-    };
-    for (const [at, value] of Object.entries(fields)) entry.writeUInt32LE(value, Number(at));
+    });
     entries.push(entry, name);
-    bodies.push(Buffer.alloc(30), packed);
+    bodies.push(recordOf(30, { 0: 0x04034b50, 8: 8, 26: name.length }), name, packed);
   }
-  const end = Buffer.alloc(22);
-  end.writeUInt32LE(0x06054b50, 0);
-  end.writeUInt32LE(Buffer.concat(bodies).length, 16);
+  const count = Object.keys(files).length;
+  const end = recordOf(22, {
+    0: 0x06054b50,
+    8: count,
+    10: count,
+    12: Buffer.concat(entries).length,
+    16: Buffer.concat(bodies).length,
+  });
   return new Blob([new Uint8Array(Buffer.concat([...bodies, ...entries, end]))]);
 }
+
+/** A record of a zip file, with numbers at these offsets. */
+function recordOf(length: number, fields: Record<number, number>): Buffer {
+  const record = Buffer.alloc(length);
+  for (const [at, value] of Object.entries(fields)) record.writeUInt32LE(value, Number(at));
+  return record;
+}
+
+test('paths written by Windows may use GBK and backslashes', async () => {
+  const encodePath = () => Buffer.from('a\\\xd6\xd0\xce\xc4.md', 'latin1');
+  const files = await unzip(zipOf({ 'a/中文.md': 'text' }, { encodePath }));
+  expect([...files].map(([path, file]) => [path, file.text])).toEqual([['a/中文.md', 'text']]);
+});
 
 test('two skills differ in their files, not in their folder or their version', async () => {
   const texts = async (zip: Blob) =>
@@ -115,5 +141,8 @@ test('an invalid skill is rejected with a reason', async () => {
     'not a valid zip file',
   );
   await expect(unzip(zipOf({ large: Buffer.alloc(51 << 20) }))).rejects.toThrow('50 MiB');
+  await expect(unzip(zipOf({ large: Buffer.alloc(51 << 20) }, { declaredBytes: 1 }))).rejects.toThrow(
+    'not a valid zip file',
+  );
   await expect(unzip(zipOf({ 'README.md': 'x' })).then(skillIn)).rejects.toThrow('does not contain SKILL.md');
 });

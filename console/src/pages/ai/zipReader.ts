@@ -1,5 +1,6 @@
 // Reads zip files, such as those of skills, to show and compare what they hold. The server checks an upload again.
 
+import type { FileEntry } from '@zip.js/zip.js';
 import i18next from 'i18next';
 
 export interface SkillFile {
@@ -21,15 +22,6 @@ const PACKED_MAX = 10 << 20;
 const UNPACKED_MAX = 50 << 20;
 const FILES_MAX = 500;
 
-/** Signatures of the end of a zip file, and of an entry in its directory. */
-const END = 0x06054b50;
-const ENTRY = 0x02014b50;
-/** Methods of compression. */
-const STORED = 0;
-const DEFLATED = 8;
-/** A size that is in the extra field of Zip64. */
-const IN_ZIP64 = 0xffffffff;
-
 const tooLarge = (): Error =>
   new Error(i18next.t('A skill is limited to 500 files, 10 MiB compressed and 50 MiB uncompressed.'));
 const unreadable = (): Error => new Error(i18next.t('This file is not a valid zip file.'));
@@ -44,58 +36,25 @@ function pathOf(raw: Uint8Array): string {
   return (path.includes('/') ? path : path.replaceAll('\\', '/')).replace(/^\.\/(?=.)/, '');
 }
 
-interface Packed {
-  path: string;
-  method: number;
-  crc: number;
-  from: number;
-  to: number;
+/** The files of an archive by their paths, without folders and the metadata of macOS. */
+async function entriesIn(zip: Blob): Promise<Map<string, FileEntry>> {
+  const { BlobReader, ZipReader } = await import('./zipLibrary');
+  // Nothing is written to a disk, and the server decides which paths are valid.
+  const reader = new ZipReader(new BlobReader(zip), { useWebWorkers: false, strictness: 'tolerant' });
+  const entries = await reader.getEntries().catch(() => Promise.reject(unreadable()));
+
+  const files = new Map<string, FileEntry>();
+  for (const entry of entries) {
+    const path = pathOf(entry.rawFilename);
+    if (!entry.directory && !path.endsWith('/') && !isOfMacos(path)) files.set(path, entry);
+  }
+  return files;
 }
 
-/** The entries that the directory at the end of the file lists. */
-function directory(view: DataView): Packed[] {
-  const [short, long] = [(at: number) => view.getUint16(at, true), (at: number) => view.getUint32(at, true)];
-  const all: Packed[] = [];
-  try {
-    let end = view.byteLength - 22;
-    while (long(end) !== END) end -= 1;
-    for (let at = long(end + 16); long(at) === ENTRY; at += 46 + short(at + 28) + short(at + 30) + short(at + 32)) {
-      const path = pathOf(new Uint8Array(view.buffer, at + 46, short(at + 28)));
-      let extra = at + 46 + short(at + 28);
-      const [, size = 0, header = 0] = [24, 20, 42]
-        .map(field => long(at + field))
-        .map((value, place, values) => {
-          if (value !== IN_ZIP64) return value;
-          while (short(extra) !== 1) extra += 4 + short(extra + 2);
-          return long(extra + 4 + 8 * values.slice(0, place).filter(one => one === IN_ZIP64).length);
-        });
-      const from = header + 30 + short(header + 26) + short(header + 28);
-      all.push({ path, method: short(at + 10), crc: long(at + 16), from, to: from + size });
-    }
-  } catch {
-    // An offset leads out of the file.
-    throw unreadable();
-  }
-  return all;
-}
-
-/** Unpacks at most `room` bytes, whatever the file declares. */
-async function unpack(packed: Blob, method: number, room: number): Promise<ArrayBuffer> {
-  if (method === STORED && packed.size > room) throw tooLarge();
-  if (method === STORED) return packed.arrayBuffer();
-  if (method !== DEFLATED) throw unreadable();
-  const reader = packed.stream().pipeThrough(new DecompressionStream('deflate-raw')).getReader();
-  const parts: BlobPart[] = [];
-  for (;;) {
-    const { done, value } = await reader.read().catch(() => Promise.reject(unreadable()));
-    if (done) return new Blob(parts).arrayBuffer();
-    room -= value.length;
-    if (room < 0) {
-      await reader.cancel();
-      throw tooLarge();
-    }
-    parts.push(value);
-  }
+/** The library stops at the declared size, so a limit on that size also limits the memory. */
+async function unpack(entry: FileEntry): Promise<ArrayBuffer> {
+  if (entry.uncompressedSize > UNPACKED_MAX) throw tooLarge();
+  return entry.arrayBuffer().catch(() => Promise.reject(unreadable()));
 }
 
 function textIn(content: ArrayBuffer): string | null {
@@ -109,24 +68,20 @@ function textIn(content: ArrayBuffer): string | null {
 
 /** For each path, a function that unpacks this file alone. */
 export async function readersIn(zip: Blob): Promise<Map<string, () => Promise<ArrayBuffer>>> {
-  const entries = directory(new DataView(await zip.arrayBuffer())).filter(({ path }) => !isOfMacos(path));
-  return new Map(
-    entries.map(({ path, method, from, to }) => [path, () => unpack(zip.slice(from, to), method, UNPACKED_MAX)]),
-  );
+  const entries = await entriesIn(zip);
+  return new Map([...entries].map(([path, entry]) => [path, () => unpack(entry)]));
 }
 
 export async function unzip(zip: Blob): Promise<Files> {
   if (zip.size > PACKED_MAX) throw tooLarge();
-  const entries = directory(new DataView(await zip.arrayBuffer())).filter(
-    ({ path }) => !path.endsWith('/') && !isOfMacos(path),
-  );
-  if (entries.length > FILES_MAX) throw tooLarge();
+  const entries = await entriesIn(zip);
+  const unpackedBytes = [...entries.values()].reduce((sum, entry) => sum + entry.uncompressedSize, 0);
+  if (entries.size > FILES_MAX || unpackedBytes > UNPACKED_MAX) throw tooLarge();
+
   const files: Files = new Map();
-  let room = UNPACKED_MAX;
-  for (const { path, method, crc, from, to } of entries) {
-    const content = await unpack(zip.slice(from, to), method, room);
-    room -= content.byteLength;
-    files.set(path, { text: textIn(content), bytes: content.byteLength, crc });
+  for (const [path, entry] of entries) {
+    const content = await unpack(entry);
+    files.set(path, { text: textIn(content), bytes: content.byteLength, crc: entry.crc32 ?? 0 });
   }
   return files;
 }
