@@ -262,13 +262,7 @@ fn push_publishes_only_changed_configs() {
 fn cli_promotes_release_and_takes_host_offline() {
     let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();
-    // Auditing starts once the new cluster has raised its feature level.
-    for number in 0.. {
-        publish(&node, number);
-        if run(dir, &["changes", "--of", "c0"]).contains("config.publish") {
-            break;
-        }
-    }
+    publish(&node, 0);
     fs::write(dir.join("a"), "a: 1").expect("a file");
     run(dir, &["namespace", "add", "test"]);
     run(dir, &["config", "put", "a.yaml", "a", "-n", "test"]);

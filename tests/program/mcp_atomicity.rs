@@ -71,7 +71,6 @@ fn mcp_releases_are_atomic_across_kills() {
             let tools = whole["data"]["toolSpec"]["tools"].as_array().map(Vec::len);
             assert_eq!(tools, Some(TOOL_COUNT), "{name}");
         }
-        // The first release succeeds once the new cluster has raised its feature level.
         wait_until_blocking("a release succeeds", || {
             release_mcp_server(&node, &format!("s-{round}"))
         });

@@ -13,7 +13,6 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use support::process::{Node, RELEASED_FIXTURES_DIR, run_and_capture_output, unpack_release_fixture};
-use support::wait::wait_until_blocking;
 
 /// The released commits, oldest first.
 pub(crate) const RELEASE_COMMITS: [&str; 8] = [
@@ -115,10 +114,6 @@ fn released_routes_keep_their_status() {
     let surface = released_api_surface();
     let dir = TempDir::new().expect("a directory");
     let node = Node::start_fresh(dir.path());
-    // The user routes return 503 until a new cluster has reached the feature level that supports users.
-    wait_until_blocking("there can be users", || {
-        node.send_request("GET", "/nacos/v1/auth/users").status != 503
-    });
     let mut different = Vec::new();
     for route in surface["routes"].as_array().expect("a list") {
         let text = |place: usize| route[place].as_str().expect("a word");

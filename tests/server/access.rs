@@ -168,7 +168,7 @@ async fn applications_and_logins_work_without_administrator() {
     );
     // Managing users always requires a login. Otherwise any client could make itself the administrator.
     let users = "/nacos/v1/auth/users?search=blur&pageNo=1&pageSize=9";
-    // The response is 503 until the new cluster has reached the feature level for users.
+    // The response is 503 until the node has started.
     wait_until("there can be users", async || {
         server.get(users).await.status != 503
     })

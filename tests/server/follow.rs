@@ -26,7 +26,6 @@ async fn sync_status(server: &TestServer) -> Value {
 
 async fn start_sync(server: &TestServer, nacos: &MockNacos) {
     let form = format!("url={}", nacos.url);
-    // The feature level is raised shortly after startup.
     wait_until("it follows", async || {
         server.post(SYNC_PATH, &form).await.status == 200
     })

@@ -56,7 +56,6 @@ async fn lock_holder_has_priority_and_waiter_is_notified() {
     let (mut one, mut other) = (node.client().await, node.client().await);
     let (a, b) = (Some("uuid:1"), Some("uuid:2"));
     let reentrant = |what, owner, wait| lock_request(what, "REENTRANT", owner, (-1, wait));
-    // A new cluster reaches the feature level for locks shortly after its start.
     wait_until("there can be locks", async || {
         one.send_request(&reentrant("RELEASE", a, 0)).await.body["resultCode"] == 200
     })

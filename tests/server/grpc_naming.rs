@@ -550,7 +550,6 @@ async fn instance_id_of_application_reaches_consumers() {
     };
     client.send_request(&request).await;
     for service in ["ephemeral", "persistent"] {
-        // A new cluster takes a moment to reach its feature level.
         wait_until("the ID is listed", async || {
             client.send_request(&persistent).await;
             client.send_request(&query_request(service)).await.body["serviceInfo"]["hosts"][0]["instanceId"]

@@ -357,11 +357,7 @@ async fn temporarily_offline_host_comes_back_online_automatically() {
         ("seconds", "3"),
     ];
     let put = server.put("/nacos/v3/console/rnacos/instances").query(&fields);
-    // A new node is briefly at the first feature level, and rejects this change until the level is raised.
-    let response = wait_until("the feature level", async || {
-        Some(put.clone().await).filter(|response| response.status != 503)
-    })
-    .await;
+    let response = put.await;
     assert_eq!(response.status, 200, "{}", response.body);
     let found = get_when_ready(&server, machine).await;
     let found = found.as_array().expect("instances");

@@ -92,7 +92,7 @@ pub struct Schedule {
     pub time: ScheduledTime,
     /// The user who scheduled the proposal, and who must have permission to publish it at that time.
     pub user: String,
-    /// Account ID of the scheduling user. Requires feature level 4.
+    /// Account ID of the scheduling user.
     #[serde(default, skip_serializing_if = "is_default")]
     pub account: Option<u64>,
 }
@@ -134,7 +134,7 @@ pub struct Proposal {
     pub ended_ms: i64,
     /// Why the scheduled publish failed, or why the server cancelled the schedule or closed the proposal.
     pub error: String,
-    /// The account ID of each user who has edited the proposal. This and the following fields require feature level 4.
+    /// The account ID of each user who has edited the proposal. This and the following fields are empty in proposals of 0.3.
     #[serde(skip_serializing_if = "is_default")]
     pub accounts: BTreeMap<String, u64>,
     /// When this revision was created, as Unix time in milliseconds.
@@ -144,7 +144,7 @@ pub struct Proposal {
     #[serde(skip_serializing_if = "is_default")]
     pub kept_bytes: u64,
     /// Set if the proposal rotates a secret. It then has no content, and changes the configs that use the secret when
-    /// it is published. Requires feature level 6.
+    /// it is published.
     #[serde(skip_serializing_if = "is_default")]
     pub rotation: Option<crate::config::Rotation>,
 }
@@ -171,7 +171,7 @@ pub enum Edit {
         rules: Option<ProposedRules>,
         /// The scheduled publishing time, if any.
         time: Option<ScheduledTime>,
-        /// The MCP server or agent whose configs the proposal changes. Requires feature level 4.
+        /// The MCP server or agent whose configs the proposal changes.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         subject: Option<String>,
     },
@@ -245,7 +245,7 @@ pub enum Edit {
         /// The error message of the failed publish.
         why: String,
     },
-    /// Cancels the schedule of a proposal, on the condition that it is outdated. Requires feature level 8.
+    /// Cancels the schedule of a proposal, on the condition that it is outdated.
     CancelOutdated {
         /// ID of the scheduled proposal.
         id: u64,
@@ -254,14 +254,14 @@ pub enum Edit {
         /// The explanation for its author.
         why: String,
     },
-    /// Closes a proposal that has stayed outdated. Requires feature level 4.
+    /// Closes a proposal that has stayed outdated.
     Close {
         /// ID of the proposal to close.
         id: u64,
         /// The expected revision of the proposal.
         revision: u64,
     },
-    /// Drops the content of a finished proposal. Requires feature level 4.
+    /// Drops the content of a finished proposal.
     DropTexts {
         /// ID of the finished proposal.
         id: u64,

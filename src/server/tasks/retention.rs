@@ -13,7 +13,7 @@ use crate::server::run_blocking;
 use crate::service::base::failure_log::FailureLog;
 use crate::service::base::wall_clock::WallClock;
 use domain::injected_bugs::{self, ServerBug};
-use domain::state::{Command, Feature, HistoryRetentionBoundary, Outcome, Reader, TRIM_ROWS_MAX};
+use domain::state::{Command, HistoryRetentionBoundary, Outcome, Reader, TRIM_ROWS_MAX};
 use engine::clock;
 use engine::consensus::Handle;
 use engine::settings::{AUDIT_DAYS_DEFAULT, Settings};
@@ -115,12 +115,10 @@ impl RetentionTask {
             return Ok(());
         };
         let reader = Arc::clone(&self.reader);
-        let retained = if reader.has_feature(Feature::OrderedRetention)
-            && !injected_bugs::is_enabled(ServerBug::ClockTrusted)
-        {
-            run_blocking(move || reader.first_unexpired_history_row(expired_ms)).await??
-        } else {
+        let retained = if injected_bugs::is_enabled(ServerBug::ClockTrusted) {
             None
+        } else {
+            run_blocking(move || reader.first_unexpired_history_row(expired_ms)).await??
         };
         let rows = remove_history(&self.handle, before_ms, u64::MAX, retained).await?;
         if rows > 0 {

@@ -10,7 +10,6 @@ use support::accounts::TEST_KEY_FILE;
 use support::grpc_node::Client;
 use support::http::HttpResponse;
 use support::process::{Node, client_command, run_with_input, write_settings};
-use support::wait::wait_until_blocking;
 use tempfile::TempDir;
 
 pub(super) const PASSWORD: &str = "correct-horse-9";
@@ -56,9 +55,7 @@ impl Site {
         let site = Site::start_empty(TempDir::new().unwrap(), settings);
         site.admin("namespace add prod", "");
         site.admin("namespace add test", "");
-        wait_until_blocking("the feature level is raised", || {
-            site.run(&site.admin, "secret set db -n prod", VALUE).is_ok()
-        });
+        site.admin("secret set db -n prod", VALUE);
         site.admin("config put app.yaml - -n prod", STORED);
         site
     }

@@ -81,8 +81,6 @@ export const server: Record<string, string> = {
   '{} has no stable version; publish one first': '{1} 没有正式版本，请先发布正式版本',
   '{} has no gray release; start one with `rnacos config put --percent`': '{1} 没有进行中的灰度发布',
   '{} has no gray release named {}, but only: {}': '{1} 没有名为 {2} 的灰度发布，只有：{3}',
-  '{}: a new base needs feature level 7; stop the gray release, and start it again with the merged content':
-    '{1}：更新基准版本需要功能级别 7，请停止灰度，再用合并后的内容重新开始',
   '{}: the stable version has changed since this gray release was proposed; withdraw the proposal, and start from the current version':
     '{1}：提交此灰度申请后正式版本已被修改，请撤回申请，再基于当前版本重新开始',
   'a gray release by percent is running; end it, or update it with --gray {}':
@@ -306,10 +304,6 @@ export const server: Record<string, string> = {
     '服务器正在启动，其成员可能属于另一个集群；请运行 `rnacos health` 查看',
   'server is STARTING now, it has not caught up with its leader, please try again later!':
     '服务器正在启动，尚未与领导者同步，请稍后再试',
-  'label-based gray releases need feature level {}: every node of the cluster must run this version':
-    '按标签发布灰度版本需要功能级别 {1}：集群的所有节点都须运行此版本',
-  '{} need feature level {}, which is enabled once every node of the cluster runs this version':
-    '此操作需要功能级别 {2}：集群的所有节点都运行此版本后即可使用',
   'no leader is known': '没有已知的领导者',
   'not the leader; the leader is node {}': '领导者是节点 {1}',
   'the uncommitted Raft log entries exceed the size limit': '未提交的数据过多',
@@ -577,7 +571,6 @@ export const server: Record<string, string> = {
     '灰度范围已达 {1}%，只能扩大；如需缩小，请先停止灰度',
   'the percentage must be between 1 and 100': '百分比必须在 1 到 100 之间',
   'the gray release {} does not select clients by percent': '灰度发布 {1} 不是按百分比选择客户端的',
-  'gray releases by percent need feature level 6: upgrade all nodes': '按百分比灰度需要功能级别 6，请升级所有节点',
   'the file is incomplete: it lacks the line `-- Dump completed`. If you shortened it on purpose, append that line':
     '文件不完整：缺少 `-- Dump completed` 一行。如果是有意删减的，请在末尾补上这一行',
   'this statement lacks its `;`': '该语句缺少 `;`',

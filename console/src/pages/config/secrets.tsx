@@ -49,7 +49,7 @@ export function ConvertToSecret({
   const password = passwords[selected];
   const convert = async (form: FormData): Promise<void> => {
     const secret = form.get('name') as string;
-    const plain = listed?.hasEscapes ? losslesslyUnescaped(content, writing.fields.type, password!) : null;
+    const plain = losslesslyUnescaped(content, writing.fields.type, password!);
     const { warnings } = await createSecret(
       { namespaceId, name: secret, value: (plain ?? password!).value, convert: { groupName, dataId } },
       force ?? false,

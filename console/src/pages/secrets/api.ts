@@ -27,7 +27,7 @@ export interface NewValue {
 }
 
 const listSecrets = (namespaceId: string) =>
-  get<{ secrets: Secret[]; hasKey: boolean; hasEscapes?: boolean; warnings: string[] }>(SECRETS, { namespaceId });
+  get<{ secrets: Secret[]; hasKey: boolean; warnings: string[] }>(SECRETS, { namespaceId });
 
 export const useSecrets = (namespaceId: string, enabled = true) =>
   useQuery({ queryKey: ['secrets', namespaceId], queryFn: () => listSecrets(namespaceId), enabled });

@@ -40,8 +40,7 @@ pub struct ExternalUser {
     pub groups_missing: bool,
     /// Time of the latest stored login, as Unix time in milliseconds; 0 before the first login.
     pub login_ms: i64,
-    /// Whether the LDAP server has reported the account as deleted or disabled, and not as enabled since. Requires
-    /// feature level 4.
+    /// Whether the LDAP server has reported the account as deleted or disabled, and not as enabled since.
     pub is_deactivated: bool,
     /// Whether the account is deactivated because of a rejected login, which no lookup has confirmed. Requires feature
     /// level 9.

@@ -153,7 +153,7 @@ pub enum DirectoryEdit {
         /// The SSO or LDAP account to link.
         account: Account,
     },
-    /// Records the status of an external account without changing its roles. Requires feature level 4.
+    /// Records the status of an external account without changing its roles.
     AccountStatus {
         /// The SSO or LDAP account whose status is recorded.
         account: Account,

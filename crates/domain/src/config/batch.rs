@@ -22,7 +22,7 @@ pub struct BatchStep {
     pub change: BatchStepOperation,
     /// Precondition of the config change.
     pub expected: BatchStepPrecondition,
-    /// For a gray step: the required [`StoredConfigVersions::stable_md5`]. Requires feature level 7.
+    /// For a gray step: the required [`StoredConfigVersions::stable_md5`].
     pub expected_stable: Option<Md5>,
 }
 

@@ -111,7 +111,7 @@ pub struct Publish {
     pub schema: Option<String>,
     /// Data key of an encrypted config. The server stores the key without interpreting it.
     pub encrypted_data_key: String,
-    /// The secrets that the content refers to; empty if the content is served literally. Requires feature level 5.
+    /// The secrets that the content refers to; empty if the content is served literally.
     pub secrets: Vec<PinRequest>,
     /// Condition for the publish (compare and set).
     pub precondition: PublishPrecondition,
@@ -120,7 +120,7 @@ pub struct Publish {
     /// How the base of a gray version changes.
     pub gray_base: BaseUpdate,
     /// History imported from another registry, oldest first. It is stored only if the config has no history
-    /// yet. Requires feature level 3.
+    /// yet.
     pub imported_history: Vec<ImportedChange>,
     /// Author, time, client address and reason of the config change.
     pub authorship: Authorship,

@@ -103,11 +103,11 @@ pub enum RuleKind {
     Beta,
     /// Matches clients with the tag.
     Tag,
-    /// Matches clients whose connection has the labels. Requires feature level 2.
+    /// Matches clients whose connection has the labels.
     Label,
-    /// Matches clients by a label expression in the Nacos 3.2 format (`tagv2`). Requires feature level 3.
+    /// Matches clients by a label expression in the Nacos 3.2 format (`tagv2`).
     LabelTerms,
-    /// Matches a share of the clients; see [`PercentRule`]. Requires feature level 6.
+    /// Matches a share of the clients; see [`PercentRule`].
     Percent,
     /// A gray rule type unknown to this server version. It matches no client.
     Other(Box<str>),

@@ -16,7 +16,7 @@ pub const UNKNOWN_BASE: Md5 = Md5([0; 16]);
 /// How a publish changes the base of a gray version.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum BaseUpdate {
-    /// An existing version keeps its base, and a new one has none. The other variants require feature level 7.
+    /// An existing version keeps its base, and a new one has none.
     #[default]
     Keep,
     /// An existing version keeps its base, and a new one is based on the current stable version.

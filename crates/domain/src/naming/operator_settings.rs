@@ -53,13 +53,12 @@ pub struct InstanceOverride {
     pub metadata: Metadata,
     /// Expiry of the `enabled` override, as Unix time in milliseconds; `None` if it lasts until an operator changes it.
     pub until_ms: Option<i64>,
-    /// Whether the instance was taken offline for maintenance, without a time limit. Requires feature level 7.
+    /// Whether the instance was taken offline for maintenance, without a time limit.
     pub is_maintenance: bool,
-    /// Whether an operator has enabled the instance, so that it is enabled again after a maintenance. Requires feature
-    /// level 8.
+    /// Whether an operator has enabled the instance, so that it is enabled again after a maintenance.
     pub was_enabled: bool,
     /// Whether a sync has copied these values from a remote list, which does not show whether an operator or the
-    /// application has set them. Any other change clears it. Requires feature level 8.
+    /// application has set them. Any other change clears it.
     pub is_inherited: bool,
     /// Keys of the client's metadata that are hidden from consumers; see [`MetadataPatch::Remove`].
     pub hidden: BTreeSet<Box<str>>,
@@ -166,7 +165,7 @@ pub struct OverridePatch {
     pub metadata: MetadataPatch,
 }
 
-/// The reason why a patch enables an instance. All but the default require feature level 8.
+/// The reason why a patch enables an instance.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum EnableIntent {
     /// The request has named the value.
@@ -190,8 +189,7 @@ pub enum MetadataPatch {
     Merge(Metadata),
     /// Hides these metadata keys from consumers, whether the client or an operator set them.
     Remove(BTreeSet<Box<str>>),
-    /// Removes the values that operators have set for these keys, so that those of the client apply again. Requires
-    /// feature level 7.
+    /// Removes the values that operators have set for these keys, so that those of the client apply again.
     Unset(BTreeSet<Box<str>>),
 }
 

@@ -28,7 +28,6 @@ pub struct ProposedChange {
     /// MD5 of the proposed content; empty for a removal.
     pub new_md5: String,
     /// MD5 of the config attributes that the proposed change is based on; empty if they are not checked.
-    /// Requires feature level 4.
     #[serde(skip_serializing_if = "is_default")]
     pub old_attributes: String,
     /// ID of the earlier scheduled proposal whose content has become the base of this change; 0 for none.
@@ -44,7 +43,7 @@ pub struct ProposedChange {
     /// The secrets that the proposed content refers to. The version is 0 unless the proposal changes it.
     #[serde(skip_serializing_if = "is_default")]
     pub secret_versions: SecretPins,
-    /// For a gray step: the MD5 that the stable version must still have. Requires feature level 7.
+    /// For a gray step: the MD5 that the stable version must still have.
     #[serde(skip_serializing_if = "is_default")]
     pub stable_md5: String,
     /// Whether the proposed gray version has a base. False if it was proposed below feature level 7.

@@ -122,8 +122,7 @@ impl Handle {
         self.propose_with_author(None, command, deadline).await
     }
 
-    /// Like [`Handle::propose`], and records the author in the log. Recording an author requires
-    /// [`domain::state::Feature::AuditLog`].
+    /// Like [`Handle::propose`], and records the author in the log.
     ///
     /// # Errors
     /// Same as [`Handle::propose`].

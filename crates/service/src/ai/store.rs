@@ -30,7 +30,7 @@ pub struct AiStore {
     pub registry: Arc<ServiceRegistry>,
     /// Commits all changes.
     pub releases: Arc<Releases>,
-    /// Reports the feature level, and whether this node is the leader.
+    /// Reports whether this node is the leader.
     pub log: ReplicatedLog,
     /// Whether resources with the scope `PUBLIC` can be read without permission.
     pub is_public: bool,

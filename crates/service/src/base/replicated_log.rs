@@ -10,7 +10,7 @@ use super::release_options::MultiPartRelease;
 use domain::injected_bugs::{self, ServerBug};
 use domain::model::NamespaceId;
 use domain::proposal::EMERGENCY_ROLE;
-use domain::state::{Author, AuthorType, Command, Feature, Outcome, Reader};
+use domain::state::{Author, AuthorType, Command, Outcome, Reader};
 use engine::clock;
 use engine::consensus::{Handle, ProposeError};
 use engine::discovery::Discovery;
@@ -213,18 +213,6 @@ impl ReplicatedLog {
         self.readiness.check_not_lagging()?;
         let deadline = clock::now() + self.write_timeout;
         Ok(self.consensus.read_index(deadline).await?)
-    }
-
-    /// Rejects a feature that not all nodes support yet. `what` is a plural noun phrase that names the
-    /// feature.
-    pub(crate) fn require_feature(&self, feature: Feature, what: &str) -> Result<()> {
-        if self.state.has_feature(feature) {
-            return Ok(());
-        }
-        let level = feature.level();
-        Err(Error::FeatureLevel(format!(
-            "{what} need feature level {level}, which is enabled once every node of the cluster runs this version"
-        )))
     }
 
     /// Timeout for a write or a linearizable read.

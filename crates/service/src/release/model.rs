@@ -84,9 +84,9 @@ pub(super) enum ReleaseEntryKind {
     /// Any number of config publishes and removals, applied atomically.
     #[default]
     Batch,
-    /// A single publish or removal, as SDKs send it. Supported at every feature level.
+    /// A single publish or removal, as SDKs send it.
     Single,
-    /// Removals of configs that still have these IDs. Supported at every feature level.
+    /// Removals of configs that still have these IDs.
     RemoveByIds(Vec<ConfigId>),
     /// A change of a prompt or a skill, without config changes.
     Resource(Box<AiResourceWrite>),

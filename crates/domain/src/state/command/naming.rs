@@ -94,7 +94,7 @@ pub enum NamingCommand {
         /// Value of the switch, at most [`NAMING_SWITCH_BYTES_MAX`].
         value: Box<str>,
         /// The expected MD5 of the stored value; a missing value counts as empty. If set, an empty `value` deletes the
-        /// row. Requires feature level 4.
+        /// row.
         expected: Option<Md5>,
     },
 }

@@ -14,9 +14,9 @@ pub struct ProposalEdit {
     pub edit: Edit,
     /// The proposed config changes; empty to keep the current ones.
     pub steps: Vec<BatchStep>,
-    /// The proposed change to a prompt or a skill, instead of config changes. Requires feature level 4.
+    /// The proposed change to a prompt or a skill, instead of config changes.
     pub resource: Option<Box<AiResourceWrite>>,
-    /// The proposed rotation, instead of config changes. Requires feature level 6.
+    /// The proposed rotation, instead of config changes.
     pub rotation: Option<crate::config::Rotation>,
 }
 

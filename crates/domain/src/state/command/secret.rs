@@ -16,7 +16,7 @@ use crate::secret::{
     Secret, SecretId, SecretVersion, VALUE_BYTES_MAX, VERSIONS_MAX, is_valid_name,
 };
 
-/// An operation on a secret. Requires feature level 5.
+/// An operation on a secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SecretEdit {
     /// Adds a version; the state machine assigns its number. It is released immediately only if no config pins the
@@ -28,7 +28,7 @@ pub enum SecretEdit {
     Remove,
     /// Only records in the audit log that this config was exported with the secret's value.
     Export(ConfigKey),
-    /// Pins a version in all configs that use the secret. Requires feature level 6.
+    /// Pins a version in all configs that use the secret.
     Release(Rotation, Authorship),
 }
 

@@ -81,7 +81,7 @@ fn random_patch(random: &mut Random) -> OverridePatch {
     }
 }
 
-/// Adds an expiry time to some overrides. Requires feature level 2.
+/// Adds an expiry time to some overrides.
 fn with_random_expiry(mut command: Command, random: &mut Random) -> Command {
     if let Command::Naming(NamingCommand::OverridePut { patch, .. }) = &mut command {
         patch.until_ms = random.one_in_n_chance(3).then(|| random.random_index(9) as i64);
