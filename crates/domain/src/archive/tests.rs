@@ -381,7 +381,7 @@ fn manifest_in_unsupported_encoding_is_rejected() {
     let opened = open(zip.finish().expect("a file").into_inner().into());
     assert_eq!(
         opened.unwrap_err(),
-        ArchiveError::Manifest(".metadata.yml: invalid UTF-8 in line 1; save the file as UTF-8".to_owned())
+        ArchiveError::Manifest(".metadata.yml: invalid UTF-8 in line 2; save the file as UTF-8".to_owned())
     );
 }
 
