@@ -116,7 +116,6 @@ export const server: Record<string, string> = {
   'changedAtMs must be a time in milliseconds': 'changedAtMs 必须是以毫秒为单位的时间',
   '{} is outdated after this change, which cancels its schedule; to keep it, propose it again':
     '此变更会使 {1} 过期，并取消其定时发布；如需保留，请重新提交',
-  '{} is outdated: withdraw it, and propose it again': '{1} 已过期：请撤回后重新提交',
   '{} made the proposal outdated, so its schedule was cancelled: propose it again':
     '{1}使该申请过期，其定时发布已取消：请重新提交',
   'another change': '另一项变更',
