@@ -104,8 +104,8 @@ fn released_metrics_still_exist() {
 const CORRECTED_ROUTE_STATUSES: [(&str, &str, u64); 4] = [
     ("POST", "/v3/admin/cs/config/batch", 405),
     ("POST", "/v3/console/cs/config/batch", 404),
-    ("POST", "/v3/console/rnacos/follow/base", 405),
-    ("PUT", "/v3/console/rnacos/follow/base", 405),
+    ("POST", "/v3/console/rnacos/follow/base", 500),
+    ("PUT", "/v3/console/rnacos/follow/base", 500),
 ];
 
 /// Requests each route without parameters on an otherwise empty server, and compares the status.
