@@ -241,7 +241,8 @@ fn split_token_list(text: &str) -> Option<Vec<&str>> {
     let parts = text.split(',').map(str::trim).filter(|part| !part.is_empty());
     let parts: Vec<_> = parts.collect();
     let is_short = |part: &&str| part.len() < LISTED_TOKEN_BYTES_MIN;
-    let is_list = text.contains(',') && parts.len() <= LISTED_TOKENS_MAX && !parts.iter().any(is_short);
+    let has_valid_length = (1..=LISTED_TOKENS_MAX).contains(&parts.len());
+    let is_list = text.contains(',') && has_valid_length && !parts.iter().any(is_short);
     is_list.then_some(parts)
 }
 
@@ -280,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn token_list_is_also_accepted_as_single_token() {
+    fn only_a_valid_token_list_is_split() {
         let secrets = |text: &str| -> Vec<String> {
             let token = ClusterToken::new(text);
             let texts = token
@@ -301,7 +302,7 @@ mod tests {
             assert_eq!(secrets(single), [single]);
             assert_eq!(
                 looks_like_invalid_token_list(single),
-                single.len() > 1 && single.contains(','),
+                single.contains(','),
                 "{single}"
             );
         }
