@@ -77,8 +77,13 @@ fn older_cluster_serves_nothing_until_a_majority_has_started() {
     let alone = start(first);
     // By now, a node with current data would serve it without a leader.
     alone.wait_for_log(0, "serves nothing until a majority");
+    assert_eq!(
+        alone
+            .send_request("GET", "/nacos/v2/console/health/readiness")
+            .status,
+        500
+    );
     for (method, target) in [
-        ("GET", "/nacos/v2/console/health/readiness"),
         ("GET", "/nacos/v1/cs/configs?dataId=changed.yaml&group=G"),
         ("POST", "/nacos/v1/ns/instance?serviceName=s&ip=192.0.2.1&port=80"),
         (

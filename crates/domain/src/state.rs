@@ -51,6 +51,7 @@ use std::sync::Arc;
 use raft::{Configuration, Index, LogPosition, SnapshotMeta};
 use storage::{Snapshots, StorageError, Table, Tables};
 
+pub use crate::model::{FEATURE_LEVEL_FLOOR, FEATURE_LEVEL_MAX, FEATURE_LEVEL_MIN};
 pub use apply::{AppliedCommand, AppliedEntries, ApplyError, first_id_for_log_index};
 pub use audit::{AUDIT_ROWS_MAX, Record};
 pub use command::sync_base::{decode_item_base, encode_item_base};
@@ -76,16 +77,6 @@ use audit::AuditLogState;
 use dedup::Sessions;
 use history_ranges::OrphanedHistories;
 use reader::InMemoryState;
-
-/// Highest feature level supported by this version. See [`Command::RaiseFeatureLevel`].
-pub const FEATURE_LEVEL_MAX: u32 = 9;
-
-/// Feature level at the first entry of every log.
-pub const FEATURE_LEVEL_MIN: u32 = 1;
-
-/// Highest feature level of the previous release. Only the state machine knows lower levels, because old logs contain
-/// them: a node accepts no peer that supports less, and serves nothing until its cluster has reached this level.
-pub const FEATURE_LEVEL_FLOOR: u32 = 8;
 
 // The results of Raft commands depend on the limits from here to `OVERRIDE_METADATA_BYTES_MAX`, and on those in
 // `command.rs` and `dedup.rs`. They are part of the Raft log format: a node with another value would end up with

@@ -32,7 +32,7 @@ use super::identity::{CallerKind, ExpectedPeer, Hello, Identity};
 use super::limits::{HANDSHAKE_BYTES_MAX, PEER_PROTOCOL_VERSION, PEER_PROTOCOL_VERSION_MIN};
 use super::rejection::HandshakeRejection;
 use super::token::{ClusterToken, Nonce, Proof, fresh_nonce};
-use domain::state::{FEATURE_LEVEL_FLOOR, FEATURE_LEVEL_MIN};
+use domain::model::{FEATURE_LEVEL_FLOOR, FEATURE_LEVEL_MIN};
 use proto::cluster as pb;
 
 const CHALLENGE_FRAME_TYPE: u8 = 1;

@@ -5,7 +5,7 @@ use storage::ClusterId;
 
 use super::identity::{ExpectedPeer, Identity};
 use super::limits::{ADDRESS_BYTES_MAX, PEER_PROTOCOL_VERSION, PEER_PROTOCOL_VERSION_MIN};
-use domain::state::FEATURE_LEVEL_FLOOR;
+use domain::model::FEATURE_LEVEL_FLOOR;
 use proto::cluster as pb;
 
 /// Reason why a node rejected a peer handshake. The first variants are sent unauthenticated, as a numeric code only, so

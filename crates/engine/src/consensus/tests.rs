@@ -84,6 +84,8 @@ impl RunningNode {
             now_ms: 0,
         };
         let deadline = clock::now() + TEST_TIMEOUT;
+        let raise = Command::RaiseFeatureLevel(domain::state::FEATURE_LEVEL_MAX);
+        let _raised = self.handle.propose(raise, deadline).await?;
         self.handle
             .propose(Command::NamespaceCreate(wanted), deadline)
             .await

@@ -11,9 +11,9 @@ use super::{
 };
 use crate::capacity;
 use crate::tls::peer::PeerTls;
+use domain::model::FEATURE_LEVEL_FLOOR;
 use domain::model::address;
 use domain::model::validate::METADATA_MAX;
-use domain::state::FEATURE_LEVEL_FLOOR;
 
 /// Minimum of `RNACOS_MEMORY`. A lower value is assumed to be missing its unit.
 const MEMORY_BYTES_MIN: u64 = 64 << 20;

@@ -221,13 +221,14 @@ impl Releases {
                  this step would revert that change"
             )
         };
-        Error::Invalid(format!(
-            "{problem}; merge both in the console, or publish the merged file with `rnacos config put {} \
+        let advice = format!(
+            "merge both in the console, or publish the merged file with `rnacos config put {} \
              FILE -n {} -g {} --gray {name} --base {stable}`",
             key.data_id(),
             key.public_namespace(),
             key.group()
-        ))
+        );
+        Error::Invalid(format!("{problem}; {advice}"))
     }
 }
 

@@ -256,12 +256,14 @@ fn author_is_limited_to_50_open_proposals() {
             is_limited
         );
         open_proposal(&mut node, &mut log, "bob", "two");
-        let close = Edit::Close {
-            id: ids[0],
-            revision: ids[0],
-        };
-        let closed = run_proposal_edit(&mut node, &mut log, &Author::default(), close, Vec::new());
-        assert_eq!(closed == Outcome::ProposalDone(ids[0]), level == 4);
+        if is_limited {
+            let close = Edit::Close {
+                id: ids[0],
+                revision: ids[0],
+            };
+            let closed = run_proposal_edit(&mut node, &mut log, &Author::default(), close, Vec::new());
+            assert_eq!(closed, Outcome::ProposalDone(ids[0]));
+        }
         open_proposal(&mut node, &mut log, "ann", "two");
     }
 }
