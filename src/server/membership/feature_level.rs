@@ -71,15 +71,20 @@ pub(crate) async fn raise_feature_level(
     supported: u32,
 ) {
     let started = clock::now();
+    let mut statuses = handle.status_changes();
     let failures = FailureLog::new("raising the feature level");
     loop {
         let is_new = clock::now().saturating_duration_since(started) < STARTUP_PHASE_DURATION;
-        tokio::time::sleep(if is_new {
+        let interval = if is_new {
             STARTUP_CHECK_INTERVAL
         } else {
             CHECK_INTERVAL
-        })
-        .await;
+        };
+        tokio::select! {
+            () = tokio::time::sleep(interval) => {}
+            // Clients wait for the floor, so a new leader proposes it at once.
+            Ok(()) = statuses.changed(), if reader.feature_level() < FEATURE_LEVEL_FLOOR => {}
+        }
         let level = reader.feature_level();
         let Some(next) = reachable_level(&handle.status(), &peers, supported).filter(|next| *next > level)
         else {
