@@ -53,7 +53,7 @@ fn replica_cluster_leaks_no_secret() {
     // Send the request over HTTP, because the CLI would strip the credentials from the URL itself.
     let follow = format!(
         "/nacos/v3/console/rnacos/follow?url=http://nacos:{PASSWORD_IN_URL}@{}&readOnly=true&namespaces=public\
-         &remoteUser=nacos&remotePassword={PASSWORD}",
+         &remoteUser=nacos&remotePassword={PASSWORD}&username=nacos&password={PASSWORD}",
         main.http_address()
     );
     assert_eq!(second.send_request("POST", &follow).status, 200);

@@ -6,6 +6,7 @@
 use std::net::SocketAddr;
 
 use domain::state::{FEATURE_LEVEL_FLOOR, FEATURE_LEVEL_MAX};
+use engine::settings::Settings;
 use rnacos::server::Tuning;
 
 use support::cluster::{Cluster, Node};
@@ -128,24 +129,23 @@ async fn one_member_pins_cluster_level_until_unpinned() {
 #[tokio::test(flavor = "multi_thread")]
 async fn node_below_floor_is_told_the_way_forward() {
     let cluster = Cluster::start_with_voters(1, Tuning::default()).await;
-    let mut stranger = Node::with_empty_data_dir(2).with_join_address(cluster.peer_address());
-    let old = stranger
-        .clone()
-        .with_tuning(tuning_for_feature_level(FEATURE_LEVEL_FLOOR - 1));
+    let stranger = Node::with_empty_data_dir(2).with_join_address(cluster.peer_address());
+    let old = stranger.with_tuning(tuning_for_feature_level(FEATURE_LEVEL_FLOOR - 1));
     let rejected = format!("{:#}", old.try_start().await.err().expect("it is too old"));
     assert!(
         rejected.contains("stop all nodes, and start them with the new version"),
         "{rejected}"
     );
+    cluster.stop().await;
+}
 
-    stranger.feature_level_max = Some(FEATURE_LEVEL_FLOOR - 1);
-    let rejected = format!(
-        "{:#}",
-        stranger.try_start().await.err().expect("an invalid setting")
-    );
+#[test]
+fn level_cannot_be_held_below_floor() {
+    let read = |level: u32| Settings::with(&[("RNACOS_FEATURE_LEVEL_MAX", &level.to_string())]);
+    let rejected = read(FEATURE_LEVEL_FLOOR - 1).expect_err("too low").to_string();
     assert!(
         rejected.contains("runs no lower feature level: remove the setting"),
         "{rejected}"
     );
-    cluster.stop().await;
+    assert!(read(FEATURE_LEVEL_FLOOR).is_ok());
 }

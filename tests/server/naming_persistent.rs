@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{ClusterMetadata, Instance, OverridePatch, StoredInstance};
-use domain::state::{Command, NamingCommand, Outcome};
+use domain::state::{Command, FEATURE_LEVEL_MAX, NamingCommand, Outcome};
 use engine::clock;
 use support::http::request;
 use support::test_server::TestServer;
@@ -23,6 +23,9 @@ async fn start(dir: &Arc<TempDir>) -> TestServer {
 }
 
 async fn propose(server: &TestServer, command: Command) -> Outcome {
+    server
+        .wait_for_feature_level(&FEATURE_LEVEL_MAX.to_string())
+        .await;
     let proposed = server
         .server()
         .consensus()
