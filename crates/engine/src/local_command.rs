@@ -22,8 +22,7 @@ const REQUEST_FILE: &str = "errand";
 /// Name of the response file, which the node writes. The CLI command removes it after reading it.
 const RESPONSE_FILE: &str = "errand.answer";
 
-/// Prefix of the error for removing a user, role or permission that does not exist. CLI commands recognize it, also in
-/// responses from version 0.4.
+/// Prefix of the error for removing a user, role or permission that does not exist. CLI commands recognize it.
 pub const NOT_FOUND_ERROR_PREFIX: &str = "nothing was changed: ";
 /// Prefix of a response line that the command must print to standard error.
 pub const WARNING_PREFIX: &str = "warning: ";

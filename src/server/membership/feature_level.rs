@@ -140,8 +140,8 @@ fn common_feature_level(status: &NodeStatus, peers: &PeerHandler, supported: u32
     Some(level)
 }
 
-/// Spawns the tasks that read or change the state, and holds them back until it has [`FEATURE_LEVEL_FLOOR`]. An older
-/// state lacks rows that they rely on: the sync, for example, would find no bases and overwrite the remote registry.
+/// Spawns the tasks that read or change the state, and holds them back until it has [`FEATURE_LEVEL_FLOOR`]. Rows that
+/// they rely on are missing before that: the sync, for example, would find no bases and overwrite the remote registry.
 #[derive(Clone, Debug)]
 pub(crate) struct ServiceTasks {
     level: watch::Receiver<u32>,

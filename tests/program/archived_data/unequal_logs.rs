@@ -62,7 +62,7 @@ fn cluster_with_unequal_logs_upgrades_with_two_nodes() {
     }
 }
 
-/// Nodes 1 and 2 get entries that node 3 lacks, so the cluster has acknowledged them. Node 1 alone gets one more.
+/// Nodes 1 and 2 get entries that node 3 does not have, so the cluster has acknowledged them. Node 1 alone gets one more.
 fn extend_logs(dir: &Path) {
     let first = open(&dir.join("db1"));
     let second = open(&dir.join("db2"));

@@ -18,8 +18,7 @@ pub struct NodeAddress {
     pub http: SocketAddr,
     /// The gRPC port.
     pub grpc_port: u16,
-    /// ID of the process that wrote the file. The file may be stale, because older server versions do not
-    /// update it.
+    /// ID of the process that wrote the file. The file of the previous run remains until a starting node replaces it.
     pid: u32,
 }
 
@@ -30,7 +29,7 @@ pub enum LocalNode {
     Running(NodeAddress),
     /// No process uses the directory.
     Stopped,
-    /// The directory is not readable, or the node is starting or older than version 0.5.
+    /// The directory is not readable, or the node is starting.
     Unknown,
 }
 

@@ -71,9 +71,12 @@ impl ConfiguredGroups {
             };
             let is_outside = base.as_ref().is_some_and(|(base, _)| !dn.is_within(base));
             if is_outside {
-                tracing::warn!(role, group = name, "RNACOS_LDAP_ROLES grants a role to a group outside \
-                    RNACOS_LDAP_GROUP_BASE_DN; version 0.3 ignored such mappings, but they now take effect, so remove \
-                    this one if it is not intended");
+                tracing::warn!(
+                    role,
+                    group = name,
+                    "RNACOS_LDAP_ROLES grants a role to a group outside \
+                    RNACOS_LDAP_GROUP_BASE_DN; the mapping takes effect, so remove it if it is not intended"
+                );
             }
             Ok((name.into(), Group { dn, text, is_outside }))
         });

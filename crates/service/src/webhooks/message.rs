@@ -107,8 +107,7 @@ pub(super) fn changes_message(
                 address: record.address.clone(),
                 action: record.action.clone(),
                 target: record.target.clone(),
-                // Strip config content from the reason: nodes of version 0.3 append complete syntax errors to
-                // it.
+                // Strip config content from the reason: version 0.3 stored complete syntax errors in it.
                 reason: without_content_excerpt(&record.reason).to_owned(),
                 old_md5: record.old_md5.map(|md5| md5.to_string()),
                 new_md5: record.new_md5.map(|md5| md5.to_string()),
