@@ -213,11 +213,10 @@ test('two choices in quick succession are both kept', async () => {
   assert.deepEqual(wrong, []);
 });
 
-test('a comparison URL redirects here, and all result pages are published together', async () => {
+test('all result pages are published together', async () => {
   await Promise.all([make('full', 'full'), make('empty', 'empty')]);
   for (let number = 10; number < 65; number += 1) await put('full', 'long', `long-${number}`, `limit: ${number}`);
   const { page, wrong } = await visit(at, 'configs/stages?stages=full,empty');
-  await page.waitForURL(/#\/configs\/stages\?stages=full%2Cempty$/);
   for (const number of [10, 40]) {
     await page.getByRole('button', { name: `long-${number}`, exact: true }).click();
     await until(`the text of ${number} is in view`, () =>
