@@ -1,6 +1,6 @@
-// Runs the named test files, or all in this directory. Tests that publish then run again under an approval rule
-// (`releasing` in server.mjs). A file with a failure is retried alone, because a busy machine can cause timeouts. Tests
-// that failed only the first time are listed as UNSTEADY at the end.
+// Runs the named test files, or all in this directory. With `UNDER_RULE=1`, it runs only the tests that publish
+// (`releasing` in server.mjs), under an approval rule. A file with a failure is retried alone, because a busy machine can
+// cause timeouts. Tests that failed only the first time are listed as UNSTEADY at the end.
 import { readFileSync, readdirSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
@@ -39,10 +39,10 @@ async function pass(files, remark = '', options = {}) {
 }
 
 const files = named.length > 0 ? named : all.map(name => join(folder, name));
-// With `UNDER_RULE=1`, only the second pass runs.
-const lines = process.env.UNDER_RULE === '1' ? [] : await pass(files);
-process.env.UNDER_RULE = '1';
 const releasing = files.filter(file => /^\s*releasing\(/m.test(readFileSync(file, 'utf8')));
-lines.push(...(await pass(releasing, ' under a rule', { testNamePatterns: [/ \(releases\)$/] })));
+const lines =
+  process.env.UNDER_RULE === '1'
+    ? await pass(releasing, ' under a rule', { testNamePatterns: [/ \(releases\)$/] })
+    : await pass(files);
 for (const line of lines) console.log(line);
 process.exitCode = lines.some(line => line.startsWith('FAILED')) ? 1 : 0;

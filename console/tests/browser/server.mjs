@@ -15,10 +15,10 @@ export const PASSWORD = 'correct horse';
 /** `RNACOS_SERVER`, or the debug build. */
 export const PROGRAM = process.env.RNACOS_SERVER ?? new URL('../../../target/debug/rnacos', import.meta.url).pathname;
 
-/** In the second pass of `run.mjs`, every namespace has a rule for approvals. */
+/** With `UNDER_RULE=1`, every namespace has a rule for approvals. */
 export const UNDER_RULE = process.env.UNDER_RULE === '1';
 
-/** A test that releases something through the console. It runs in both passes, and needs no test that does not. */
+/** A test that releases something through the console. It also runs under a rule, and needs no test that does not. */
 export const releasing = (name, work) => test(`${name} (releases)`, work);
 
 /** A rule for all configs, and those for the groups that a rule must name. */
