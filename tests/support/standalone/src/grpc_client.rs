@@ -5,7 +5,7 @@
 use std::future::poll_fn;
 use std::io::Read as _;
 
-use crate::wait::{wait_until, with_timeout};
+use crate::wait::with_timeout;
 use bytes::Bytes;
 use flate2::read::GzDecoder;
 use h2::client::{ResponseFuture, SendRequest};
@@ -101,23 +101,14 @@ impl Client {
         (client, stream, id)
     }
 
-    /// Like [`Client::register_connection`], with the given setup request and address. Retries while the node is still
-    /// starting, as SDKs do.
+    /// Like [`Client::register_connection`], with the given setup request and address.
     pub async fn connect_with_setup(
         address: std::net::SocketAddr,
         setup: &ConnectionSetupRequest<'_>,
         ip: &str,
     ) -> (Client, Stream) {
         let mut client = Client::connect(address).await;
-        wait_until("the node accepts clients", async || {
-            client
-                .call(&ServerCheckRequest::default())
-                .await
-                .result_and_error_code()
-                .0
-                != 300
-        })
-        .await;
+        client.server_check().await;
         let mut stream = client.open_stream().await;
         let setup = nacos::request_frame(setup, &[], ip);
         stream.send_raw(setup).await.expect("the stream takes it");
@@ -125,9 +116,18 @@ impl Client {
         (client, stream)
     }
 
-    /// Sends a `ServerCheckRequest` and returns the connection ID.
+    /// Sends a `ServerCheckRequest` and returns the connection ID. Retries while the node is still starting, as SDKs do.
     pub async fn server_check(&mut self) -> String {
-        let response = self.call(&ServerCheckRequest::default()).await.expect_response();
+        let response = with_timeout("the node accepts clients", async {
+            loop {
+                let response = self.call(&ServerCheckRequest::default()).await.expect_response();
+                if json(&response)["resultCode"] != 300 {
+                    return response;
+                }
+                tokio::time::sleep(std::time::Duration::from_millis(10)).await;
+            }
+        })
+        .await;
         assert_eq!(
             response.type_name(),
             ServerCheckResponse::TYPE,
