@@ -10,7 +10,9 @@ from client import Client, ClientUnavailable, SdkError
 from network import JVM_ADDRESS, Network, http_port
 from scoring import Expectation, Timeline
 
-SDK_NAMES = ("java2", "java1", "go")
+# Python consumers subscribe again only every 30 s, which would hide the differences between servers.
+CONSUMER_SDKS = ("java2", "java1", "go")
+SDK_NAMES = (*CONSUMER_SDKS, "python3")
 GROUP = "DEFAULT_GROUP"
 PROVIDER_PORT = 8080
 # The default of the Java SDK.

@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable
 from functools import partial
 
-from applications import GROUP, PROVIDER_PORT, SDK_NAMES, Application, Consumer, Provider
+from applications import CONSUMER_SDKS, GROUP, PROVIDER_PORT, SDK_NAMES, Application, Consumer, Provider
 from client import Client
 from network import JVM_ADDRESS
 from scoring import Expectation, Period, Score, duration, stale_periods, wrong_seconds
@@ -58,7 +58,7 @@ class Deployment:
         for data_id in [*DATA_IDS, UNCHANGED_DATA_ID]:
             wait("the first publish", partial(self.nodes[0].try_publish, data_id, GROUP, "old"))
         parallel(self.start_providers, SDK_NAMES)
-        self.consumers = parallel(self.start_consumer, list(itertools.product(SDK_NAMES, range(3))))
+        self.consumers = parallel(self.start_consumer, list(itertools.product(CONSUMER_SDKS, range(3))))
         wait("correct lists before the fault", partial(self.are_lists_correct, set(Expectation)), 120, 1)
         self.network.unpin_all()
 

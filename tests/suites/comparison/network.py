@@ -40,6 +40,8 @@ class Network:
         check(not execute("ip", "route", "show", "table", "all").out, "a run needs an empty network namespace")
         execute("ip", "link", "set", "lo", "up")
         execute("ip", "route", "add", "local", str(APPLICATIONS), "dev", "lo")
+        # The Python SDK needs an interface with an address outside 127.0.0.0/8.
+        execute("ip", "address", "add", JVM_ADDRESS, "dev", "lo")
         nft(FIREWALL)
         for node in nodes:
             nft(f"add rule ip faults marks meta skgid {GROUP_BASE + node} ct state new ct mark set {node}")

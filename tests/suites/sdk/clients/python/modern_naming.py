@@ -1,5 +1,7 @@
 """The naming API of nacos-sdk-python 2.x and 3.x, controlled by the line protocol of tests/suites/sdk."""
 
+import logging
+
 from v2.nacos import (
     BatchRegisterInstanceParam,
     DeregisterInstanceParam,
@@ -18,6 +20,8 @@ async def connect(command, config):
     # Without this setting the SDK does not report that the last instance was removed.
     config.update_cache_when_empty = True
     registries[command["client"]] = await NacosNamingService.create_naming_service(config)
+    # Each client adds a handler for the same file, so every line would be written once per client.
+    del logging.getLogger("naming").handlers[1:]
     return True
 
 
