@@ -38,20 +38,26 @@ fn maintenance_leaves_each_instance_as_it_was() {
     send(&node, "POST", "standby", "enabled=false&ephemeral=false");
     send(&node, "POST", "redeployed", "");
     send(&node, "PUT", "redeployed", "weight=2");
-    let listed = || ["plain", "released", "standby", "redeployed"].map(|service| is_listed(&node, service));
+    send(&node, "POST", "stored", "ephemeral=false");
+    send(&node, "PUT", "stored", "ephemeral=false&weight=2");
+    let services = ["plain", "released", "standby", "redeployed", "stored"];
+    let listed = || services.map(|service| is_listed(&node, service));
 
     run(dir.path(), &["machine", "offline", ADDRESS, "--yes"]);
-    assert_eq!(listed(), [false; 4]);
+    assert_eq!(listed(), [false; 5]);
+    send(&node, "POST", "stored", "ephemeral=false&enabled=false");
     send(&node, "POST", "redeployed", "enabled=false");
     run(dir.path(), &["machine", "online", ADDRESS]);
-    assert_eq!(listed(), [true, true, false, false]);
+    assert_eq!(listed(), [true, true, false, false, false]);
 
     run(
         dir.path(),
         &["machine", "offline", ADDRESS, "--yes", "--for", "1m"],
     );
     wait_until_blocking("the end of the maintenance", || is_listed(&node, "plain"));
-    wait_until_blocking("the earlier states", || listed() == [true, true, false, false]);
+    wait_until_blocking("the earlier states", || {
+        listed() == [true, true, false, false, false]
+    });
     node.stop();
 }
 

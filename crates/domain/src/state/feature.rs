@@ -64,6 +64,7 @@ features! {
     FinalSyncPhases = 8, "A sync that is finishing cannot be paused or resumed";
     ImportedAccounts = 9, "A repeated import can replace a password that an earlier import has set";
     BindingSwitch = 9, "The authentication switch applies to every node, whatever its settings";
+    UniformMaintenance = 9, "Maintenance ends in the same way for persistent and ephemeral instances";
     Logouts = 9, "The logout of a console session survives a restart";
     DisabledLogins = 9, "An LDAP lookup that cannot see that an account is disabled does not restore its access";
 }

@@ -366,7 +366,8 @@ impl State {
         let mut after = self.patch_enabled(pending, service, endpoint, before, patch)?;
         // An update that omits `enabled` also sets it, but is no decision about a later, disabled registration.
         let is_explicit = patch.enabled == Some(true) && patch.intent == EnableIntent::Explicit;
-        let enables_persistent = before.enabled == Some(true)
+        let enables_persistent = !Feature::UniformMaintenance.is_enabled_at_level(self.level)
+            && before.enabled == Some(true)
             && self
                 .read_persistent_instance(pending, service, endpoint)?
                 .is_some();
