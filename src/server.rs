@@ -351,6 +351,7 @@ impl Server {
                 }
             }
         }
+        discovery.begin_stop();
         clients.begin();
         let answered = clients.wait_for_tasks(shutdown_timeout).await;
         node.begin();

@@ -9,6 +9,7 @@ mod console;
 mod divergence;
 mod isolated_reads;
 mod naming;
+mod second_reconnect;
 mod server_list;
 mod starting;
 mod writers;

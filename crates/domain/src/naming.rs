@@ -23,6 +23,7 @@ mod bucket_transfer;
 mod changelog;
 mod cross_cluster;
 mod dns;
+mod early_closes;
 mod expiry;
 mod grpc_deregister;
 mod health;
@@ -54,6 +55,11 @@ pub use changelog::{BUCKET_COUNT, Digest, bucket_index};
 pub use dns::{
     DnsLookupResult, DnsNameError, DnsService, Host, RingItem, SrvTarget, Targets, ring_indexes_for_client,
 };
+pub use early_closes::ClosedConnection;
+#[cfg(test)]
+pub(crate) use early_closes::SECOND_RECONNECT_WINDOW_MS;
+#[cfg(test)]
+pub(crate) use expiry::ISOLATION_SETTLE_MS;
 pub use health::HealthDetails;
 pub use health_check_settings::{Checker, HttpCheck, InvalidChecker};
 pub use instance::{

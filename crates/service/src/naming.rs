@@ -3,6 +3,7 @@
 pub mod admin;
 pub mod client;
 pub mod clients;
+pub mod early_closes;
 pub mod find;
 pub mod health;
 pub mod lists;

@@ -108,6 +108,9 @@ impl Services {
                 }
                 PeerQuery::FailedProxies {} => encode_json(&self.naming.proxied.failed_proxies()),
                 PeerQuery::DropKept {} => encode_json(&self.naming.proxied.drop_retained_instances_locally()),
+                PeerQuery::Reconnected(closed) => {
+                    encode_json(&self.naming.early_closes.find_reconnected_locally(&closed))
+                }
                 PeerQuery::Departed { at_ms, service, ip } => {
                     let service = service.as_ref().map(QueriedService::key);
                     encode_json(&self.clients.recent_disconnects.find_disconnects_near_time(

@@ -228,6 +228,8 @@ pub(super) enum PeerQuery {
     DropKept {},
     /// The proxies that the node has seen fail within the last minute. Returns a list of IP addresses.
     FailedProxies {},
+    /// Which of these closed connections may have been replaced by an open one. Returns a list of IDs.
+    Reconnected(Vec<domain::naming::ClosedConnection>),
     /// The connections that closed around a given time. Returns a list.
     Departed {
         /// Approximate disconnect time, as Unix time in milliseconds.
@@ -389,6 +391,13 @@ impl PeerQuerier {
     /// IDs of this node and of the members that it is connected to.
     pub(super) fn connected_member_ids(&self) -> BTreeSet<u64> {
         self.discovery.reachable_members()
+    }
+
+    pub(super) fn is_connected_to_all_members(&self) -> bool {
+        let connected = self.connected_member_ids();
+        let status = self.consensus.status();
+        let mut members = status.raft.configuration.members.keys();
+        members.all(|id| connected.contains(&id.0))
     }
 
     /// Queries every other member and returns the responses, sorted by ID; `None` for a member that did not respond.

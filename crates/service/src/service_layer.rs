@@ -65,6 +65,8 @@ pub struct NamingServices {
     pub proxied: Arc<naming::proxied_clients::ProxiedClients>,
     /// Services and their instances.
     pub registry: Arc<naming::ServiceRegistry>,
+    /// Checks whether clients that closed a new connection have reconnected again.
+    pub early_closes: Arc<naming::early_closes::EarlyCloses>,
     /// Naming clients and their subscriptions.
     pub subscribers: Arc<naming::subscribers::Subscribers>,
 }

@@ -39,6 +39,7 @@ use crate::service::locks::Locks;
 use crate::service::metrics::Metrics;
 use crate::service::namespace::Namespaces;
 use crate::service::naming::ServiceRegistry;
+use crate::service::naming::early_closes::EarlyCloses;
 use crate::service::naming::health::HealthReports;
 use crate::service::naming::proxied_clients::ProxiedClients;
 use crate::service::naming::subscribers::Subscribers;
@@ -109,6 +110,7 @@ pub(crate) fn build_services(
             dns: build_dns(from, &shared, &access, &registry),
             health: HealthReports::new(&shared, Arc::clone(&registry), observers.checks.probe_runner()),
             proxied: Arc::new(ProxiedClients::new(&shared, &registry)),
+            early_closes: Arc::new(EarlyCloses::new(&shared, &registry)),
             subscribers: build_subscriber_service(from, &shared, &registry),
             registry,
         },
@@ -465,6 +467,8 @@ fn start_client_tasks(services: &Services, tasks: &ServiceTasks) {
     tasks.spawn(async move { clients.large_contents.run_eviction_loop().await });
     let proxied = Arc::clone(&services.naming.proxied);
     tasks.spawn(async move { proxied.run().await });
+    let early_closes = Arc::clone(&services.naming.early_closes);
+    tasks.spawn(async move { early_closes.run().await });
 }
 
 fn start_secret_tasks(services: &Services, from: &ServiceBuildContext<'_>, tasks: &ServiceTasks) {

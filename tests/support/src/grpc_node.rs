@@ -25,6 +25,16 @@ impl TestServer {
     pub async fn client_with_version(&self, version: &'static str, ip: &str) -> Client {
         Client::connect(self.grpc_address(), version, ip).await
     }
+
+    /// Connects a client whose labels say that it uses the registry. The others have the labels of a config client.
+    pub async fn naming_client(&self) -> Client {
+        let setup = ConnectionSetupRequest {
+            client_version: GO_SDK_VERSION.into(),
+            labels: [("module".into(), "naming".into())].into_iter().collect(),
+            ..ConnectionSetupRequest::default()
+        };
+        Client::connect_with_setup(self.grpc_address(), &setup, "10.1.2.3").await
+    }
 }
 
 /// A gRPC client that has completed the connection setup.
@@ -46,7 +56,15 @@ impl Client {
             client_version: version.into(),
             ..client::setup_request()
         };
-        let (client, stream) = client::Client::connect_with_setup(address, &setup, ip).await;
+        Client::connect_with_setup(address, &setup, ip).await
+    }
+
+    async fn connect_with_setup(
+        address: std::net::SocketAddr,
+        setup: &ConnectionSetupRequest<'_>,
+        ip: &str,
+    ) -> Client {
+        let (client, stream) = client::Client::connect_with_setup(address, setup, ip).await;
         Client {
             client,
             stream,

@@ -170,6 +170,8 @@ pub struct Distro {
     has_had_majority: bool,
     /// If this node has started without a majority, the monotonic time until which it reports its data as incomplete.
     incomplete_until_ms: u64,
+    /// True once this node has begun to disconnect its clients, in order to stop.
+    is_stopping: bool,
     out: Vec<OutgoingMessage>,
 }
 
@@ -201,6 +203,7 @@ impl Distro {
             client_wait_deadline_ms: 0,
             has_had_majority: false,
             incomplete_until_ms: 0,
+            is_stopping: false,
             out: Vec::new(),
         };
         if membership.count() > 0 {
@@ -216,6 +219,12 @@ impl Distro {
         self.membership.members.insert(self.local_origin.node);
         self.peers
             .retain(|peer, _| self.membership.members.contains(peer));
+    }
+
+    /// Ends the acknowledgement of new changes. Peers take it as proof that a new registration does not come from a
+    /// client of this node, so call this before the clients are disconnected.
+    pub fn begin_stop(&mut self) {
+        self.is_stopping = !is_bug_enabled(RegistryBug::StoppingNodeAcknowledges);
     }
 
     /// True while reads must not be served, because this node may not know all instances yet.
@@ -382,6 +391,9 @@ impl Distro {
                 resume,
             } if origin == self.local_origin => {
                 peer.record_ack(known, resume);
+                if let Some(by) = peer.origin.filter(|_| !resume) {
+                    registry.record_acknowledgement(by, known);
+                }
                 self.discard_acknowledged_removals(registry);
             }
             Message::Verify {
@@ -474,6 +486,7 @@ impl Distro {
         self.send_timestamps(now_ms, registry);
         self.finish_loading_if_ready(now_ms, registry);
         self.wait_for_first_majority(now_ms, registry);
+        registry.is_waiting_for_clients = self.is_waiting_for_clients(now_ms);
         dead
     }
 
@@ -550,6 +563,8 @@ impl Distro {
         let origin = batch.origin;
         // The `Arc` of a received batch is not shared, so `unwrap_or_clone` does not copy the batch.
         let (known, resume) = match registry.apply_batch(now_ms, Arc::unwrap_or_clone(batch)) {
+            // The peer may send further batches, but gets no confirmation of this one.
+            Ok(_) if self.is_stopping => (Revision::default(), false),
             Ok(known) => (known, false),
             Err(BatchRejected::Gap { floor }) => (floor, true),
             Err(BatchRejected::Own) => return,

@@ -63,7 +63,7 @@ pub(crate) struct LostRun {
 #[derive(Debug, Default)]
 pub(super) struct Adoptions {
     /// Recent connections by ID. Their clients may have come from a lost node.
-    new_connections: HashMap<Box<str>, NewConnection>,
+    pub(super) new_connections: HashMap<Box<str>, NewConnection>,
     /// Total number of client connections opened so far.
     connect_count: u64,
     /// Connections of lost nodes whose instances this node keeps until their clients register again.
@@ -72,11 +72,18 @@ pub(super) struct Adoptions {
 }
 
 #[derive(Debug)]
-struct NewConnection {
+pub(super) struct NewConnection {
     /// Monotonic time at which the connection was opened, in milliseconds.
-    opened_ms: u64,
+    pub(super) opened_ms: u64,
     /// Monotonic time of its last subscription or registration, in milliseconds.
     active_ms: u64,
+    /// Whether its client seems to have lost an earlier connection: it has registered an instance that a placeholder
+    /// kept listed, or it has connected while this node waited for its clients.
+    pub(super) is_reconnect: bool,
+    /// True until it subscribes or registers, or until its close was checked.
+    pub(super) is_unused: bool,
+    /// Monotonic time at which it was closed, in milliseconds.
+    pub(super) closed_ms: Option<u64>,
 }
 
 #[derive(Debug)]
@@ -101,9 +108,9 @@ struct ScanProgress {
 }
 
 /// The records that one step of a scan has selected.
-struct ScanStep {
-    records: Vec<(ServiceKey, Endpoint, Record)>,
-    next_bucket: usize,
+pub(super) struct ScanStep {
+    pub(super) records: Vec<(ServiceKey, Endpoint, Record)>,
+    pub(super) next_bucket: usize,
 }
 
 impl Registry {
@@ -116,6 +123,9 @@ impl Registry {
         let new = NewConnection {
             opened_ms: now_ms,
             active_ms: now_ms,
+            is_reconnect: self.is_waiting_for_clients,
+            is_unused: true,
+            closed_ms: None,
         };
         self.adoptions.new_connections.insert(connection.into(), new);
     }
@@ -124,6 +134,7 @@ impl Registry {
     pub fn extend_reconnect_window(&mut self, now_ms: u64, connection: &str) {
         if let Some(new) = self.adoptions.new_connections.get_mut(connection) {
             new.active_ms = now_ms;
+            new.is_unused = false;
         }
     }
 
@@ -143,7 +154,7 @@ impl Registry {
         let Some(bucket) = self.adoptions.next_bucket(scan, self.extended_ms) else {
             return;
         };
-        let step = self.scan_records(bucket, |service, entry| {
+        let step = self.scan_records(bucket, |service, _, entry| {
             let newest = entry.heartbeat_record()?;
             (newest.origin == lost && newest.is_live() && is_selected(service)).then_some(newest)
         });
@@ -169,7 +180,7 @@ impl Registry {
             return;
         };
         let addresses = self.reconnecting_addresses(now_ms, lost);
-        let step = self.scan_records(bucket, |_, entry| {
+        let step = self.scan_records(bucket, |_, _, entry| {
             // The winner can be a copy that another node has adopted. That node may release it before this one would.
             let winner = entry.winning_record()?;
             let record = entry
@@ -203,11 +214,11 @@ impl Registry {
         }
     }
 
-    /// Scans a limited number of buckets for records to adopt.
-    fn scan_records<'a>(
+    /// Scans a limited number of buckets for records to adopt or to end.
+    pub(super) fn scan_records<'a>(
         &'a self,
         mut bucket: usize,
-        select: impl Fn(&ServiceKey, &'a InstanceEntry) -> Option<&'a Record>,
+        select: impl Fn(&ServiceKey, &Endpoint, &'a InstanceEntry) -> Option<&'a Record>,
     ) -> ScanStep {
         let mut scanned = 0;
         let mut records = Vec::new();
@@ -215,7 +226,7 @@ impl Registry {
             for service in self.services.services_in_bucket(bucket) {
                 scanned += service.entries.len();
                 for (endpoint, entry) in &service.entries {
-                    if let Some(record) = select(&service.key, entry) {
+                    if let Some(record) = select(&service.key, endpoint, entry) {
                         records.push((service.key.clone(), endpoint.clone(), record.clone()));
                     }
                 }
@@ -319,7 +330,7 @@ impl NewConnection {
     }
 }
 
-fn address_of_connection(connection: &str) -> Option<&str> {
+pub(super) fn address_of_connection(connection: &str) -> Option<&str> {
     let (_, rest) = connection.split_once('_')?;
     Some(rest.rsplit_once('_')?.0)
 }

@@ -17,10 +17,12 @@ pub(super) const TIMER_DELAY_MAX_MS: u64 = 60_000;
 const EMPTY_SERVICE_TTL_MS: u64 = 60_000;
 /// Interval for rechecking a tombstone that is still needed, in milliseconds.
 const TOMBSTONE_RECHECK_MS: u64 = 5_000;
-/// For this many milliseconds after a node has lost its majority, instances do not time out. Their heartbeats may be
-/// going to other nodes, and the consumers on this node need that long to move.
+/// On a node without a majority, an instance does not time out for this many milliseconds after its last heartbeat. Its
+/// client may have to wait for machines that are off.
 const ISOLATION_GRACE_MS: u64 = 60_000;
-/// Interval for rechecking an instance during that time, in milliseconds.
+/// For this many milliseconds after a node has lost its majority, load balancers still move clients between the nodes.
+pub(crate) const ISOLATION_SETTLE_MS: u64 = 15_000;
+/// Interval for rechecking an instance whose timeout is postponed, in milliseconds.
 const ISOLATION_RECHECK_MS: u64 = 1_000;
 /// Maximum number of expired timers processed per tick. Each takes about 3 µs if it changes its instance record.
 const DEADLINES_PER_TICK: usize = 1_000;
@@ -80,7 +82,7 @@ struct TimedRecord<'a> {
 /// What happens to an instance record whose timer has fired.
 enum ExpiryAction {
     Reschedule(u64),
-    /// The instance has timed out within [`ISOLATION_GRACE_MS`].
+    /// The instance has timed out on an isolated node, but its heartbeats may be going to another one.
     Postpone,
     Unhealthy,
     EndRegistration,
@@ -301,11 +303,9 @@ impl Registry {
             return ExpiryAction::Reschedule(due_ms);
         }
         match &record.body {
-            // `due_ms` limits the delay if the node is isolated again and again. Each heartbeat starts the grace
-            // period anew, because its sender may have to wait for machines that are off.
             RecordBody::Live { healthy: true, .. }
                 if self.is_isolated
-                    && now_ms < self.majority_ms.min(due_ms).max(from_ms) + ISOLATION_GRACE_MS =>
+                    && (!self.has_reached_isolated_node(record) || now_ms < from_ms + ISOLATION_GRACE_MS) =>
             {
                 ExpiryAction::Postpone
             }
@@ -329,6 +329,12 @@ impl Registry {
                 }
             }
         }
+    }
+
+    /// Whether the client of a record has sent a heartbeat to this node itself. Earlier heartbeats may have been
+    /// forwarded by another node, so their absence says nothing about the client.
+    fn has_reached_isolated_node(&self, record: &Record) -> bool {
+        record.last_activity_ms >= self.majority_ms + ISOLATION_SETTLE_MS
     }
 
     /// Whether an open connection to any node keeps the instance alive.

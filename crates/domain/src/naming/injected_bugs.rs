@@ -53,12 +53,18 @@ pub(crate) enum RegistryBug {
     RestartAddsLead,
     /// List timestamps keep a lead that they have inherited.
     LeadNeverShrinks,
+    /// A client that closes its new connection to reconnect again loses its instances.
+    SecondReconnectEndsRegistration,
+    /// The exit of a worker hides the placeholder of another worker at its address.
+    ExitHidesReconnectingOwner,
+    /// A stopping node confirms new registrations, so its own records seem to belong to other workers.
+    StoppingNodeAcknowledges,
 }
 
 impl RegistryBug {
     /// All bugs.
     #[cfg(test)]
-    pub(crate) const ALL: [RegistryBug; 24] = [
+    pub(crate) const ALL: [RegistryBug; 27] = [
         RegistryBug::TimestampsCanDecrease,
         RegistryBug::HeartbeatRenewsHiddenRecord,
         RegistryBug::TimerAllocatesTimestamp,
@@ -83,6 +89,9 @@ impl RegistryBug {
         RegistryBug::LostTimeoutsIgnored,
         RegistryBug::RestartAddsLead,
         RegistryBug::LeadNeverShrinks,
+        RegistryBug::SecondReconnectEndsRegistration,
+        RegistryBug::ExitHidesReconnectingOwner,
+        RegistryBug::StoppingNodeAcknowledges,
     ];
 }
 

@@ -9,6 +9,8 @@
 //! 2. **One owner does not hide another.** A listed record with a keeper is exempt from that tombstone. Its node probes
 //!    the connection, or waits for the next heartbeat, and then writes the record again above the tombstone. If the
 //!    record loses its keeper before that, the exemption ends.
+//! 3. **A placeholder of another owner stays.** If its node had acknowledged the ending record before it was lost, both
+//!    connections were open at the same time. The tombstone is then placed below that placeholder.
 //!
 //! A record that arrives after the tombstone is not exempt. Otherwise, a node that returns from a partition would list
 //! the providers that have exited meanwhile.
@@ -50,6 +52,20 @@ enum TombstonePosition {
     At(Timestamp),
 }
 
+impl TombstonePosition {
+    /// Lowers the position, so that it does not hide the record with this timestamp.
+    fn below(self, spared: Option<Timestamp>) -> TombstonePosition {
+        let Some(spared) = spared else {
+            return self;
+        };
+        let highest = Timestamp(spared.0.saturating_sub(1));
+        match self {
+            TombstonePosition::Newest => TombstonePosition::At(highest),
+            TombstonePosition::At(stamp) => TombstonePosition::At(stamp.min(highest)),
+        }
+    }
+}
+
 impl Registry {
     /// Sets the runs of other nodes that this node can reach, directly or through a peer.
     pub(crate) fn set_reachable_origins(&mut self, now_ms: u64, origins: &BTreeSet<Origin>) {
@@ -84,7 +100,9 @@ impl Registry {
         let is_shared = entry.records.len() > usize::from(has_record);
         let is_http = *owner == Owner::Heartbeats;
         let is_deregistration = reason == EndReason::Deregistration;
-        let position = self.tombstone_position(now_ms, entry, owner, reason);
+        let position = self
+            .tombstone_position(now_ms, entry, owner, reason)
+            .map(|position| position.below(self.oldest_placeholder_of_other_owner(entry, owner)));
         let leaves_tombstone = position.is_some();
 
         // IMPORTANT: the tombstone comes first, so that this node lists no placeholder between the two changes.
@@ -108,6 +126,25 @@ impl Registry {
         if is_shared && (leaves_tombstone || (is_deregistration && !is_http)) {
             self.probe_connections(service, endpoint, Timestamp(u64::MAX));
         }
+    }
+
+    /// Ends the placeholder with this timestamp, and all older ones, because their client has exited.
+    pub(super) fn hide_placeholder(
+        &mut self,
+        now_ms: u64,
+        service: &ServiceKey,
+        endpoint: &Endpoint,
+        stamp: Timestamp,
+    ) {
+        let Some(entry) = self.instance_entry(service, endpoint) else {
+            return;
+        };
+        let tombstone = RecordBody::Tombstone {
+            keep_ms: self.tombstone_retention_ms(entry),
+            ends_heartbeats: false,
+        };
+        let above = Timestamp(stamp.0.saturating_add(1));
+        self.write_local_record(now_ms, service, endpoint, &Owner::Heartbeats, above, tombstone);
     }
 
     /// Decides whether the end of a registration leaves a tombstone, and where.
@@ -174,6 +211,25 @@ impl Registry {
         }
     }
 
+    /// The lowest timestamp among the placeholders whose connections were open at the same time as this owner's.
+    fn oldest_placeholder_of_other_owner(&self, entry: &InstanceEntry, owner: &Owner) -> Option<Timestamp> {
+        if *owner == Owner::Heartbeats || is_bug_enabled(RegistryBug::ExitHidesReconnectingOwner) {
+            return None;
+        }
+        let ending = entry.record(self.local_origin, owner)?;
+        let has_seen_ending = |record: &&Record| {
+            let replica = self.replicas.get(&record.origin);
+            replica.is_some_and(|replica| ending.revision <= replica.acknowledged)
+        };
+        entry
+            .unhidden_records()
+            .filter(|record| record.owner != Owner::Heartbeats && record.owner != *owner)
+            .filter(|record| self.is_placeholder(record) && entry.may_list_instead(record))
+            .filter(has_seen_ending)
+            .map(|record| record.stamp)
+            .min()
+    }
+
     /// Whether a peer may have an earlier record of this owner's client, although this node has none.
     fn may_peer_have_placeholder(&self, now_ms: u64, owner: &Owner) -> bool {
         // The grace period of a lost run does not end at the same moment on all nodes.
@@ -212,12 +268,9 @@ impl Registry {
         let Some(entry) = self.instance_entry(service, endpoint) else {
             return;
         };
-        // A provider that has disabled itself must not be enabled by the record of its own half-open connection.
-        let is_enabled = |record: &Record| record.settings().is_some_and(|(instance, _)| instance.enabled);
-        let is_listed = entry.winning_record().is_some_and(is_enabled);
         let exempt: Vec<(Origin, Owner)> = entry
             .unhidden_records()
-            .filter(|record| is_listed || !is_enabled(record) || record.owner == Owner::Heartbeats)
+            .filter(|record| entry.may_list_instead(record) || record.owner == Owner::Heartbeats)
             .filter(|record| record.stamp <= stamp && !self.is_placeholder(record))
             .filter(|record| !(ends_heartbeats && record.owner == Owner::Heartbeats))
             .map(|record| (record.origin, record.owner.clone()))
@@ -301,6 +354,13 @@ impl Registry {
 }
 
 impl InstanceEntry {
+    /// Whether a record may take the place of the winning one. A provider that has disabled itself must not be enabled
+    /// by the record of its own half-open connection.
+    fn may_list_instead(&self, record: &Record) -> bool {
+        let is_enabled = |record: &Record| record.settings().is_some_and(|(instance, _)| instance.enabled);
+        !is_enabled(record) || self.winning_record().is_some_and(is_enabled)
+    }
+
     fn set_exempt(&mut self, records: &[(Origin, Owner)], is_exempt: bool) {
         for (origin, owner) in records {
             if let Some(record) = self.record_mut(*origin, owner) {

@@ -6,12 +6,13 @@
 //! A retained record is dropped after any node reports a newer record of the instance, usually because the client has
 //! registered it again. So is a record that this node has adopted from a lost node (`adoption`).
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 
 use crate::model::{Endpoint, ServiceKey};
 
 use super::adoption::{ADOPTION_BATCH_SIZE, RECONNECT_WINDOW_MS};
+use super::early_closes::UncheckedConnection;
 use super::injected_bugs::{RegistryBug, is_bug_enabled};
 use super::record::{Owner, Record};
 use super::registry::Registry;
@@ -34,6 +35,9 @@ pub(super) struct ReconnectTracker {
     retained: HashSet<Arc<str>>,
     /// The retained connections whose clients were asked to move.
     moved: HashMap<Arc<str>, MovedConnection>,
+    /// The retained connections whose clients may have reconnected twice, in the order in which they closed. Each of
+    /// them was among the tracked new connections, whose number is limited.
+    pub(super) unchecked: VecDeque<UncheckedConnection>,
     /// Instances for which another node has reported a newer record, with the time at which their adopted records are
     /// dropped.
     superseded: HashMap<(ServiceKey, Endpoint), u64>,

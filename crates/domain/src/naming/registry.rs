@@ -153,6 +153,8 @@ pub struct Registry {
     pub(super) exempt_instances: BTreeSet<(ServiceKey, Endpoint)>,
     /// True while this node is not connected to a majority of the voters.
     pub(crate) is_isolated: bool,
+    /// True while this node has restarted and no peer has had all records, so it may lack placeholders.
+    pub(crate) is_waiting_for_clients: bool,
     /// The last time at which this node was connected to a majority.
     pub(crate) majority_ms: u64,
     /// The records that timed out while this node was isolated.
@@ -214,6 +216,7 @@ impl Registry {
             reachable_origins: BTreeSet::new(),
             exempt_instances: BTreeSet::new(),
             is_isolated: false,
+            is_waiting_for_clients: false,
             majority_ms: 0,
             isolated_timeouts: BTreeSet::new(),
             adoptions: Adoptions::default(),
@@ -311,6 +314,11 @@ impl Registry {
             // The registration is unchanged, so only update the time of the last activity.
             return self.record_client_activity(now_ms, service, endpoint, owner);
         }
+        if let Owner::Connection(connection) = owner
+            && entry.is_some_and(|entry| self.has_placeholder(entry))
+        {
+            self.note_replaced_placeholder(connection);
+        }
         self.clocks
             .records
             .observe(now_ms, Timestamp(highest_known_timestamp.0.saturating_add(1)));
@@ -407,12 +415,15 @@ impl Registry {
         response
     }
 
-    /// Removes all instances that a closed connection had registered.
+    /// Removes all instances that a closed connection had registered, unless its client may be reconnecting.
     pub fn disconnect(&mut self, now_ms: u64, connection: &Arc<str>) {
-        let _all = self.disconnect_incrementally(now_ms, connection, usize::MAX);
+        self.on_client_disconnected(now_ms, connection);
+        if !self.retain_if_reconnecting(now_ms, connection) {
+            let _all = self.disconnect_incrementally(now_ms, connection, usize::MAX);
+        }
     }
 
-    /// Like [`Registry::disconnect`], but removes at most `count_max` instances. Returns true if more remain.
+    /// Removes at most `count_max` instances of a closed connection. Returns true if more remain.
     pub fn disconnect_incrementally(&mut self, now_ms: u64, connection: &Arc<str>, count_max: usize) -> bool {
         let Some(kept) = self.connections.get(connection) else {
             return false;

@@ -29,6 +29,8 @@ pub(super) struct ReplicaState {
     /// and the previous floor (the revision up to which all changes were known). The floor is reset to 0 during the
     /// removal, so that a locally missing record is not mistaken for one that its origin node removed.
     pub(super) dropping: Option<(usize, Revision)>,
+    /// The origin has acknowledged the changes of this node up to this revision, while it still served its clients.
+    pub(super) acknowledged: Revision,
 }
 
 /// Progress of [`Registry::drop_records_of_origin`].
@@ -375,6 +377,13 @@ impl Registry {
         self.changes.prune_acknowledged(self.confirmed_by_all);
     }
 
+    /// Records that another run has acknowledged the changes of this node up to this revision.
+    pub(crate) fn record_acknowledgement(&mut self, by: Origin, revision: Revision) {
+        if let Some(replica) = self.replicas.get_mut(&by) {
+            replica.acknowledged = replica.acknowledged.max(revision);
+        }
+    }
+
     pub(super) fn check_remote_origin(&self, origin: Origin) -> Result<(), BatchRejected> {
         if origin == self.local_origin {
             return Err(BatchRejected::Own);
@@ -458,6 +467,8 @@ impl Registry {
                 entry.retain_records(|record| record.origin != origin || record.owner != key.owner);
             },
         );
+        // A tombstone below the removed record may now be the newest.
+        self.supersede_retained_record(now_ms, &key.service, &key.endpoint);
     }
 }
 

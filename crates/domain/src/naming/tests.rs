@@ -773,18 +773,19 @@ fn service_with_both_kinds_is_persistent_and_keeps_all_instances() {
 fn isolated_node_postpones_heartbeat_timeouts_for_one_minute() {
     let listed_at = |second: u64, has_peer_returned| {
         let mut registry = registry(LOCAL_ORIGIN);
-        register(&mut registry, 0, &Owner::Heartbeats, "s", 1);
         registry.is_isolated = true;
-        registry.majority_ms = 1_000;
-        for now_ms in (0..=second * 1_000).step_by(100) {
+        let start_ms = ISOLATION_SETTLE_MS;
+        let end_ms = start_ms + second * 1_000;
+        register(&mut registry, start_ms, &Owner::Heartbeats, "s", 1);
+        for now_ms in (start_ms..=end_ms).step_by(100) {
             registry.tick(now_ms);
         }
         if has_peer_returned {
-            registry.on_peer_connected(second * 1_000, false);
+            registry.on_peer_connected(end_ms, false);
         }
         visible_instances(&registry, "s")
     };
-    assert_eq!(listed_at(60, false), [(1, true)]);
+    assert_eq!(listed_at(59, false), [(1, true)]);
     assert_eq!(listed_at(63, false), []);
     assert_eq!(listed_at(10, true), [(1, true)]);
     assert_eq!(

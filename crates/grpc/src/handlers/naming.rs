@@ -4,6 +4,8 @@ mod client_state;
 mod service_info;
 mod service_list;
 
+use std::sync::Arc;
+
 use proto::nacos::naming::{
     BatchInstanceRequest, BatchInstanceResponse, Instance as Sent, InstanceRequest, InstanceResponse,
     PersistentInstanceRequest,
@@ -23,6 +25,7 @@ use domain::naming::{Instance, InstanceKind};
 use rnacos_service::Services;
 use rnacos_service::access::AccessRequirement;
 use rnacos_service::access::permission_recheck::PermissionRecheckCounts;
+use rnacos_service::naming::subscribers::Subscribers;
 use rnacos_service::naming::{Deregistration, NewInstance, ServiceName};
 
 /// Name of the field that contains the service in responses and pushes.
@@ -37,18 +40,33 @@ pub(super) fn handler_entries() -> impl Iterator<Item = &'static HandlerEntry> {
         .chain(service_list::HANDLERS)
 }
 
-/// Called when a client has connected. Clients that only use configs, according to their labels, are ignored.
+/// Called when a client has connected. Clients that register no instances, according to their labels, are ignored.
 pub(super) fn on_client_connected(client: &Client, gateway: &Gateway) {
     let is_of_registry = client
         .setup
         .label("module")
-        .is_none_or(|module| module == "naming");
+        .is_none_or(|module| matches!(module, "naming" | "ai"));
     if is_of_registry {
-        gateway
-            .services()
-            .naming
-            .subscribers
-            .on_client_connected(&client.id);
+        let subscribers = &gateway.services().naming.subscribers;
+        subscribers.on_client_connected(&client.id);
+        let open = OpenConnection {
+            subscribers: Arc::clone(subscribers),
+            id: Arc::clone(&client.id),
+        };
+        // If the client has already disconnected, the value is dropped here.
+        drop(client.get_or_init_extension(|| open));
+    }
+}
+
+/// Tells the registry when the connection of a naming client has closed.
+struct OpenConnection {
+    subscribers: Arc<Subscribers>,
+    id: Arc<str>,
+}
+
+impl Drop for OpenConnection {
+    fn drop(&mut self) {
+        self.subscribers.on_client_disconnected(&self.id);
     }
 }
 

@@ -134,6 +134,13 @@ impl Subscribers {
             .update_registry(|registry, now_ms| registry.on_client_connected(now_ms, id));
     }
 
+    /// Records that a connection has closed for which [`Subscribers::on_client_connected`] was called.
+    pub fn on_client_disconnected(&self, id: &str) {
+        self.registry
+            .discovery
+            .update_registry(|registry, now_ms| registry.on_client_disconnected(now_ms, id));
+    }
+
     /// Waits for the JSON of a list that a query has returned. A large list is shared, not copied.
     pub async fn render(&self, list: ResponseLookup) -> SharedJson {
         self.registry.discovery.render(list).await
@@ -377,14 +384,15 @@ impl NamingClient {
         self.watch.remove(&slots);
     }
 
-    /// Removes the instances of the connection. If there are many, all but the first batch are removed in the
-    /// background, so that other tasks do not wait for the registry lock.
+    /// Removes the instances of the connection, unless its client may be reconnecting. If there are many, all but the
+    /// first batch are removed in the background, so that other tasks do not wait for the registry lock.
     fn remove_instances(&self) {
         let discovery = Arc::clone(&self.discovery);
         let id = Arc::clone(&self.id);
         let some = move || {
             discovery.update_registry(|registry, now_ms| {
-                registry.disconnect_incrementally(now_ms, &id, REMOVAL_BATCH_SIZE)
+                !registry.retain_if_reconnecting(now_ms, &id)
+                    && registry.disconnect_incrementally(now_ms, &id, REMOVAL_BATCH_SIZE)
             })
         };
         if some() {

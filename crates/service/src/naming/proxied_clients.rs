@@ -73,7 +73,12 @@ impl ProxiedClients {
             if self.proxies.lock().needs_confirmation() {
                 self.confirm_failures_with_peers().await;
             }
-            let over = self.proxies.lock().advance_time(clock::now() - before);
+            let mut over = self.proxies.lock().advance_time(clock::now() - before);
+            over.retain(|id| {
+                !self
+                    .discovery
+                    .update_registry(|registry, now_ms| registry.retain_if_reconnecting(now_ms, id))
+            });
             self.release_instances(&over);
         }
     }

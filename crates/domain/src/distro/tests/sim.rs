@@ -21,8 +21,8 @@ use rand::{RngExt, SeedableRng};
 use crate::model::{Endpoint, NamespaceId, ServiceKey};
 use crate::naming::injected_bugs::{RegistryBug, set_enabled_bug};
 use crate::naming::{
-    Batch, Digest, Filter, HeartbeatResult, Instance, Origin, Owner, Registry, RegistryClocks, RegistryEvent,
-    Revision, SavedClocks, Timestamp,
+    Batch, ClosedConnection, Digest, Filter, HeartbeatResult, Instance, Origin, Owner, Registry,
+    RegistryClocks, RegistryEvent, Revision, SavedClocks, Timestamp,
 };
 
 use crate::distro::{
@@ -319,8 +319,40 @@ impl DistroSimulation {
                 self.streams.remove(&ordered_node_pair(id, dead));
             }
             self.send_outgoing_messages(id);
+            self.release_exited_clients(id);
         }
         self.record_served_lists();
+    }
+
+    /// Checks the closed connections of a node, as the service layer does.
+    fn release_exited_clients(&mut self, id: u64) {
+        let now_ms = self.node_time_ms(id);
+        let registry = &mut self.nodes.get_mut(&id).expect("a node").registry;
+        let retained = registry.take_retained_connections(now_ms);
+        let unused = registry.take_unused_connections(now_ms);
+        let retained = self.find_exited(id, &retained);
+        let unused = self.find_exited(id, &unused);
+
+        let registry = &mut self.nodes.get_mut(&id).expect("a node").registry;
+        for connection in &retained {
+            registry.remove_retained_instance_batch(now_ms, connection);
+        }
+        registry.end_placeholders_of_exited(now_ms, &unused, 0);
+    }
+
+    fn find_exited(&self, id: u64, closed: &[ClosedConnection]) -> Vec<Arc<str>> {
+        let is_connected_to_all = self.nodes[&id].distro.live_members().count() == self.nodes.len();
+        let responds = |other: &u64| self.can_nodes_communicate(id, *other);
+        if closed.is_empty() || !is_connected_to_all || !self.nodes.keys().all(responds) {
+            return Vec::new();
+        }
+        let reconnected: Vec<String> = self
+            .nodes
+            .iter()
+            .flat_map(|(other, node)| node.registry.find_reconnected(self.node_time_ms(*other), closed))
+            .collect();
+        let exited = closed.iter().filter(|closed| !reconnected.contains(&closed.id));
+        exited.map(|closed| closed.id.as_str().into()).collect()
     }
 
     fn send_outgoing_messages(&mut self, id: u64) {
@@ -892,19 +924,25 @@ fn number_from_environment(name: &str) -> Option<u64> {
 fn triggering_seed(bug: RegistryBug) -> u64 {
     match bug {
         RegistryBug::PreviousRunNotFetched
+        | RegistryBug::TombstoneForgotten
+        | RegistryBug::RemovedStaysInDigest
+        | RegistryBug::TimestampsNotSent
         | RegistryBug::TombstoneHidesOwners
-        | RegistryBug::LostTimeoutsIgnored
+        | RegistryBug::StoppingNodeAcknowledges
         | RegistryBug::RestartAddsLead => 0,
-        RegistryBug::LeadNeverShrinks => 1,
+        RegistryBug::LeadNeverShrinks | RegistryBug::PlaceholderReturns => 1,
         RegistryBug::ReconnectingClientsDropped
         | RegistryBug::DeadlinesAlwaysRestart
         | RegistryBug::GraceNeverEnds => 7,
         RegistryBug::RemovalsAreNotSent => 8,
-        RegistryBug::TimestampsNotSent => 17,
+        RegistryBug::LostTimeoutsIgnored => 12,
+        RegistryBug::ExitHidesReconnectingOwner => 48,
+        RegistryBug::DeadlinesNotExtended => 61,
+        RegistryBug::ServesBeforeLoading | RegistryBug::SecondReconnectEndsRegistration => 4,
         RegistryBug::NoGracePeriod
         | RegistryBug::UnhealthyAfterHeartbeat
         | RegistryBug::TimersRunWhileIsolated => 14,
-        RegistryBug::ServesBeforeLoading | RegistryBug::StartingNodeSkipsReconnectWait => 19,
+        RegistryBug::StartingNodeSkipsReconnectWait => 19,
         _ => 251,
     }
 }

@@ -68,3 +68,67 @@ fn earlier_run_may_have_a_higher_boot_number() {
     replicate_changes(0, &earlier, &mut node);
     assert_eq!(visible_instances(&node, "s"), [(1, true)]);
 }
+
+#[test]
+fn exit_ends_a_record_that_an_isolated_node_has_retained() {
+    let mut isolated = registry(PEER_ORIGIN);
+    register(&mut isolated, 0, &connection(OLD_CONNECTION), "s", 1);
+    let mut node = registry(LOCAL_ORIGIN);
+    replicate_changes(0, &isolated, &mut node);
+    isolated.retain_moved_instances(0, &OLD_CONNECTION.into());
+
+    node.set_reachable_origins(10, &[PEER_ORIGIN].into());
+    register(&mut node, 10, &connection("new"), "s", 1);
+    replicate_changes(10, &node, &mut isolated);
+    node.disconnect(20, &"new".into());
+    replicate_changes(20, &node, &mut isolated);
+    replicate_changes(20, &isolated, &mut node);
+    assert_eq!(visible_instances(&node, "s"), []);
+}
+
+#[test]
+fn isolated_node_expires_only_instances_whose_heartbeats_have_reached_it() {
+    let mut node = registry(LOCAL_ORIGIN);
+    for port in 1..=3 {
+        register(&mut node, 0, &Owner::Heartbeats, "s", port);
+    }
+    node.is_isolated = true;
+    // A load balancer sends the second instance to this node once, before it settles on another.
+    node.heartbeat(5_000, &service("s"), &endpoint_with_port(2), None);
+    node.heartbeat(20_000, &service("s"), &endpoint_with_port(3), None);
+    for second in 20..600 {
+        node.tick(second * 1_000);
+    }
+    assert_eq!(visible_instances(&node, "s"), [(1, true), (2, true)]);
+}
+
+#[test]
+fn exit_before_the_new_registration_ends_only_a_direct_placeholder() {
+    let mut peer = registry(PEER_ORIGIN);
+    register(&mut peer, 0, &connection("0_10.0.0.1_1"), "direct", 1);
+    register(&mut peer, 0, &connection(OLD_CONNECTION), "proxied", 1);
+    let mut node = registry(LOCAL_ORIGIN);
+    replicate_changes(0, &peer, &mut node);
+    node.missed_member_ms = Some(1_000);
+
+    let ids: [Arc<str>; 2] = ["1_10.0.0.1_2".into(), "1_10.0.9.1_2".into()];
+    for id in &ids {
+        node.on_client_connected(2_000, id);
+        node.disconnect(3_000, id);
+    }
+    assert_eq!(
+        node.take_unused_connections(15_000),
+        [],
+        "other applications may still reconnect"
+    );
+    let closed = node.take_unused_connections(16_000);
+    assert_eq!(closed.len(), 2);
+    assert!(node.find_reconnected(16_000, &closed).is_empty());
+
+    assert_eq!(node.end_placeholders_of_exited(16_000, &ids, 0), None);
+    assert_eq!(visible_instances(&node, "direct"), []);
+    assert_eq!(visible_instances(&node, "proxied"), [(1, true)]);
+
+    node.on_client_connected(17_000, "2_10.0.0.1_3");
+    assert_eq!(node.find_reconnected(17_000, &closed), ["1_10.0.0.1_2"]);
+}

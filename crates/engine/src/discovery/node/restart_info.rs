@@ -34,6 +34,11 @@ impl Discovery {
         self.watermark.lock().renew(known);
     }
 
+    /// Must be called before a stopping node disconnects its clients; see `Distro::begin_stop`.
+    pub fn begin_stop(&self) {
+        self.lock().distro.begin_stop();
+    }
+
     /// Persists the registry state needed after a restart. Must be called when no more changes can happen. Blocks.
     pub fn close(&self) {
         self.watermark.lock().close(self.restart_info());

@@ -1,13 +1,15 @@
 //! Providers are deployed, changed and stopped during a fault. They have values and their own timeouts, and they share
 //! and reuse addresses. After each step:
 //!
-//! - A running provider is listed, whatever the other workers at its address do.
+//! - A running provider is listed, whatever the other workers at its address do, and even if it reconnects twice and
+//!   registers late.
 //! - Values that a provider has replaced never return, and neither does a provider that has left.
 //! - A dead HTTP provider leaves by its own timeout, or by that of an operator.
 //! - A consumer that discards lower timestamps has the list of its node, and timestamps stay near the wall clock.
 
 mod consumers;
 mod providers;
+mod workers;
 
 use super::*;
 use crate::naming::BackupClock;
@@ -19,6 +21,8 @@ const FAULT_START_MS: u64 = 15_000;
 const END_MS: u64 = 160_000;
 /// Time within which a change reaches all connected nodes.
 const PROPAGATION_MS: u64 = 2_000;
+/// Time for which a stopping node stays connected to its peers.
+const STOP_MS: u64 = 1_500;
 /// The node that a partition isolates.
 const ISOLATED: u64 = 3;
 /// The lead that some clusters inherit from an older version. It is gone before the end of the run.
@@ -26,6 +30,8 @@ const INHERITED_LEAD_MS: u64 = 50_000;
 
 #[derive(Clone, Copy, Debug)]
 enum Event {
+    /// A node disconnects its clients. It ends with a later `Crash`.
+    BeginStop(u64),
     Crash(u64),
     Start(u64),
     /// Replaces the disks of all nodes, and restores a backup on the first.
@@ -46,6 +52,8 @@ struct Deployment {
     disturbed_ms: u64,
     /// The lead of list timestamps at the start of the run.
     inherited_lead_ms: u64,
+    /// The node that has disconnected its clients, and is still connected to its peers.
+    stopping: Option<u64>,
 }
 
 pub(super) fn run(seed: u64) {
@@ -69,7 +77,14 @@ fn plan_fault(seed: u64, random: &mut StdRng) -> VecDeque<(u64, Event)> {
     match seed % 6 {
         0 => {
             let period_ms = random.random_range(10_000..40_000);
-            (0..3).for_each(|index| restart(&[index + 1], start_ms + index * period_ms, 2_000));
+            for id in 1..=SIMULATED_NODE_COUNT {
+                let at_ms = start_ms + (id - 1) * period_ms;
+                events.extend([
+                    (at_ms, Event::BeginStop(id)),
+                    (at_ms + STOP_MS, Event::Crash(id)),
+                    (at_ms + STOP_MS + 2_000, Event::Start(id)),
+                ]);
+            }
         }
         1 => restart(&[1], start_ms, random.random_range(1_000..70_000)),
         2 => restart(&[1, 2], start_ms, random.random_range(20_000..120_000)),
@@ -107,6 +122,7 @@ impl Deployment {
             events: plan_fault(seed, &mut cluster.random),
             disturbed_ms: 0,
             inherited_lead_ms,
+            stopping: None,
             cluster,
         }
     }
@@ -117,6 +133,7 @@ impl Deployment {
             self.cluster.trace(|| format!("{event:?}"));
             self.disturbed_ms = now_ms;
             match event {
+                Event::BeginStop(id) => self.begin_stop(id),
                 Event::Crash(id) => self.crash(id, false),
                 Event::Start(id) => self.start(id),
                 Event::Restore => self.restore(),
@@ -124,14 +141,33 @@ impl Deployment {
                     .cluster
                     .cut
                     .extend([1, 2].map(|id| ((id, ISOLATED), until_ms))),
-                Event::Evacuate => self.move_workers(ISOLATED),
+                Event::Evacuate => self.evacuate(ISOLATED),
             }
         }
     }
 
+    fn begin_stop(&mut self, id: u64) {
+        self.stopping = Some(id);
+        self.cluster
+            .nodes
+            .get_mut(&id)
+            .expect("a node")
+            .distro
+            .begin_stop();
+        self.disconnect_workers(id);
+    }
+
     fn crash(&mut self, id: u64, wiped: bool) {
+        self.stopping = None;
         self.cluster.crash(id, wiped);
-        self.move_workers(id);
+        self.disconnect_workers(id);
+    }
+
+    fn evacuate(&mut self, id: u64) {
+        for connection in self.disconnect_workers(id) {
+            let (registry, now_ms) = self.registry(id);
+            registry.retain_moved_instances(now_ms, &connection);
+        }
     }
 
     fn start(&mut self, id: u64) {
@@ -190,7 +226,7 @@ impl Deployment {
     fn pick_node(&mut self) -> Option<u64> {
         self.cluster
             .pick_available_node()
-            .filter(|id| !self.is_isolated(*id))
+            .filter(|id| !self.is_isolated(*id) && self.stopping != Some(*id))
     }
 }
 

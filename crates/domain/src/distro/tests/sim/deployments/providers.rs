@@ -1,8 +1,11 @@
 //! The providers of a deployment, and the checks of how nodes list them.
 
+use super::workers::{Connection, Worker};
 use super::*;
 use crate::distro::GRACE_PERIOD_MS;
-use crate::naming::{InstanceOverride, InstanceView, Metadata, preserved};
+use crate::naming::{
+    ISOLATION_SETTLE_MS, InstanceOverride, InstanceView, Metadata, SECOND_RECONNECT_WINDOW_MS, preserved,
+};
 
 /// Minimum time between two operations at one address. A node drops a superseded record within it.
 const SETTLE_MS: u64 = 4_000;
@@ -19,21 +22,21 @@ pub(super) struct Provider {
     /// The current values. The weight increases with every change, so it identifies them.
     values: Instance,
     /// The heartbeat timeout of an HTTP provider.
-    timeout_ms: Option<u64>,
+    pub(super) timeout_ms: Option<u64>,
     overrides: Option<InstanceOverride>,
-    workers: Vec<Worker>,
+    pub(super) workers: Vec<Worker>,
+    /// When each connection from the provider's address was opened.
+    pub(super) connected_ms: Vec<u64>,
     changed_ms: u64,
     worker_ended_ms: Option<u64>,
     /// Since when the provider has been registered without interruption.
     registered_ms: Option<u64>,
     /// Whether the provider has ended without a node noticing it.
     has_died_silently: bool,
-}
-
-struct Worker {
-    connection: Option<(u64, Arc<str>)>,
-    /// The time of the next heartbeat, or of the next attempt to connect.
-    next_ms: u64,
+    /// Whether a worker has exited in a way that no node can tell from a second reconnect.
+    may_seem_reconnecting: bool,
+    /// Whether a worker was killed before it had registered again. Its placeholder can be adopted for minutes.
+    has_abandoned_placeholder: bool,
 }
 
 impl Provider {
@@ -44,7 +47,7 @@ impl Provider {
         let is_overridden = port.is_multiple_of(2);
         Provider {
             service: service(u64::from(port) % SIMULATED_SERVICE_COUNT),
-            endpoint: Endpoint::new("10.0.0.1", port, ""),
+            endpoint: Endpoint::new(&format!("10.1.0.{port}"), 80, ""),
             values: Instance {
                 metadata: if is_overridden {
                     Metadata::default()
@@ -59,10 +62,13 @@ impl Provider {
                 ..InstanceOverride::default()
             }),
             workers: Vec::new(),
+            connected_ms: Vec::new(),
             changed_ms: 0,
             worker_ended_ms: None,
             registered_ms: None,
             has_died_silently: false,
+            may_seem_reconnecting: false,
+            has_abandoned_placeholder: false,
         }
     }
 
@@ -102,44 +108,20 @@ impl Deployment {
         }
     }
 
-    /// Sends a heartbeat or reconnects, if that is due.
-    fn keep_alive(&mut self, index: usize, worker: usize) {
-        let time_ms = self.cluster.now_ms;
-        let Worker { connection, next_ms } = &self.providers[index].workers[worker];
-        if connection.is_some() || time_ms < *next_ms {
-            return;
-        }
-        let Some(id) = (0..10).find_map(|_| self.pick_node()) else {
-            return;
-        };
-        let Some(timeout_ms) = self.providers[index].timeout_ms else {
-            return self.connect(index, worker, id);
-        };
-        let (service, endpoint) = self.instance_key(index);
-        let (registry, now_ms) = self.registry(self.cluster.responsible_node(id, &service));
-        if registry.heartbeat(now_ms, &service, &endpoint, None) == HeartbeatResult::Unknown {
-            self.register(index, worker, id);
-        }
-        self.providers[index].workers[worker].next_ms = time_ms + timeout_ms / 2;
-    }
-
-    fn connect(&mut self, index: usize, worker: usize, id: u64) {
-        let connection = self.cluster.new_connection_id(index);
-        let (registry, now_ms) = self.registry(id);
-        registry.on_client_connected(now_ms, &connection);
-        self.providers[index].workers[worker].connection = Some((id, connection));
-        self.providers[index].changed_ms = self.cluster.now_ms;
-        self.register(index, worker, id);
-    }
-
     /// Registers the current values over the worker's connection, or else over HTTP through the node `id`.
-    fn register(&mut self, index: usize, worker: usize, id: u64) {
+    pub(super) fn register(&mut self, index: usize, worker: usize, id: u64) {
         let (service, endpoint) = self.instance_key(index);
         let provider = &mut self.providers[index];
         provider.registered_ms.get_or_insert(self.cluster.now_ms);
         let values = provider.values.clone();
-        let (id, owner) = match provider.workers[worker].connection.clone() {
-            Some((id, connection)) => (id, Owner::Connection(connection)),
+        provider.may_seem_reconnecting = false;
+        provider.has_abandoned_placeholder = false;
+        let (id, owner) = match &mut provider.workers[worker].connection {
+            Some(connection) => {
+                connection.registered_ms = Some(self.cluster.now_ms);
+                provider.changed_ms = self.cluster.now_ms;
+                (connection.node, Owner::Connection(Arc::clone(&connection.id)))
+            }
             None => (self.cluster.responsible_node(id, &service), Owner::Heartbeats),
         };
         self.cluster.trace(|| {
@@ -149,6 +131,9 @@ impl Deployment {
             )
         });
         let (registry, now_ms) = self.registry(id);
+        if let Owner::Connection(connection) = &owner {
+            registry.extend_reconnect_window(now_ms, connection);
+        }
         registry
             .register(now_ms, &owner, &service, &endpoint, values, true)
             .expect("an ephemeral service");
@@ -159,19 +144,23 @@ impl Deployment {
         let provider = &self.providers[index];
         let is_http = provider.timeout_ms.is_some();
         let count = provider.workers.len();
-        // A worker that is reconnecting cannot be told from the earlier connection of another one.
-        let is_connected = |worker: &Worker| {
-            worker
-                .connection
-                .as_ref()
-                .is_some_and(|(id, _)| !self.is_isolated(*id))
-        };
-        if !is_http && !provider.workers.iter().all(is_connected) {
+        // The order of two operations on different nodes within one millisecond is undefined.
+        let now_ms = self.cluster.now_ms;
+        if provider
+            .workers
+            .iter()
+            .any(|worker| worker.heartbeat_ms == now_ms)
+        {
             return;
         }
+        let is_restoring = !is_http && !provider.workers.iter().all(|worker| self.is_settled(worker));
         let Some(id) = self.pick_node() else {
             return;
         };
+        if is_restoring {
+            self.kill_unregistered_worker(index);
+            return self.stop_undisturbed_worker(index, id);
+        }
         // Addresses stay unused for long enough that a wrong return or a late timeout shows.
         if count == 0 && self.cluster.now_ms > FAULT_START_MS && !self.cluster.random_chance(200) {
             return;
@@ -186,11 +175,48 @@ impl Deployment {
                 values.enabled = !values.enabled;
                 self.register(index, 0, id);
             }
-            (_, 2) => self.stop_worker(index, Some(id)),
-            (_, 3) => self.stop_worker(index, None),
+            (_, 2 | 3) => {
+                let worker = self.cluster.random.random_range(0..count);
+                self.stop_worker(index, worker, (choice == 2).then_some(id));
+            }
             _ => return,
         }
         self.providers[index].changed_ms = self.cluster.now_ms;
+    }
+
+    /// Sometimes kills a worker that has reconnected, but has not registered again.
+    fn kill_unregistered_worker(&mut self, index: usize) {
+        let is_waiting = |worker: &Worker| {
+            worker
+                .connection
+                .as_ref()
+                .is_some_and(|it| it.registered_ms.is_none())
+        };
+        let waiting = self.providers[index].workers.iter().position(is_waiting);
+        if let Some(worker) = waiting.filter(|_| self.cluster.random_chance(100)) {
+            self.stop_worker(index, worker, None);
+            self.providers[index].has_abandoned_placeholder = true;
+        }
+    }
+
+    /// Stops a worker while another one restores its registration. Only a worker that registered before the fault can be
+    /// told from the other one's new connection.
+    fn stop_undisturbed_worker(&mut self, index: usize, id: u64) {
+        let is_partitioned = self.cluster.healed_ms > 0;
+        let is_undisturbed = |worker: &Worker| {
+            let registered_ms = worker.connection.as_ref().and_then(|it| it.registered_ms);
+            registered_ms.is_some_and(|at_ms| at_ms < FAULT_START_MS)
+        };
+        let workers = &self.providers[index].workers;
+        if let Some(worker) = workers
+            .iter()
+            .position(is_undisturbed)
+            .filter(|_| !is_partitioned)
+        {
+            let deregister_on = self.cluster.random_chance(500).then_some(id);
+            self.stop_worker(index, worker, deregister_on);
+            self.providers[index].changed_ms = self.cluster.now_ms;
+        }
     }
 
     fn start_worker(&mut self, index: usize, id: u64) {
@@ -201,24 +227,18 @@ impl Deployment {
             provider.values.weight += 1.0;
             provider.has_died_silently = false;
         }
-        provider.workers.push(Worker {
-            connection: None,
-            next_ms: 0,
-        });
-        if provider.timeout_ms.is_some() {
-            self.register(index, worker, id);
-        } else {
+        provider.workers.push(Worker::new(&mut self.cluster.random));
+        if provider.timeout_ms.is_none() {
             self.connect(index, worker, id);
         }
+        self.register(index, worker, id);
     }
 
-    /// Ends a random worker. With `deregister_on`, it deregisters first; an HTTP client does so through that node.
-    fn stop_worker(&mut self, index: usize, deregister_on: Option<u64>) {
+    /// Ends a worker. With `deregister_on`, it deregisters first; an HTTP client does so through that node.
+    fn stop_worker(&mut self, index: usize, worker: usize, deregister_on: Option<u64>) {
         let (service, endpoint) = self.instance_key(index);
         let provider = &mut self.providers[index];
-        let worker = provider
-            .workers
-            .remove(self.cluster.random.random_range(0..provider.workers.len()));
+        let worker = provider.workers.remove(worker);
         provider.worker_ended_ms = Some(self.cluster.now_ms);
         if provider.workers.is_empty() {
             provider.registered_ms = None;
@@ -230,12 +250,15 @@ impl Deployment {
             )
         });
         match (worker.connection, deregister_on) {
-            (Some((id, connection)), _) => {
-                let (registry, now_ms) = self.registry(id);
-                if deregister_on.is_some() {
-                    registry.deregister_via_grpc(now_ms, &connection, &service, &endpoint);
+            (Some(connection), _) => {
+                if deregister_on.is_none() && self.may_seem_reconnecting(index, &connection) {
+                    self.providers[index].may_seem_reconnecting = true;
                 }
-                registry.disconnect(now_ms, &connection);
+                let (registry, now_ms) = self.registry(connection.node);
+                if deregister_on.is_some() {
+                    registry.deregister_via_grpc(now_ms, &connection.id, &service, &endpoint);
+                }
+                registry.disconnect(now_ms, &connection.id);
             }
             (None, Some(id)) => {
                 let (registry, now_ms) = self.registry(self.cluster.responsible_node(id, &service));
@@ -245,25 +268,15 @@ impl Deployment {
         }
     }
 
-    /// Makes the workers of a node reconnect, because it has crashed or has asked them to.
-    pub(super) fn move_workers(&mut self, from: u64) {
-        let mut closed = Vec::new();
-        for worker in self
-            .providers
-            .iter_mut()
-            .flat_map(|provider| &mut provider.workers)
-        {
-            if let Some((_, connection)) = worker.connection.take_if(|(id, _)| *id == from) {
-                worker.next_ms = self.cluster.now_ms + self.cluster.random.random_range(500..8_000);
-                closed.push(connection);
-            }
-        }
-        if self.cluster.nodes[&from].up {
-            let (registry, now_ms) = self.registry(from);
-            closed
-                .iter()
-                .for_each(|connection| registry.retain_moved_instances(now_ms, connection));
-        }
+    /// Whether a young connection closes during a fault, while its client could have another one that is not registered.
+    fn may_seem_reconnecting(&self, index: usize, closed: &Connection) -> bool {
+        let cluster = &self.cluster;
+        let is_young = cluster.now_ms < closed.opened_ms + SECOND_RECONNECT_WINDOW_MS;
+        let is_complete = self.serving_nodes().len() == SIMULATED_NODE_COUNT as usize
+            && cluster.now_ms >= self.disturbed_ms + PROPAGATION_MS;
+        let is_later = |at_ms: &&u64| **at_ms + PROPAGATION_MS >= closed.opened_ms;
+        let has_later_connection = self.providers[index].connected_ms.iter().filter(is_later).count() > 1;
+        is_young && cluster.now_ms > FAULT_START_MS && (!is_complete || has_later_connection)
     }
 
     /// Gives all nodes the overrides of a provider, as the Raft log does.
@@ -276,7 +289,7 @@ impl Deployment {
         }
     }
 
-    fn instance_key(&self, index: usize) -> (ServiceKey, Endpoint) {
+    pub(super) fn instance_key(&self, index: usize) -> (ServiceKey, Endpoint) {
         let provider = &self.providers[index];
         (provider.service.clone(), provider.endpoint.clone())
     }
@@ -320,7 +333,17 @@ impl Deployment {
             return (is_healthy && now_ms > self.latest_timeout_ms(provider)?)
                 .then_some("has outlasted its timeout");
         }
-        provider.workers.is_empty().then_some("has left, but is listed")
+        let may_stay = provider.has_abandoned_placeholder || self.may_await_reconnect(provider);
+        (provider.workers.is_empty() && !may_stay).then_some("has left, but is listed")
+    }
+
+    /// A provider that seems to reconnect is kept for a grace period, which runs only on a node with a majority, and
+    /// starts again if that node is lost.
+    fn may_await_reconnect(&self, provider: &Provider) -> bool {
+        let since_ms = provider.changed_ms.max(self.disturbed_ms);
+        let has_majority = self.cluster.nodes.values().filter(|node| node.up).count() > 1;
+        provider.may_seem_reconnecting
+            && (!has_majority || self.cluster.now_ms < since_ms + GRACE_PERIOD_MS + 2 * PROPAGATION_MS)
     }
 
     /// A node that starts just as a worker ends loads the tombstone, and lists the other workers only after their probe.
@@ -348,7 +371,7 @@ impl Deployment {
         let cluster = &self.cluster;
         let delay_ms = if cluster.nodes.values().filter(|node| node.up).count() == 1 {
             // The last node knows nothing about a provider that has never reached it.
-            let has_reached_node = provider.changed_ms > self.disturbed_ms + timeout_ms;
+            let has_reached_node = provider.changed_ms > self.disturbed_ms + ISOLATION_SETTLE_MS + timeout_ms;
             has_reached_node.then_some(ISOLATION_DELAY_MS)?
         } else if cluster.healed_ms > 0 {
             GRACE_PERIOD_MS
