@@ -66,6 +66,35 @@ async fn query_mcp(client: &mut Client) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn clients_get_no_endpoints_of_disabled_mcp_server() {
+    let server = TestServer::start_ready(&[]).await;
+    let mut client = server.client().await;
+    release_mcp_server(&mut client, "1.0.0", &tool_spec(1)).await;
+    let provider = "serviceName=weather&groupName=mcp-endpoints&ip=10.0.0.1&port=80&ephemeral=false";
+    server.post("/nacos/v1/ns/instance", provider).await.assert_ok();
+    let endpoint_count = |found: &Value| found["backendEndpoints"].as_array().expect("an array").len();
+    let name = [("mcpName", "weather")];
+
+    for (is_enabled, count) in [(false, 0), (true, 1)] {
+        response_data(
+            &server
+                .put(&format!("{MCP_PATH}/status?mcpName=weather&enabled={is_enabled}"))
+                .await,
+        );
+        wait_until("operators see the endpoint", async || {
+            endpoint_count(&get(&server, MCP_PATH, &name).await) == 1
+        })
+        .await;
+        let over_http = get(&server, "/nacos/v3/client/ai/mcp", &name).await;
+        for found in [query_mcp(&mut client).await, over_http] {
+            assert_eq!(found["enabled"], is_enabled);
+            assert_eq!(endpoint_count(&found), count, "{found}");
+        }
+    }
+    server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn large_mcp_release_is_one_log_entry() {
     let server = TestServer::start_ready(&[]).await;
     let mut client = server.client().await;

@@ -75,7 +75,7 @@ pub struct McpServers {
 pub enum McpClientKind {
     /// Operators, who also see drafts and offline versions.
     Operators,
-    /// Nacos clients, which see published versions.
+    /// Nacos clients, which see published versions, and no endpoints of a disabled server.
     Clients,
     /// MCP Registry clients, which see only enabled servers, and need no permission for public ones.
     Registry,
@@ -183,14 +183,13 @@ impl McpServers {
             mcp::date_latest_version(&mut server, known.entry.modified_ms);
         }
         if !mcp::is_local_process_server(&server) {
-            let failed = RefCell::new(None);
-            let (back, front) = mcp::resolve_endpoints(&server, |service| {
-                let found = self.healthy_addresses(service, namespace, name, caller);
-                found
-                    .map_err(|error| failed.replace(Some(error)))
-                    .unwrap_or_default()
-            });
-            failed.into_inner().map_or(Ok(()), Err)?;
+            // SDKs do not check whether a server is enabled.
+            let is_disabled = server.get(mcp::ENABLED_FIELD) == Some(&Value::Bool(false));
+            let (back, front) = if is_disabled && audience == McpClientKind::Clients {
+                (Vec::new(), Vec::new())
+            } else {
+                self.endpoints(&server, namespace, name, caller)?
+            };
             server.insert("backendEndpoints".to_owned(), back.into());
             server.insert("frontendEndpoints".to_owned(), front.into());
         }
@@ -218,6 +217,24 @@ impl McpServers {
             }
         }
         Ok(json)
+    }
+
+    /// The backend and frontend endpoints of a version of the server `name`.
+    fn endpoints(
+        &self,
+        server: &JsonObject,
+        namespace: &NamespaceId,
+        name: &str,
+        caller: &Caller,
+    ) -> Result<(Vec<Value>, Vec<Value>)> {
+        let failed = RefCell::new(None);
+        let endpoints = mcp::resolve_endpoints(server, |service| {
+            let found = self.healthy_addresses(service, namespace, name, caller);
+            found
+                .map_err(|error| failed.replace(Some(error)))
+                .unwrap_or_default()
+        });
+        failed.into_inner().map_or(Ok(endpoints), Err)
     }
 
     /// Returns the stored specification of an MCP server version. If it was copied verbatim from another
