@@ -10,6 +10,7 @@ use self::helpers::{
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use support::cluster::Node;
+use support::http::HttpResponse;
 use support::test_server::{OPEN_TO_OTHER_MACHINES, TestServer};
 use support::wait::wait_until;
 
@@ -303,6 +304,56 @@ async fn malformed_poll_is_rejected_and_headers_set_timeout() {
     node.close().await;
 }
 
+/// Some SDKs never retry a read. The config `a` has the content 3 on the current node, and 2 on the lagging one.
+async fn assert_config_reads_are_forwarded(current: &TestServer, lagging: &TestServer) {
+    current
+        .post(CONFIGS_PATH, "group=g&dataId=a&tag=t&content=gray")
+        .await
+        .assert_ok();
+    wait_until("the node lags", async || {
+        lagging.metric("rnacos_replica_state{state=\"lagging\"}").await == 1
+    })
+    .await;
+    let classic = format!("{CONFIGS_PATH}?group=g&dataId=a");
+    let targets = [
+        classic.clone(),
+        format!("{classic}&tag=t"),
+        format!("{CONFIGS_PATH}?group=g&dataId=none"),
+        "/nacos/v2/cs/config?group=g&dataId=a".to_owned(),
+        "/nacos/v3/client/cs/config?groupName=g&dataId=a".to_owned(),
+    ];
+    let summary = |response: &HttpResponse| {
+        let headers = ["content-md5", "config-type", "last-modified", "tag"];
+        let headers = headers.map(|name| response.header(name).map(str::to_owned));
+        (response.status, response.body.clone(), headers)
+    };
+    for target in targets {
+        let expected = summary(&current.get(&target).await);
+        // If the peer is slow, the node answers from its own state.
+        wait_until(&target, async || summary(&lagging.get(&target).await) == expected).await;
+    }
+
+    assert_eq!(
+        lagging.get(&format!("{classic}&consistency=local")).await.body,
+        "2"
+    );
+    for for_tools in ["show=all", "consistency=linearizable"] {
+        assert_eq!(
+            lagging.get(&format!("{classic}&{for_tools}")).await.status,
+            503,
+            "{for_tools}"
+        );
+    }
+    assert_eq!(
+        lagging
+            .get(&classic)
+            .header("X-Rnacos-Failover", true)
+            .await
+            .status,
+        503
+    );
+}
+
 /// Three nodes: a write through another node ends a poll on a follower. Then the follower is partitioned and falls
 /// behind. When a client then polls with newer content, the follower must not report its stale content as a change.
 #[tokio::test(flavor = "multi_thread")]
@@ -360,9 +411,15 @@ async fn lagging_follower_does_not_report_stale_content_as_change() {
         rejections.load(Ordering::Relaxed) > 0 || follower.has_pending_polls(1).await
     })
     .await;
+    assert_config_reads_are_forwarded(&first, &third).await;
     link.set_partitioned(false);
     wait_until("the follower catches up", async || {
-        follower.read("a").await.as_deref() == Some("3")
+        third
+            .get(&format!("{CONFIGS_PATH}?group=g&dataId=a&consistency=local"))
+            .await
+            .body
+            == "3"
+            && third.get("/nacos/v1/console/health/readiness").await.status == 200
     })
     .await;
     follower.wait_for_pending_polls(1).await;

@@ -2,9 +2,10 @@
 
 use std::pin::Pin;
 
-use super::guard;
+use super::form::Params;
 use super::request::Request;
 use super::routes::{Call, Policy, RequiredData, Route, RouteAccess, Verb};
+use super::{guard, request_names};
 use engine::error::Result;
 use engine::settings::Consistency;
 use rnacos_service::Services;
@@ -41,8 +42,12 @@ pub(super) async fn wait_for_required_state(
     services: &Services,
     route: &Route,
     request: &Request,
+    params: Option<&Params<'_>>,
 ) -> Result<()> {
     let readiness = &services.cluster.readiness;
+    if params.is_some_and(|params| is_served_while_stale(route, request, params)) {
+        return services.cluster.wait_until_configs_are_served().await;
+    }
     if matches!(route.required_data, RequiredData::Log | RequiredData::Leader) {
         return readiness.wait_until_state_readable().await;
     }
@@ -50,6 +55,17 @@ pub(super) async fn wait_for_required_state(
         return Ok(());
     }
     readiness.wait_until_loaded().await
+}
+
+/// True for a read of a config by an application that has not asked for a refusal. Some SDKs never retry, and take an
+/// error for an empty config.
+fn is_served_while_stale(route: &Route, request: &Request, params: &Params<'_>) -> bool {
+    if !route.has(Policy::ServesConfigs) {
+        return false;
+    }
+    let is_for_tools = route.access == RouteAccess::ConfigReadOrList && request_names::is_admin_read(params);
+    let has_consistency = params.get("consistency").and_then(Consistency::parse).is_some();
+    !is_for_tools && !has_consistency && request.header(FAILOVER_HEADER) != Some("true")
 }
 
 /// True for probes, metrics, and the administration by a command on this node's machine.
@@ -97,6 +113,7 @@ fn check_not_lagging(call: &Call<'_>) -> Result<()> {
     if call.route.required_data != RequiredData::Log
         || !readiness.is_lagging()
         || requested_consistency(call) == Some(Consistency::Local)
+        || is_served_while_stale(call.route, call.request, &call.params)
     {
         return Ok(());
     }
@@ -125,6 +142,6 @@ fn needs_linearizable_read(call: &Call<'_>) -> bool {
     }
 }
 
-fn requested_consistency(call: &Call<'_>) -> Option<Consistency> {
+pub(crate) fn requested_consistency(call: &Call<'_>) -> Option<Consistency> {
     call.params.get("consistency").and_then(Consistency::parse)
 }

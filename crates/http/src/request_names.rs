@@ -44,6 +44,11 @@ pub(super) fn export_format(params: &Params<'_>) -> Option<ManifestFormat> {
     asked.map(|(_, form)| form)
 }
 
+/// True if a GET `/v1/cs/configs` request asks for something other than the content that an application gets.
+pub(super) fn is_admin_read(params: &Params<'_>) -> bool {
+    is_list_request(params) || params.get("show") == Some("all") || params.get("beta") == Some("true")
+}
+
 /// True if a GET `/v1/cs/configs` request is a list query. The list contains only the configs that the caller may read.
 pub(super) fn is_list_request(params: &Params<'_>) -> bool {
     params.get("search").is_some() || export_format(params).is_some()

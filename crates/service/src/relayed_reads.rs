@@ -12,9 +12,9 @@ use crate::naming::ResponseFormat;
 use crate::peer_queries::{PeerQuery, QueriedService};
 pub use crate::peer_queries::{RelayedCaller, RelayedConfigRead};
 use crate::service_layer::Services;
-use domain::access::{Action, Resource, TokenError};
-use domain::config::{Client, RuleKind};
-use domain::model::{ConfigKey, NamespaceId, ServiceKey};
+use domain::access::{AccessDenied, Action, Resource, TokenError};
+use domain::config::{Client, ConfigId, Entry, GrayRule, GrayVersion, PackedHistoryRange, RuleKind};
+use domain::model::{Attributes, ConfigKey, ConfigType, HttpDate, Md5, NamespaceId, ServiceKey};
 use domain::naming::Filter;
 use engine::error::{Error, Result};
 
@@ -46,6 +46,84 @@ pub enum RelayedConfig {
     Missing,
     /// The client may not read the config, for this reason.
     Denied(String),
+}
+
+impl RelayedConfig {
+    /// Converts the response to a read of `key` into the result of a local read. `requested_tag` is the tag in the
+    /// request. The version has only the fields that applications get.
+    ///
+    /// # Errors
+    /// The client may not read the config.
+    pub fn into_version(
+        self,
+        key: ConfigKey,
+        requested_tag: Option<String>,
+    ) -> Result<Option<ServedVersion>> {
+        let RelayedConfig::Found {
+            content,
+            kind,
+            encrypted_data_key,
+            modified_ms,
+            is_beta,
+            ..
+        } = self
+        else {
+            return self.denial().map_or(Ok(None), |denied| Err(denied.into()));
+        };
+        let md5 = Md5::of(content.as_bytes());
+        let attributes = Attributes {
+            kind: ConfigType::from_name(&kind),
+            encrypted_data_key: encrypted_data_key.into(),
+            ..Attributes::default()
+        };
+        let entry = Entry {
+            key,
+            id: ConfigId::default(),
+            content: content.into(),
+            md5,
+            md5_hex: md5.hex(),
+            attributes: Arc::new(attributes),
+            created_ms: modified_ms,
+            modified_ms,
+            last_modified: HttpDate::from_ms(modified_ms),
+            history: PackedHistoryRange::default(),
+        };
+        Ok(Some(match requested_tag.filter(|tag| !tag.trim().is_empty()) {
+            Some(tag) => ServedVersion::Tag(as_gray_version(entry, GrayRule::tag(&tag)), tag),
+            None if is_beta => ServedVersion::Matched(as_gray_version(entry, GrayRule::beta(""))),
+            // HTTP responses do not distinguish other gray versions from the stable one.
+            None => ServedVersion::Stable(Arc::new(entry)),
+        }))
+    }
+
+    fn denial(&self) -> Option<AccessDenied> {
+        match self {
+            RelayedConfig::Denied(reason) if *reason == AccessDenied::NoSecretReadPermission.to_string() => {
+                Some(AccessDenied::NoSecretReadPermission)
+            }
+            RelayedConfig::Denied(_) => Some(AccessDenied::NotAllowed),
+            RelayedConfig::Found { .. } | RelayedConfig::Missing => None,
+        }
+    }
+}
+
+fn as_gray_version(entry: Entry, rule: GrayRule) -> Arc<GrayVersion> {
+    Arc::new(GrayVersion {
+        key: entry.key,
+        name: Box::default(),
+        rule,
+        base: None,
+        id: entry.id,
+        content: entry.content,
+        md5: entry.md5,
+        md5_hex: entry.md5_hex,
+        attributes: entry.attributes,
+        created_ms: entry.created_ms,
+        modified_ms: entry.modified_ms,
+        last_modified: entry.last_modified,
+        user: Box::default(),
+        ip: Box::default(),
+    })
 }
 
 impl Services {

@@ -117,12 +117,16 @@ async fn check_read(trial: &ConditionTest, target: &NodeUnderTest, key: &str) ->
     );
     let is_allowed = match (target.state, &response) {
         (ReplicaState::Current, Ok(value)) => values.is_current(value),
-        (ReplicaState::Isolated, Ok(value)) | (ReplicaState::Starting, Ok(value @ Some(_))) => {
+        (ReplicaState::Isolated, Ok(value))
+        | (ReplicaState::Lagging | ReplicaState::Starting, Ok(value @ Some(_))) => {
             values.is_current_or_stale(value)
         }
-        (ReplicaState::Lagging | ReplicaState::Starting, Err(_)) => true,
-        (ReplicaState::Lagging | ReplicaState::Starting, Ok(_))
-        | (ReplicaState::Current | ReplicaState::Isolated, Err(_)) => false,
+        // Only a current peer may have said "not found".
+        (ReplicaState::Lagging | ReplicaState::Starting, Ok(None)) => values.is_current(&None),
+        // A lagging node has its own copy of this config.
+        (ReplicaState::Lagging, Err(_)) => key != CHANGED_CONFIG,
+        (ReplicaState::Starting, Err(_)) => true,
+        (ReplicaState::Current | ReplicaState::Isolated, Err(_)) => false,
     };
     anyhow::ensure!(
         is_allowed,

@@ -191,11 +191,8 @@ impl SecretProbe {
             }
             (ReplicaState::Current, Some(value)) => return self.check_current(&reader, config, value),
             (ReplicaState::Current, None) => false,
-            (ReplicaState::Lagging, Some(_)) => route == ReadRoute::Grpc,
             (ReplicaState::Isolated, None) => is_new,
-            (ReplicaState::Lagging, None)
-            | (ReplicaState::Isolated, Some(_))
-            | (ReplicaState::Starting, _) => true,
+            (ReplicaState::Lagging | ReplicaState::Starting, _) | (ReplicaState::Isolated, Some(_)) => true,
         };
         anyhow::ensure!(
             is_allowed,

@@ -79,3 +79,36 @@ async fn listen_request_stops_waiting_for_a_leader_when_its_client_is_asked_to_m
     );
     cluster.stop().await;
 }
+
+/// Some SDKs never retry a read, and take an error for an empty config.
+#[tokio::test(flavor = "multi_thread")]
+async fn restarted_node_without_leader_serves_its_own_configs_over_http() {
+    let mut cluster = Cluster::start_with_voters(2, Tuning::default()).await;
+    let configs = "/nacos/v1/cs/configs?group=g&dataId";
+    cluster
+        .node(1)
+        .post(&format!("{configs}=c"), "content=x")
+        .await
+        .assert_ok();
+    cluster.wait_until_applied().await;
+    let first = cluster.take_node(1).stop_keeping_data().await;
+    cluster.stop().await;
+
+    let first = first.try_start().await.expect("it starts");
+    wait_until("the node has loaded its state", async || {
+        first
+            .post("/nacos/v1/ns/instance", "serviceName=s&ip=10.0.0.1&port=1")
+            .await
+            .status
+            == 200
+    })
+    .await;
+    let (known, unknown) = (
+        first.get(&format!("{configs}=c")),
+        first.get(&format!("{configs}=other")),
+    );
+    let (known, unknown) = tokio::join!(known.into_future(), unknown.into_future());
+    assert_eq!((known.status, known.body.as_str()), (200, "x"));
+    assert_eq!(unknown.status, 503);
+    first.stop().await;
+}

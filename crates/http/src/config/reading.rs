@@ -7,11 +7,13 @@ use http::HeaderMap;
 use http::header::{CONTENT_TYPE, HeaderName, HeaderValue, LAST_MODIFIED};
 
 use crate::form::Params;
+use crate::guard;
 use crate::handler_output::HandlerOutput;
+use crate::read_consistency::requested_consistency;
 use crate::reply::{Reply, TEXT_PLAIN_UTF8, disable_caching};
 use crate::request::Request;
 use crate::routes::Call;
-use domain::config::{Client, EntryWithAuthor, GrayVersion, RuleKind};
+use domain::config::{Client, ClientLabels, EntryWithAuthor, GrayVersion, RuleKind};
 use domain::model::{Attributes, ConfigKey, HttpDate, Md5Hex};
 use engine::error::{Error, Result};
 use engine::settings::Consistency;
@@ -19,6 +21,7 @@ use engine::shared_json::{SHARED_JSON_BYTES_MIN, SharedJson};
 use rnacos_service::Services;
 use rnacos_service::access::Identity;
 use rnacos_service::config::ServedVersion;
+use rnacos_service::relayed_reads::RelayedConfigRead;
 
 const CONFIG_TYPE: HeaderName = HeaderName::from_static("config-type");
 const CONTENT_MD5: HeaderName = HeaderName::from_static("content-md5");
@@ -47,11 +50,7 @@ impl ConfigRenderer {
                 let configs = Arc::clone(&services.configs);
                 let who = who.clone();
                 Ok(HandlerOutput::deferred(async move {
-                    let resolved = Some(configs.resolve_secrets(&who, stored).await?);
-                    match self {
-                        ConfigRenderer::Plain(show) => show(resolved),
-                        ConfigRenderer::InJson(show) => show(resolved, None),
-                    }
+                    self.render_uncached(Some(configs.resolve_secrets(&who, stored).await?))
                 }))
             }
             (ConfigRenderer::Plain(show), reading) => show(reading).map(HandlerOutput::Ready),
@@ -67,6 +66,14 @@ impl ConfigRenderer {
             (ConfigRenderer::InJson(show), reading) => show(reading, None).map(HandlerOutput::Ready),
         }
     }
+
+    /// Renders content that may contain the values of secrets.
+    fn render_uncached(self, reading: Option<ServedVersion>) -> Result<Reply> {
+        match self {
+            ConfigRenderer::Plain(show) => show(reading),
+            ConfigRenderer::InJson(show) => show(reading, None),
+        }
+    }
 }
 
 /// Reads the version of a config that the client sees, and renders it.
@@ -74,7 +81,9 @@ pub(super) fn read(call: &Call<'_>, key: ConfigKey, show: ConfigRenderer) -> Res
     let tag = call.params.get("tag");
     check_tag(tag)?;
     let client = gray_match_properties(call.request);
-    if !is_linearizable_by_default(call.services, &call.params)? {
+    let is_linearizable = is_linearizable_by_default(call.services, &call.params)?;
+    let relayed_read = read_for_peer(call, &key, &client);
+    if !is_linearizable && relayed_read.is_none() {
         return show.render(
             call.services,
             &call.identity,
@@ -85,7 +94,14 @@ pub(super) fn read(call: &Call<'_>, key: ConfigKey, show: ConfigRenderer) -> Res
     let tag = tag.map(str::to_owned);
     let who = call.identity.clone();
     Ok(HandlerOutput::deferred(async move {
-        services.configs.catch_up().await?;
+        if let Some(read) = relayed_read
+            && let Some(relayed) = services.relay_config_read(read).await
+        {
+            return show.render_uncached(relayed.into_version(key, tag)?);
+        }
+        if is_linearizable {
+            services.configs.catch_up().await?;
+        }
         match show.render(
             &services,
             &who,
@@ -95,6 +111,34 @@ pub(super) fn read(call: &Call<'_>, key: ConfigKey, show: ConfigRenderer) -> Res
             HandlerOutput::Pending(reply) => reply.await,
         }
     }))
+}
+
+/// The read that a lagging or starting node sends to a current peer. `None` if this node answers the request itself.
+fn read_for_peer(
+    call: &Call<'_>,
+    key: &ConfigKey,
+    client: &GrayMatchProperties,
+) -> Option<RelayedConfigRead> {
+    let services = call.services;
+    if !services.cluster.relays_reads() || requested_consistency(call).is_some() {
+        return None;
+    }
+    // A peer cannot verify these identities, and would deny the read.
+    if matches!(call.identity, Identity::LocalCli | Identity::Server) {
+        return None;
+    }
+    let token = guard::find_token(services, call.request, &call.params, false);
+    let address = guard::trusted_client_ip(call.request);
+    Some(RelayedConfigRead {
+        namespace: key.namespace().to_owned(),
+        group: key.group().to_owned(),
+        data_id: key.data_id().to_owned(),
+        tag: call.params.get("tag").map(str::to_owned),
+        caller: services.relayed_caller(Some(&call.identity), token, address),
+        client_ip: client.ip.clone(),
+        client_tag: client.tag.clone(),
+        labels: ClientLabels::default(),
+    })
 }
 
 pub(super) fn check_tag(tag: Option<&str>) -> Result<()> {

@@ -25,7 +25,7 @@ use rnacos_service::config::{RawConfigName, ServedVersion};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get  "/v1/cs/configs"             Classic ConfigReadOrList Log     V1Config get;
+    Get  "/v1/cs/configs"             Classic ConfigReadOrList Log     V1Config get [ServesConfigs];
     Post "/v1/cs/configs"             Classic ConfigWrite      Nothing V1Config publish [BulkByFlag, Upload];
     Get  "/v1/cs/configs/catalog"     Classic ConfigRead       Log     V1Config get_config_catalog;
     Get  "/v2/cs/config/searchDetail" Classic ConfigList       Log     V2       search_by_content;

@@ -13,7 +13,7 @@ use rnacos_service::config::ServedVersion;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get  "/v2/cs/config" Classic ConfigRead  Log     V2 get;
+    Get  "/v2/cs/config" Classic ConfigRead  Log     V2 get [ServesConfigs];
     Post "/v2/cs/config" Classic ConfigWrite Nothing V2 publish;
 };
 

@@ -28,7 +28,7 @@ use rnacos_service::search_pattern::SearchPattern;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get  "/v3/client/cs/config"               Client  ConfigRead  Log     V3 get_for_client;
+    Get  "/v3/client/cs/config"               Client  ConfigRead  Log     V3 get_for_client [ServesConfigs];
     Get  "/v3/admin/cs/config"                Admin   ConfigRead  Log     V3 get;
     Post "/v3/admin/cs/config"                Admin   ConfigWrite Nothing V3 publish;
     Get  "/v3/admin/cs/config/beta"           Admin   ConfigRead  Log     V3 get_beta;

@@ -58,6 +58,8 @@ pub(crate) enum Policy {
     Unblockable,
     /// The handler checks whether the requested service is loaded.
     OwnReadiness,
+    /// Applications read their configs with it. A stale node forwards such a read, or serves its own copy.
+    ServesConfigs,
     /// An open route whose response ties an application to this cluster, such as a login token.
     BindsClient,
 }

@@ -302,7 +302,10 @@ async fn admit_and_handle(
     };
     let tally = count_client_request(services, route, &request);
     let client = admission::admission_client_key(&request);
-    if let Err(not_yet) = read_consistency::wait_for_required_state(services, route, &request).await {
+    let params = parse_params(route, &request);
+    let required_state =
+        read_consistency::wait_for_required_state(services, route, &request, params.as_ref().ok());
+    if let Err(not_yet) = required_state.await {
         return error_reply(route.dialect, &not_yet);
     }
     if let Err(blocked) = services.cluster.readiness.check_not_blocked()
@@ -310,7 +313,7 @@ async fn admit_and_handle(
     {
         return error_reply(route.dialect, &blocked);
     }
-    let params = match parse_params(route, &request) {
+    let params = match params {
         Ok(params) => params,
         Err(error) => return error_reply(route.dialect, &error),
     };

@@ -139,6 +139,21 @@ impl Cluster {
         self.readiness.is_lagging() || self.readiness.is_starting_behind_peer()
     }
 
+    /// Waits briefly until this node has caught up, unless it can read through a peer. After that, it serves the
+    /// configs of any state that it has loaded.
+    ///
+    /// # Errors
+    /// This node has loaded no state, or serves no applications.
+    pub async fn wait_until_configs_are_served(&self) -> engine::error::Result<()> {
+        if self.relays_reads() && !self.readiness.is_loading() {
+            return Ok(());
+        }
+        match self.readiness.wait_until_state_readable().await {
+            Err(starting) if self.readiness.is_loading() => Err(starting),
+            Ok(()) | Err(_) => Ok(()),
+        }
+    }
+
     /// Starts or stops the timer after which an isolated node asks its clients to move.
     pub(super) fn update_partition_timer(&self, mut leaderless: BTreeSet<NodeId>) {
         let status = self.log.consensus().status();
