@@ -74,6 +74,9 @@ pub struct HistoryHead {
     /// Day of the newest row. The day index has an entry for each day with history rows.
     #[prost(uint64, tag = "3")]
     pub day: u64,
+    /// Whether the newest row records a publish that changed nothing. Since feature level 9.
+    #[prost(bool, tag = "4")]
+    pub ends_with_repetition: bool,
 }
 /// A gray version of a config.
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -1,6 +1,7 @@
 """Decides whether a difference in the config center is deliberate."""
 
 import itertools
+from collections import Counter
 from typing import NamedTuple
 
 from excuses import Excuse
@@ -56,6 +57,28 @@ def had_only_gray_versions(changes: list[Step]) -> bool:
     return bool(publishes) and all(map(is_gray_publish, publishes))
 
 
+def count_repetitions(changes: list[Step]) -> int:
+    """The number of publishes with the content that their version already had."""
+    contents: dict[tuple[bool, str | None], str] = {}
+    count = 0
+    for step in changes:
+        if step.verb == "publish":
+            version = "beta" in step.values, step.values.get("tag")
+            count += contents.get(version) == step.values["content"]
+            contents[version] = step.values["content"]
+    return count
+
+
+def omits_only_repetitions(difference: Difference, changes: list[Step]) -> bool:
+    """Whether the histories differ by no more updates than there were repetitions."""
+    nacos_total, nacos_rows = difference.nacos
+    rnacos_total, rnacos_rows = difference.rnacos
+    missing = Counter(nacos_rows) - Counter(rnacos_rows)
+    are_updates = all(row.startswith("U") for row in missing)
+    is_subset = missing.total() == nacos_total - rnacos_total
+    return are_updates and is_subset and 0 < missing.total() <= count_repetitions(changes)
+
+
 def explain_watch(difference: Difference) -> Excuse | None:
     missing = set(difference.nacos) - set(difference.rnacos)
     are_gray = all(had_only_gray_versions(successful_changes(difference, key[0])) for key in missing)
@@ -80,6 +103,8 @@ def explain(difference: Difference) -> Excuse | None:
         return None
     if step.verb == "history" and difference.rnacos[0] == HISTORY_ROWS_MAX < difference.nacos[0]:
         return Excuse.HISTORY_LIMIT
+    if step.verb == "history" and omits_only_repetitions(difference, changes):
+        return Excuse.REPEATED_PUBLISH
     if step.verb == "get" and "tag" in step.values and any("beta" in gray.values for gray in gray_publishes):
         return Excuse.EXACT_TAG
     if any("cas" in gray.values for gray in gray_publishes[1:]):

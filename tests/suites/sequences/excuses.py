@@ -22,6 +22,7 @@ class Excuse(StrEnum):
     HEALTHY_ONLY = "healthy-only"
     WATCH_EMPTY_SERVICE = "watch-empty-service"
     WATCH_GRAY_ONLY = "watch-gray-only"
+    REPEATED_PUBLISH = "repeated-publish"
     OWN_TYPE = "own-type"
     DELETES_GRAY = "deletes-gray"
     EXACT_TAG = "exact-tag"

@@ -298,6 +298,22 @@ pub struct ConfigChangeResult {
     pub affects_clients: bool,
 }
 
+impl ConfigChangeResult {
+    /// Whether the change publishes exactly what the version already had.
+    pub fn is_repetition(&self) -> bool {
+        // The row of an update describes the version before the change.
+        let before = &self.history;
+        match &self.after {
+            _ if self.affects_clients => false,
+            VersionsAfterChange::Stable(stable) => stable.entry.attributes == before.attributes,
+            VersionsAfterChange::Gray(gray, _) => {
+                gray.attributes == before.attributes && gray.base == before.gray_base
+            }
+            VersionsAfterChange::NoStable | VersionsAfterChange::NoGray(..) => false,
+        }
+    }
+}
+
 /// The versions to be stored after a config change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum VersionsAfterChange {

@@ -20,21 +20,27 @@ use crate::model::ConfigKey;
 /// half holds the next row number, which is above 0.
 const EMPTY_HISTORY_RANGE: u64 = 1;
 
-/// Packs the row range of a config history into eight bytes: the next row number (32 bits), the number of
-/// rows (16) and the day of the newest row (16). Returns 0 if the range does not fit, and it must be looked
-/// up in the tables: after 4 billion writes, with more than 65,535 rows, or after the year 2149.
+/// The bit of a packed row range for [`HistoryRowRange::ends_with_repetition`].
+const REPETITION_BIT: u64 = 1 << 31;
+
+/// Maximum number of rows in a packed row range.
+const PACKED_ROWS_MAX: u64 = 0x7fff;
+
+/// Packs the row range of a config history into eight bytes: the next row number (32 bits), [`REPETITION_BIT`], the
+/// number of rows (15) and the day of the newest row (16). Returns 0 if the range does not fit, and it must be looked
+/// up in the tables: after 4 billion writes, with more than 32,767 rows, or after the year 2149.
 pub(super) fn pack(head: HistoryRowRange) -> PackedHistoryRange {
     if head.is_empty() {
         return PackedHistoryRange(EMPTY_HISTORY_RANGE);
     }
-    let parts = (
-        u32::try_from(head.next),
-        u16::try_from(head.len()),
-        u16::try_from(head.day),
-    );
-    match parts {
-        (Ok(next), Ok(len), Ok(day)) => {
-            PackedHistoryRange(u64::from(next) << 32 | u64::from(len) << 16 | u64::from(day))
+    let repetition = if head.ends_with_repetition {
+        REPETITION_BIT
+    } else {
+        0
+    };
+    match (u32::try_from(head.next), u16::try_from(head.day)) {
+        (Ok(next), Ok(day)) if head.len() <= PACKED_ROWS_MAX => {
+            PackedHistoryRange(u64::from(next) << 32 | repetition | head.len() << 16 | u64::from(day))
         }
         _ => PackedHistoryRange::default(),
     }
@@ -47,9 +53,10 @@ pub(super) fn unpack(PackedHistoryRange(mark): PackedHistoryRange) -> Option<His
     }
     let next = mark >> 32;
     Some(HistoryRowRange {
-        oldest: next - (mark >> 16 & 0xffff),
+        oldest: next - (mark >> 16 & PACKED_ROWS_MAX),
         next,
         day: mark & 0xffff,
+        ends_with_repetition: mark & REPETITION_BIT != 0,
     })
 }
 
@@ -220,18 +227,27 @@ mod tests {
 
     #[test]
     fn packed_history_range_round_trips_or_requires_lookup() {
-        let head = |oldest, next, day| HistoryRowRange { oldest, next, day };
+        let head = |oldest, next, day| HistoryRowRange {
+            oldest,
+            next,
+            day,
+            ends_with_repetition: false,
+        };
         let max = u64::from(u32::MAX);
         for kept in [
             HistoryRowRange::default(),
             head(0, 1, 0),
             head(0, 1, 20_440),
             head(7, 107, 65_535),
-            head(max - 65_535, max, 1),
+            head(max - 32_767, max, 1),
+            HistoryRowRange {
+                ends_with_repetition: true,
+                ..head(7, 108, 65_535)
+            },
         ] {
             assert_eq!(unpack(pack(kept)), Some(kept));
         }
-        for unknown in [head(0, 1, 65_536), head(0, 65_536, 1), head(max, max + 1, 1)] {
+        for unknown in [head(0, 1, 65_536), head(0, 32_768, 1), head(max, max + 1, 1)] {
             assert_eq!(unpack(pack(unknown)), None);
         }
         assert_eq!(
@@ -249,6 +265,7 @@ mod tests {
             oldest: 0,
             next,
             day: 1,
+            ends_with_repetition: false,
         };
         let mut orphans = OrphanedHistories::default();
         let come = HistoryRangeChange {

@@ -128,6 +128,8 @@ pub(super) struct HistoryRowRange {
     /// Day of the newest history row, in days since the Unix epoch. The table of history days has a row for each day on
     /// which this config has history rows.
     pub(super) day: u64,
+    /// Whether the newest row records a publish that changed nothing. Always false below feature level 9.
+    pub(super) ends_with_repetition: bool,
 }
 
 /// Encodes a row directly into the batch. Used for the rows that every publish writes.
@@ -475,6 +477,7 @@ pub(super) fn encode_history_row_range(head: HistoryRowRange) -> wire::HistoryHe
         oldest: head.oldest,
         next: head.next,
         day: head.day,
+        ends_with_repetition: head.ends_with_repetition,
     }
 }
 
@@ -489,6 +492,7 @@ pub(super) fn read_history_row_range(row: Bytes) -> Result<HistoryRowRange, RowE
         oldest: row.oldest,
         next: row.next,
         day: row.day,
+        ends_with_repetition: row.ends_with_repetition,
     })
 }
 

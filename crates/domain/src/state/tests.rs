@@ -21,6 +21,7 @@ mod prompts_and_skills;
 mod proposals;
 mod proposals_at_level_4;
 mod release_compatibility;
+mod repeated_publishes;
 pub(super) mod support;
 mod workload;
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use raft::Index;
 
-use super::history::append_history;
+use super::history::{append_history, append_or_replace_repetition};
 use super::{ApplyError, PendingChanges, allocate_ids};
 use crate::config::batch::StoredConfigVersions;
 use crate::config::change::{self, VersionsAfterChange, VersionsBeforeChange};
@@ -179,7 +179,11 @@ impl State {
         edit.history.release = pending.release;
         let key = edit.history.key.clone();
         let mut head = self.history_row_range(pending, &key, stable.as_deref())?;
-        let day = append_history(&mut pending.batch, &mut head.now, &edit.history, true, authorship);
+        let day = if Feature::RepeatedPublishes.is_enabled_at_level(self.level) {
+            append_or_replace_repetition(&mut pending.batch, &mut head.now, &edit, authorship)
+        } else {
+            append_history(&mut pending.batch, &mut head.now, &edit.history, true, authorship)
+        };
         self.trim_from.rewind_to_day(day);
         if audit::is_config_change_audited(&edit, stable.as_deref(), &grays, self.level) {
             let md5s = md5s_before_and_after(&edit.after, stable.as_deref(), &grays);

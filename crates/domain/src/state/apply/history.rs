@@ -3,7 +3,8 @@
 use storage::TablesBatch;
 
 use super::{ApplyError, DAY_MS, PendingChanges};
-use crate::config::{Authorship, ConfigHistoryRow, Entry};
+use crate::config::change::VersionsAfterChange;
+use crate::config::{Authorship, ConfigChangeResult, ConfigHistoryRow, Entry};
 use crate::model::ConfigKey;
 use crate::state::history_ranges::{self, HistoryRangeChange};
 use crate::state::row_codec::{self, HistoryRowRange};
@@ -68,6 +69,58 @@ pub(super) fn append_history(
     is_own: bool,
     authorship: &Authorship,
 ) -> u64 {
+    let day = write_row(batch, head, row, is_own, authorship);
+    head.ends_with_repetition = false;
+    for _ in 0..HISTORY_TRIM_PER_PUBLISH_MAX {
+        if head.len() <= u64::from(authorship.history_max) {
+            break;
+        }
+        batch.delete(row_codec::HISTORY, &row_codec::history_key(&row.key, head.oldest));
+        head.oldest += 1;
+    }
+    *head = head.reset_if_empty();
+    day
+}
+
+/// Like [`append_history`], but a publish that changes nothing takes the place of no version.
+///
+/// Such a repetition needs a row, so that a rollback does not take an older change for the latest one. The row does not
+/// count towards the limit, and the next row replaces it, unless a rollback looks past that one.
+pub(super) fn append_or_replace_repetition(
+    batch: &mut TablesBatch,
+    head: &mut HistoryRowRange,
+    edit: &ConfigChangeResult,
+    authorship: &Authorship,
+) -> u64 {
+    if head.ends_with_repetition && !may_be_skipped_by_rollback(edit) {
+        head.next -= 1;
+    }
+    if !edit.is_repetition() {
+        return append_history(batch, head, &edit.history, true, authorship);
+    }
+    head.ends_with_repetition = true;
+    write_row(batch, head, &edit.history, true, authorship)
+}
+
+/// True for the rotation of a secret, and for the removal of a gray version, which can complete a promotion.
+fn may_be_skipped_by_rollback(edit: &ConfigChangeResult) -> bool {
+    let (md5, attributes) = match &edit.after {
+        VersionsAfterChange::Stable(stable) => (stable.entry.md5, &stable.entry.attributes),
+        VersionsAfterChange::Gray(gray, _) => (gray.md5, &gray.attributes),
+        VersionsAfterChange::NoGray(..) => return true,
+        VersionsAfterChange::NoStable => return false,
+    };
+    md5 == edit.history.md5 && attributes.secret_versions != edit.history.attributes.secret_versions
+}
+
+/// Writes a row at the end of a history. Returns its day.
+fn write_row(
+    batch: &mut TablesBatch,
+    head: &mut HistoryRowRange,
+    row: &ConfigHistoryRow,
+    is_own: bool,
+    authorship: &Authorship,
+) -> u64 {
     let key = &row.key;
     let written_ms = if is_own { row.at_ms } else { authorship.now_ms };
     // The days of the rows never decrease within a config's history, regardless of the proposers' clocks. So a trim
@@ -93,14 +146,6 @@ pub(super) fn append_history(
     }
     head.day = day;
     head.next += 1;
-    for _ in 0..HISTORY_TRIM_PER_PUBLISH_MAX {
-        if head.len() <= u64::from(authorship.history_max) {
-            break;
-        }
-        batch.delete(row_codec::HISTORY, &row_codec::history_key(key, head.oldest));
-        head.oldest += 1;
-    }
-    *head = head.reset_if_empty();
     day
 }
 

@@ -237,6 +237,14 @@ impl Node {
         (node, log)
     }
 
+    /// Like [`Node::with_session`], at this feature level.
+    pub(super) fn at_level(level: u32) -> (Node, Log) {
+        let (mut node, mut log) = Node::with_session();
+        let raised = super::run_command(&mut node, &mut log, Command::RaiseFeatureLevel(level));
+        assert_eq!(raised, Outcome::FeatureLevel(level));
+        (node, log)
+    }
+
     /// Creates the data directory of a bootstrapped node, with a log that is committed but not yet applied.
     pub(super) fn write_bootstrapped_data_dir(dir: &Path, behind_founding: &[Entry]) {
         init_data_dir(dir, 1, Some(&members(&[1])));
