@@ -301,6 +301,7 @@ async fn listen_echoes_changed_keys_verbatim() {
     let mut client = node.client().await;
     client.publish("same", "1").await;
     client.publish("old", "1").await;
+    publish_and_delete(&node, "gone").await;
     let request = ConfigBatchListenRequest {
         request_id: Some("9".into()),
         ..batch_listen_request(&[
@@ -461,6 +462,41 @@ async fn ten_thousand_keys_and_large_contents_are_accepted() {
     node.close().await;
 }
 
+/// The client has cached configs from a cluster that has since lost its data.
+#[tokio::test]
+async fn listener_is_told_only_of_deletions_by_this_cluster() {
+    let node = TestServer::start(&[]).await;
+    let (mut client, mut writer) = (node.client().await, node.client().await);
+    publish_and_delete(&node, "deleted").await;
+    let cached = ["lost", "deleted"].map(|data_id| (data_id, MD5_OF_CONTENT_1, ""));
+    let response = client.send_request(&batch_listen_request(&cached)).await;
+    let changed = response.body["changedConfigs"].as_array().expect("an array");
+    assert_eq!(
+        Vec::from_iter(changed.iter().map(|config| &config["dataId"])),
+        [&json!("deleted")]
+    );
+
+    // A gray version for other clients does not make the client read the config.
+    let lost = "dataId=lost&group=g";
+    node.post("/nacos/v1/cs/configs", &format!("{lost}&content=2&tag=other"))
+        .await
+        .assert_ok();
+    client
+        .send_request(&batch_listen_request(&[("last", "", "")]))
+        .await;
+    writer.publish("last", "1").await;
+    assert_eq!(pushed_config_key(&client.expect_push().await).0, "last");
+    let response = client.send_request(&batch_listen_request(&cached[..1])).await;
+    assert_eq!(response.body["changedConfigs"], json!([]));
+    node.close().await;
+}
+
+async fn publish_and_delete(node: &TestServer, data_id: &str) {
+    let target = format!("/nacos/v1/cs/configs?dataId={data_id}&group=g");
+    node.post(&target, "content=1").await.assert_ok();
+    node.delete(&target).await.assert_ok();
+}
+
 /// A client watches a pattern. It first gets the existing configs in batches, which it acknowledges, then a message
 /// that the list is complete, and then created and deleted configs. Changes of contents are not reported.
 #[tokio::test]
@@ -470,9 +506,12 @@ async fn fuzzy_watch_syncs_in_batches_then_pushes_changes() {
     for n in 0..25 {
         writer.publish(&format!("app-{n:02}"), "1").await;
     }
+    publish_and_delete(&node, "app-gone").await;
+    // This cluster has never had the last config, so it reports no deletion.
+    let known = ["app-00+g+public", "app-gone+g+public", "app-lost+g+public"];
     let watch = ConfigFuzzyWatchRequest {
         group_key_pattern: "public>>g>>app-*".into(),
-        received_group_keys: vec!["app-00+g+public".into(), "app-gone+g+public".into()],
+        received_group_keys: known.map(Into::into).into(),
         watch_type: "WATCH".into(),
         initializing: true,
         ..ConfigFuzzyWatchRequest::default()

@@ -46,6 +46,35 @@ async fn change_wakes_poll_and_reports_only_changed_config() {
     node.close().await;
 }
 
+/// The client has cached configs from a cluster that has since lost its data.
+#[tokio::test(flavor = "multi_thread")]
+async fn missing_config_is_reported_only_if_this_cluster_deleted_it() {
+    let node = TestServer::start(&[]).await;
+    let client = Client::new(&node);
+    client.publish("", "deleted", "1").await;
+    client.remove("deleted").await;
+    let lost = listening_configs_entry("lost", "1");
+    assert_eq!(
+        client
+            .poll(&(lost.clone() + &listening_configs_entry("deleted", "1")))
+            .await,
+        "deleted|g;"
+    );
+    assert_eq!(client.poll_without_waiting(&lost).await.body, "");
+    assert_eq!(
+        node.get(&format!("{CONFIGS_PATH}?group=g&dataId=lost"))
+            .await
+            .status,
+        404
+    );
+
+    let poll = client.spawn_poll(&lost);
+    client.wait_for_pending_polls(1).await;
+    client.publish("", "lost", "2").await;
+    assert_eq!(poll.await.unwrap(), "lost|g;");
+    node.close().await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn every_namespace_spelling_is_accepted_and_echoed() {
     let node = TestServer::start(&[]).await;
@@ -114,16 +143,13 @@ async fn one_poll_handles_thousands_of_configs() {
     client.publish("", "d2999", "1").await;
     let names = (0..3_000).map(|number| format!("d{number}"));
     let has: String = names
-        .clone()
         .map(|name| listening_configs_entry(&name, if name == "d2999" { "1" } else { "" }))
         .collect();
     let poll = client.spawn_poll(&has);
     client.wait_for_pending_polls(1).await;
     client.publish("", "d1234", "1").await;
     assert_eq!(poll.await.unwrap(), "d1234|g;");
-    let wrong: String = names
-        .map(|name| listening_configs_entry(&name, "wrong"))
-        .collect();
+    let wrong = listening_configs_entry("d1234", "wrong").repeat(3_000);
     assert_eq!(client.poll(&wrong).await.matches(';').count(), 3_000);
     let too_many = listening_configs_entry("a", "").repeat(10_001);
     let rejected = client.poll_without_waiting(&too_many).await;

@@ -36,6 +36,7 @@ mod audit;
 pub mod backup;
 mod command;
 mod dedup;
+mod deletions;
 mod digest;
 mod digest_history;
 mod event;

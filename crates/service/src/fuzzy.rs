@@ -9,7 +9,8 @@
 //! a newer one, and changes during a push are sent after it.
 //!
 //! A client is only notified of names that it may read. When its permissions change, it is sent the diff for the names
-//! that it may now read. Names that it may no longer read are not reported as deleted.
+//! that it may now read. Names that it may no longer read are not reported as deleted, and neither are configs that this
+//! cluster has never had.
 //!
 //! A node that lags behind first applies every write that was committed before the client's request, as for config
 //! watches (`service::config::watch`).
@@ -261,7 +262,10 @@ impl Services {
         {
             tokio::time::sleep(READ_INDEX_BACKOFF).await;
         }
-        for (text, output, visible) in news.requests {
+        for (text, mut output, visible) in news.requests {
+            output
+                .known
+                .retain(|key| K::exists(self, key) || K::may_report_absence(self, key));
             if let Some(matched) = self.matching_keys::<K>(&text, &output.pattern).await {
                 teller.start_diff_sync(text, output, &matched, visible);
             }

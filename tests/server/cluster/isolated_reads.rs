@@ -49,6 +49,11 @@ async fn linearizable_reads_are_rejected_without_majority() {
 async fn listen_request_stops_waiting_for_a_leader_when_its_client_is_asked_to_move() {
     let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
     let mut client = Client::connect_to_address(cluster.node(1).grpc_address()).await;
+    cluster
+        .node(1)
+        .post("/nacos/v1/cs/configs", "dataId=c&group=g&content=x")
+        .await
+        .assert_ok();
     cluster.take_node(2).stop().await;
     cluster.take_node(3).stop().await;
 

@@ -18,6 +18,10 @@ pub(crate) const KNOWN_DIFFERENCES: &[(&str, &str)] = &[
         "v1-users-login-blank",
         "while no login is required, every login succeeds; a wrong one returns a token without permissions",
     ),
+    (
+        "v1-listener-unknown-config-with-md5",
+        "a missing config is reported only if this cluster has deleted it",
+    ),
     ("v1-csops-derby-import-no-file", "there is no SQL database"),
     ("v1-users-create-nacos", "the user name `nacos` is not special"),
     (

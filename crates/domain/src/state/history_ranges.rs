@@ -129,7 +129,7 @@ impl OrphanedHistories {
 }
 
 /// Attaches the history row range to each config, and returns the config keys that have a history but no stable
-/// version. `configs` must be sorted by key.
+/// version. Calls `on_orphan` at least once for each of those. `configs` must be sorted by key.
 ///
 /// This runs after the config scan instead of concurrently, because each scan keeps one block of every sorted run of
 /// the LSM tree in memory.
@@ -137,17 +137,19 @@ pub(super) fn load(
     tables: &Tables,
     configs: &mut [Arc<Entry>],
     is_lone: bool,
+    mut on_orphan: impl FnMut(&ConfigKey, HistoryRowRange),
 ) -> Result<OrphanedHistories, OpenError> {
     let stored = tables.scan(row_codec::HISTORY_RANGES, &[]).map(|row| {
         let (name, row) = row?;
         Ok((name, row_codec::read_history_row_range(row)?))
     });
-    match attach_history_ranges(configs, stored) {
+    match attach_history_ranges(configs, stored, &mut on_orphan) {
         Err(OpenError::Storage(error)) if is_lone && is_corruption(tables, &error) => attach_history_ranges(
             configs,
             rebuild_history_ranges::<OpenError>(tables, &[])?
                 .into_iter()
                 .map(Ok),
+            &mut on_orphan,
         ),
         attached => attached,
     }
@@ -197,6 +199,7 @@ where
 fn attach_history_ranges(
     configs: &mut [Arc<Entry>],
     heads: impl Iterator<Item = Result<(Bytes, HistoryRowRange), OpenError>>,
+    on_orphan: &mut impl FnMut(&ConfigKey, HistoryRowRange),
 ) -> Result<OrphanedHistories, OpenError> {
     let mut configs = configs.iter_mut().peekable();
     let mut orphans = OrphanedHistories::default();
@@ -214,6 +217,7 @@ fn attach_history_ranges(
             why: "malformed row key".into(),
         })?;
         orphans.add(orphans.hasher.hash_one(&key));
+        on_orphan(&key, head);
     }
     for config in configs {
         Arc::make_mut(config).history = pack(HistoryRowRange::default());

@@ -29,6 +29,7 @@ use raft::Index;
 use storage::{RandomSeedHashBuilder, StorageError, Tables, TablesView, Verifier};
 
 use super::OpenError;
+use super::deletions::Deletions;
 use super::digest::Digest;
 use super::digest_history::{DigestAtIndex, DigestHistory};
 use super::history_ranges::{self, OrphanedHistories};
@@ -79,6 +80,7 @@ impl fmt::Debug for Reader {
 #[derive(Debug, Default)]
 pub(super) struct InMemoryState {
     store: Store,
+    deletions: Arc<Deletions>,
     namespaces: ArcSwap<Namespaces>,
     access: ArcSwap<Directory>,
     /// The current registry sync task, if any.
@@ -161,6 +163,16 @@ impl Reader {
     /// stable version.
     pub fn select_config_version(&self, key: &ConfigKey, client: &Client<'_>) -> Option<SelectedVersion> {
         self.view.load().store.select_for_client(key, client)
+    }
+
+    /// Whether this cluster has deleted a config that has no stable version, or has withdrawn one of its gray versions
+    /// from some clients. False again once the history of the config has expired.
+    pub fn has_deleted(&self, key: &ConfigKey) -> bool {
+        self.view.load().deletions.contains(key)
+    }
+
+    pub(super) fn deletions(&self) -> Arc<Deletions> {
+        Arc::clone(&self.view.load().deletions)
     }
 
     /// Returns the gray versions of a config.
@@ -520,12 +532,6 @@ impl InMemoryState {
             digest += Digest::of_config(&entry);
             entries.push(Arc::new(entry));
         }
-        let orphans = history_ranges::load(tables, &mut entries, is_lone)?;
-        // Sort by config ID, the order of the in-memory index, so that each insertion is an append.
-        entries.sort_by_cached_key(|entry| entry.id);
-        for entry in entries {
-            store.set_stable_version(&entry.key.clone(), Some(entry));
-        }
         let mut grays: HashMap<ConfigKey, Vec<Arc<GrayVersion>>> = HashMap::new();
         for row in tables.scan(row_codec::GRAY_VERSIONS, &[]) {
             let (key, row) = row?;
@@ -535,6 +541,15 @@ impl InMemoryState {
         }
         for (key, gray_versions) in grays {
             store.set_gray_versions(&key, GrayVersions::new(gray_versions));
+        }
+        let deletions = Arc::new(Deletions::default());
+        let orphans = history_ranges::load(tables, &mut entries, is_lone, |key, history| {
+            deletions.load(key, history, &store.gray_versions(key));
+        })?;
+        // Sort by config ID, the order of the in-memory index, so that each insertion is an append.
+        entries.sort_by_cached_key(|entry| entry.id);
+        for entry in entries {
+            store.set_stable_version(&entry.key.clone(), Some(entry));
         }
         let mut namespaces = Namespaces::default();
         for row in tables.scan(row_codec::NAMESPACES, &[]) {
@@ -575,6 +590,7 @@ impl InMemoryState {
             documents: ArcSwap::from_pointee(documents),
             secrets: ArcSwap::from_pointee(secrets),
             store,
+            deletions,
             namespaces: ArcSwap::from_pointee(namespaces),
             access: ArcSwap::from_pointee(access),
             sync_task: ArcSwapOption::new(followed.map(|(task, _)| Arc::new(task))),

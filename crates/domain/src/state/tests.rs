@@ -5,6 +5,7 @@ mod backup;
 mod batch;
 mod corrupt_history_ranges;
 mod dedup;
+mod deletions;
 mod determinism;
 mod digest;
 mod feature_level_2;

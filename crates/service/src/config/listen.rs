@@ -20,6 +20,7 @@
 //!    is then an error, which makes the client try another node.
 //! 5. *Configs that the client may not read are omitted.* Otherwise it would read them, be denied, and poll again
 //!    immediately. The other configs are served.
+//! 6. *A missing config is reported only if this cluster has deleted it* ([`ServedMd5::Unknown`]).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -25,6 +25,7 @@
 //!    to the config again, as nearly all SDKs do, or by reading it over this connection, as the Rust SDK does.
 //! 7. *After a reconnect, the Rust SDK does not report its configs for up to a minute.* Until then it is notified of
 //!    every change in its namespace (`rust_sdk`).
+//! 8. *A missing config is reported only if this cluster has deleted it* ([`ServedMd5::Unknown`]).
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -412,7 +413,12 @@ impl ConfigWatchState {
             Ok(())
         });
         drop(batch);
-        if updated.iter().any(|entry| !self.client_is_current(truth, entry)) {
+        let may_be_newer = |entry: &ListenedConfig| {
+            truth
+                .md5_for_watcher(&entry.key, &watcher)
+                .may_be_older_than(entry.seen)
+        };
+        if updated.iter().any(may_be_newer) {
             self.read_point = self.read_point.max(Some(asked));
         }
         result
@@ -431,7 +437,7 @@ impl ConfigWatchState {
         self.watched_mut(key)
     }
 
-    /// True if the client has the version that it would see on this node, or cannot read that version.
+    /// True if the client has the version that it would see on this node, or must not be told to read it.
     fn client_is_current(&self, truth: &impl ConfigStateSource, entry: &ListenedConfig) -> bool {
         !truth
             .md5_for_watcher(&entry.key, self.watch.watcher())
@@ -567,6 +573,10 @@ async fn deliver_notifications(
         .and_then(UnreportedListens::take_speculative_changes);
     loop {
         while let Some((key, since)) = outbox.take_next_push() {
+            if truth.md5_for_watcher(&key, &watch.watcher) == ServedMd5::Unknown {
+                outbox.cancel_sent_push(&key);
+                continue;
+            }
             match watch.send_notification(&key, pusher) {
                 Some(push) => {
                     in_flight.add(key, push);

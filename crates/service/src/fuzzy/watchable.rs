@@ -30,6 +30,9 @@ pub trait Watchable: GroupedKey {
     /// True if a config or service with this key exists.
     fn exists(services: &Services, key: &Self) -> bool;
 
+    /// False if a client that knows this key must not be told that it is missing.
+    fn may_report_absence(services: &Services, key: &Self) -> bool;
+
     /// The configs or services that match a pattern, up to one more than the maximum number of matches. This may take
     /// long and must be called from a blocking thread.
     fn find_matches(services: &Services, pattern: &FuzzyPattern) -> Vec<Self>;
@@ -53,6 +56,10 @@ impl Watchable for ConfigKey {
 
     fn exists(services: &Services, key: &ConfigKey) -> bool {
         services.configs.state.get(key).is_some()
+    }
+
+    fn may_report_absence(services: &Services, key: &ConfigKey) -> bool {
+        services.configs.state.has_deleted(key)
     }
 
     fn find_matches(services: &Services, pattern: &FuzzyPattern) -> Vec<ConfigKey> {
@@ -85,6 +92,10 @@ impl Watchable for ServiceKey {
             .registry
             .discovery
             .with_registry(|registry, _| registry.has_instances(key))
+    }
+
+    fn may_report_absence(_: &Services, _: &ServiceKey) -> bool {
+        true
     }
 
     fn find_matches(services: &Services, pattern: &FuzzyPattern) -> Vec<ServiceKey> {

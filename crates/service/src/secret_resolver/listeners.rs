@@ -22,8 +22,11 @@ const LISTENERS_IN_ERROR_MAX: usize = 3;
 /// The MD5 of the content that a client would read now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ServedMd5 {
-    /// The client gets the stored content; `None` if the config does not exist.
+    /// The client gets the stored content; `None` if the config has been deleted.
     Stored(Option<Md5>),
+    /// The config does not exist, and this cluster knows of no deletion. That is not reported as a change, because SDKs
+    /// would discard their copy, which is the last one if the cluster has lost its data.
+    Unknown,
     /// The client gets content with the values of secrets.
     Resolved(Md5),
     /// The read would fail, because a permission or an encryption key is missing. The client's MD5 is not compared. It
@@ -37,12 +40,18 @@ impl ServedMd5 {
         match self {
             ServedMd5::Stored(md5) => seen.is_up_to_date(md5),
             ServedMd5::Resolved(md5) => seen.is_up_to_date(Some(md5)),
+            ServedMd5::Unknown => seen.is_up_to_date(None),
             ServedMd5::Withheld => false,
         }
     }
 
     /// Whether the client must read the config again.
     pub fn differs_from(self, seen: ClientConfigVersion) -> bool {
+        self != ServedMd5::Unknown && self.may_be_older_than(seen)
+    }
+
+    /// Whether the client may have a version that this node has not applied yet.
+    pub fn may_be_older_than(self, seen: ClientConfigVersion) -> bool {
         self != ServedMd5::Withheld && !self.matches(seen)
     }
 }
@@ -88,7 +97,11 @@ impl SecretResolver {
         reader: Option<&dyn SecretReader>,
     ) -> ServedMd5 {
         let Some(version) = self.state.select_config_version(key, client) else {
-            return ServedMd5::Stored(None);
+            return if self.state.has_deleted(key) {
+                ServedMd5::Stored(None)
+            } else {
+                ServedMd5::Unknown
+            };
         };
         match reader.filter(|_| !version.pins().is_empty()) {
             None => ServedMd5::Stored(Some(version.md5())),

@@ -57,6 +57,7 @@ impl State {
         batch.commit(point)?;
         self.applied = point;
         self.update_cached_history_ranges(&heads, &mut configs);
+        self.update_deletions(&part.events, &heads);
         self.digest = digest;
         self.reader.record_digests(points);
         if let Some(sync_task) = sync_task {
@@ -103,6 +104,27 @@ impl State {
             self.orphans.update_for_change(key, change, stable.is_some());
             if let Some(entry) = stable {
                 Arc::make_mut(entry).history = mark;
+            }
+        }
+    }
+
+    fn update_deletions(
+        &self,
+        events: &[Event],
+        heads: &HashMap<ConfigKey, HistoryRangeChange, RandomSeedHashBuilder>,
+    ) {
+        let deletions = self.reader.deletions();
+        for event in events {
+            if let Event::ConfigChanged {
+                key, before, after, ..
+            } = event
+            {
+                deletions.record_change(key, before, after);
+            }
+        }
+        for (key, change) in heads {
+            if change.now.is_empty() {
+                deletions.forget(key);
             }
         }
     }

@@ -31,9 +31,9 @@ use rnacos_service::access::{Access, AccessRequirement};
 use rnacos_service::base::readiness::duties::Impairment;
 use rnacos_service::base::readiness::use_another_node_error;
 use rnacos_service::clients::Clients;
-use rnacos_service::config::ServedVersion;
 use rnacos_service::config::listen::ListenedConfig;
 use rnacos_service::config::watch::{ConfigNotification, ConfigPusher, ConfigWatch, ListenerInfo};
+use rnacos_service::config::{Configs, ServedVersion};
 
 /// Timeout for the acknowledgement of a config change notification, after which the notification counts as lost
 /// (nacos-protocol.md, "Pushes").
@@ -167,7 +167,7 @@ pub(crate) fn notify_to_trigger_reconnect(client: &Client) {
     let Some(listening) = client.find_extension::<ConfigListenerState>() else {
         return;
     };
-    let Some(key) = listening.watch.reconnect_trigger_key() else {
+    let Some(key) = listening.watch.reconnect_trigger_key(&listening.configs) else {
         return;
     };
     // If the client is not currently reading, it notices the closed stream later.
@@ -221,6 +221,7 @@ fn listener_info<'a>(client: &'a Client, tag: Option<&'a str>) -> ListenerInfo<'
 /// The configs to which a connection listens. Dropped together with the connection.
 struct ConfigListenerState {
     watch: Arc<ConfigWatch>,
+    configs: Arc<Configs>,
     clients: Arc<Clients>,
     /// The address that the client reports.
     ip: Box<str>,
@@ -269,6 +270,7 @@ impl ConfigListenerState {
             });
             ConfigListenerState {
                 watch,
+                configs: Arc::clone(&gateway.services().configs),
                 clients: Arc::clone(&gateway.services().clients),
                 ip: client.setup.client_ip.clone(),
                 _alive: alive,

@@ -16,7 +16,10 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, timeout_at};
 
 use super::ConfigWatch;
-use domain::config::ClientLabels;
+use crate::config::Configs;
+use crate::config::listen::ConfigStateSource as _;
+use crate::secret_resolver::ServedMd5;
+use domain::config::{ClientConfigVersion, ClientLabels};
 use domain::model::{ConfigKey, NamespaceId};
 use engine::clock;
 use engine::push::{ClientWithoutListeners, ConfigPush, Outbox};
@@ -164,10 +167,20 @@ pub(super) fn enqueue_speculative(
 impl ConfigWatch {
     /// A config that the client listens to, if the client does not detect a closed connection by itself. A notification
     /// for it, sent just before the connection is closed, makes the client reconnect.
-    pub fn reconnect_trigger_key(&self) -> Option<ConfigKey> {
+    pub fn reconnect_trigger_key(&self, configs: &Configs) -> Option<ConfigKey> {
         let silence = self.unreported.as_ref()?;
         let inner = self.inner.lock();
+        // The client reads the config, and would discard its copy of one that this cluster has never had.
+        let is_harmless = |key: &ConfigKey| {
+            let has_no_copy = inner
+                .by_key
+                .get(key)
+                .and_then(|slot| inner.watch.client_version(*slot))
+                == Some(ClientConfigVersion::Absent);
+            has_no_copy || configs.md5_for_watcher(key, &self.watcher) != ServedMd5::Unknown
+        };
         let mut keys = inner.by_key.keys();
-        keys.find(|key| silence.is_in_client_namespace(key)).cloned()
+        keys.find(|key| silence.is_in_client_namespace(key) && is_harmless(key))
+            .cloned()
     }
 }
