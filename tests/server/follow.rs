@@ -18,7 +18,7 @@ use support::http::request;
 use support::test_server::TestServer;
 use support::wait::{TEST_TIMEOUT, wait_until};
 
-const SYNC_PATH: &str = "/nacos/v3/console/rnacos/follow";
+pub(crate) const SYNC_PATH: &str = "/nacos/v3/console/rnacos/follow";
 
 async fn sync_status(server: &TestServer) -> Value {
     server.get(SYNC_PATH).await.json()["data"].take()

@@ -3,13 +3,14 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{ClusterMetadata, Instance, OverridePatch, StoredInstance};
 use domain::state::{Command, FEATURE_LEVEL_MAX, NamingCommand, Outcome};
 use engine::clock;
 use support::http::request;
-use support::test_server::TestServer;
+use support::test_server::{CONSOLE_AUTH_DISABLED, TestServer};
 use support::wait::{TEST_TIMEOUT, wait_until};
 use tempfile::TempDir;
 use tokio::net::{TcpListener, TcpSocket};
@@ -93,6 +94,62 @@ fn closed_port() -> (TcpSocket, u16) {
         .expect("a port");
     let port = socket.local_addr().expect("its address").port();
     (socket, port)
+}
+
+/// Starts a new cluster that has no setting for the kinds of health checks, and may check loopback addresses.
+async fn start_with_default_checks() -> TestServer {
+    let settings = [
+        ("RNACOS_NAMING_HEALTH_CHECKS", ""),
+        ("RNACOS_NAMING_HEALTH_CHECK_NETWORKS", "127.0.0.0/8"),
+        CONSOLE_AUTH_DISABLED,
+    ];
+    TestServer::start_ready(&settings).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn new_cluster_checks_instances_unless_they_are_synced() {
+    const FIRST_CHECK_DELAY_MAX: Duration = Duration::from_millis(7_500);
+    let form = |port: u16| format!("serviceName=p&ip=127.0.0.1&port={port}&ephemeral=false");
+    let source_port = support::ports::next_free_port().to_string();
+    let source = TestServer::start_ready(&[CONSOLE_AUTH_DISABLED, ("RNACOS_HTTP_PORT", &source_port)]).await;
+    let provider = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let provider_port = provider.local_addr().expect("its address").port();
+    let remote_instance = form(provider_port) + "&namespaceId=dev";
+    source
+        .post(
+            "/nacos/v1/console/namespaces",
+            "customNamespaceId=dev&namespaceName=dev",
+        )
+        .await
+        .assert_ok();
+    source
+        .post("/nacos/v1/ns/instance", &remote_instance)
+        .await
+        .assert_ok();
+
+    let server = start_with_default_checks().await;
+    let sync = format!("readOnly=true&url=http://{}&namespaces=dev", source.address());
+    server.post(super::follow::SYNC_PATH, &sync).await.assert_ok();
+    let is_synced = async |healthy| {
+        let listed = list_service_instances(server.address(), "p&namespaceId=dev").await;
+        listed == Some(vec![(u64::from(provider_port), 1.0, healthy)])
+    };
+    wait_until("the instance is synced", async || is_synced(true).await).await;
+
+    let (_socket, dead_port) = closed_port();
+    server
+        .post("/nacos/v1/ns/instance", &form(dead_port))
+        .await
+        .assert_ok();
+    let check = tokio::time::timeout(FIRST_CHECK_DELAY_MAX, provider.accept()).await;
+    assert!(check.is_err(), "the synced instance was checked");
+    wait_until_listed(&server, &[(u64::from(dead_port), 1.0, false)]).await;
+
+    let report = format!("/nacos/v1/ns/health/instance?{remote_instance}&healthy=false");
+    source.put(&report).await.assert_ok();
+    wait_until("the health is synced", async || is_synced(false).await).await;
+    server.close().await;
+    source.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -131,6 +131,7 @@ pub(crate) fn settings(directory: &std::path::Path, more: &[(&str, &str)]) -> Se
         ("RNACOS_SDK_HOST", "127.0.0.1"),
         ("RNACOS_HTTP_PORT", "0"),
         ("RNACOS_HTTP_CONSOLE_PORT", "0"),
+        ("RNACOS_NAMING_HEALTH_CHECKS", "off"),
     ];
     Settings::with(&[&common, more].concat()).expect("valid settings")
 }

@@ -71,6 +71,8 @@ class Node {
       RNACOS_GRPC_PORT: String(ports.grpc),
       RNACOS_HTTP_CONSOLE_PORT: '0',
       RNACOS_DATA_DIR: join(folder, 'db'),
+      // Tests register made-up addresses, which the server must not contact.
+      RNACOS_NAMING_HEALTH_CHECKS: 'off',
       ...settings,
     };
   }

@@ -26,7 +26,8 @@ mod schedule;
 pub use address_guard::AddressGuard;
 pub use prober::Prober;
 pub use runner::{
-    AllowedChecks, CONCURRENT_CHECKS_MAX, HealthChangeCallback, ProbeRunner, ProbeRunnerParams,
+    AllowedChecks, CONCURRENT_CHECKS_MAX, ExemptionCallback, HealthChangeCallback, ProbeRunner,
+    ProbeRunnerParams,
 };
 pub use schedule::{CheckFailure, InstanceKey, LastCheck, Probe, ProbeResult, ProbeSchedule};
 

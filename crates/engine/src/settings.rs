@@ -249,8 +249,8 @@ pub struct Config {
 /// Service registry settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Naming {
-    /// Kinds of health checks for persistent instances.
-    pub health_checks: HealthChecks,
+    /// Kinds of health checks for persistent instances; `None` for the default of the cluster.
+    pub health_checks: Option<HealthChecks>,
     /// Networks that health checks may access although they are excluded by default.
     pub check_networks: Vec<Subnet>,
     /// Ports that health checks may access.
@@ -265,15 +265,25 @@ pub struct Naming {
 }
 
 /// Kinds of health checks for persistent instances.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HealthChecks {
     /// No checks.
-    #[default]
     Off,
     /// Only TCP checks, which open a connection.
     Tcp,
     /// TCP checks and HTTP requests.
     All,
+}
+
+impl HealthChecks {
+    /// The checks that a node with this setting runs, given the default of its cluster.
+    pub fn effective(setting: Option<HealthChecks>, is_on_by_default: bool) -> HealthChecks {
+        match setting {
+            Some(checks) => checks,
+            None if is_on_by_default => HealthChecks::All,
+            None => HealthChecks::Off,
+        }
+    }
 }
 
 /// Operational settings: logging, timeouts and metrics.

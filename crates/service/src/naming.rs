@@ -273,7 +273,14 @@ impl ServiceRegistry {
 
     /// The health checks that this node runs on persistent instances.
     pub fn health_checks(&self) -> HealthChecks {
-        self.settings.health_checks
+        let is_on_by_default = self.state.documents().has_health_checks_by_default();
+        HealthChecks::effective(self.settings.health_checks, is_on_by_default)
+    }
+
+    /// Whether synced persistent instances take their health from the remote registry. Only an explicit setting makes
+    /// this node check them.
+    pub(crate) fn copies_remote_health(&self) -> bool {
+        matches!(self.settings.health_checks, None | Some(HealthChecks::Off))
     }
 
     /// Registers or updates an instance that is kept alive by heartbeats.

@@ -11,7 +11,7 @@ use domain::state::{Command, Event, NAMING_BATCH_MAX, NamingCommand, Reader};
 use engine::clock;
 use engine::consensus::Handle;
 use engine::discovery::Discovery;
-use engine::probe::{AddressGuard, AllowedChecks, ProbeRunner, ProbeRunnerParams, Prober};
+use engine::probe::{AddressGuard, AllowedChecks, InstanceKey, ProbeRunner, ProbeRunnerParams, Prober};
 use engine::settings::{HealthChecks, Naming};
 
 /// Timeout for applying a health check result through Raft. When it expires, the next check reports the
@@ -36,12 +36,15 @@ impl HealthCheckRunner {
         let log: Arc<OnceLock<Handle>> = Arc::default();
         let way = Arc::clone(&log);
         let guard = AddressGuard::new(settings.check_networks.clone(), settings.check_ports.clone());
+        let setting = settings.health_checks;
+        let state_for_default = Arc::clone(&reader);
+        let state_for_sync = Arc::clone(&reader);
         let probes = ProbeRunner::new(ProbeRunnerParams {
-            allowed: match settings.health_checks {
-                HealthChecks::Off => AllowedChecks::Off,
-                HealthChecks::Tcp => AllowedChecks::Tcp,
-                HealthChecks::All => AllowedChecks::All,
-            },
+            allowed: Box::new(move || allowed_checks(setting, &state_for_default)),
+            is_exempt: Box::new(move |instance| {
+                let reader = Arc::clone(&state_for_sync);
+                Box::pin(async move { setting.is_none() && has_remote_health(reader, instance).await })
+            }),
             prober: Arc::new(Prober::new(guard)),
             is_responsible: Box::new(move |service| discovery.is_health_checker(service)),
             report: Box::new(move |changes| {
@@ -93,4 +96,24 @@ impl HealthCheckRunner {
         let _first = self.log.set(handle);
         tasks.spawn(self.probes.run());
     }
+}
+
+fn allowed_checks(setting: Option<HealthChecks>, reader: &Reader) -> AllowedChecks {
+    match HealthChecks::effective(setting, reader.documents().has_health_checks_by_default()) {
+        HealthChecks::Off => AllowedChecks::Off,
+        HealthChecks::Tcp => AllowedChecks::Tcp,
+        HealthChecks::All => AllowedChecks::All,
+    }
+}
+
+/// Whether a sync copies the health of this instance from the remote registry. This cluster may be unable to reach it.
+async fn has_remote_health(reader: Arc<Reader>, (service, endpoint): InstanceKey) -> bool {
+    if reader.sync_task().is_none() {
+        return false;
+    }
+    let is_synced = run_blocking(move || reader.is_instance_synced(service, endpoint)).await;
+    is_synced.and_then(|is_synced| Ok(is_synced?)).unwrap_or_else(|error| {
+        tracing::debug!(%error, "postponed a health check: failed to read whether the instance is synced");
+        true
+    })
 }

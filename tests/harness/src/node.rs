@@ -89,6 +89,8 @@ impl NodeSpec {
             ("RNACOS_SDK_HOST", self.host.to_string()),
             // Without a choice, a node would serve no other address, host name or proxy, and open no older data.
             ("RNACOS_ENABLE_OPEN_API_AUTH", "observe".to_owned()),
+            // Workloads register made-up addresses, which the node must not contact.
+            ("RNACOS_NAMING_HEALTH_CHECKS", "off".to_owned()),
             ("RNACOS_RAFT_NODE_ADDR", self.advertised.clone()),
             ("RNACOS_CONFIG_DB_DIR", self.data.to_string_lossy().into_owned()),
             ("RNACOS_RAFT_NODE_ID", self.id.to_string()),

@@ -136,7 +136,7 @@ pub fn write_settings(dir: &Path, more: &str) -> (u16, u16) {
     let (http, grpc) = (ports::next_free_port(), ports::next_free_port());
     let defaults = format!(
         "RNACOS_SDK_HOST=127.0.0.1 RNACOS_HTTP_PORT={http} RNACOS_GRPC_PORT={grpc} \
-         RNACOS_HTTP_CONSOLE_PORT=0 RNACOS_DATA_DIR=db"
+         RNACOS_HTTP_CONSOLE_PORT=0 RNACOS_NAMING_HEALTH_CHECKS=off RNACOS_DATA_DIR=db"
     );
     let is_kept = |line: &&str| line.split('=').next().is_some_and(|name| !more.contains(name));
     let lines = Vec::from_iter(defaults.split(' ').filter(is_kept).chain([more]));

@@ -86,6 +86,8 @@ impl TestServer {
             ("RNACOS_DATA_DIR", dir.as_str()),
             ("RNACOS_SDK_HOST", "127.0.0.1"),
             ("RNACOS_HTTP_PORT", "0"),
+            // Tests register made-up addresses, which the server must not contact.
+            ("RNACOS_NAMING_HEALTH_CHECKS", "off"),
         ];
         let settings = Settings::with(&[&base, settings].concat()).expect("settings");
         let server = with_timeout("the server starts", Server::start_tuned(settings, tuning)).await?;

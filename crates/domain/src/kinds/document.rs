@@ -25,6 +25,9 @@ pub const QUOTA_PREFIX: &str = "quota";
 /// Name prefix of client limits. Without the colon, it would also match the switch `limitedUrlMap`.
 pub const CLIENT_LIMIT_PREFIX: &str = "limit:";
 
+/// Name of the row which records that the cluster was created with health checks. The switches API cannot set it.
+pub const HEALTH_CHECKS_DEFAULT: &str = "healthChecksByDefault";
+
 /// Maximum number of webhooks.
 pub const WEBHOOKS_MAX: u32 = 20;
 /// Maximum number of quotas.
@@ -131,11 +134,16 @@ impl Documents {
         names.filter(move |name| StoredKind::from_switch_name(name) == kind)
     }
 
-    /// Caches a row of the switches table if it is a settings document rather than a switch.
+    /// Whether a node without a setting checks the health of persistent instances.
+    pub fn has_health_checks_by_default(&self) -> bool {
+        self.0.contains_key(HEALTH_CHECKS_DEFAULT)
+    }
+
+    /// Caches a row of the switches table, unless it is a switch of Nacos.
     pub(crate) fn set(&mut self, name: &str, text: &str) {
         if text.is_empty() {
             self.0.remove(name);
-        } else if StoredKind::from_switch_name(name) != StoredKind::Switch {
+        } else if StoredKind::from_switch_name(name) != StoredKind::Switch || name == HEALTH_CHECKS_DEFAULT {
             self.0.insert(name.into(), text.into());
         }
     }

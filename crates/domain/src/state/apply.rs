@@ -518,6 +518,9 @@ impl State {
                 pending.carry_over_bases(index)?;
                 self.convert_proposed_rotations(pending)?;
             }
+            if Feature::DefaultHealthChecks.is_enabled_at_level(level) {
+                self.enable_health_checks_if_new(pending, index)?;
+            }
             pending.digest -= Digest::of_feature_level(self.level);
             pending.digest += Digest::of_feature_level(level);
             self.level = level;

@@ -12,6 +12,7 @@ mod feature_level_2;
 mod feature_level_3;
 mod feature_level_5;
 mod feature_level_floor;
+mod health_checks_default;
 mod history;
 mod kinds;
 mod limits;

@@ -44,10 +44,17 @@ pub enum AllowedChecks {
 pub type HealthChangeCallback =
     Box<dyn Fn(Vec<(ServiceKey, Endpoint, bool)>) -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync>;
 
+/// Decides before each health check whether the instance is exempt.
+pub type ExemptionCallback =
+    Box<dyn Fn(InstanceKey) -> Pin<Box<dyn Future<Output = bool> + Send>> + Send + Sync>;
+
 /// Arguments of [`ProbeRunner::new`].
 pub struct ProbeRunnerParams {
-    /// The kinds of health checks that are enabled.
-    pub allowed: AllowedChecks,
+    /// The kinds of health checks that are enabled. They may change before the first instance is applied, and before
+    /// [`ProbeRunner::replace_all`].
+    pub allowed: Box<dyn Fn() -> AllowedChecks + Send + Sync>,
+    /// True for an instance that is not checked, because its health has another source.
+    pub is_exempt: ExemptionCallback,
     /// Performs the TCP and HTTP health checks.
     pub prober: Arc<Prober>,
     /// True for services that this node is responsible for.
@@ -99,7 +106,7 @@ impl ProbeRunner {
 
     /// True if checks are disabled, in which case changes of the replicated state need not be delivered.
     pub fn is_disabled(&self) -> bool {
-        self.parts.allowed == AllowedChecks::Off
+        (self.parts.allowed)() == AllowedChecks::Off
     }
 
     /// Applies a change of the replicated state. Takes a short lock and never waits.
@@ -160,9 +167,6 @@ impl ProbeRunner {
     /// # Cancel safety
     /// Dropping the future cancels the checks in progress. Later checks produce the same results.
     pub async fn run(self: Arc<Self>) {
-        if self.is_disabled() {
-            return;
-        }
         let mut work = ProbeTasks {
             checks: JoinSet::new(),
             waiting: BTreeMap::new(),
@@ -199,8 +203,11 @@ impl ProbeRunner {
             };
             let requester = Arc::clone(&self.parts.prober);
             let allowed = self.is_checker_allowed(&probe.checker);
+            let is_exempt = (self.parts.is_exempt)(probe.instance.clone());
             work.checks.spawn(async move {
-                let found = if allowed {
+                let found = if is_exempt.await {
+                    ProbeResult::Skipped
+                } else if allowed {
                     requester.check(&probe).await
                 } else {
                     ProbeResult::Forbidden
@@ -217,7 +224,7 @@ impl ProbeRunner {
     }
 
     fn is_checker_allowed(&self, checker: &Checker) -> bool {
-        match (self.parts.allowed, checker) {
+        match ((self.parts.allowed)(), checker) {
             (AllowedChecks::All, _) | (AllowedChecks::Tcp, Checker::Tcp) => true,
             (AllowedChecks::Off | AllowedChecks::Tcp, _) => false,
         }

@@ -66,7 +66,7 @@ pub enum ProbeResult {
     DefiniteFailure(CheckFailure),
     /// The check was skipped because the operator does not allow it. The health is unchanged.
     Forbidden,
-    /// The check was skipped because too many name lookups are in progress. The health is unchanged.
+    /// The check was skipped because the instance is exempt, or too many name lookups are in progress. The health is unchanged.
     Skipped,
 }
 

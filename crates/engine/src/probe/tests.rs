@@ -63,7 +63,8 @@ fn start_probes(
     };
     let networks = networks.iter().map(|text| text.parse().expect("a network"));
     let created = ProbeRunner::new(ProbeRunnerParams {
-        allowed,
+        allowed: Box::new(move || allowed),
+        is_exempt: Box::new(|_| Box::pin(std::future::ready(false))),
         prober: Arc::new(Prober {
             connect_timeout: TEN_YEAR_TIMEOUT,
             response_timeout: TEN_YEAR_TIMEOUT,

@@ -540,8 +540,9 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_NAMING_HEALTH_CHECKS",
         "naming-health-checks",
         "off|tcp|all",
-        "off",
-        "Health checks of persistent instances: none, TCP only, or TCP and HTTP. Anyone who can register instances \
+        "depends on the cluster",
+        "Health checks of persistent instances: none, TCP only, or TCP and HTTP. The default is `all` in a cluster \
+         that was created at feature level 9 or later, and otherwise `off`. Anyone who can register instances \
          can use these checks to probe hosts that this server can reach. With `off`, an instance keeps the health \
          status set at registration, or later by a client or operator.",
     ),

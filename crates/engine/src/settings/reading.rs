@@ -415,7 +415,7 @@ fn read_naming_settings(sources: &mut Sources) -> Naming {
     let metadata =
         |text: &str| value_parsers::parse_integer_in_range(text, 1, METADATA_MAX as u64).map(|n| n as usize);
     Naming {
-        health_checks: sources.read_or_default("RNACOS_NAMING_HEALTH_CHECKS", checks, HealthChecks::default),
+        health_checks: sources.read_optional("RNACOS_NAMING_HEALTH_CHECKS", checks),
         check_networks: sources
             .read_optional(
                 "RNACOS_NAMING_HEALTH_CHECK_NETWORKS",

@@ -436,8 +436,7 @@ impl ServiceRegistry {
         let is_ephemeral = kind == Some(InstanceKind::Ephemeral);
         // Reject manual health updates for instances that are health-checked or send heartbeats. Nacos gives
         // the same response for an unknown service.
-        if !unchecked
-            && (kind != Some(InstanceKind::Persistent) || self.settings.health_checks != HealthChecks::Off)
+        if !unchecked && (kind != Some(InstanceKind::Persistent) || self.health_checks() != HealthChecks::Off)
         {
             return Err(naming_rejection_error(
                 NamingRejection::HealthCheckEnabled,

@@ -26,6 +26,7 @@ use super::ServiceRegistry;
 use crate::base::caller::Caller;
 use crate::base::error_mapping::unexpected_outcome_error;
 use domain::kinds::StoredKind;
+use domain::kinds::document::HEALTH_CHECKS_DEFAULT;
 use domain::state::{Command, Event, NAMING_SWITCH_BYTES_MAX, NamingCommand, Outcome, Reader};
 use engine::discovery::Discovery;
 use engine::error::{Error, Result};
@@ -406,7 +407,7 @@ impl ServiceRegistry {
 /// Whether an entry of the switch table is a naming switch; the table also stores settings documents, such as
 /// webhooks.
 fn is_switch(name: &str) -> bool {
-    StoredKind::from_switch_name(name) == StoredKind::Switch
+    StoredKind::from_switch_name(name) == StoredKind::Switch && name != HEALTH_CHECKS_DEFAULT
 }
 
 /// The name under which a switch value is stored.

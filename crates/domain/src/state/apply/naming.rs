@@ -11,6 +11,7 @@ use raft::Index;
 use storage::{StorageError, Table, Tables};
 
 use super::{ApplyError, PendingChanges};
+use crate::kinds::document::HEALTH_CHECKS_DEFAULT;
 use crate::model::{Endpoint, Md5, ServiceKey};
 use crate::naming::{
     ClusterMetadata, EnableIntent, Instance, InstanceOverride, OverridePatch, ReplicatedNamingValue,
@@ -21,7 +22,7 @@ use crate::state::digest::Digest;
 use crate::state::event::Event;
 use crate::state::outcome::Outcome;
 use crate::state::row_codec::naming as rows;
-use crate::state::{Feature, OVERRIDE_METADATA_BYTES_MAX, State};
+use crate::state::{FEATURE_LEVEL_MIN, Feature, OVERRIDE_METADATA_BYTES_MAX, State};
 
 /// Naming rows that the current range of log entries has written but not yet committed, or has read, so that each row
 /// is looked up only once. `None` for rows that do not exist.
@@ -182,6 +183,30 @@ impl State {
                 self.sweep_unused_settings(pending, services, overrides, index)
             }
         }
+    }
+
+    /// Called while the feature level is raised. The first node of a cluster does that before it accepts any write or
+    /// member, so only a new cluster is at the lowest level and has no data. An older one gets no checks, because its
+    /// nodes may be unable to reach running providers.
+    pub(super) fn enable_health_checks_if_new(
+        &self,
+        pending: &mut PendingChanges,
+        index: Index,
+    ) -> Result<(), ApplyError> {
+        let is_new = self.level == FEATURE_LEVEL_MIN
+            && self.reader.config_count() == 0
+            && self
+                .reader
+                .access_directory()
+                .generated_signing_secret()
+                .is_none()
+            && !pending
+                .naming
+                .has_key_with_prefix(&self.tables, rows::INSTANCES, &[])?;
+        if is_new {
+            let _done = self.put_switch(pending, HEALTH_CHECKS_DEFAULT.into(), "true".into(), None, index)?;
+        }
+        Ok(())
     }
 
     fn put_switch(

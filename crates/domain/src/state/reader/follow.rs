@@ -2,9 +2,10 @@
 
 use super::{ReadError, Reader};
 use crate::follow::{
-    ItemBases, KnownRegistry, SyncKey, SyncKeyRange, SyncProgressJson, SyncRecord, SyncTask,
+    ItemBase, ItemBases, KnownRegistry, RegistryId, SyncKey, SyncKeyRange, SyncProgressJson, SyncRecord,
+    SyncTask,
 };
-use crate::model::ConfigKey;
+use crate::model::{ConfigKey, Endpoint, ServiceKey};
 use crate::state::Feature;
 use crate::state::row_codec::follow as rows;
 
@@ -73,6 +74,24 @@ impl Reader {
             }
         }
         self.check_not_reloading(())
+    }
+
+    /// Whether the current sync has copied this persistent instance, in either direction.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub fn is_instance_synced(&self, service: ServiceKey, endpoint: Endpoint) -> Result<bool, ReadError> {
+        let task = self.sync_task();
+        let Some(task) = task.filter(|task| task.includes_namespace(&service.namespace_id())) else {
+            return Ok(false);
+        };
+        let is_common = |(registry, base): &(RegistryId, ItemBase)| {
+            base.synced.is_some() && (*registry == task.base_id() || task.bases.contains(registry))
+        };
+        let range = SyncKeyRange::One(SyncKey::Persistent(service, endpoint));
+        let mut is_synced = false;
+        self.for_each_sync_base(&[range], |_, bases| is_synced |= bases.iter().any(is_common))?;
+        Ok(is_synced)
     }
 
     /// Calls `found` for each sync state record.

@@ -22,7 +22,6 @@ use domain::follow::{RemoteService, ServiceSyncSnapshot, SyncPlan, SyncRules};
 use domain::model::{NamespaceId, ServiceKey};
 use domain::naming::LocalInstances;
 use engine::discovery::Readiness;
-use engine::settings::HealthChecks;
 
 /// The services of the remote registry.
 #[derive(Default)]
@@ -285,7 +284,7 @@ impl SyncWorker {
             is_read_only: self.task.is_read_only,
 
             keeps_edits: product.has_operator_overrides(),
-            copies_health: self.dependencies.registry.health_checks() == HealthChecks::Off,
+            copies_health: self.dependencies.registry.copies_remote_health(),
         }
     }
 }
