@@ -153,6 +153,21 @@ async fn new_cluster_checks_instances_unless_they_are_synced() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn instance_with_weight_0_is_neither_available_nor_failing() {
+    let server = TestServer::start_ready(&[CONSOLE_AUTH_DISABLED]).await;
+    for (port, weight) in [(1, 0), (2, 1)] {
+        let instance = format!("serviceName=p&ip=10.0.0.1&port={port}&weight={weight}");
+        server.post("/nacos/v1/ns/instance", &instance).await.assert_ok();
+    }
+    let found = server.get("/nacos/v3/console/rnacos/services").await.data();
+    let service = &found["pageItems"][0];
+    assert_eq!(service["instances"], 2, "{found}");
+    assert_eq!(service["healthy"], 1);
+    assert_eq!(service["failing"], 0);
+    server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn persistent_instances_are_listed_checked_and_survive_restart() {
     let dir = Arc::new(tempfile::tempdir().expect("a directory"));
     let server = start(&dir).await;

@@ -128,8 +128,10 @@ pub struct ServiceCounts {
     pub instances: usize,
     /// Number of healthy instances.
     pub healthy: usize,
-    /// Number of healthy instances that receive traffic because they are not offline.
+    /// Number of healthy instances that receive traffic because they are not offline and have a weight.
     pub serving: usize,
+    /// Number of unhealthy instances that were not taken offline.
+    failing: usize,
     /// Number of instances that were taken offline.
     pub offline: usize,
     /// Number of clusters with an instance.
@@ -139,7 +141,7 @@ pub struct ServiceCounts {
 impl ServiceCounts {
     /// Returns the number of unhealthy instances that were not taken offline.
     pub fn unhealthy_online_count(&self) -> usize {
-        self.instances - self.serving - self.offline
+        self.failing
     }
 }
 
@@ -150,7 +152,8 @@ impl Service {
         for (endpoint, seen) in self.instances() {
             tally.instances += 1;
             tally.healthy += usize::from(seen.healthy);
-            tally.serving += usize::from(seen.healthy && seen.instance.enabled);
+            tally.serving += usize::from(seen.healthy && !seen.instance.is_offline());
+            tally.failing += usize::from(!seen.healthy && seen.instance.enabled);
             tally.offline += usize::from(!seen.instance.enabled);
             if !clusters.contains(&endpoint.cluster) {
                 clusters.push(Arc::clone(&endpoint.cluster));
