@@ -146,7 +146,7 @@ pub(super) async fn run(
         findings.check_listeners(&waiting, &published, healed, invariant);
     }
     let mut returned = None;
-    // Known issue: nginx can return a client to the partitioned node several times in a row.
+    // By chance, nginx can return a client to the partitioned node several times in a row.
     if scenario.has(Fault::CutOff) && scenario.has(Fault::Nginx) {
         let connections = proxy::nginx_connections(&environment.bed)?;
         let clients = returned_clients::ReturnedClients::new(start..healed, connections);
