@@ -32,7 +32,7 @@ use super::metrics::Metrics;
 use super::peer_queries::PeerQuerier;
 use domain::state::Reader;
 use engine::clock;
-use engine::cluster::ReplicaState;
+use engine::cluster::{ReplicaState, Transport};
 use engine::error::Result;
 
 /// The cluster as this node sees it.
@@ -44,6 +44,8 @@ pub struct Cluster {
     access: Arc<Access>,
     /// Sends queries to the other members.
     pub peers: PeerQuerier,
+    /// Sends membership changes to the leader.
+    transport: Transport,
     clients: Arc<Clients>,
     metrics: Arc<Metrics>,
     /// Whether replicated data may be served.
@@ -73,6 +75,7 @@ impl Cluster {
             state: Arc::clone(&shared.state),
             node: Arc::clone(&shared.node),
             peers: shared.peers.clone(),
+            transport: notices.transport.clone(),
             clients,
             metrics: Arc::clone(&shared.metrics),
             readiness: Arc::clone(&shared.readiness),

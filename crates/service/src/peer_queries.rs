@@ -507,7 +507,7 @@ async fn query(credentials: Credentials, member: &Member, question: Bytes) -> Op
 }
 
 /// Calls a member over a new connection; `None` if it does not respond.
-pub(super) async fn call_member(
+async fn call_member(
     credentials: &Credentials,
     member: &Member,
     call: &Call,

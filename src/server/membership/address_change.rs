@@ -37,7 +37,7 @@ pub(crate) async fn announce_address(handle: Handle, transport: Transport, addre
                 to = address,
                 "the address of this node has changed; notifying the cluster"
             );
-            if let Err(obstacle) = try_update_address(&handle, &transport, &status, member).await {
+            if let Err(obstacle) = try_update_address(&transport, &status, member).await {
                 tracing::warn!(
                     obstacle,
                     "failed to update the address of this node in the cluster; retrying"
@@ -49,17 +49,16 @@ pub(crate) async fn announce_address(handle: Handle, transport: Transport, addre
 }
 
 async fn try_update_address(
-    handle: &Handle,
     transport: &Transport,
     status: &NodeStatus,
     member: Member,
 ) -> Result<(), String> {
-    if status.leads() {
-        return match handle.change(Change::Readdress(member)).await {
-            Ok(_) => Ok(()),
-            Err(rejection) => Err(rejection.to_string()),
-        };
-    }
+    // A leader may be a single node, which admits no joins without a cluster token.
+    let call = if status.leads() {
+        Call::Change(Change::Readdress(member.clone()))
+    } else {
+        Call::Join(member.clone())
+    };
     let members = &status.raft.configuration.members;
     let leader = status.leader().and_then(|leader| members.get(&leader));
     let mut obstacle = "no other member is known".to_owned();
@@ -67,10 +66,7 @@ async fn try_update_address(
         .into_iter()
         .chain(members.values().filter(|peer| peer.id != member.id))
     {
-        match transport
-            .call(peer, &Call::Join(member.clone()), CALL_TIMEOUT)
-            .await
-        {
+        match transport.call(peer, &call, CALL_TIMEOUT).await {
             Ok(CallReply::Done(_)) => return Ok(()),
             Ok(CallReply::Refused(rejected)) => match rejected.reason {
                 CallRejectionReason::NotLeader(_) | CallRejectionReason::Unavailable => {

@@ -51,8 +51,9 @@ impl fmt::Display for Removal {
         write!(
             f,
             "node {node} was removed from the cluster (reported by leader node {reported_by}) and no longer serves \
-             requests. Its data directory is unchanged; to rejoin, start the node with an empty data directory, \
-             RNACOS_RAFT_JOIN_ADDR set to a member and RNACOS_RAFT_AUTO_INIT=false"
+             requests. Its data directory is unchanged; to rejoin, start the node with an empty data directory. \
+             Unless it has RNACOS_RAFT_MEMBERS, also set RNACOS_RAFT_JOIN_ADDR to a member and \
+             RNACOS_RAFT_AUTO_INIT=false"
         )
     }
 }

@@ -88,3 +88,42 @@ async fn every_node_reports_client_subscriptions() {
     assert_eq!(request_nacos_api(http[0], "GET", unknown, "").await.0, 404);
     cluster.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn leader_and_follower_reject_the_same_membership_changes() {
+    let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
+    cluster.take_node(3).stop().await;
+    let http = cluster.http_addresses();
+    let raft_transfer = |node: u64| {
+        let address = cluster.node(node).peer_address();
+        format!("/v3/admin/core/ops/raft?command=transferLeader&value={address}")
+    };
+    for node in &http {
+        for (method, target, reason) in [
+            (
+                "DELETE",
+                "/v3/console/rnacos/members?node=2",
+                "without a majority",
+            ),
+            ("DELETE", "/v3/console/rnacos/members?node=9", "is not a member"),
+            ("POST", "/v3/console/rnacos/leader?node=9", "is not a member"),
+        ] {
+            let (status, body) = wait_until("a leader responds", async || {
+                Some(request_nacos_api(*node, method, target, "").await).filter(|(status, _)| *status != 503)
+            })
+            .await;
+            assert!(
+                status == 400 && body.contains(reason),
+                "{target}: {status} {body}"
+            );
+        }
+    }
+    // Whichever node leads, each node can become the leader by asking itself.
+    for (id, node) in (1..).zip(&http) {
+        wait_until("a transfer", async || {
+            request_nacos_api(*node, "POST", &raft_transfer(id), "").await.0 == 200
+        })
+        .await;
+    }
+    cluster.stop().await;
+}

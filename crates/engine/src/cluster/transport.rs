@@ -2,6 +2,7 @@
 //! member.
 
 use std::collections::BTreeMap;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
@@ -16,7 +17,7 @@ use super::calls::{Call, CallReply};
 use super::client::{CallError, PeerClient};
 use super::dial::Credentials;
 use super::identity::{ExpectedPeer, Identity, PeerIdentity};
-use super::limits::{DIAL_TIMEOUT, FORWARD_BYTES_MAX, NON_MEMBER_PEERS_MAX};
+use super::limits::{DIAL_TIMEOUT, FORWARD_BYTES_MAX, NON_MEMBER_PEERS_MAX, PEER_PROTOCOL_VERSION};
 use super::link::LinkManager;
 use super::peer::{InboundSecurity, Peer, PeerConnectionStatus, PeerParams};
 use super::peer_handler::PeerService;
@@ -147,13 +148,17 @@ impl Transport {
         self.0.routes.load().members.get(&id).cloned()
     }
 
-    /// Sends a unary request to another member on a separate connection. These requests are rare and must not wait
-    /// behind raft messages.
+    /// Sends a unary request to a member on a separate connection. These requests are rare and must not wait behind
+    /// raft messages. The member may be this node, so that a request has the same checks wherever it was received.
     ///
     /// # Errors
     /// See [`CallError`].
     pub async fn call(&self, to: &Member, call: &Call, within: Duration) -> Result<CallReply, CallError> {
         let credentials = &self.0.credentials;
+        if to.id == credentials.identity.node_id && to.incarnation == credentials.identity.incarnation {
+            return self.call_this_node(call, within).await;
+        }
+
         let target = ExpectedPeer {
             cluster_id: credentials.identity.cluster_id,
             node_id: Some(to.id),
@@ -163,6 +168,20 @@ impl Transport {
         let mut client =
             PeerClient::connect(&to.address, credentials, target, within.min(DIAL_TIMEOUT)).await?;
         client.call(call, within).await
+    }
+
+    /// Needs no connection, because a node cannot always reach its own advertised address.
+    async fn call_this_node(&self, call: &Call, within: Duration) -> Result<CallReply, CallError> {
+        let credentials = &self.0.credentials;
+        let caller = PeerIdentity {
+            kind: credentials.kind,
+            version: PEER_PROTOCOL_VERSION,
+            identity: credentials.identity.clone(),
+            remote: SocketAddr::from((Ipv4Addr::LOCALHOST, 0)),
+        };
+        let node = caller.identity.node_id.0;
+        let reply = tokio::time::timeout(within, self.0.service.call(&caller, call.clone())).await;
+        reply.map_err(|_| CallError::NoResponse { node })
     }
 
     /// State of all peers: members first, then connected non-members, each ordered by ID.

@@ -7,7 +7,6 @@ use super::Cluster;
 use crate::clients::is_redirect_address;
 use crate::peer_queries::PeerQuery;
 use domain::model::address;
-use engine::clock;
 use engine::error::{Error, Result};
 
 /// Load of a node.
@@ -122,7 +121,7 @@ impl Cluster {
     /// Transfers leadership to the member with this address, given with either its peer port or its HTTP port.
     ///
     /// # Errors
-    /// There is no such member, or this node is not the leader.
+    /// Same as [`Cluster::transfer_leadership`].
     pub async fn transfer_leadership_to_address(&self, address: &str) -> Result<()> {
         let status = self.log.consensus().status();
         let members = &status.raft.configuration.members;
@@ -137,12 +136,7 @@ impl Cluster {
                 addresses.join(", ")
             ))
         })?;
-        if status.leader() == Some(member.id) {
-            return Ok(());
-        }
-        let within = clock::now() + self.log.write_timeout();
-        let handed = self.log.consensus().transfer(Some(member.id), within).await;
-        handed.map_err(|rejection| Error::Unavailable(rejection.to_string()))
+        self.transfer_leadership(member.id.0).await
     }
 
     pub(crate) fn local_load(&self) -> NodeLoad {

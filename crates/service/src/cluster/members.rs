@@ -9,15 +9,14 @@ use serde::{Deserialize, Serialize};
 
 use super::Cluster;
 use super::outages::MemberOutage;
-use crate::peer_queries::{PeerQuery, call_member};
+use crate::peer_queries::PeerQuery;
 use engine::capacity::{LimitUsage, failover_capacity_notice};
-use engine::clock;
-use engine::cluster::{Call, CallReply};
+use engine::cluster::{Call, CallRejectionReason, CallReply};
 use engine::error::{Error, Result};
 use engine::metrics::process;
 
-/// Timeout for a membership change.
-const MEMBERSHIP_CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Timeout for the leader's response. A membership change takes up to 10 s.
+const MEMBERSHIP_CHANGE_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// A member with more unapplied entries than this is still catching up.
 const APPLY_LAG_MAX: u64 = 10_000;
@@ -233,35 +232,20 @@ impl Cluster {
     /// Removes a member from the cluster permanently.
     ///
     /// # Errors
-    /// There is no leader, the member does not exist, or another change is in progress.
+    /// There is no leader, the member does not exist, the others would have no quorum, or another change is in progress.
     pub async fn remove_member(&self, id: u64) -> Result<()> {
-        let change = Change::Remove(NodeId(id));
-        if self.log.consensus().status().leads() {
-            let removed = self.log.consensus().change(change).await;
-            return removed
-                .map(drop)
-                .map_err(|rejection| Error::Unavailable(rejection.to_string()));
-        }
-        self.call_leader(&Call::Change(change)).await
+        self.call_leader(&Call::Change(Change::Remove(NodeId(id)))).await
     }
 
     /// Transfers leadership to a member.
     ///
     /// # Errors
-    /// Same as [`Cluster::remove_member`].
+    /// There is no leader, or the member does not exist or cannot lead.
     pub async fn transfer_leadership(&self, id: u64) -> Result<()> {
-        let to = Some(NodeId(id));
-        if self.log.consensus().status().leads() {
-            let handed = self
-                .log
-                .consensus()
-                .transfer(to, clock::now() + MEMBERSHIP_CHANGE_TIMEOUT)
-                .await;
-            return handed.map_err(|rejection| Error::Unavailable(rejection.to_string()));
-        }
-        self.call_leader(&Call::Transfer(to)).await
+        self.call_leader(&Call::Transfer(Some(NodeId(id)))).await
     }
 
+    /// The handler of peer calls has all checks, so the leader also calls itself.
     async fn call_leader(&self, call: &Call) -> Result<()> {
         let status = self.log.consensus().status();
         let leader = status
@@ -270,9 +254,14 @@ impl Cluster {
             .and_then(|leader| status.raft.configuration.members.get(&leader));
         let leader: &Member =
             leader.ok_or_else(|| Error::Unavailable("the cluster has no leader".to_owned()))?;
-        match call_member(&self.peers.credentials, leader, call, MEMBERSHIP_CHANGE_TIMEOUT).await {
-            Some(CallReply::Done(_)) => Ok(()),
-            Some(CallReply::Refused(rejected)) => Err(Error::Invalid(rejected.sentence)),
+        match self.transport.call(leader, call, MEMBERSHIP_CHANGE_TIMEOUT).await {
+            Ok(CallReply::Done(_)) => Ok(()),
+            Ok(CallReply::Refused(rejected)) => Err(match rejected.reason {
+                CallRejectionReason::NotLeader(_) | CallRejectionReason::Unavailable => {
+                    Error::Unavailable(rejected.sentence)
+                }
+                _ => Error::Invalid(rejected.sentence),
+            }),
             _ => Err(Error::Unavailable(
                 "the leader did not respond: check whether the change was applied".to_owned(),
             )),

@@ -54,6 +54,9 @@ impl PeerHandler {
             // response waits for its commit.
             Some(known) if *known == member => Change::Add(member),
             Some(known) if known.incarnation == member.incarnation => Change::Readdress(member),
+            Some(_) if membership_includes_change(&status, &Change::Remove(member.id)) => {
+                return rejection_reply(handle, RejectionReason::ChangeInProgress);
+            }
             Some(_) => {
                 let id = member.id;
                 return CallReply::rejection(
@@ -91,30 +94,31 @@ impl PeerHandler {
                  RNACOS_RAFT_NODE_ADDR to an address that all nodes can reach, restart it, then let node {} join",
                 known.id, known.address, member.id
             )),
-            _ if elsewhere && is_loopback(&member.address) => Some(format!(
-                "node {} advertises the address {}, which is not reachable from other hosts: set its \
-                 RNACOS_RAFT_NODE_ADDR to an address that all nodes can reach",
-                member.id, member.address
-            )),
+            _ if elsewhere && is_loopback(&member.address) => Some(loopback_address_message(member)),
             _ => None,
         }
     }
 
     /// Proposes a membership change and responds once it is committed.
     pub(super) async fn change_membership(&self, handle: &Handle, change: Change) -> CallReply {
-        if let Change::Remove(id) = change
-            && handle.status().leads()
-        {
+        if matches!(change, Change::Remove(_)) && handle.status().leads() {
             // After this delay, members that count as active have responded since the request arrived. Otherwise a
             // member that has just failed could still be counted.
             tokio::time::sleep(LIVENESS_SETTLE_DELAY).await;
-            let status = handle.status();
-            if status.leads()
-                && let Some(sentence) = quorum_loss_reason(&status, id)
-            {
-                return CallReply::rejection(CallRejectionReason::NotAllowed, sentence);
-            }
         }
+        let status = handle.status();
+        if !status.leads() {
+            return not_leader_reply(&status);
+        }
+        let objection = match &change {
+            Change::Remove(id) => quorum_loss_reason(&status, *id),
+            Change::Readdress(member) => unreachable_address_reason(&status, member),
+            Change::Add(_) => None,
+        };
+        if let Some(sentence) = objection {
+            return CallReply::rejection(CallRejectionReason::NotAllowed, sentence);
+        }
+
         let at = match handle.change(change.clone()).await {
             Ok(at) => at,
             Err(rejection) => return rejection_reply(handle, rejection),
@@ -181,8 +185,25 @@ pub(super) fn feature_level_rejection(level: u32, from: &PeerIdentity) -> Option
     })
 }
 
+/// A leader that has removed itself steps down in the same term, in which no other node can have overwritten the entry.
 fn is_leader_since_entry(status: &NodeStatus, at: EntryId) -> bool {
-    status.leads() && status.raft.term >= at.term
+    status.raft.term == at.term || (status.leads() && status.raft.term > at.term)
+}
+
+/// Returns the reason why `member` must not get its new address: no member on another machine could connect to it.
+fn unreachable_address_reason(status: &NodeStatus, member: &Member) -> Option<String> {
+    let members = status.raft.configuration.members.values();
+    let mut others = members.filter(|other| other.id != member.id).peekable();
+    let are_all_remote = others.peek().is_some() && others.all(|other| !is_loopback(&other.address));
+    (are_all_remote && is_loopback(&member.address)).then(|| loopback_address_message(member))
+}
+
+fn loopback_address_message(member: &Member) -> String {
+    format!(
+        "node {} advertises the address {}, which is not reachable from other hosts: set its RNACOS_RAFT_NODE_ADDR to \
+         an address that all nodes can reach",
+        member.id, member.address
+    )
 }
 
 fn membership_includes_change(status: &NodeStatus, change: &Change) -> bool {
@@ -283,4 +304,41 @@ fn not_leader_reply(status: &NodeStatus) -> CallReply {
         None => "no leader is known: try again".to_owned(),
     };
     CallReply::rejection(CallRejectionReason::NotLeader(leader), sentence)
+}
+
+#[cfg(test)]
+mod tests {
+    use raft::{Boot, Identity, Incarnation};
+
+    use super::*;
+
+    fn member(id: u64, address: &str) -> Member {
+        Member {
+            id: NodeId(id),
+            incarnation: Incarnation(id),
+            address: address.to_owned(),
+        }
+    }
+
+    #[test]
+    fn leader_cannot_move_to_loopback_while_the_others_are_remote() {
+        let is_rejected = |addresses: &[&str]| {
+            let mut status = NodeStatus::of(Identity {
+                id: NodeId(1),
+                incarnation: Incarnation(1),
+                boot: Boot(1),
+            });
+            for (id, address) in (1..).zip(addresses) {
+                status
+                    .raft
+                    .configuration
+                    .members
+                    .insert(NodeId(id), member(id, address));
+            }
+            unreachable_address_reason(&status, &member(1, "127.0.0.1:9848")).is_some()
+        };
+        assert!(is_rejected(&["10.0.0.1:9848", "10.0.0.2:9848"]));
+        assert!(!is_rejected(&["10.0.0.1:9848"]));
+        assert!(!is_rejected(&["127.0.0.1:9849", "127.0.0.1:9850"]));
+    }
 }
