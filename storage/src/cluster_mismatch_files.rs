@@ -1,15 +1,17 @@
-//! What a node remembers about other clusters among its members, until it first becomes ready.
+//! What a node remembers about other clusters among its members.
 
 use std::path::{Path, PathBuf};
 
+use crate::ClusterId;
 use crate::error::StorageError;
 use crate::layout;
 
-/// The files `former-members` and `yielded` in a data directory.
+/// The files `former-members`, `yielded` and `seen-members` in a data directory.
 #[derive(Clone, Debug)]
 pub struct SplitFiles {
     former_members: PathBuf,
     yielded: PathBuf,
+    seen_members: PathBuf,
 }
 
 impl SplitFiles {
@@ -18,6 +20,7 @@ impl SplitFiles {
         SplitFiles {
             former_members: dir.join("former-members"),
             yielded: dir.join("yielded"),
+            seen_members: dir.join("seen-members"),
         }
     }
 
@@ -53,7 +56,30 @@ impl SplitFiles {
         layout::exists(&self.yielded)
     }
 
-    /// Deletes both files.
+    /// Records the addresses that are or were members of `cluster`.
+    ///
+    /// # Errors
+    /// The file cannot be written.
+    pub fn store_seen_members(&self, cluster: ClusterId, addresses: &[String]) -> Result<(), StorageError> {
+        let text = format!("{cluster}\n{}", addresses.join("\n"));
+        layout::write_file_atomically(&self.seen_members, text.as_bytes())
+    }
+
+    /// The addresses that were stored for `cluster`. A recovered node has another cluster, which has removed no member.
+    ///
+    /// # Errors
+    /// The file cannot be read.
+    pub fn seen_members(&self, cluster: ClusterId) -> Result<Vec<String>, StorageError> {
+        let bytes = layout::read(&self.seen_members)?.unwrap_or_default();
+        let text = String::from_utf8_lossy(&bytes);
+        let mut lines = text.lines();
+        if lines.next() != Some(cluster.to_string().as_str()) {
+            return Ok(Vec::new());
+        }
+        Ok(lines.map(str::to_owned).collect())
+    }
+
+    /// Deletes the files that matter only until the node is ready: `former-members` and `yielded`.
     ///
     /// # Errors
     /// A file cannot be deleted.

@@ -4,27 +4,31 @@
 //! [`precedence`] selects the cluster that may become ready, and the others serve no applications. A node that is
 //! already ready stays so, and only warns.
 
+mod member_list;
 mod messages;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use raft::Configuration;
 use storage::{ClusterId, SplitFiles, StorageError};
 
+use self::member_list::MemberList;
 use super::peer_connections::PeerConnections;
 use super::peers::PeerHandler;
 use super::precedence::{self, Verdict};
-use crate::server::run_blocking;
 use domain::model::address;
 use engine::clock;
 use engine::cluster::{Call, CallReply, DialError, HandshakeError, HandshakeRejection, NodeDescription};
 use engine::cluster::{CallerKind, Credentials, ExpectedPeer, Identity, PeerClient};
-use engine::consensus::Handle;
+use engine::consensus::{Handle, NodeStatus};
 use engine::settings::{Cluster, Settings};
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
+use rnacos_service::base::failure_log::FailureLog;
 use rnacos_service::base::readiness::Readiness;
 use rnacos_service::base::readiness::split::Obstacle;
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
 /// How long a member that does not respond can delay readiness.
@@ -41,6 +45,7 @@ struct MemberWatch {
     handle: Handle,
     credentials: Credentials,
     settings: Cluster,
+    list: MemberList,
     peers: Arc<PeerHandler>,
     readiness: Arc<Readiness>,
     /// The latest response from each address that has one.
@@ -52,6 +57,7 @@ struct MemberWatch {
     logged: Option<(Option<ClusterId>, bool)>,
     files: SplitFiles,
     stored: Stored,
+    store_failures: FailureLog,
 }
 
 /// The contents of the [`SplitFiles`].
@@ -81,6 +87,9 @@ pub(crate) fn start_watching(
     for address in former_members {
         connections.peers.record_former_member(address);
     }
+    let cluster = connections.credentials.identity.cluster_id;
+    let cluster = cluster.expect("a node with a Raft core belongs to a cluster");
+    let list = MemberList::load(settings.cluster.members.clone(), cluster, files.clone())?;
     let mut watch = MemberWatch {
         handle,
         credentials: Credentials::new(
@@ -89,6 +98,7 @@ pub(crate) fn start_watching(
             Identity::for_cli_command(),
         ),
         settings: settings.cluster.clone(),
+        list,
         peers: Arc::clone(&connections.peers),
         readiness,
         responses: BTreeMap::new(),
@@ -97,6 +107,7 @@ pub(crate) fn start_watching(
         logged: None,
         files,
         stored,
+        store_failures: FailureLog::new("recording which cluster has precedence"),
     };
     watch.evaluate();
     Ok(watch.run())
@@ -108,7 +119,11 @@ impl MemberWatch {
         let mut queries = FuturesUnordered::new();
         let mut queried = BTreeSet::new();
         let mut delay = Duration::ZERO;
+        let mut statuses = self.handle.status_changes();
         loop {
+            let configuration = self.handle.status().raft.configuration.clone();
+            self.list.record(&configuration).await;
+
             let mut addresses = self.members();
             addresses.extend(self.settings.join_address.clone());
             addresses.retain(|address| *address != self.settings.node_address);
@@ -134,6 +149,7 @@ impl MemberWatch {
                     queried.remove(&address);
                     self.record(address, response);
                 }
+                true = membership_changes(&mut statuses, &configuration) => {}
                 () = sleep(delay) => {}
             }
             self.evaluate();
@@ -145,17 +161,25 @@ impl MemberWatch {
     async fn update_files(&mut self) {
         let files = self.files.clone();
         let is_ready = self.readiness.has_been_ready();
-        let updated = if is_ready && self.stored != Stored::Nothing {
-            self.stored = Stored::Nothing;
-            run_blocking(move || files.clear()).await
-        } else if self.readiness.split.has_yielded() && self.stored != Stored::Yielded {
-            self.stored = Stored::Yielded;
-            run_blocking(move || files.store_yielded()).await
+        let wanted = if is_ready {
+            Stored::Nothing
+        } else if self.readiness.split.has_yielded() {
+            Stored::Yielded
         } else {
             return;
         };
-        if let Err(error) = updated.and_then(|result| Ok(result?)) {
-            tracing::warn!(%error, "failed to record which cluster has precedence");
+        if self.stored == wanted {
+            return;
+        }
+        let update = move || {
+            if is_ready {
+                files.clear()
+            } else {
+                files.store_yielded()
+            }
+        };
+        if self.store_failures.run_blocking(update).await.is_some() {
+            self.stored = wanted;
         }
     }
 
@@ -175,8 +199,8 @@ impl MemberWatch {
         }
     }
 
-    /// The listed members in their order, then the other Raft members. Includes this node, and without a list also the
-    /// members of its former cluster.
+    /// The listed members that were not removed, in their order, then the other Raft members. Includes this node, and
+    /// without a list also the members of its former cluster.
     fn members(&self) -> Vec<String> {
         let status = self.handle.status();
         let others = status
@@ -187,9 +211,9 @@ impl MemberWatch {
             .filter(|member| member.id != status.identity.id);
         let mut unlisted = BTreeSet::from_iter(others.map(|member| &member.address));
         unlisted.insert(&self.settings.node_address);
-        let listed = &self.settings.members;
+        let listed = self.list.without_removed(&status.raft.configuration);
         let former_members = self.peers.former_members();
-        if listed.is_empty() {
+        if self.settings.members.is_empty() {
             unlisted.extend(&former_members);
         }
         unlisted.retain(|address| {
@@ -291,6 +315,12 @@ impl MemberWatch {
         let is_unrelated = !related.contains(&other.identity.cluster_id);
         (is_unrelated && !self.members().contains(address)).then_some(other)
     }
+}
+
+/// Completes when the membership is no longer `known`. Returns false if the Raft core has stopped.
+async fn membership_changes(statuses: &mut watch::Receiver<Arc<NodeStatus>>, known: &Configuration) -> bool {
+    let changed = statuses.wait_for(|status| status.raft.configuration != *known);
+    changed.await.is_ok()
 }
 
 enum Response {
