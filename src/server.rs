@@ -163,7 +163,7 @@ impl Server {
         let core = build_consensus_dependencies(opened, state, &connections, &observers, &tuning, &node);
         let (handle, writer) = start_consensus(core, &connections, &reader, &node, &settings.access)?;
         let removed = tasks::cluster_tasks::start(&settings, &connections, &handle, &reader, &node);
-        observers.start(&handle, &reader, &settings.naming, &node);
+        observers.start(&handle, &node);
 
         let foundation = ServiceBuildContext {
             settings: &settings,

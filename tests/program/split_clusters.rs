@@ -8,8 +8,10 @@ use tempfile::TempDir;
 
 use self::Data::{Abandoned, Current, Empty, Recovered, Restored};
 use crate::bootstrap::write_node_settings;
+use domain::model::format_date_time;
+use engine::clock::wall_ms;
 use support::http::request;
-use support::process::{Node, operator_command, run_successfully};
+use support::process::{Node, operator_command, run_and_capture_output, run_successfully};
 use support::wait::wait_until_blocking;
 
 const CONFIG: &str = "/nacos/v1/cs/configs?dataId=a&group=g";
@@ -225,6 +227,52 @@ fn removed_node_without_a_member_list_finds_the_members_of_its_backup() {
     machines.run(1, "cluster remove 1");
     machines.start(&[0]);
     machines.expect_lost(&[0]);
+}
+
+#[test]
+fn copy_on_a_removed_machine_does_not_block_its_original() {
+    let mut machines = Machines::new([Current; 3]);
+    machines.start(&[0, 1, 2]);
+    machines.expect_serving(&[0, 1, 2], "current");
+    machines.run(0, "cluster remove 3");
+    machines.kill(&[0, 1, 2]);
+    machines.rename(2, "db", "removed");
+    machines.run(2, "restore ../current.backup");
+    machines.start(&[2]);
+    machines.expect_serving(&[2], "restored");
+    machines.start(&[0, 1]);
+    machines.expect_serving(&[0, 1], "current");
+}
+
+#[test]
+fn blocked_cluster_publishes_no_scheduled_release() {
+    let mut machines = Machines::new([Restored, Current, Current]);
+    machines.start(&[1, 2]);
+    machines.expect_serving(&[1, 2], "current");
+    fs::write(machines.place(1).join("content"), "scheduled").expect("a file");
+    let due_ms = (wall_ms() / 1_000 + 4) * 1_000;
+    let due = format_date_time(due_ms).replace(' ', "T");
+    let line = format!("config put a content --group g --at {due}Z");
+    let scheduling = run_and_capture_output(operator_command(&machines.place(1)).args(line.split(' ')));
+    machines.kill(&[1, 2]);
+    if wall_ms() >= due_ms {
+        // On a very slow machine, the release was due while the cluster could still publish it.
+        return;
+    }
+    assert!(scheduling.status.success(), "{scheduling:?}");
+
+    machines.start(&[0]);
+    machines.expect_serving(&[0], "restored");
+    machines.start(&[1, 2]);
+    machines.expect_lost(&[1, 2]);
+    machines.node(1).wait_for_log(0, "caught up with the leader");
+    std::thread::sleep(Duration::from_secs(3));
+    machines.run(1, "backup blocked");
+    let mut cat = operator_command(&machines.place(1));
+    assert_eq!(
+        run_successfully(cat.args(["backup", "cat", "blocked", "a", "--group", "g"])),
+        "current"
+    );
 }
 
 #[test]

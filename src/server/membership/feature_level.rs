@@ -24,6 +24,7 @@ use tokio::sync::watch;
 
 use super::peers::PeerHandler;
 use crate::service::base::failure_log::FailureLog;
+use crate::service::base::readiness::Readiness;
 use domain::state::{Command, FEATURE_LEVEL_FLOOR, FEATURE_LEVEL_MIN, Outcome, Reader};
 use engine::clock;
 use engine::consensus::{Handle, NodeStatus};
@@ -145,6 +146,8 @@ fn common_feature_level(status: &NodeStatus, peers: &PeerHandler, supported: u32
 #[derive(Clone, Debug)]
 pub(crate) struct ServiceTasks {
     level: watch::Receiver<u32>,
+    /// If set, the tasks also wait until the node is ready.
+    readiness: Option<Arc<Readiness>>,
     shutdown: Shutdown,
 }
 
@@ -153,14 +156,28 @@ impl ServiceTasks {
     pub(crate) fn new(level: watch::Receiver<u32>, shutdown: &Shutdown) -> ServiceTasks {
         ServiceTasks {
             level,
+            readiness: None,
             shutdown: shutdown.clone(),
+        }
+    }
+
+    /// For tasks that act for the cluster without a request. Until the node is ready, the split check may still find
+    /// that its cluster is an abandoned one.
+    pub(crate) fn once_ready(&self, readiness: &Arc<Readiness>) -> ServiceTasks {
+        ServiceTasks {
+            readiness: Some(Arc::clone(readiness)),
+            ..self.clone()
         }
     }
 
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         let mut level = self.level.clone();
         let task: BoxFuture<'static, ()> = Box::pin(task);
+        let readiness = self.readiness.clone();
         self.shutdown.spawn_until_shutdown(async move {
+            if let Some(readiness) = readiness {
+                readiness.wait_until_ready().await;
+            }
             if level
                 .wait_for(|level| *level >= FEATURE_LEVEL_FLOOR)
                 .await

@@ -151,11 +151,15 @@ impl Observers {
         ServiceTasks::new(self.feature_level.subscribe(), shutdown)
     }
 
-    /// Starts the background tasks of all observers. They stop when the shutdown signal `node` is triggered.
-    pub(crate) fn start(&self, handle: &Handle, reader: &Arc<Reader>, settings: &Naming, node: &Shutdown) {
-        node.spawn_until_shutdown(Arc::clone(&self.config_push).run());
-        let tasks = self.service_tasks(node);
-        self.checks.clone().start(handle.clone(), &tasks);
+    /// Starts the tasks of the observers that change the replicated state.
+    pub(crate) fn start_writers(
+        &self,
+        handle: &Handle,
+        reader: &Arc<Reader>,
+        settings: &Naming,
+        tasks: &ServiceTasks,
+    ) {
+        self.checks.clone().start(handle.clone(), tasks);
         tasks.spawn(lock_expiry::expire_leases(
             handle.clone(),
             Arc::clone(&self.locks),
@@ -166,6 +170,11 @@ impl Observers {
             Arc::clone(&self.discovery),
             settings.keep_empty_services,
         ));
+    }
+
+    /// Starts the other background tasks. They stop when the shutdown signal `node` is triggered.
+    pub(crate) fn start(&self, handle: &Handle, node: &Shutdown) {
+        node.spawn_until_shutdown(Arc::clone(&self.config_push).run());
         node.spawn_until_shutdown(Arc::clone(&self.discovery).run());
         node.spawn_until_shutdown(Arc::clone(&self.discovery).run_save_loop());
         node.spawn_until_shutdown(discovery::watch_members(

@@ -365,14 +365,8 @@ pub(crate) async fn start_service_tasks(
     let logins = Arc::clone(&services.access);
     let others = services.cluster.peers.clone();
     tasks.spawn(async move { logins.cluster_wide(&others).exchange_logouts_until_stored().await });
-    tasks.spawn(account_lookups::run(Arc::clone(&services.access)));
-    tasks.spawn(restore_enabled_accounts(Arc::clone(&services.access)));
-    tasks.spawn(follow::loops::leader::run(Arc::clone(
-        &services.migration.sync_dependencies,
-    )));
-    tasks.spawn(Arc::clone(&services.ai.mcp).reconcile_services());
-    start_scheduled_tasks(services, from, tasks);
-    start_webhooks(services, from, tasks);
+    start_autonomous_tasks(services, from, &tasks.once_ready(&services.cluster.readiness));
+    start_clock_and_backups(services, from, tasks);
     start_secret_tasks(services, from, tasks);
     tasks.spawn(access::prepare_access_control(
         from.handle.clone(),
@@ -425,8 +419,8 @@ async fn log_dns_summary(services: Arc<Services>) {
     }
 }
 
-/// Starts the tasks that are scheduled by the wall clock.
-fn start_scheduled_tasks(services: &Services, from: &ServiceBuildContext<'_>, tasks: &ServiceTasks) {
+/// Starts the tasks that change the state or contact other systems without a request.
+fn start_autonomous_tasks(services: &Services, from: &ServiceBuildContext<'_>, tasks: &ServiceTasks) {
     let ServiceBuildContext {
         settings,
         handle,
@@ -435,7 +429,14 @@ fn start_scheduled_tasks(services: &Services, from: &ServiceBuildContext<'_>, ta
     } = *from;
     let clock = || Arc::clone(services.cluster.clock());
     let proposals = || Arc::clone(&services.proposals);
-    tasks.spawn(clock_watch::monitor_clock_skew(clock()));
+    from.observers
+        .start_writers(handle, reader, &settings.naming, tasks);
+    tasks.spawn(account_lookups::run(Arc::clone(&services.access)));
+    tasks.spawn(restore_enabled_accounts(Arc::clone(&services.access)));
+    tasks.spawn(follow::loops::leader::run(Arc::clone(
+        &services.migration.sync_dependencies,
+    )));
+    tasks.spawn(Arc::clone(&services.ai.mcp).reconcile_services());
     tasks.spawn(RetentionTask::new(handle.clone(), Arc::clone(reader), clock(), settings).run());
     tasks.spawn(offline_expiry::reenable_due_instances(
         handle.clone(),
@@ -448,7 +449,14 @@ fn start_scheduled_tasks(services: &Services, from: &ServiceBuildContext<'_>, ta
         clock(),
         settings.storage.retention_interval,
     ));
-    if let Some(plan) = settings.storage.backups.clone() {
+    start_webhooks(services, from, tasks);
+}
+
+/// These also run on a node that is not ready, which must report that its backups fail.
+fn start_clock_and_backups(services: &Services, from: &ServiceBuildContext<'_>, tasks: &ServiceTasks) {
+    let clock = || Arc::clone(services.cluster.clock());
+    tasks.spawn(clock_watch::monitor_clock_skew(clock()));
+    if let Some(plan) = from.settings.storage.backups.clone() {
         tasks.spawn(backups::run_backup_schedule(
             Arc::clone(&services.operation.backups),
             plan,

@@ -311,6 +311,20 @@ impl Readiness {
         self.wait_for_stage(check).await
     }
 
+    /// Completes when [`Readiness::has_been_ready`] is true.
+    ///
+    /// # Cancel safety
+    /// Nothing is lost if the future is dropped.
+    pub async fn wait_until_ready(&self) {
+        let check = |readiness: &Readiness| {
+            readiness
+                .has_been_ready()
+                .then_some(())
+                .ok_or_else(starting_error)
+        };
+        while self.wait_for_stage(check).await.is_err() {}
+    }
+
     async fn wait_for_stage(&self, check: fn(&Readiness) -> Result<()>) -> Result<()> {
         let risen = async {
             loop {
