@@ -9,6 +9,7 @@ pub(super) use self::restore::restore;
 use crate::arguments::backup::{BackupCommand, BackupFileCommand};
 use crate::output::{format_count, warn};
 use crate::progress::{Progress, Unit};
+use crate::standard_streams::check_replaceable;
 use crate::{CommandResult, Context, Failure, Output};
 use client::{Client, StreamedResponse};
 use domain::model::{ConfigKey, NamespaceId, format_date_time};
@@ -87,6 +88,7 @@ async fn create_backup(command: &BackupCommand, file: &Path, settings: &Settings
         });
         return Ok(Output::default());
     }
+    check_replaceable(file)?;
     let mut unfinished = file.as_os_str().to_owned();
     unfinished.push(".unfinished");
     let unfinished = download(&mut context.client, &params, unfinished.into()).await?;

@@ -153,6 +153,7 @@ async fn save_download(mut streamed: StreamedResponse, file: &Path) -> Result<()
     let mut options = storage::platform::private_file_options();
     let opened = options.write(true).create(true).truncate(true).open(path);
     let mut out = opened.map_err(Failure::file_error_mapper(file))?;
+    crate::standard_streams::check_not_terminal(&out, &file.display().to_string())?;
     while let Some(chunk) = streamed.next_chunk().await? {
         out.write_all(&chunk).map_err(Failure::file_error_mapper(file))?;
     }

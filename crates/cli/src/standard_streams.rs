@@ -1,7 +1,7 @@
 //! `-` as a file name, for the commands whose formats need a seekable file. They get a private temporary one.
 
 use std::fs::File;
-use std::io::{self, IsTerminal as _, Write as _};
+use std::io::{self, IsTerminal, Write as _};
 use std::path::{Path, PathBuf};
 
 use crate::arguments::Command;
@@ -63,6 +63,29 @@ pub(crate) fn writes_data(command: &mut Command) -> bool {
     }
 }
 
+/// Checks the destination of binary data. A terminal changes line endings, and adds the messages of standard error.
+pub(crate) fn check_not_terminal(out: &impl IsTerminal, name: &str) -> Result<(), Failure> {
+    if out.is_terminal() {
+        return Err(Failure::Failed(format!(
+            "{name} is a terminal, which would corrupt the data; redirect it to a file. Run `docker exec`, `kubectl \
+             exec` and `ssh` without -t, and `docker compose exec` with -T"
+        )));
+    }
+    Ok(())
+}
+
+/// Checks the name to which a finished file is renamed. That would replace a pipe or `/dev/stdout`, not write to it.
+pub(crate) fn check_replaceable(file: &Path) -> Result<(), Failure> {
+    let is_special = file.exists() && !file.is_file();
+    if is_special || file.parent() == Some(Path::new("/dev")) {
+        return Err(Failure::Failed(format!(
+            "{} is not a regular file; to write to standard output, use `-`",
+            file.display()
+        )));
+    }
+    Ok(())
+}
+
 /// Executes a command. If it writes a file to standard output, its report goes to standard error.
 pub(crate) fn run(mut command: Command, execute: impl FnOnce(Command) -> CommandResult) -> CommandResult {
     let resolves_secrets = match &command {
@@ -75,6 +98,9 @@ pub(crate) fn run(mut command: Command, execute: impl FnOnce(Command) -> Command
         _ => false,
     };
     let is_output = writes_data(&mut command);
+    if is_output {
+        check_not_terminal(&io::stdout(), "standard output")?;
+    }
     let Some(argument) = dash_argument(&mut command) else {
         return execute(command);
     };

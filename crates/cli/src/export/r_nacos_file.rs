@@ -40,6 +40,9 @@ pub(super) async fn export_to_file(
         return Err(Failure::Failed(reason));
     }
     let mut context = Context::read_only(&options.server, settings)?;
+    if !options.dry_run {
+        crate::standard_streams::check_replaceable(file)?;
+    }
     let dir = file
         .parent()
         .filter(|dir| !dir.as_os_str().is_empty())
