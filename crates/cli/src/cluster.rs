@@ -8,11 +8,14 @@ mod report;
 mod rpc;
 mod status_error;
 
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+
 use serde::Serialize;
 
 pub use self::report::{ClusterView, MemberView};
 use self::rpc::ClusterAdminClient;
 pub use crate::arguments::cluster::{ClusterAction, ClusterCommand};
+use crate::server_selection::connect_address;
 use crate::{CommandResult, Exit, Output};
 use domain::model::address;
 use engine::cluster::ClusterToken;
@@ -41,7 +44,7 @@ pub enum Failure {
 /// Runs `rnacos cluster …`.
 pub(crate) async fn run(command: &ClusterCommand, settings: &Settings) -> CommandResult {
     let mut cluster = settings.cluster.clone();
-    if let (ClusterAction::Status, Some(address)) = (&command.action, loopback_address(settings)) {
+    if let (ClusterAction::Status, Some(address)) = (&command.action, listen_address(settings)) {
         cluster.node_address = address;
     }
     let response = execute(command, &cluster).await;
@@ -59,18 +62,25 @@ pub(crate) async fn run(command: &ClusterCommand, settings: &Settings) -> Comman
     })
 }
 
-/// The address to use instead of the advertised one, because a node without a cluster token accepts only loopback.
-fn loopback_address(settings: &Settings) -> Option<String> {
+/// The address on which the node listens, if the advertised one may not reach it. That is so without a cluster token,
+/// which other machines require, and if the node does not listen on the advertised loopback address.
+fn listen_address(settings: &Settings) -> Option<String> {
     let host = settings.network.host;
-    let has_loopback = host.is_unspecified() || host.is_loopback();
-    if settings.cluster.token.is_some()
-        || address::is_loopback(&settings.cluster.node_address)
-        || !has_loopback
-    {
+    let advertised = &settings.cluster.node_address;
+    let is_usable = if address::is_loopback(advertised) {
+        let (advertised_host, _) = address::split_host_port(advertised);
+        host.is_unspecified() || address::parse_ip(advertised_host).is_none_or(|ip| ip == host)
+    } else {
+        settings.cluster.token.is_some()
+    };
+    if is_usable {
         return None;
     }
-    let loopback = if host.is_ipv6() { "::1" } else { "127.0.0.1" };
-    Some(address::join_host_port(loopback, settings.network.grpc_port))
+    let ip = match host {
+        IpAddr::V6(Ipv6Addr::UNSPECIFIED) => Ipv6Addr::LOCALHOST.into(),
+        _ => connect_address(host),
+    };
+    Some(SocketAddr::new(ip, settings.network.grpc_port).to_string())
 }
 
 /// Executes the command and returns its result.

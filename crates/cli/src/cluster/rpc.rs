@@ -114,8 +114,8 @@ impl ClusterAdminClient {
         Err(Failure::Failed(match rejection {
             Some((address, reason)) if reason.kind == StatusErrorKind::Token => format!(
                 "the node at {address} rejected the cluster token; set RNACOS_CLUSTER_TOKEN to the node's token, or \
-                 use its settings file with -e FILE. A node without a token accepts this command only over \
-                 loopback: if it does not listen there, give it a token and restart it"
+                 use its settings file with -e FILE. A node without a token accepts this command only on its \
+                 own machine"
             ),
             Some((address, reason)) => {
                 format!("the node at {address} is running but did not return its status: {reason}")

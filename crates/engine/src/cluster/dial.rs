@@ -3,7 +3,7 @@
 mod by_name;
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -11,7 +11,7 @@ use h2::SendStream;
 use h2::client::{Connection, ResponseFuture, SendRequest};
 use http::{Method, Request, StatusCode};
 use socket2::{SockRef, TcpKeepalive};
-use tokio::net::TcpStream;
+use tokio::net::{TcpSocket, TcpStream};
 use tokio_rustls::rustls;
 
 pub(super) use self::by_name::dial;
@@ -316,10 +316,17 @@ async fn connect(
     credentials: &Credentials,
 ) -> Result<TcpStream, DialError> {
     let address = address.to_owned();
-    if !credentials.token.is_set() && !(credentials.is_local)(socket.ip()) {
+    let lacks_token = !credentials.token.is_set() && !(credentials.is_local)(socket.ip());
+    if lacks_token && !(credentials.kind == CallerKind::Operator && is_interface_address(socket.ip())) {
         return Err(DialError::TokenNeeded { address });
     }
-    let connecting = TcpStream::connect(socket);
+    let connecting = async {
+        if lacks_token {
+            connect_from_loopback(socket).await
+        } else {
+            TcpStream::connect(socket).await
+        }
+    };
     let connected = if credentials.kind == CallerKind::Member {
         // The kernel repeats a lost SYN ever more slowly, so a new attempt finds a recovered peer sooner.
         match tokio::time::timeout(DIAL_TIMEOUT, connecting).await {
@@ -337,6 +344,22 @@ async fn connect(
     connected
         .and_then(|stream| set_socket_options(&stream).map(|()| stream))
         .map_err(|source| DialError::Connect { address, source })
+}
+
+/// Whether `ip` is an address of this machine other than loopback. Only such an address can be bound.
+fn is_interface_address(ip: IpAddr) -> bool {
+    !is_loopback(ip) && UdpSocket::bind((ip, 0)).is_ok()
+}
+
+/// Reaches a node that has no token and listens only on another address of this machine. It accepts only loopback as
+/// the source address, with which no connection can leave the machine.
+async fn connect_from_loopback(target: SocketAddr) -> io::Result<TcpStream> {
+    let (socket, source) = match target {
+        SocketAddr::V4(_) => (TcpSocket::new_v4()?, IpAddr::from(Ipv4Addr::LOCALHOST)),
+        SocketAddr::V6(_) => (TcpSocket::new_v6()?, IpAddr::from(Ipv6Addr::LOCALHOST)),
+    };
+    socket.bind(SocketAddr::new(source, 0))?;
+    socket.connect(target).await
 }
 
 /// Disables Nagle's algorithm, so that small messages are sent immediately, and enables dead peer detection in the OS.
