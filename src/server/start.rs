@@ -9,7 +9,7 @@ pub(super) mod exposure;
 pub(super) mod external_auth;
 pub(super) mod initial_data;
 pub(super) mod initialization;
-mod lost_data;
+pub(super) mod lost_data;
 pub(super) mod observers;
 pub(super) mod ports;
 pub(super) mod stored_state;

@@ -1,16 +1,18 @@
 //! What protects applications and backups when a node loses its data, or cannot confirm that it is current.
 
-use std::fs;
+use std::fs::{self, File};
 use std::io::Write as _;
-use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
+use std::process::Stdio;
 
 use tempfile::TempDir;
 
 use crate::bootstrap::write_node_settings;
 use engine::backup::{Manifest, PartialBackup};
 use support::process::{
-    Node, combined_output, operator_command, run_and_capture_output, run_successfully, write_file,
+    Node, combined_output, operator_command, run_and_capture_output, run_successfully, wait_for_output,
+    write_file, write_settings,
 };
 use support::wait::wait_until_blocking;
 
@@ -79,8 +81,123 @@ fn node_does_not_bootstrap_beside_its_backups() {
     )
     .expect("a backup");
     back_up_and_lose_disk(dir);
-    // The backup of the new cluster has no config.
-    Node::start_with_settings(dir, SCHEDULED).ready().stop();
+    // The new cluster may have got its data after this backup.
+    assert!(fail(dir, "").contains("has backups"));
+}
+
+#[test]
+fn refusal_names_the_newest_backup_of_each_cluster() {
+    let temporary = TempDir::new().expect("a directory");
+    let dir = temporary.path();
+    fs::create_dir(dir.join("backups")).expect("a directory");
+    let node = start_with_config(dir);
+    run(dir, "backup backups/old.backup");
+    node.send_request("POST", &format!("{CONFIG}&content=newer"));
+    run(dir, "backup backups/current.backup");
+    lose_disk(node, dir);
+    run(dir, "restore backups/old.backup");
+    back_up_and_lose_disk(dir);
+
+    let refusal = fail(dir, "");
+    for part in ["of 2 clusters", "current.backup", "rnacos-node1-", "log index"] {
+        assert!(refusal.contains(part), "{part}: {refusal}");
+    }
+    assert!(!refusal.contains("old.backup"), "{refusal}");
+}
+
+#[test]
+fn first_member_does_not_bootstrap_while_another_has_backups() {
+    let temporary = TempDir::new().expect("a directory");
+    let http = write_node_settings(temporary.path(), SCHEDULED);
+    let place = |number: usize| temporary.path().join(format!("node-{number}"));
+    write_file(&place(2), "backups/rnacos-node3-1.backup", "unreadable");
+    let nodes = [0, 1, 2].map(|number| Node::start(&place(number), "env", http[number]));
+    nodes[0].wait_for_log(0, "have lost their data and have backups");
+    assert!(!place(0).join("db/FORMAT").exists());
+
+    fs::rename(place(2).join("backups"), place(2).join("old")).expect("a directory");
+    nodes[0].wait_until_ready();
+}
+
+#[test]
+fn first_node_remembers_the_call_of_a_member_and_heeds_its_backups() {
+    let temporary = TempDir::new().expect("a directory");
+    let [first, second] = ["first", "second"].map(|name| temporary.path().join(name));
+    let token = "RNACOS_CLUSTER_TOKEN=correct-horse-battery\n";
+    let (http, grpc) = write_settings(&first, token);
+    let founder = Node::start(&first, "env", http).ready();
+    let joining = format!("{token}{SCHEDULED}RNACOS_RAFT_NODE_ID=2\nRNACOS_RAFT_JOIN_ADDR=127.0.0.1:{grpc}");
+    let member = Node::start_with_settings(&second, &joining);
+    member.wait_for_log(0, "created backup");
+
+    drop(founder);
+    fs::remove_dir_all(first.join("db")).expect("a data directory");
+    assert!(fail(&first, "").contains("is a member of cluster"));
+    drop(member);
+    assert!(fail(&first, "").contains("does not bootstrap a new one"));
+
+    for dir in [&first, &second] {
+        fs::remove_dir_all(dir.join("db")).expect("a data directory");
+    }
+    let joiner = Node::start_with_settings(&second, &joining);
+    joiner.wait_for_log(0, "has not joined yet");
+    assert!(fail(&first, "").contains("have lost their data and have backups"));
+}
+
+#[test]
+fn binary_data_is_not_written_to_a_terminal() {
+    let temporary = TempDir::new().expect("a directory");
+    let dir = temporary.path();
+    let _node = start_with_config(dir);
+    let terminal = || File::options().write(true).open("/dev/ptmx").expect("a terminal");
+    for line in [
+        "backup -",
+        "export zip -",
+        "export r-nacos -",
+        "export zip /dev/ptmx",
+    ] {
+        let mut command = operator_command(dir);
+        command
+            .args(line.split(' '))
+            .stdout(terminal())
+            .stderr(Stdio::piped());
+        let output = wait_for_output(command.spawn().expect("it starts"));
+        assert_eq!(output.status.code(), Some(1), "{line}");
+        assert!(combined_output(&output).contains("is a terminal"), "{output:?}");
+    }
+
+    // Like /dev/stdout, this link would be replaced.
+    symlink("/dev/null", dir.join("link")).expect("a link");
+    for line in ["backup link", "export r-nacos link --policy overwrite"] {
+        assert!(fail(dir, line).contains("is not a regular file"), "{line}");
+    }
+}
+
+/// An IPv4 address of this machine other than loopback, if it has one.
+fn interface_address() -> Option<String> {
+    let routes = fs::read_to_string("/proc/net/fib_trie").expect("the routing tables");
+    let lines = routes.lines().zip(routes.lines().skip(1));
+    let local = lines.filter(|(_, kind)| kind.contains("/32 host LOCAL"));
+    let mut addresses = local.filter_map(|(line, _)| line.split_whitespace().last());
+    addresses
+        .find(|address| !address.starts_with("127."))
+        .map(str::to_owned)
+}
+
+#[test]
+fn status_reaches_a_node_that_listens_on_one_address() {
+    for host in interface_address().into_iter().chain(["127.0.0.2".to_owned()]) {
+        let temporary = TempDir::new().expect("a directory");
+        let dir = temporary.path();
+        let settings = format!(
+            "RNACOS_SDK_HOST={host}\nRNACOS_RAFT_NODE_ADDR=192.0.2.1:9848\nRNACOS_ENABLE_OPEN_API_AUTH=true\n"
+        );
+        let _node = Node::start_with_settings(dir, &settings);
+        wait_until_blocking("a successful status", || {
+            let output = run_and_capture_output(operator_command(dir).args(["cluster", "status"]));
+            output.status.success().then_some(()).ok_or(output)
+        });
+    }
 }
 
 #[test]

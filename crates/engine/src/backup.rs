@@ -188,19 +188,6 @@ impl Backup {
         Ok(Backup { manifest, file })
     }
 
-    /// Whether the backup has a config. Reads the file only up to the first one.
-    ///
-    /// # Errors
-    /// The file is corrupt or incomplete.
-    pub fn has_config(&self) -> Result<bool, BackupError> {
-        for row in self.rows()? {
-            if let BackupRow::Config(_) = row? {
-                return Ok(true);
-            }
-        }
-        Ok(false)
-    }
-
     /// Number of bytes read so far while the file is verified, searched or restored.
     pub fn bytes_read_counter(&self) -> Arc<AtomicU64> {
         self.file.read_bytes()

@@ -56,6 +56,9 @@ pub struct Identity {
     /// Older versions send 0.
     #[prost(fixed64, tag = "9")]
     pub process: u64,
+    /// The node belongs to no cluster, but has backups. No new cluster may be created for it.
+    #[prost(bool, tag = "10")]
+    pub has_backups: bool,
 }
 /// Handshake response, authenticated by the acceptor's proof.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

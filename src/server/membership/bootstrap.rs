@@ -2,20 +2,20 @@
 //! of all nodes (`RNACOS_RAFT_MEMBERS`). See docs/internals/raft.md, "Bootstrap".
 //!
 //! A node that has lost its disk cannot know that it was part of a cluster. A new cluster is therefore only
-//! bootstrapped when all listed nodes respond and none of them has one. The first node of the list bootstraps it. If a
-//! node does not respond, the others wait for it.
+//! bootstrapped when all listed nodes respond and none of them has a cluster or backups. The first node of the list
+//! bootstraps it. If a node does not respond, the others wait for it.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use raft::{Boot, Change, Incarnation, Member, NodeId};
-use tokio::time::Instant;
 
 use super::formation::{BOOTSTRAP_PEER_WAIT, is_permanent_error};
 use super::peers::PeerHandler;
 use super::precedence;
 use crate::http::StartupState;
+use crate::server::start::lost_data;
 use domain::model::address;
 use engine::clock;
 use engine::cluster::{
@@ -24,7 +24,7 @@ use engine::cluster::{
 };
 use engine::error::with_causes;
 use engine::listener::{Listener, ListenerSettings, UnimplementedHandler};
-use engine::settings;
+use engine::settings::{self, Settings};
 use engine::shutdown::Shutdown;
 
 /// Timeout for the connection and handshake with one node.
@@ -56,7 +56,10 @@ pub(crate) enum BootstrapDecision {
 /// The probed state of a node in `RNACOS_RAFT_MEMBERS`.
 enum NodeState {
     InCluster(Box<NodeDescription>),
-    NoCluster(NodeId),
+    NoCluster {
+        id: NodeId,
+        has_backups: bool,
+    },
     Unreachable(String),
     /// The address leads to a member of an unrelated cluster, which advertises this address.
     Unlisted(String),
@@ -66,13 +69,14 @@ enum NodeState {
 /// existing clusters that list this node.
 pub(crate) struct BootstrapListener {
     pub(crate) peers: Arc<PeerHandler>,
+    local: LocalIdentity,
     shutdown: Shutdown,
     port: ListenerSettings,
 }
 
 impl BootstrapListener {
-    pub(crate) fn open(
-        settings: &settings::Cluster,
+    pub(crate) async fn open(
+        settings: &Settings,
         token: &ClusterToken,
         grpc: Listener,
         feature_level: u32,
@@ -81,21 +85,39 @@ impl BootstrapListener {
         let shutdown = Shutdown::new();
         let local = LocalIdentity::new(Identity {
             cluster_id: None,
-            node_id: NodeId(settings.node_id),
+            node_id: NodeId(settings.cluster.node_id),
             incarnation: Incarnation(0),
             boot: Boot(0),
             feature_level,
-            address: settings.node_address.clone(),
+            address: settings.cluster.node_address.clone(),
+            has_backups: lost_data::may_have_backups(&settings.storage).await,
             ..Identity::for_cli_command()
         });
         let peers = PeerHandler::new(local.clone());
-        let server = PeerServer::new(local, token.clone(), peers.clone(), None, shutdown.clone());
+        let server = PeerServer::new(
+            local.clone(),
+            token.clone(),
+            peers.clone(),
+            None,
+            shutdown.clone(),
+        );
         grpc.serve_until_shutdown(Some(Arc::new(server)), Arc::new(UnimplementedHandler), &shutdown);
         BootstrapListener {
             peers,
+            local,
             shutdown,
             port,
         }
+    }
+
+    /// Looks for backups again, because the operator may have moved them. Returns what other nodes are told from now on.
+    async fn refresh_backups(&self, settings: &settings::Storage) -> bool {
+        let has_backups = lost_data::may_have_backups(settings).await;
+        self.local.set(Identity {
+            has_backups,
+            ..(*self.local.get()).clone()
+        });
+        has_backups
     }
 
     /// Stops listening and returns the socket of the peer port.
@@ -109,24 +131,25 @@ impl BootstrapListener {
 /// Waits until it is clear whether this node should bootstrap or join.
 ///
 /// # Errors
-/// A node rejects this one permanently, because of a token mismatch or TLS.
+/// A node rejects this one permanently, because of a token mismatch or TLS. Or this node would bootstrap the cluster,
+/// but has backups.
 pub(crate) async fn decide_bootstrap(
-    settings: &settings::Cluster,
+    all_settings: &Settings,
     token: &ClusterToken,
-    peers: &PeerHandler,
+    listener: &BootstrapListener,
     may_found: bool,
     startup: &StartupState,
 ) -> anyhow::Result<BootstrapDecision> {
+    let settings = &all_settings.cluster;
     let is_first = settings.members.first() == Some(&settings.node_address);
-    let mut conflicts = peers.watch_bootstrap_conflicts();
+    let mut conflicts = listener.peers.watch_bootstrap_conflicts();
     let mut conflict_at = clock::now();
     let started = clock::now();
     let mut next_log = started;
     startup.set_status("this node has an empty data directory and is querying the nodes in RNACOS_RAFT_MEMBERS for an existing \
          cluster");
     loop {
-        let mut waits_for = Vec::new();
-        let mut responded = vec![NodeId(settings.node_id)];
+        let has_backups = listener.refresh_backups(&all_settings.storage).await;
         let probed = probe_members(settings, token).await;
         if let Some((address, winner)) = select_member(&probed).filter(|(_, winner)| !winner.has_yielded) {
             return Ok(BootstrapDecision::Member(
@@ -134,21 +157,10 @@ pub(crate) async fn decide_bootstrap(
                 expected_cluster(winner),
             ));
         }
-        for (address, state) in probed {
-            match state? {
-                NodeState::InCluster(_) => {
-                    waits_for.push(format!("{address} (another cluster has precedence; see its log)"))
-                }
-                NodeState::NoCluster(id) if responded.contains(&id) => waits_for.push(format!(
-                    "{address} (node {id} responds at two addresses; check DNS and RNACOS_RAFT_NODE_ID)"
-                )),
-                NodeState::Unlisted(found) => waits_for.push(format!(
-                    "{address} (it leads to {found}, whose cluster has no node in RNACOS_RAFT_MEMBERS)"
-                )),
-                NodeState::NoCluster(id) => responded.push(id),
-                NodeState::Unreachable(reason) => waits_for.push(format!("{address} ({reason})")),
-            }
-        }
+        let Obstacles {
+            mut waits_for,
+            mut with_backups,
+        } = find_obstacles(probed, NodeId(settings.node_id))?;
         if conflicts.has_changed()? {
             conflict_at = clock::now();
         }
@@ -168,27 +180,77 @@ pub(crate) async fn decide_bootstrap(
                     ));
                 }
                 NodeState::Unreachable(reason) => waits_for.push(format!("{} ({reason})", conflict.address)),
-                NodeState::Unlisted(_) | NodeState::NoCluster(_) => {}
+                NodeState::Unlisted(_) | NodeState::NoCluster { .. } => {}
             }
         }
         // With a cluster token, wait long enough to detect an existing cluster: its members try to connect to a missing
         // member at least once a second.
         let has_listened = !token.is_set() || started.elapsed() >= BOOTSTRAP_PEER_WAIT;
         if waits_for.is_empty() && is_first && may_found && has_listened {
-            return Ok(BootstrapDecision::Founder);
+            lost_data::check_no_backups(&all_settings.storage)?;
+            if with_backups.is_empty() {
+                return Ok(BootstrapDecision::Founder);
+            }
         }
-        startup.set_status(&if waits_for.is_empty() {
-            "this node is waiting for the first node in RNACOS_RAFT_MEMBERS to bootstrap the cluster"
-                .to_owned()
-        } else {
-            format!(
-                "this node is waiting for these nodes in RNACOS_RAFT_MEMBERS: {}",
-                waits_for.join(", ")
-            )
-        });
-        log_bootstrap_progress(&mut next_log, &waits_for, is_first, may_found);
+        with_backups.extend(has_backups.then(|| settings.node_address.clone()));
+        let refusal = (waits_for.is_empty() && !with_backups.is_empty())
+            .then(|| lost_data::describe_backups_of_peers(&with_backups));
+        startup.set_status(&refusal.clone().unwrap_or_else(|| waiting_status(&waits_for)));
+        if clock::now() >= next_log {
+            next_log = clock::now() + LOG_INTERVAL;
+            match refusal {
+                Some(refusal) => tracing::warn!("{refusal}"),
+                None => log_bootstrap_progress(&waits_for, is_first, may_found),
+            }
+        }
         tokio::time::sleep(PROBE_ROUND_DELAY).await;
     }
+}
+
+/// What keeps the listed nodes from bootstrapping a cluster.
+#[derive(Default)]
+struct Obstacles {
+    /// The nodes that have not confirmed that they have no cluster, each with the reason.
+    waits_for: Vec<String>,
+    /// The addresses of the nodes that have no cluster, but backups.
+    with_backups: Vec<String>,
+}
+
+fn find_obstacles(probed: Vec<ProbedMember<'_>>, own_id: NodeId) -> anyhow::Result<Obstacles> {
+    let mut obstacles = Obstacles::default();
+    let mut responded = vec![own_id];
+    for (address, state) in probed {
+        let reason = match state? {
+            NodeState::InCluster(_) => "another cluster has precedence; see its log".to_owned(),
+            NodeState::NoCluster { id, .. } if responded.contains(&id) => {
+                format!("node {id} responds at two addresses; check DNS and RNACOS_RAFT_NODE_ID")
+            }
+            NodeState::Unlisted(found) => {
+                format!("it leads to {found}, whose cluster has no node in RNACOS_RAFT_MEMBERS")
+            }
+            NodeState::Unreachable(reason) => reason,
+            NodeState::NoCluster { id, has_backups } => {
+                responded.push(id);
+                obstacles
+                    .with_backups
+                    .extend(has_backups.then(|| address.to_owned()));
+                continue;
+            }
+        };
+        obstacles.waits_for.push(format!("{address} ({reason})"));
+    }
+    Ok(obstacles)
+}
+
+fn waiting_status(waits_for: &[String]) -> String {
+    if waits_for.is_empty() {
+        return "this node is waiting for the first node in RNACOS_RAFT_MEMBERS to bootstrap the cluster"
+            .to_owned();
+    }
+    format!(
+        "this node is waiting for these nodes in RNACOS_RAFT_MEMBERS: {}",
+        waits_for.join(", ")
+    )
 }
 
 /// Completes when a cluster other than `selected` is ready and has precedence. Returns a member of that cluster.
@@ -237,11 +299,7 @@ fn expected_cluster(member: &NodeDescription) -> ExpectedPeer {
     ExpectedPeer::in_cluster(member.identity.cluster_id)
 }
 
-fn log_bootstrap_progress(next_log: &mut Instant, waits_for: &[String], is_first: bool, may_found: bool) {
-    if clock::now() < *next_log {
-        return;
-    }
-    *next_log = clock::now() + LOG_INTERVAL;
+fn log_bootstrap_progress(waits_for: &[String], is_first: bool, may_found: bool) {
     if is_first && !may_found {
         tracing::warn!(
             "this node has tried to join a cluster before, so it does not bootstrap a new one: \
@@ -270,9 +328,15 @@ async fn probe_node(
     match PeerClient::connect(address, &credentials, ExpectedPeer::default(), DIAL_TIMEOUT).await {
         Ok(client) => Ok(identify_cluster(client, settings).await),
         Err(DialError::Handshake {
-            source: HandshakeError::Refused(HandshakeRejection::NotFormed { node, .. }),
+            source:
+                HandshakeError::Refused(HandshakeRejection::NotFormed {
+                    node, has_backups, ..
+                }),
             ..
-        }) => Ok(NodeState::NoCluster(node)),
+        }) => Ok(NodeState::NoCluster {
+            id: node,
+            has_backups,
+        }),
         Err(error) if is_permanent_error(&error) => Err(error.into()),
         Err(error) => Ok(NodeState::Unreachable(with_causes(&error))),
     }

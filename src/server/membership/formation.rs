@@ -11,7 +11,7 @@ use storage::{ClusterId, DataDir, InitStage, Marker};
 use super::bootstrap;
 use super::peers::BootstrapConflict;
 use crate::http::StartupState;
-use crate::server::start::exposure;
+use crate::server::start::{exposure, lost_data};
 use engine::clock;
 use engine::cluster::{
     Call, CallRejectionReason, CallReply, CallerKind, ClusterToken, Credentials, DialError, ExpectedPeer,
@@ -212,8 +212,8 @@ pub(crate) fn conflict_message(conflict: &BootstrapConflict, node: u64) -> Strin
     } = conflict;
     format!(
         "node {node} is a member of cluster {cluster_id} (reported by node {reported_by}) but has lost its data: \
-         remove it from that cluster with `rnacos cluster remove {node}`, then start it with an empty data \
-         directory, RNACOS_RAFT_JOIN_ADDR set to a member and RNACOS_RAFT_AUTO_INIT=false"
+         remove it from that cluster with `rnacos cluster remove {node}`, then start it with \
+         RNACOS_RAFT_JOIN_ADDR set to a member and RNACOS_RAFT_AUTO_INIT=false"
     )
 }
 
@@ -258,8 +258,10 @@ pub(crate) async fn join(
     let join_address = match (&member_address, &settings.join_address) {
         (Some((address, _)), _) | (None, Some(address)) => address,
         (None, None) => bail!(
-            "the data directory belongs to a node that was about to join a cluster: set RNACOS_RAFT_JOIN_ADDR to the \
-             gRPC address of a member, or RNACOS_DATA_DIR to an empty directory"
+            "node {id} has lost its data or has begun to join a cluster, so it does not bootstrap a new one: run \
+             `rnacos cluster remove {id}` if that cluster lists it with its old data, and set RNACOS_RAFT_JOIN_ADDR to \
+             the gRPC address of a member and RNACOS_RAFT_AUTO_INIT=false. If that cluster no longer exists, empty the \
+             data directory, and then restore a backup or start afresh"
         ),
     };
     startup.set_status(&format!(
@@ -345,12 +347,13 @@ async fn request_join(
         address: member.address.clone(),
         ..Identity::for_cli_command()
     };
-    let credentials = Credentials::new(token.clone(), CallerKind::Joiner, identity);
+    let mut credentials = Credentials::new(token.clone(), CallerKind::Joiner, identity);
     let mut deadline = clock::now() + JOIN_TIMEOUT;
     let mut address = join_address.to_owned();
     let mut next_log = clock::now();
     let mut hints = 0;
     loop {
+        credentials.identity.has_backups = lost_data::may_have_backups(&settings.storage).await;
         let obstacle = match attempt_join(&address, &mut cluster, &credentials, &member, settings).await {
             JoinAttemptResult::Joined(cluster_id, exposure) => return Ok((cluster_id, exposure)),
             JoinAttemptResult::ChoiceMissing(message) => bail!(message),

@@ -49,6 +49,7 @@ impl PeerConnections {
             address: settings.cluster.node_address.clone(),
             former_cluster_id: opened.former_cluster_id,
             process: random_seed(),
+            has_backups: false,
         });
         let peers = PeerHandler::new(local.clone());
         let data_dir = settings.storage.dir.clone();

@@ -58,6 +58,8 @@ pub(crate) struct PeerHandler {
     /// nodes that were ever members.
     levels: Mutex<HashMap<NodeId, (Incarnation, u32)>>,
     conflict: watch::Sender<Option<BootstrapConflict>>,
+    /// Addresses of the nodes with backups that have asked to join before this node had a cluster.
+    joiners_with_backups: Mutex<BTreeSet<String>>,
     /// The latest boot number (the count of process starts) that members have seen for this data directory, if it is
     /// higher than the current one.
     stale_data_dir: watch::Sender<Option<Boot>>,
@@ -90,6 +92,7 @@ impl PeerHandler {
             services: OnceLock::new(),
             levels: Mutex::default(),
             conflict,
+            joiners_with_backups: Mutex::default(),
             stale_data_dir: watch::channel(None).0,
             recovered_peer_warning: OnceLock::new(),
             former_members: Mutex::default(),
@@ -330,6 +333,7 @@ impl PeerService for PeerHandler {
 
     fn on_caller_rejected(&self, caller: &PeerIdentity, _target: &ExpectedPeer, reason: &HandshakeRejection) {
         self.record_bootstrap_conflict(caller);
+        self.record_if_joiner_has_backups(&caller.identity);
         if caller.kind == CallerKind::Member {
             self.record_if_foreign(&caller.identity);
         }

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft::NodeId;
-use storage::{DataDir, Marker, OpenedStorage, VerificationReport};
+use raft::{Incarnation, NodeId};
+use storage::{DataDir, InitStage, Marker, OpenedStorage, VerificationReport};
 
+use super::lost_data;
 use crate::http::StartupState;
 use crate::server::membership::bootstrap::{self, BootstrapDecision, BootstrapListener};
 use crate::server::membership::formation::{self, BOOTSTRAP_PEER_WAIT, ClusterInitPlan};
@@ -57,7 +58,7 @@ pub(crate) async fn bootstrap_or_join(
         feature_level,
     };
     let bootstrap = |dir: &mut DataDir, incarnation, cluster_id, is_resumed| {
-        super::lost_data::check_no_backups(settings)?;
+        lost_data::check_no_backups(&settings.storage)?;
         if let Some(refusal) = settings.missing_choice_refusal() {
             anyhow::bail!(refusal);
         }
@@ -76,7 +77,8 @@ pub(crate) async fn bootstrap_or_join(
         } => {
             if token.is_set() {
                 startup.set_status(CHECKING_STATUS);
-                grpc = listen_before_bootstrap(settings, token, grpc, feature_level).await?;
+                grpc =
+                    listen_before_bootstrap(dir, incarnation, settings, token, grpc, feature_level).await?;
             }
             bootstrap(dir, incarnation, cluster_id, is_resumed)?;
         }
@@ -91,9 +93,9 @@ pub(crate) async fn bootstrap_or_join(
             incarnation,
             is_resumed,
         } => {
-            let anteroom = BootstrapListener::open(cluster, token, grpc, feature_level);
+            let anteroom = BootstrapListener::open(settings, token, grpc, feature_level).await;
             let gathered =
-                bootstrap::decide_bootstrap(cluster, token, &anteroom.peers, !is_resumed, startup).await;
+                bootstrap::decide_bootstrap(settings, token, &anteroom, !is_resumed, startup).await;
             grpc = anteroom.close().await?;
             match gathered? {
                 BootstrapDecision::Founder => {
@@ -130,15 +132,17 @@ async fn join_winner(
     }
 }
 
-/// Listens for members of an existing cluster that list this node, in which case it must not bootstrap a new cluster.
-/// Their requests are rejected.
+/// Listens for members of an existing cluster that list this node, and for joining nodes that have backups. In both
+/// cases it must not bootstrap a new cluster. Their requests are rejected.
 async fn listen_before_bootstrap(
+    dir: &mut DataDir,
+    incarnation: Incarnation,
     settings: &Settings,
     token: &ClusterToken,
     grpc: Listener,
     feature_level: u32,
 ) -> anyhow::Result<Listener> {
-    let anteroom = BootstrapListener::open(&settings.cluster, token, grpc, feature_level);
+    let anteroom = BootstrapListener::open(settings, token, grpc, feature_level).await;
     tracing::info!(
         seconds = BOOTSTRAP_PEER_WAIT.as_secs(),
         "the data directory is empty; checking whether this node is a member of an existing cluster before \
@@ -150,11 +154,23 @@ async fn listen_before_bootstrap(
         .ok()
         .and_then(Result::ok)
         .and_then(|conflict| conflict.clone());
-    let grpc = anteroom.close().await?;
-    match conflict {
-        Some(conflict) => anyhow::bail!(formation::conflict_message(&conflict, settings.cluster.node_id)),
-        None => Ok(grpc),
+    let with_backups = anteroom.peers.joiners_with_backups();
+    let grpc = anteroom.close().await;
+
+    let node = settings.cluster.node_id;
+    if let Some(conflict) = conflict {
+        // The calls end when the operator removes this member. From now on, the directory can only join a cluster.
+        if dir.stage()? == InitStage::Empty {
+            dir.begin_init(NodeId(node), incarnation, None)?;
+        }
+        anyhow::bail!(formation::conflict_message(&conflict, node));
     }
+    lost_data::check_no_backups(&settings.storage)?;
+    anyhow::ensure!(
+        with_backups.is_empty(),
+        lost_data::describe_backups_of_peers(&with_backups)
+    );
+    grpc
 }
 
 /// Opens the data directory and loads its state. A member of a multi-node cluster rebuilds a state that is

@@ -1,54 +1,106 @@
-//! Keeps a node that has lost its data from bootstrapping an empty cluster beside its backups.
+//! Keeps nodes that have lost their data from bootstrapping an empty cluster beside their backups.
 //!
-//! That cluster would tell applications that their configs are deleted. While the server is down, they keep them.
+//! That cluster would have no configs, instances or users. While the server is down, applications keep what they have.
+//! Every backup counts, whatever it contains, because the cluster may have got its data afterwards.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use anyhow::Context as _;
 
+use crate::server::run_blocking;
 use crate::server::tasks::backups::backup_paths;
-use engine::backup::{Backup, Manifest};
-use engine::settings::Settings;
+use domain::model::format_date_time;
+use engine::backup::Manifest;
+use engine::settings::Storage;
 
-/// Checks that this node has no scheduled backup with a config.
-pub(super) fn check_no_backups(settings: &Settings) -> anyhow::Result<()> {
-    let Some(plan) = &settings.storage.backups else {
+/// Whether other nodes must assume that this one has backups. A directory that cannot be read may have some.
+pub(crate) async fn may_have_backups(settings: &Storage) -> bool {
+    let Some(plan) = settings.backups.clone() else {
+        return false;
+    };
+    let listed = run_blocking(move || backup_paths(&plan.dir)).await;
+    !matches!(listed, Ok(Ok(paths)) if paths.is_empty())
+}
+
+/// Checks that the backup directory of this node has no backup.
+pub(crate) fn check_no_backups(settings: &Storage) -> anyhow::Result<()> {
+    let Some(plan) = &settings.backups else {
         return Ok(());
     };
-    let node = settings.cluster.node_id;
-    let paths = backup_paths(&plan.dir, node).with_context(|| {
+    let paths = backup_paths(&plan.dir).with_context(|| {
         format!(
             "the data directory is empty, and {} cannot be checked for backups",
             plan.dir.display()
         )
     })?;
-    let Some(backup) = newest_backup_with_data(paths) else {
+    if paths.is_empty() {
         return Ok(());
-    };
+    }
     anyhow::bail!(
         "the data directory {data} is empty, but this node has backups, so it does not bootstrap a new cluster. If \
          other members still have the data, join them instead (docs/operations/cluster.md#replace-a-node). If the \
-         data is lost, run `rnacos restore {backup}` with the settings of this node (docs/operations/restore.md). To \
-         start afresh, move the files rnacos-node{node}-*.backup into a subdirectory of {dir}",
-        data = settings.storage.dir.display(),
-        backup = backup.display(),
+         data is lost, {advice} (docs/operations/restore.md). To start afresh, move the files *.backup into a \
+         subdirectory of {dir}",
+        data = settings.dir.display(),
+        advice = restore_advice(paths),
         dir = plan.dir.display()
     )
 }
 
-/// A file that this version cannot read may have configs too, so it counts if there is no better one.
-fn newest_backup_with_data(mut paths: Vec<PathBuf>) -> Option<PathBuf> {
-    paths.sort_by_cached_key(|path| Manifest::read(path).ok().map(|manifest| manifest.made_ms));
-    let mut unreadable = None;
-    for path in paths.into_iter().rev() {
-        match Backup::open(&path).and_then(|backup| backup.has_config()) {
-            Ok(true) => return Some(path),
-            Ok(false) => {}
-            Err(error) => {
-                tracing::warn!(%error, file = %path.display(), "failed to read backup");
-                unreadable.get_or_insert(path);
-            }
+/// Why the bootstrapping node must wait for an operator, given the addresses of the other nodes that have backups.
+pub(crate) fn describe_backups_of_peers(addresses: &[String]) -> String {
+    format!(
+        "no new cluster is bootstrapped, because these nodes have lost their data and have backups, or cannot read \
+         RNACOS_BACKUP_DIR: {}. Restore a backup (docs/operations/restore.md). To start afresh, move their files \
+         *.backup into a subdirectory",
+        addresses.join(", ")
+    )
+}
+
+/// Only the operator knows which cluster is the real one. A restored copy, for example, writes new backups of old data.
+fn restore_advice(paths: Vec<PathBuf>) -> String {
+    let newest = newest_of_each_cluster(paths);
+    match newest.as_slice() {
+        [] => "find a backup that `rnacos backup verify` accepts, and restore it".to_owned(),
+        [(path, _)] => format!(
+            "run `rnacos restore {}` with the settings of this node",
+            path.display()
+        ),
+        several => {
+            let described = Vec::from_iter(several.iter().map(|(path, manifest)| {
+                format!(
+                    "{} (cluster {}, log index {}, created {} UTC)",
+                    path.display(),
+                    manifest.cluster,
+                    manifest.index,
+                    format_date_time(manifest.made_ms)
+                )
+            }));
+            format!(
+                "compare the newest backups of {} clusters with `rnacos backup cat`, because a test copy can have a \
+                 newer backup of older data. Then restore one with the settings of this node: {}",
+                several.len(),
+                described.join(", ")
+            )
         }
     }
-    unreadable
+}
+
+/// The readable backup with the latest log position in each cluster.
+fn newest_of_each_cluster(paths: Vec<PathBuf>) -> Vec<(PathBuf, Manifest)> {
+    let mut readable = Vec::new();
+    for path in paths {
+        match Manifest::read(&path) {
+            Ok(manifest) => readable.push((path, manifest)),
+            Err(error) => tracing::warn!(%error, file = %path.display(), "failed to read backup"),
+        }
+    }
+    readable.sort_by_key(|(_, manifest)| (manifest.term, manifest.index, manifest.made_ms));
+
+    let mut by_cluster = BTreeMap::new();
+    for (path, manifest) in readable {
+        by_cluster.insert(manifest.cluster.clone(), (path, manifest));
+    }
+    by_cluster.into_values().collect()
 }

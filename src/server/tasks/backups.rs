@@ -103,9 +103,8 @@ struct BackupFileEntry {
     bytes: u64,
 }
 
-/// The scheduled backups with this node ID, of any cluster.
-pub(crate) fn backup_paths(dir: &Path, node: u64) -> io::Result<Vec<PathBuf>> {
-    let prefix = format!("rnacos-node{node}-");
+/// The backups in a directory, of any node and cluster.
+pub(crate) fn backup_paths(dir: &Path) -> io::Result<Vec<PathBuf>> {
     let entries = match fs::read_dir(dir) {
         Ok(entries) => entries,
         Err(error)
@@ -118,18 +117,22 @@ pub(crate) fn backup_paths(dir: &Path, node: u64) -> io::Result<Vec<PathBuf>> {
         }
         Err(error) => return Err(error),
     };
-    let is_named = |name: &str| name.starts_with(&prefix) && name.ends_with(".backup");
-    let paths = entries
-        .flatten()
-        .filter(|entry| entry.file_name().to_str().is_some_and(is_named));
-    Ok(paths.map(|entry| entry.path()).collect())
+    let paths = entries.flatten().map(|entry| entry.path());
+    Ok(paths
+        .filter(|path| path.extension().is_some_and(|extension| extension == "backup"))
+        .collect())
 }
 
 /// The readable backups of this node and cluster, oldest first.
 fn list_backups(backups: &Backups, dir: &Path) -> Vec<BackupFileEntry> {
-    let paths = backup_paths(dir, backups.node_id()).unwrap_or_else(|error| {
+    let mut paths = backup_paths(dir).unwrap_or_else(|error| {
         tracing::warn!(%error, dir = %dir.display(), "failed to list backups; old backups were not deleted");
         Vec::new()
+    });
+    let prefix = format!("rnacos-node{}-", backups.node_id());
+    paths.retain(|path| {
+        path.file_name()
+            .is_some_and(|name| name.to_string_lossy().starts_with(&prefix))
     });
     let open = |path: PathBuf| match Backup::open(&path) {
         Ok(backup) => Some(BackupFileEntry {

@@ -232,6 +232,7 @@ fn check_caller_identity(
         return Err(HandshakeRejection::NotFormed {
             node: server.node_id,
             incarnation: server.incarnation,
+            has_backups: server.has_backups,
         });
     };
     let theirs = match kind {

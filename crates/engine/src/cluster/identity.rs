@@ -31,6 +31,8 @@ pub struct Identity {
     pub former_cluster_id: Option<ClusterId>,
     /// Random number chosen by each process, see [`super::KnownBoots`]; 0 for versions that do not send it.
     pub process: u64,
+    /// Whether the node has backups although it belongs to no cluster. Always false before 0.9.
+    pub has_backups: bool,
 }
 
 /// Role of a caller on the peer port. It determines which requests are allowed ([`super::Call`]).
@@ -188,6 +190,7 @@ impl Identity {
             address: String::new(),
             former_cluster_id: None,
             process: 0,
+            has_backups: false,
         }
     }
 
@@ -202,6 +205,7 @@ impl Identity {
             software: env!("CARGO_PKG_VERSION").to_owned(),
             former_cluster_id: cluster_id_bytes(self.former_cluster_id),
             process: self.process,
+            has_backups: self.has_backups,
         }
     }
 
@@ -219,6 +223,7 @@ impl Identity {
             address: identity.address,
             former_cluster_id: cluster_id_from_bytes(&identity.former_cluster_id)?,
             process: identity.process,
+            has_backups: identity.has_backups,
         })
     }
 }

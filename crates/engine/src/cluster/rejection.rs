@@ -73,6 +73,8 @@ pub enum HandshakeRejection {
         node: NodeId,
         /// Incarnation of the remote node, which identifies its data directory.
         incarnation: Incarnation,
+        /// Whether the remote node has backups.
+        has_backups: bool,
     },
     /// The remote node belongs to another cluster.
     #[error(
@@ -286,7 +288,11 @@ impl HandshakeRejection {
                 min: rejected.version_min,
                 max: rejected.version_max,
             },
-            17 => HandshakeRejection::NotFormed { node, incarnation },
+            17 => HandshakeRejection::NotFormed {
+                node,
+                incarnation,
+                has_backups: server.has_backups,
+            },
             18 => HandshakeRejection::for_cluster_mismatch(target.cluster_id, &server),
             19 => HandshakeRejection::OtherNode {
                 expected: target.node_id.unwrap_or_default(),

@@ -1,4 +1,4 @@
-//! The inputs of the check that all members belong to one cluster.
+//! The inputs of the checks that all members belong to one cluster, and that no new one replaces it.
 
 use std::collections::BTreeSet;
 use std::sync::Weak;
@@ -8,7 +8,7 @@ use engine::cluster::{Identity, NodeDescription};
 use engine::settings::Exposure;
 
 /// A cluster has at most 64 members.
-const FORMER_MEMBERS_MAX: usize = 64;
+const ADDRESSES_MAX: usize = 64;
 
 impl PeerHandler {
     /// Describes this node to its members. `None` before the Raft core is attached.
@@ -54,7 +54,7 @@ impl PeerHandler {
     /// Remembers an address at which the former cluster may still run.
     pub(crate) fn record_former_member(&self, address: String) {
         let mut addresses = self.former_members.lock();
-        if addresses.len() < FORMER_MEMBERS_MAX {
+        if addresses.len() < ADDRESSES_MAX {
             addresses.insert(address);
         }
     }
@@ -62,5 +62,18 @@ impl PeerHandler {
     /// The addresses that [`PeerHandler::record_former_member`] has remembered.
     pub(crate) fn former_members(&self) -> BTreeSet<String> {
         self.former_members.lock().clone()
+    }
+
+    /// Remembers a caller that has lost its data and has backups.
+    pub(super) fn record_if_joiner_has_backups(&self, caller: &Identity) {
+        let mut addresses = self.joiners_with_backups.lock();
+        if caller.has_backups && addresses.len() < ADDRESSES_MAX {
+            addresses.insert(caller.address.clone());
+        }
+    }
+
+    /// The addresses of the rejected callers that have backups.
+    pub(crate) fn joiners_with_backups(&self) -> Vec<String> {
+        self.joiners_with_backups.lock().iter().cloned().collect()
     }
 }

@@ -216,6 +216,7 @@ fn node_without_cluster_rejects_callers_but_learns_their_identity() {
     let expected = HandshakeRejection::NotFormed {
         node: NodeId(2),
         incarnation: Incarnation(102),
+        has_backups: false,
     };
     assert_eq!(verdict.result, Err(expected.clone()));
     assert_eq!(
