@@ -9,7 +9,7 @@ services:
         # For the optimized build, which takes longer: BUILD_PROFILE=release docker compose up --build
         - PROFILE=${BUILD_PROFILE:-trial}
         # Optional, and taken from the environment. See docs/operations/docker.md.
-        - RUST_IMAGE
+        - RUST_IMAGE=${RUST_IMAGE:-docker.io/library/rust:1.95-slim-bookworm}
         - DEBIAN_MIRROR
         - CARGO_MIRROR
     environment:

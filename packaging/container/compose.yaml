@@ -1,4 +1,5 @@
 # Three nodes on one machine, to try a cluster, from the image `rnacos`: docker compose -f packaging/container/compose.yaml up
+# Compose reads RNACOS_CLUSTER_TOKEN from the file .env in this directory. See docs/operations/docker.md.
 # The console and the API: http://127.0.0.1:8848
 x-node: &node
   image: rnacos

@@ -24,11 +24,11 @@ impl DatabaseError {
     }
 
     /// The suggested remedy for the operator.
-    pub(crate) fn remedy(&self) -> &'static str {
+    pub(crate) fn remedy(&self) -> String {
         match self.cause() {
             Some(cause) => os_error_remedy(cause),
-            None if self.is_out_of_file_descriptors() => REMEDY_RAISE_OPEN_FILE_LIMIT,
-            None => "run `rnacos recover inspect` while the node is stopped, and check the disk",
+            None if self.is_out_of_file_descriptors() => REMEDY_RAISE_OPEN_FILE_LIMIT.to_owned(),
+            None => "run `rnacos recover inspect` while the node is stopped, and check the disk".to_owned(),
         }
     }
 
@@ -72,19 +72,16 @@ impl Error for DatabaseError {
 }
 
 /// The suggested remedy for an OS error.
-pub(crate) fn os_error_remedy(error: &io::Error) -> &'static str {
+pub(crate) fn os_error_remedy(error: &io::Error) -> String {
     if error.raw_os_error().is_none() {
-        return REMEDY_CHECK_DISK;
+        return REMEDY_CHECK_DISK.to_owned();
     }
-    match (platform::exhausted_file_limit(error), error.kind()) {
+    let remedy = match (platform::exhausted_file_limit(error), error.kind()) {
         (Some(FileLimit::Process), _) => REMEDY_RAISE_OPEN_FILE_LIMIT,
         (Some(FileLimit::System), _) => "raise the system-wide open file limit (fs.file-max)",
         (None, ErrorKind::QuotaExceeded) => "raise the disk quota of the user that runs the server",
         (None, ErrorKind::StorageFull) => "free up space on the volume",
-        (None, ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem) => {
-            "check that all files in the data directory are owned by the user that runs the server (`chown -R`), and \
-             that the volume is not read-only"
-        }
+        (None, ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem) => return ownership_remedy(),
         (None, ErrorKind::NotADirectory | ErrorKind::AlreadyExists) => {
             "check that the directory exists or can be created, and that no file has the same name"
         }
@@ -93,7 +90,17 @@ pub(crate) fn os_error_remedy(error: &io::Error) -> &'static str {
             "give the process more memory, or raise its thread limit (TasksMax= for systemd)"
         }
         _ => REMEDY_CHECK_DISK,
-    }
+    };
+    remedy.to_owned()
+}
+
+/// Names the user by its ID, because the operator of a container must run the command on the host.
+fn ownership_remedy() -> String {
+    let user = platform::user_id().map_or_else(|| "USER".to_owned(), |id| id.to_string());
+    format!(
+        "check that all files in the data directory are owned by the user that runs the server (`chown -R {user} \
+         DIRECTORY`), and that the volume is not read-only"
+    )
 }
 
 const REMEDY_CHECK_DISK: &str = "check the disk";
@@ -106,6 +113,13 @@ mod tests {
 
     use super::*;
     use crate::StorageError;
+
+    #[test]
+    fn ownership_remedy_names_the_user_id() {
+        let remedy = os_error_remedy(&Errno::ACCESS.into());
+        let command = format!("chown -R {} ", rustix::process::geteuid().as_raw());
+        assert!(remedy.contains(&command), "{remedy}");
+    }
 
     #[test]
     fn each_cause_has_remedy_and_no_debug_output() {

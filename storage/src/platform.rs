@@ -19,7 +19,7 @@ pub use self::system::{
 };
 pub(crate) use self::system::{
     allocate, allocated_bytes, check_writable, deny_other_users, evict_from_page_cache,
-    is_open_file_limit_reached, is_same_file, next_data_offset, space_probe,
+    is_open_file_limit_reached, is_same_file, next_data_offset, space_probe, user_id,
 };
 
 /// A limit on the number of open files.

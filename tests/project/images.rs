@@ -23,3 +23,14 @@ fn dockerfile_uses_the_supported_rust_version() {
     let image = format!("/rust:{}-", env!("CARGO_PKG_RUST_VERSION"));
     assert!(fs::read_to_string("Dockerfile").unwrap().contains(&image));
 }
+
+/// `docker-compose` 1.29 passes an unset variable as an empty argument, which replaces the default of the Dockerfile.
+#[test]
+fn compose_file_has_the_base_image_of_the_dockerfile() {
+    let dockerfile = fs::read_to_string("Dockerfile").unwrap();
+    let image = dockerfile
+        .lines()
+        .find_map(|line| line.strip_prefix("ARG RUST_IMAGE="));
+    let argument = format!("RUST_IMAGE=${{RUST_IMAGE:-{}}}", image.unwrap());
+    assert!(fs::read_to_string("compose.yaml").unwrap().contains(&argument));
+}

@@ -35,6 +35,11 @@ pub fn private_file_options() -> OpenOptions {
     options
 }
 
+/// The numeric ID of the user that runs this process. `None` on a system that has no such IDs.
+pub(crate) fn user_id() -> Option<u32> {
+    Some(rustix::process::geteuid().as_raw())
+}
+
 /// Removes the permissions of users who are neither the owner nor in the group.
 pub(crate) fn deny_other_users(path: &Path) -> io::Result<()> {
     const OTHER_USERS: u32 = 0o007;

@@ -63,6 +63,11 @@ pub fn private_dir_builder() -> DirBuilder {
     DirBuilder::new()
 }
 
+/// Users have no numeric IDs.
+pub(crate) fn user_id() -> Option<u32> {
+    None
+}
+
 /// Only checks that the file exists, because files inherit their permissions.
 pub(crate) fn deny_other_users(path: &Path) -> io::Result<()> {
     path.metadata().map(drop)
