@@ -661,7 +661,6 @@ impl ListenerState {
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             .max_send_buffer_size(SEND_BUFFER_BYTES)
             .max_pending_accept_reset_streams(self.limits.pending_resets_max)
-            .max_concurrent_reset_streams(50)
             .handshake(stream.clone())
             .await
             .map_err(|error| {
