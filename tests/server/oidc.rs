@@ -353,6 +353,10 @@ async fn applications_authenticate_with_provider_tokens() {
         .await;
     assert_eq!(found.body["content"], "1", "{found:?}");
 
+    let of_old_keycloak = json!({"aud": "api", "client_id": "shop-ci", "nonce": "1", "typ": "Bearer"});
+    let of_old_keycloak = provider.issue_access_token(of_old_keycloak);
+    assert_eq!(ask("GET", CONFIG_PATH, &of_old_keycloak).await.status, 200);
+
     let [other, nobody, person] = [
         json!({"aud": "other", "client_id": "shop-ci"}),
         json!({"aud": "api", "client_id": "nobody"}),

@@ -131,7 +131,7 @@ impl Claims {
 
     /// Checks that this is an access token for this server. Returns the name of the client that it was issued to.
     pub(super) fn validate_access_token(&self, audience: &str) -> Result<&str, InvalidProviderToken> {
-        if !self.0["nonce"].is_null() || !self.0["at_hash"].is_null() || self.0["typ"] == "ID" {
+        if self.is_id_token() {
             return Err(InvalidProviderToken::IdToken);
         }
         if !self.has_audience(audience) {
@@ -148,6 +148,16 @@ impl Claims {
     /// Expiry of the token, as Unix time in seconds.
     pub(super) fn expires_s(&self) -> u64 {
         self.0["exp"].as_f64().unwrap_or_default() as u64
+    }
+
+    /// Keycloak states the type of a token, and before version 25 copies the nonce of a login into the access token.
+    /// For other providers, the claims that only an ID token has decide.
+    fn is_id_token(&self) -> bool {
+        match self.0["typ"].as_str() {
+            Some("Bearer") => false,
+            Some("ID") => true,
+            _ => !self.0["nonce"].is_null() || !self.0["at_hash"].is_null(),
+        }
     }
 
     fn has_audience(&self, audience: &str) -> bool {
