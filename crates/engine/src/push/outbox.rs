@@ -4,7 +4,7 @@
 //!            mark                 take                  acked
 //!  (nothing) ─────▶ ready ───────────────────▶ sent ───────────▶ (nothing)
 //!                     ▲                        │  ▲ │   acked, marked meanwhile
-//!                     │    retry delay over    │  └─┼──────────▶ ready
+//!                     │  delay over, or marked │  └─┼──────────▶ ready
 //!                     └──── backoff ◀──────────┘    │
 //!                                    failed         └ a mark while sent is remembered
 //! ```
@@ -15,6 +15,7 @@
 //!   pushes.
 //! - A failed push is retried after a delay, as often as [`PushRetryPolicy`] allows; then the client is considered
 //!   dead. A retry sends the current state, so it includes later changes.
+//! - A new change does not wait for the retry delay. The count of failures is kept.
 
 use std::collections::hash_map::Entry as MapEntry;
 use std::collections::{BTreeSet, HashMap, VecDeque};
@@ -136,8 +137,17 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
                 });
             }
             MapEntry::Occupied(mut entry) => {
-                if let DeliveryState::Sent { marked } = &mut entry.get_mut().state {
-                    marked.get_or_insert(since);
+                let has_failed = entry.get().failures > 0;
+                match &mut entry.get_mut().state {
+                    DeliveryState::Sent { marked } => {
+                        marked.get_or_insert(since);
+                    }
+                    &mut DeliveryState::Backoff { until } if has_failed => {
+                        self.awaiting_retry.remove(&(until, entry.key().clone()));
+                        self.ready.push_back(entry.key().clone());
+                        entry.get_mut().state = DeliveryState::Ready;
+                    }
+                    DeliveryState::Backoff { .. } | DeliveryState::Ready => {}
                 }
             }
         }
@@ -167,8 +177,8 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
         std::mem::take(&mut self.retried)
     }
 
-    /// Queues a push that must not be sent before `until`. Does nothing if a push for the key is already
-    /// pending.
+    /// Queues a push that must not be sent before `until`. If a push for the key is already waiting, the
+    /// earlier time applies.
     pub fn enqueue_delayed(&mut self, subject: K, since: Instant, until: Instant) {
         match self.subjects.entry(subject) {
             MapEntry::Vacant(entry) => {
@@ -179,9 +189,16 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
                     since,
                 });
             }
-            MapEntry::Occupied(entry) => {
+            MapEntry::Occupied(mut entry) => {
                 let subject = entry.key().clone();
-                self.enqueue(subject, since);
+                let DeliveryState::Backoff { until: planned } = &mut entry.get_mut().state else {
+                    return self.enqueue(subject, since);
+                };
+                if until < *planned {
+                    self.awaiting_retry.remove(&(*planned, subject.clone()));
+                    self.awaiting_retry.insert((until, subject));
+                    *planned = until;
+                }
             }
         }
     }
@@ -215,14 +232,19 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
         let Some(found) = self.subjects.get_mut(subject) else {
             return PushFailureAction::RetryLater;
         };
-        let DeliveryState::Sent { .. } = found.state else {
+        let DeliveryState::Sent { marked } = found.state else {
             return PushFailureAction::RetryLater;
         };
         self.outstanding -= 1;
         found.failures = found.failures.saturating_add(1);
-        let until = now + self.retries.delay(found.failures);
-        found.state = DeliveryState::Backoff { until };
-        self.awaiting_retry.insert((until, subject.clone()));
+        if marked.is_some() {
+            found.state = DeliveryState::Ready;
+            self.ready.push_back(subject.clone());
+        } else {
+            let until = now + self.retries.delay(found.failures);
+            found.state = DeliveryState::Backoff { until };
+            self.awaiting_retry.insert((until, subject.clone()));
+        }
         if found.failures > self.retries.max {
             PushFailureAction::GiveUp
         } else {
@@ -317,7 +339,6 @@ mod tests {
             assert_eq!(outbox.on_failure(&1, now), PushFailureAction::RetryLater);
             let rest = Duration::from_secs(2 * u64::from(failure));
             assert_eq!(outbox.next_deadline(), Some(now + rest));
-            outbox.enqueue(1, now);
             outbox.release_due_retries(now + rest - Duration::from_millis(1));
             assert_eq!(outbox.take_next_push(), None);
             now += rest;
@@ -330,6 +351,30 @@ mod tests {
             u64::from(PushRetryPolicy::LINEAR_BACKOFF.max)
         );
         assert_eq!(outbox.take_retry_count(), 0);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn new_change_ends_the_retry_delay_and_keeps_the_failures() {
+        let mut outbox = Outbox::default();
+        let now = clock::now();
+        outbox.enqueue(1, now);
+        assert_eq!(drain(&mut outbox), [1]);
+        outbox.on_failure(&1, now);
+        outbox.enqueue(1, now);
+        assert_eq!(drain(&mut outbox), [1], "a change during the delay");
+        assert_eq!(outbox.next_deadline(), None);
+
+        outbox.enqueue(1, now);
+        outbox.on_failure(&1, now);
+        assert_eq!(drain(&mut outbox), [1], "a change before the failure");
+
+        outbox.on_failure(&1, now);
+        assert_eq!(outbox.next_deadline(), Some(now + Duration::from_secs(6)));
+        let soon = now + Duration::from_millis(20);
+        outbox.enqueue_delayed(1, now, soon);
+        outbox.release_due_retries(soon);
+        assert_eq!(drain(&mut outbox), [1], "a change with a delay of its own");
+        assert_eq!(outbox.next_deadline(), None);
     }
 
     #[tokio::test(start_paused = true)]

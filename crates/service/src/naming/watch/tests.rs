@@ -366,8 +366,8 @@ async fn slow_subscriber_gets_latest_list_and_delays_no_other() {
         tokio::time::sleep(500 * MILLISECOND).await;
     }
     assert_eq!(fast_pusher.take().len(), 40);
-    // Within 20 s, each attempt waits 5 s for the acknowledgement and then backs off for 1 s.
-    assert_eq!(slow_pusher.take(), [[1], [13], [25], [37]]);
+    // Within 20 s, each attempt waits 5 s for the acknowledgement. The list has changed, so no delay follows.
+    assert_eq!(slow_pusher.take(), [[1], [11], [21], [31]]);
     slow_pusher.set_ack_delay(Some(MILLISECOND));
     tokio::time::sleep(10 * SECOND).await;
     assert_eq!(slow_pusher.take(), [[40]], "the present alone");
