@@ -366,7 +366,17 @@ impl Server {
         network.begin();
         let hung_up = network.wait_for_tasks(shutdown_timeout).await;
         if !(answered && stopped && hung_up) {
-            tracing::warn!(answered, stopped, hung_up, "graceful shutdown timed out");
+            tracing::warn!(
+                client_tasks = clients.running_task_count(),
+                node_tasks = node.running_task_count(),
+                connection_tasks = network.running_task_count(),
+                "graceful shutdown timed out while waiting for {}",
+                match (answered, stopped) {
+                    (false, _) => "client requests or background jobs",
+                    (true, false) => "the Raft log or the service registry",
+                    (true, true) => "gRPC connections",
+                }
+            );
         }
         answered && stopped && hung_up
     }

@@ -38,6 +38,7 @@ mod flow_control;
 mod handshake;
 mod identity;
 mod lane;
+mod late_forwards;
 mod limits;
 mod link;
 mod log_limiter;

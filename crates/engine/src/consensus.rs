@@ -22,7 +22,7 @@ mod ticks;
 mod transport;
 
 pub use event_loop::{Node, NodeParams};
-pub use handle::{Handle, ProposeError, ReadError};
+pub use handle::{Handle, ProposeError, ReadError, WriteClient};
 pub use queues::{Inbox, QueueLengths};
 pub use status::{Counts, NodeStatus};
 pub use transport::Transport;

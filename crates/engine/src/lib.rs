@@ -29,6 +29,7 @@ pub mod shutdown;
 pub mod telemetry;
 pub mod terminal;
 pub mod tls;
+pub mod waiting_client;
 
 #[cfg(test)]
 use watchdog as _;

@@ -17,7 +17,7 @@
 //! | resets not yet processed | 100 | the connection is closed with ENHANCE_YOUR_CALM |
 //! | request headers | 16 KiB | 431, by HTTP/2 |
 //! | window of a connection / stream | 1 MiB / 256 KiB, 8 MiB for an authenticated peer | the client waits |
-//! | shutdown | 10 s | open streams are aborted |
+//! | shutdown, once no handler works on a request | 1 s | open streams are aborted |
 //!
 //! HTTP/2 pings are not limited, because the Go SDK sends one each minute on idle connections. A failed host is
 //! detected by TCP keepalive (after 30 s, then every 10 s), and an unresponsive client by `liveness`.
@@ -31,6 +31,7 @@ mod connection_handle;
 mod connection_task;
 mod corked_stream;
 mod handshake_queue;
+mod silences;
 
 use std::collections::HashMap;
 use std::fmt;
@@ -52,7 +53,7 @@ use tracing::{debug, warn};
 
 pub use self::coalescing_waker::coalesce_wakeups;
 use self::connection_handle::{ConnectionCommand, ConnectionStream};
-pub use self::connection_handle::{ConnectionHandle, ConnectionStreamKind};
+pub use self::connection_handle::{ConnectionHandle, ConnectionStreamKind, RequestInProgress};
 use self::connection_task::{ConnectionTask, Http2Connection};
 use self::corked_stream::CorkedStream;
 use self::handshake_queue::HandshakeQueue;
@@ -88,8 +89,6 @@ pub struct Limits {
     pub pending_resets_max: usize,
     /// Maximum size of a request's headers in bytes.
     pub header_bytes_max: u32,
-    /// Time from the stop signal until open streams are aborted.
-    pub drain_timeout: Duration,
 }
 
 impl Default for Limits {
@@ -105,7 +104,6 @@ impl Default for Limits {
             // While this process stalls, all calls of a client can time out, and so can their retries.
             pending_resets_max: 3_000,
             header_bytes_max: 16 << 10,
-            drain_timeout: Duration::from_secs(10),
         }
     }
 }
@@ -296,7 +294,7 @@ impl Listener {
     }
 
     /// Serves connections: `peer_server` handles the peer protocol, `other` all other requests. When the `clients`
-    /// shutdown begins, client connections are closed after their open streams have finished, and no new clients are
+    /// shutdown begins, client connections are closed after their complete requests are answered, and no new clients are
     /// accepted. Peers stay connected until the `network` shutdown begins. Connections run as tasks of `network`, and
     /// client requests that have to wait as tasks of `clients`.
     pub fn serve(
@@ -543,7 +541,13 @@ impl ListenerState {
                 connection,
             };
             // Boxed, so that the 4 KiB of the handshake are freed when it ends.
-            let task = Box::pin(server.handshake(stream, slot.file.is_none())).await;
+            let task = Box::pin(async {
+                tokio::select! {
+                    task = server.handshake(stream, slot.file.is_none()) => task,
+                    () = server.network.wait_for_signal() => None,
+                }
+            })
+            .await;
             if let Some(task) = task {
                 task.run().await;
             }
@@ -652,7 +656,9 @@ impl ListenerState {
         let wire = wire.prepare(self.tls.as_deref()).await?;
         let tls_is_required = self.tls.as_ref().is_some_and(|tls| tls.is_required());
         let kept_out = tls_is_required && matches!(wire.kind, ConnectionStreamKind::Plaintext(_));
+        let connection = Arc::clone(&wire.connection);
         let stream = CorkedStream::new(wire);
+        connection.attach_stream(stream.downgrade());
         let protocol = h2::server::Builder::new()
             .max_concurrent_streams(self.limits.streams_max)
             .max_header_list_size(self.limits.header_bytes_max)

@@ -13,6 +13,10 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 use tokio_util::task::TaskTracker;
 
+/// Time that the remote side of a closing connection gets to complete a request or to read a response. A stopping node
+/// waits longer only for its own work.
+pub const DISCONNECT_GRACE_PERIOD: Duration = Duration::from_secs(1);
+
 /// The stop signal and the list of tasks. Clones share both.
 #[derive(Clone, Debug, Default)]
 pub struct Shutdown {

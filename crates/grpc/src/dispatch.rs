@@ -27,6 +27,7 @@ use engine::cluster::BoxFuture;
 use engine::error::Error;
 use engine::shared_json::SharedJson;
 use engine::shutdown::Shutdown;
+use engine::waiting_client::WaitingClient;
 use rnacos_service::access::{ApiArea, Identity};
 use rnacos_service::api_code;
 use rnacos_service::base::caller::{Authorization, RequestInfo};
@@ -53,6 +54,8 @@ pub struct Call {
     pub(super) gateway: Arc<Gateway>,
     /// Whether the response may be compressed.
     pub(super) accepts_gzip: bool,
+    /// Set for writes, except when this node retries a registration itself.
+    pub(super) waiting_client: Option<WaitingClient>,
     /// The user determined by the access check.
     pub(super) identity: OnceLock<Identity>,
     /// The access control data that authorized the request, passed to the service layer as [`Caller::authorization`].
@@ -84,6 +87,7 @@ impl Call {
             address: Some(super::guard::remote_ip(self)),
             ip: self.client.setup.client_ip.to_string(),
             queue_time: *self.admitted.as_ref().unwrap_or(&Duration::ZERO),
+            waiting_client: self.waiting_client.clone(),
             authorization: self.authorization.get().cloned(),
             ..Caller::default()
         }

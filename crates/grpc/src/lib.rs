@@ -50,6 +50,7 @@ mod redo;
 mod session;
 mod stream;
 mod unsupported_ai_requests;
+mod write_call;
 
 pub use connection::{Client, ClientSetup, Connections};
 pub use gateway::{Gateway, new_metrics};

@@ -22,12 +22,14 @@ use super::dispatch::{self, Call, EncodedResponse, is_config_request, is_inter_n
 use super::frame::Frame;
 use super::gateway::Gateway;
 use super::message_queue::MessageQueue;
+use super::write_call::WriteCall;
 use super::{admission, redo, stream, unsupported_ai_requests};
 use engine::clock;
 use engine::cluster::{BoxFuture, PeerRequestExchange};
 use engine::listener::ConnectionHandle;
 use engine::listener::{ConnectionHandler, GrpcStatus, UNIMPLEMENTED_STATUS, reject_with_status};
 use engine::local_node;
+use engine::waiting_client::WaitingClient;
 use rnacos_service::clients::admission::ConnectionSlot;
 use rnacos_service::clients::load_monitor::CONCURRENT_GRPC_REQUESTS_MAX;
 use rnacos_service::clients::request_stats::CountedRequest;
@@ -181,15 +183,31 @@ impl GrpcSession {
                 return reject_with_status(respond, INVALID_PAYLOAD_STATUS);
             }
         };
-        let frame = self.handle_request(payload, sender).await;
+        // Reads are spared the allocation.
+        let mut respond = Some(respond);
+        let of_write = respond.take_if(|_| admission::is_write(payload.type_name()));
+        let write = of_write.map(|respond| WriteCall::new(&self.connection, respond));
+        let frame = self.handle_request(payload, sender, write.as_ref()).await;
+        if let Some(respond) = respond.or_else(|| write?.take_response_handle()) {
+            self.send_response(respond, frame).await;
+        }
         // NOTE: `body` must live until here. If it is dropped before its end was received, HTTP/2 resets the stream.
-        self.send_response(respond, frame).await;
         drop((body, message));
     }
 
     /// Handles a request and counts its result.
-    async fn handle_request(self: &Arc<Self>, payload: Payload, sender: ClientHeaderInfo) -> Frame {
+    async fn handle_request(
+        self: &Arc<Self>,
+        payload: Payload,
+        sender: ClientHeaderInfo,
+        write: Option<&Arc<WriteCall>>,
+    ) -> Frame {
         let started = clock::now();
+        let _in_progress = self.connection.begin_request();
+        let waiting_client = write.map(|write| WaitingClient {
+            arrived: started,
+            channel: write.clone(),
+        });
         let metrics = &self.gateway.metrics;
         let row = self.gateway.table.find(payload.type_name());
         let (_under_way, is_full) = InFlightGuard::begin(&self.gateway);
@@ -199,7 +217,7 @@ impl GrpcSession {
             return EncodedResponse::error(code::OVER_THRESHOLD, admission::TOO_MANY_REQUESTS_MESSAGE).frame;
         }
         let response = self
-            .route(row.map(|(_, row)| row), payload, sender, is_full)
+            .route(row.map(|(_, row)| row), payload, sender, waiting_client, is_full)
             .await;
         metrics.record_request(
             row.map(|(at, _)| at),
@@ -216,6 +234,7 @@ impl GrpcSession {
         row: Option<&'static dispatch::HandlerEntry>,
         payload: Payload,
         sender: ClientHeaderInfo,
+        waiting_client: Option<WaitingClient>,
         is_full: bool,
     ) -> EncodedResponse {
         let name = payload.type_name();
@@ -262,7 +281,14 @@ impl GrpcSession {
         }
         let tracked = redo::track_request(&client, row, &payload);
         let response = self
-            .dispatch(row, Arc::clone(&client), payload, sender.accepts_gzip, is_full)
+            .dispatch(
+                row,
+                Arc::clone(&client),
+                payload,
+                sender.accepts_gzip,
+                waiting_client,
+                is_full,
+            )
             .await;
         if let Some(retries) = tracked
             .filter(|_| response.is_temporary)
@@ -304,7 +330,7 @@ impl GrpcSession {
     ) -> BoxFuture<'_, EncodedResponse> {
         Box::pin(async move {
             let (_under_way, is_full) = InFlightGuard::begin(&self.gateway);
-            self.dispatch(row, client, payload, false, is_full).await
+            self.dispatch(row, client, payload, false, None, is_full).await
         })
     }
 
@@ -315,6 +341,7 @@ impl GrpcSession {
         client: Arc<Client>,
         payload: Payload,
         accepts_gzip: bool,
+        waiting_client: Option<WaitingClient>,
         is_full: bool,
     ) -> EncodedResponse {
         let call = Call {
@@ -322,6 +349,7 @@ impl GrpcSession {
             payload,
             gateway: self.gateway.clone(),
             accepts_gzip,
+            waiting_client,
             identity: std::sync::OnceLock::new(),
             authorization: std::sync::OnceLock::new(),
             admitted: Ok(Duration::ZERO),

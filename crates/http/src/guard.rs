@@ -408,6 +408,7 @@ impl Call<'_> {
                 ..ReleaseOptions::default()
             },
             queue_time: self.queue_time,
+            waiting_client: self.request.waiting_client.clone(),
             authorization: self.authorization.clone(),
         }
     }

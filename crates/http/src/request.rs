@@ -12,6 +12,7 @@ use super::multipart::MultipartForm;
 use super::server::request_origin::ProxyInfo;
 use super::uploaded_file::Upload;
 use engine::error::{Error, Result};
+use engine::waiting_client::WaitingClient;
 
 /// A request whose body has been read.
 #[derive(Debug)]
@@ -36,6 +37,8 @@ pub(super) struct Request {
     pub peer: SocketAddr,
     /// Information about the client from proxies.
     pub proxying: ProxyInfo,
+    /// The client on its connection; `None` only in tests.
+    pub waiting_client: Option<WaitingClient>,
 }
 
 impl Request {
@@ -207,6 +210,7 @@ pub(super) mod tests {
             long_query: None,
             peer: SocketAddr::from(([10, 0, 0, 9], 1234)),
             proxying: ProxyInfo::Unchecked,
+            waiting_client: None,
         }
     }
 

@@ -12,6 +12,7 @@ mod limits;
 mod listener;
 pub(super) mod request_origin;
 mod upload;
+mod watched_socket;
 mod wire;
 
 pub use acceptor::{HttpAcceptor, StartupState};

@@ -129,4 +129,8 @@ impl consensus::Transport for TransportAdapter {
     fn set_members(&self, configuration: &raft::Configuration) {
         self.0.set_members(configuration);
     }
+
+    fn last_stall(&self, member: NodeId) -> Option<tokio::time::Instant> {
+        self.0.last_stall(member)
+    }
 }

@@ -30,7 +30,7 @@ use super::handshake::HandshakeError;
 use super::limits::{
     BACKOFF_MAX, BACKOFF_MIN, CONTROL_QUEUE_BYTES, DIAL_TIMEOUT, LOG_QUEUE_BYTES,
     MESSAGE_LOSS_REPORT_INTERVAL, ON_DEMAND_IDLE_TIMEOUT, PEER_HANDSHAKE_TIMEOUT, PING_INTERVAL,
-    PING_TIMEOUT, REMOVED_MEMBER_DRAIN_TIMEOUT, SEND_BATCH_BYTES_MAX, SEND_BATCH_MESSAGES_MAX,
+    PING_OVERDUE, PING_TIMEOUT, REMOVED_MEMBER_DRAIN_TIMEOUT, SEND_BATCH_BYTES_MAX, SEND_BATCH_MESSAGES_MAX,
     SNAPSHOT_QUEUE_BYTES,
 };
 use super::peer::Peer;
@@ -286,7 +286,7 @@ impl Lane {
             result = &mut connection => {
                 DisconnectReason::Broken(result.err().map_or(StreamError::Ended, StreamError::Http))
             }
-            () = self.wait_for_ping_timeout(pings) => DisconnectReason::Unresponsive,
+            () = self.wait_for_ping_timeout(peer, pings) => DisconnectReason::Unresponsive,
             _ = renewal.changed() => DisconnectReason::Reconnect,
         }
     }
@@ -346,12 +346,27 @@ impl Lane {
 
     /// Completes when a ping times out. Only the heartbeat connection sends pings: on a busy log or snapshot
     /// connection, the response may be late although the peer is healthy.
-    async fn wait_for_ping_timeout(&self, pings: Option<PingPong>) {
-        match (self.class, pings) {
-            (MessageClass::Control, Some(pings)) => {
-                ping_until_timeout(pings, PING_INTERVAL, PING_TIMEOUT).await
+    async fn wait_for_ping_timeout(&self, peer: &Peer, pings: Option<PingPong>) {
+        let (MessageClass::Control, Some(mut pings)) = (self.class, pings) else {
+            return std::future::pending().await;
+        };
+        loop {
+            // The handshake or the previous ping has succeeded.
+            peer.end_stall();
+            sleep(PING_INTERVAL).await;
+
+            let pong = timeout(PING_TIMEOUT, pings.ping(Ping::opaque()));
+            tokio::pin!(pong);
+            let response = match timeout(PING_OVERDUE, &mut pong).await {
+                Ok(response) => response,
+                Err(_overdue) => {
+                    peer.begin_stall();
+                    pong.await
+                }
+            };
+            if !matches!(response, Ok(Ok(_))) {
+                return;
             }
-            _ => std::future::pending().await,
         }
     }
 

@@ -66,6 +66,9 @@ pub(super) const MESSAGE_LOSS_REPORT_INTERVAL: Duration = Duration::from_millis(
 /// Ping interval on each connection for control messages (heartbeats, votes). Pings detect a peer that disappeared
 /// without closing its connections.
 pub(super) const PING_INTERVAL: Duration = Duration::from_millis(500);
+/// Time after which the response to a ping is overdue. The connections to the peer then count as stalled, and the writes
+/// that wait meanwhile are not forwarded to it again.
+pub(super) const PING_OVERDUE: Duration = Duration::from_millis(400);
 /// Ping interval on Distro and request forwarding streams. The heartbeat connection to the same peer usually
 /// detects a failure first.
 pub(super) const LINK_PING_INTERVAL: Duration = Duration::from_secs(2);

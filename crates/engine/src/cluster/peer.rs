@@ -7,12 +7,14 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use parking_lot::Mutex;
 use raft::{Incarnation, Message, NodeId};
 use tokio::sync::watch;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
 use super::dial::{Credentials, DialError};
 use super::identity::ExpectedPeer;
 use super::lane::{Lane, MessageClass, ReconnectSignal, rejection_reason};
+use super::late_forwards::HeartbeatReplies;
 use super::log_limiter::FailureLogLimiter;
 use super::peer_handler::PeerService;
 use super::rejection::HandshakeRejection;
@@ -45,6 +47,15 @@ pub(super) struct Peer {
     inbound_security: Mutex<InboundSecurity>,
     failures: FailureLogLimiter<String>,
     failed_dials: AtomicU64,
+    pub(super) heartbeat_replies: Mutex<HeartbeatReplies>,
+    last_stall: Mutex<Option<Stall>>,
+}
+
+/// A period in which the peer did not respond to a ping.
+#[derive(Clone, Copy, Debug)]
+enum Stall {
+    Ongoing,
+    Ended(Instant),
 }
 
 /// Security properties of an incoming connection from a peer.
@@ -141,6 +152,8 @@ impl Peer {
             inbound_security: Mutex::default(),
             failures: FailureLogLimiter::new(),
             failed_dials: AtomicU64::new(0),
+            heartbeat_replies: Mutex::default(),
+            last_stall: Mutex::new(None),
         });
         for lane in &peer.lanes {
             let lane = lane.clone();
@@ -231,6 +244,26 @@ impl Peer {
     pub(super) fn on_ping_timeout(&self) {
         self.ping_timeouts.send_modify(|timeouts| *timeouts += 1);
         self.reconnect();
+    }
+
+    /// Records that the response to a ping is overdue.
+    pub(super) fn begin_stall(&self) {
+        *self.last_stall.lock() = Some(Stall::Ongoing);
+    }
+
+    /// Records that the peer has responded.
+    pub(super) fn end_stall(&self) {
+        if let Some(stall @ Stall::Ongoing) = &mut *self.last_stall.lock() {
+            *stall = Stall::Ended(clock::now());
+        }
+    }
+
+    /// The end of the latest stall, or the current time while it lasts.
+    pub(super) fn last_stall(&self) -> Option<Instant> {
+        self.last_stall.lock().map(|stall| match stall {
+            Stall::Ongoing => clock::now(),
+            Stall::Ended(at) => at,
+        })
     }
 
     /// Subscribes to [`Peer::on_ping_timeout`].

@@ -20,9 +20,9 @@ use bytes::{Bytes, BytesMut};
 use h2::server::SendResponse;
 use h2::{Ping, PingPong, RecvStream};
 use http::{Request, Response, StatusCode};
-use raft::NodeId;
+use raft::{Body, Message, NodeId};
 use tokio::sync::{Mutex as AsyncMutex, watch};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, info, warn};
 
 use super::calls::{Call, CallDecodeError, CallRejectionReason, CallReply};
@@ -462,6 +462,7 @@ impl InboundConnection {
         let Ok(mut reply) = respond.send_response(Response::new(()), false) else {
             return;
         };
+        let opened = clock::now();
         let mut unframer = MessageFrameDecoder::default();
         let stop = self.server.stop.wait_for_signal();
         tokio::pin!(stop);
@@ -479,7 +480,19 @@ impl InboundConnection {
             if matches!(*self.auth_state.borrow(), PeerAuthState::Failed) {
                 break;
             }
-            if let Err(error) = self.process_chunk(&from, &mut unframer, &chunk) {
+            let mut messages = Vec::new();
+            let decoded = self.decode_chunk(&from, &mut unframer, &chunk, &mut messages);
+            if self.has_late_proposals(&from, opened, &messages) {
+                debug!(
+                    node = from.identity.node_id.0,
+                    "dropped forwarded proposals that may be late"
+                );
+                // More of them may follow, so the stream must end too.
+                return reply.send_reset(h2::Reason::CANCEL);
+            }
+            // Deliver the valid messages that preceded a malformed one.
+            self.deliver(&from, messages);
+            if let Err(error) = decoded {
                 self.server.counts.malformed.fetch_add(1, Ordering::Relaxed);
                 if let Some(silent) = self.server.failures.record(self.remote.ip(), clock::now()) {
                     let node = from.identity.node_id.0;
@@ -512,14 +525,40 @@ impl InboundConnection {
         }
     }
 
-    fn process_chunk(
+    /// Records the heartbeat replies among the messages of a stream, and checks their forwarded proposals.
+    fn has_late_proposals(&self, from: &PeerIdentity, opened: Instant, messages: &[Message]) -> bool {
+        let transport = self.server.transport.as_ref();
+        let member = || transport?.member(from.identity.node_id);
+        for message in messages {
+            if matches!(message.body, Body::HeartbeatReply(_))
+                && let Some(member) = member()
+            {
+                member.heartbeat_replies.lock().record(message.term, clock::now());
+            }
+        }
+
+        let oldest = messages
+            .iter()
+            .find(|message| matches!(message.body, Body::Forward(_)));
+        if let Some(oldest) = oldest
+            && let Some(member) = member()
+        {
+            return member
+                .heartbeat_replies
+                .lock()
+                .may_be_late(oldest.term, opened, clock::now());
+        }
+        false
+    }
+
+    fn decode_chunk(
         &self,
         from: &Arc<PeerIdentity>,
         unframer: &mut MessageFrameDecoder,
         chunk: &[u8],
+        messages: &mut Vec<Message>,
     ) -> Result<(), DecodeError> {
         let counts = &self.server.counts;
-        let mut messages = Vec::new();
         let result = unframer.feed(chunk, |frame| match wire::decode(frame) {
             Ok(message) if is_sent_by_peer(from, &message) => {
                 messages.push(message);
@@ -535,14 +574,15 @@ impl InboundConnection {
             Err(error) => Err(error),
         });
         counts.bytes.fetch_add(chunk.len() as u64, Ordering::Relaxed);
-        // Deliver the valid messages that preceded the malformed one.
+        result
+    }
+
+    fn deliver(&self, from: &PeerIdentity, messages: Vec<Message>) {
         if !messages.is_empty() {
-            counts
-                .messages
-                .fetch_add(messages.len() as u64, Ordering::Relaxed);
+            let delivered = &self.server.counts.messages;
+            delivered.fetch_add(messages.len() as u64, Ordering::Relaxed);
             self.server.service.on_raft_messages(from, messages);
         }
-        result
     }
 
     async fn handle_call(
@@ -608,7 +648,7 @@ impl Drop for InboundConnection {
 
 /// Returns whether the sender named in a raft message is the authenticated peer: the same node, incarnation and restart
 /// counter.
-fn is_sent_by_peer(peer: &PeerIdentity, message: &raft::Message) -> bool {
+fn is_sent_by_peer(peer: &PeerIdentity, message: &Message) -> bool {
     let identity = &peer.identity;
     let sender = &message.sender;
     sender.id == identity.node_id

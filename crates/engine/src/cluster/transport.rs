@@ -148,6 +148,11 @@ impl Transport {
         self.0.routes.load().members.get(&id).cloned()
     }
 
+    /// The latest time at which a ping to this member was overdue.
+    pub fn last_stall(&self, id: NodeId) -> Option<tokio::time::Instant> {
+        self.member(id)?.last_stall()
+    }
+
     /// Sends a unary request to a member on a separate connection. These requests are rare and must not wait behind
     /// raft messages. The member may be this node, so that a request has the same checks wherever it was received.
     ///

@@ -604,11 +604,12 @@ impl Node {
     /// Retries writes whose proposals were rejected or lost, if a leader is known. The operation ID ensures that
     /// each is applied only once.
     fn retry_operations(&mut self) {
-        if self.role.leader.is_none() {
+        let Some(leader) = self.role.leader else {
             return;
-        }
+        };
         let leads = self.role.role == RoleKind::Leader;
-        let again = self.pending.retry(self.role.term, self.tick, leads);
+        let last_stall = self.transport.last_stall(leader);
+        let again = self.pending.retry(self.role.term, self.tick, leads, last_stall);
         if !again.is_empty() {
             self.raft.step(Input::Propose(
                 again.into_iter().map(proposal_from_attempt).collect(),

@@ -7,7 +7,7 @@ use raft::{Change, EntryId, Index, NodeId, ReadId, RejectionReason};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
-use super::pending::{PendingOperationId, PendingOperations};
+use super::pending::{PendingOperationId, PendingOperations, WaitLimits};
 use super::queues::{QueueGauges, QueueLengths, queued_count};
 use super::status::NodeStatus;
 use domain::injected_bugs::{self, ServerBug};
@@ -64,6 +64,15 @@ pub enum ReadError {
     /// The node is stopping or has failed.
     #[error("the node is stopping")]
     Stopping,
+}
+
+/// The client of a write. After giving up, it may write a newer value through another node.
+pub trait WriteClient: std::fmt::Debug + Send {
+    /// When the request arrived.
+    fn waits_since(&self) -> Instant;
+
+    /// Whether the write must no longer be proposed. It runs in the raft event loop, so it must not block.
+    fn may_have_given_up(&self) -> bool;
 }
 
 /// A request to the raft event loop.
@@ -148,14 +157,38 @@ impl Handle {
         command: &Command,
         deadline: Instant,
     ) -> Result<Outcome, ProposeError> {
-        self.wait_for_session(deadline).await?;
+        self.propose_for_client(author, access_revision, command, deadline, None)
+            .await
+    }
+
+    /// Like [`Handle::propose_with_access_revision`], but a write that has to wait for a leader is no longer proposed
+    /// once `client` has given up, or once this node was cut off from that leader.
+    ///
+    /// # Errors
+    /// Same as [`Handle::propose`].
+    pub async fn propose_for_client(
+        &self,
+        author: Option<&Author>,
+        access_revision: Option<u64>,
+        command: &Command,
+        deadline: Instant,
+        client: Option<Box<dyn WriteClient>>,
+    ) -> Result<Outcome, ProposeError> {
+        let has_session = *self.shared.session_open.borrow();
+        if !has_session {
+            self.wait_for_session(deadline).await?;
+            if client.as_ref().is_some_and(|client| client.may_have_given_up()) {
+                return Err(ProposeError::NoLeader);
+            }
+        }
         let essential = command.is_allowed_on_full_disk();
         let session = self.shared.session;
         let encode = |counter, watermark| {
             let id = OperationId { counter, ..session };
             command.encode_with_access_revision(author, access_revision, id, watermark)
         };
-        let (ticket, outcome) = self.shared.pending.register(essential, Some(deadline), encode)?;
+        let limits = WaitLimits { deadline, client };
+        let (ticket, outcome) = self.shared.pending.register(essential, Some(limits), encode)?;
         let cancelled = PendingOperationGuard {
             pending: &self.shared.pending,
             ticket: Some(ticket),
@@ -337,9 +370,6 @@ impl Handle {
     }
 
     async fn wait_for_session(&self, deadline: Instant) -> Result<(), ProposeError> {
-        if *self.shared.session_open.borrow() {
-            return Ok(());
-        }
         let mut open = self.shared.session_open.clone();
         let mut status = self.shared.status.clone();
         tokio::select! {

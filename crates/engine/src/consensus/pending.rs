@@ -13,7 +13,7 @@ use storage::RandomSeedHashBuilder;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use super::handle::ProposeError;
+use super::handle::{ProposeError, WriteClient};
 use crate::clock;
 use domain::injected_bugs::{self, ServerBug};
 use domain::state::{Command, Envelope, Outcome};
@@ -56,11 +56,20 @@ struct PendingOperation {
     waiter: Option<oneshot::Sender<Result<Outcome, ProposeError>>>,
     payload: Bytes,
     essential: bool,
-    /// When the writer stops waiting; `None` if it never does.
-    deadline: Option<Instant>,
+    /// `None` if the writer never stops waiting.
+    limits: Option<WaitLimits>,
     attempt: AttemptState,
     /// Proposal attempts that no leader has rejected. While there is one, the command may be in a log.
     open_attempts: Vec<ProposalId>,
+}
+
+/// The conditions under which an operation is no longer proposed.
+#[derive(Debug)]
+pub(crate) struct WaitLimits {
+    /// When the writer stops waiting.
+    pub(crate) deadline: Instant,
+    /// The client for which the writer acts, if it may write through another node.
+    pub(crate) client: Option<Box<dyn WriteClient>>,
 }
 
 /// State of the latest attempt to propose an operation.
@@ -126,7 +135,7 @@ impl PendingOperations {
     pub(crate) fn register(
         &self,
         essential: bool,
-        deadline: Option<Instant>,
+        limits: Option<WaitLimits>,
         encode: impl FnOnce(u64, u64) -> Bytes,
     ) -> Result<
         (
@@ -152,7 +161,7 @@ impl PendingOperations {
             waiter: Some(waiter),
             payload,
             essential,
-            deadline,
+            limits,
             attempt: AttemptState::None,
             open_attempts: Vec::new(),
         };
@@ -176,12 +185,20 @@ impl PendingOperations {
     }
 
     /// Retries every operation whose last proposal was rejected or lost. Must only be called while a leader is known.
-    pub(crate) fn retry(&self, term: Term, tick: u64, self_leads: bool) -> Vec<ProposalAttempt> {
+    /// `last_stall` is the latest time at which this node was cut off from that leader.
+    pub(crate) fn retry(
+        &self,
+        term: Term,
+        tick: u64,
+        self_leads: bool,
+        last_stall: Option<Instant>,
+    ) -> Vec<ProposalAttempt> {
         let mut inner = self.lock();
         let again: Vec<u64> = inner
             .operations
             .iter()
             .filter(|(_, operation)| operation.needs_retry(term, tick, self_leads))
+            .filter(|(_, operation)| !operation.may_be_given_up(last_stall))
             .map(|(counter, _)| *counter)
             .collect();
         again
@@ -311,10 +328,8 @@ impl PendingState {
         let operation = self.operations.get_mut(&counter)?;
         // After a pause of this process, the event loop can run before the writer notices its timeout. The client may
         // have written a newer value through another node by then.
-        if operation
-            .deadline
-            .is_some_and(|deadline| clock::now() >= deadline)
-        {
+        let limits = operation.limits.as_ref();
+        if limits.is_some_and(|limits| clock::now() >= limits.deadline) {
             return None;
         }
         self.last_attempt += 1;
@@ -331,6 +346,17 @@ impl PendingState {
 }
 
 impl PendingOperation {
+    /// Only retries ask. The writer does so before the first attempt, which keeps a system call out of the event loop.
+    ///
+    /// A write that has waited through an outage counts as given up. The close of its client may still be delayed, and
+    /// so may be the retry, until after the client's next write.
+    fn may_be_given_up(&self, last_stall: Option<Instant>) -> bool {
+        let Some(client) = self.limits.as_ref().and_then(|limits| limits.client.as_ref()) else {
+            return false;
+        };
+        last_stall.is_some_and(|stalled| stalled > client.waits_since()) || client.may_have_given_up()
+    }
+
     fn needs_retry(&self, term: Term, tick: u64, self_leads: bool) -> bool {
         match self.attempt {
             AttemptState::None => true,
@@ -385,7 +411,7 @@ mod tests {
     fn rejection_after_lost_proposal_gives_unknown_outcome() {
         let (pending, ticket, mut outcome) = pending_operation_fixture();
         let _lost = pending.start_first_attempt(ticket, TERM, 0).unwrap();
-        let again = pending.retry(TERM.next(), 1, false);
+        let again = pending.retry(TERM.next(), 1, false, None);
         pending.on_rejected(again[0].id, RejectionReason::Overloaded);
         assert_eq!(outcome.try_recv().unwrap(), Err(ProposeError::Unknown));
     }
@@ -396,8 +422,8 @@ mod tests {
         let first = pending.start_first_attempt(ticket, TERM, 0).unwrap();
         pending.on_rejected(first.id, RejectionReason::NoLeader);
         assert!(outcome.try_recv().is_err());
-        assert_eq!(pending.retry(TERM, 1, true).len(), 1);
-        assert!(pending.retry(TERM, 2, true).is_empty(), "it is under way");
+        assert_eq!(pending.retry(TERM, 1, true, None).len(), 1);
+        assert!(pending.retry(TERM, 2, true, None).is_empty(), "it is under way");
     }
 
     #[test]
@@ -429,30 +455,83 @@ mod tests {
     async fn operation_is_not_proposed_after_its_deadline() {
         let pending = PendingOperations::new(&test_identity(1, 7));
         let timeout = std::time::Duration::from_secs(3);
-        let deadline = Some(clock::now() + timeout);
-        let (sent, _sent_outcome) = pending.register(false, deadline, |_, _| Bytes::new()).unwrap();
-        let (unsent, _unsent_outcome) = pending.register(false, deadline, |_, _| Bytes::new()).unwrap();
+        let limits = || {
+            Some(WaitLimits {
+                deadline: clock::now() + timeout,
+                client: None,
+            })
+        };
+        let (sent, _sent_outcome) = pending.register(false, limits(), |_, _| Bytes::new()).unwrap();
+        let (unsent, _unsent_outcome) = pending.register(false, limits(), |_, _| Bytes::new()).unwrap();
         assert!(pending.start_first_attempt(sent, TERM, 0).is_some());
 
         tokio::time::advance(timeout).await;
         assert!(pending.start_first_attempt(unsent, TERM, 1).is_none());
-        assert!(pending.retry(TERM.next(), 1, false).is_empty());
+        assert!(pending.retry(TERM.next(), 1, false, None).is_empty());
         assert!(!pending.abandon(sent), "it may be in a log");
         assert!(pending.abandon(unsent), "nothing was written");
+    }
+
+    #[derive(Debug)]
+    struct TestClient {
+        since: Instant,
+        has_given_up: bool,
+    }
+
+    impl WriteClient for TestClient {
+        fn waits_since(&self) -> Instant {
+            self.since
+        }
+
+        fn may_have_given_up(&self) -> bool {
+            self.has_given_up
+        }
+    }
+
+    #[test]
+    fn operation_is_not_retried_after_an_outage_or_after_its_client_has_given_up() {
+        let before = clock::now();
+        let since = before + std::time::Duration::from_secs(1);
+        let after = since + std::time::Duration::from_secs(3_600);
+        for (has_given_up, last_stall, retries) in [
+            (false, None, 1),
+            (false, Some(before), 1),
+            (false, Some(after), 0),
+            (true, None, 0),
+        ] {
+            let pending = PendingOperations::new(&test_identity(1, 7));
+            let limits = WaitLimits {
+                deadline: after,
+                client: Some(Box::new(TestClient { since, has_given_up })),
+            };
+            let (ticket, _outcome) = pending
+                .register(false, Some(limits), |_, _| Bytes::new())
+                .unwrap();
+            let first = pending.start_first_attempt(ticket, TERM, 0).unwrap();
+            pending.on_rejected(first.id, RejectionReason::NoLeader);
+            assert_eq!(pending.retry(TERM.next(), 1, false, last_stall).len(), retries);
+        }
     }
 
     #[test]
     fn forwarded_attempt_is_retried_with_backoff() {
         let (pending, ticket, _outcome) = pending_operation_fixture();
         let _first = pending.start_first_attempt(ticket, TERM, 0).unwrap();
-        assert!(pending.retry(TERM, FORWARD_TIMEOUT_TICKS - 1, false).is_empty());
-        assert_eq!(pending.retry(TERM, FORWARD_TIMEOUT_TICKS, false).len(), 1);
         assert!(
             pending
-                .retry(TERM, 3 * FORWARD_TIMEOUT_TICKS - 1, false)
+                .retry(TERM, FORWARD_TIMEOUT_TICKS - 1, false, None)
                 .is_empty()
         );
-        assert_eq!(pending.retry(TERM, 3 * FORWARD_TIMEOUT_TICKS, false).len(), 1);
+        assert_eq!(pending.retry(TERM, FORWARD_TIMEOUT_TICKS, false, None).len(), 1);
+        assert!(
+            pending
+                .retry(TERM, 3 * FORWARD_TIMEOUT_TICKS - 1, false, None)
+                .is_empty()
+        );
+        assert_eq!(
+            pending.retry(TERM, 3 * FORWARD_TIMEOUT_TICKS, false, None).len(),
+            1
+        );
     }
 
     #[test]

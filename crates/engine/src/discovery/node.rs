@@ -80,6 +80,8 @@ pub struct Discovery {
     ticked_ms: AtomicU64,
     /// When the last pause that makes clients reconnect ended, in monotonic milliseconds.
     resumed_ms: AtomicU64,
+    /// When the last pause that makes clients give up a write ended, in monotonic milliseconds.
+    write_pause_ended_ms: AtomicU64,
     /// Streams to peers; set once the cluster is running.
     hub: OnceLock<Links>,
     pub(super) forwards: PendingForwards,
@@ -208,6 +210,7 @@ impl Discovery {
             capacity: parts.capacity,
             node: me.node,
             resumed_ms: AtomicU64::new(0),
+            write_pause_ended_ms: AtomicU64::new(0),
             ticked_ms: AtomicU64::new(CLOCK_START_MS),
             hub: OnceLock::new(),
             forwards: PendingForwards::default(),

@@ -1,5 +1,5 @@
-//! State of one gRPC port connection that is shared with other tasks: commands for its task, and whether the remote
-//! side is reading the data sent to it.
+//! State of one gRPC port connection that is shared with other tasks: commands for its task, whether the remote
+//! side is still connected and reading, and whether handlers are working for it.
 //!
 //! A [`ConnectionHandle`] consists of a few atomics instead of a channel or a cancellation token, since there are tens
 //! of thousands of connections, and each connection's task checks its commands on every poll.
@@ -20,6 +20,8 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_rustls::server::TlsStream;
 
+use super::corked_stream::WeakStream;
+use super::silences::Silences;
 use crate::tls::peer::{ChannelBinding, accept_with_generated_certificate, server_channel_binding};
 use crate::tls::{TLS_HANDSHAKE_BYTE, Tls};
 
@@ -53,6 +55,11 @@ pub struct ConnectionHandle {
     is_missing_certificate: AtomicBool,
     /// Whether received data is acknowledged immediately, see [`ConnectionHandle::enable_quick_ack`].
     quick_ack: AtomicBool,
+    /// Set when HTTP/2 begins.
+    stream: OnceLock<WeakStream<ConnectionStream>>,
+    pub(super) silences: Silences,
+    /// Number of complete requests whose response is not ready yet.
+    requests_in_progress: AtomicU32,
 }
 
 /// A command for a connection's task. Commands are idempotent.
@@ -66,6 +73,8 @@ pub(super) enum ConnectionCommand {
     Disconnect = 4,
     /// The authentication state of the connection has changed.
     CheckAuthState = 8,
+    /// Send a ping, unless one is outstanding.
+    Ping = 16,
 }
 
 impl ConnectionHandle {
@@ -84,7 +93,52 @@ impl ConnectionHandle {
             channel: OnceLock::new(),
             is_missing_certificate: AtomicBool::new(false),
             quick_ack: AtomicBool::new(false),
+            stream: OnceLock::new(),
+            silences: Silences::default(),
+            requests_in_progress: AtomicU32::new(0),
         }
+    }
+
+    pub(super) fn attach_stream(&self, stream: WeakStream<ConnectionStream>) {
+        let _first = self.stream.set(stream);
+    }
+
+    /// Whether the connection has ended, or the remote side has closed it. Makes a system call.
+    pub fn is_closed(&self) -> bool {
+        let is_closed = |stream: &ConnectionStream| {
+            let socket = stream.kind.socket();
+            socket.is_some_and(|socket| crate::platform::is_closed_by_remote(&socket))
+        };
+        let stream = self.stream.get();
+        stream
+            .and_then(|stream| stream.inspect(is_closed))
+            .unwrap_or(true)
+    }
+
+    /// Completes when no frame is missing that the network has delayed together with the requests read so far, or when
+    /// the connection has ended. After a silence, this takes a round trip.
+    ///
+    /// # Cancel safety
+    /// Cancel safe.
+    pub async fn wait_for_delayed_frames(&self) {
+        let request_ping = || self.send_command(ConnectionCommand::Ping);
+        self.silences.wait_until_confirmed(request_ping).await;
+    }
+
+    /// Counts a complete request until its response is ready. A stopping node keeps the connection open meanwhile.
+    pub fn begin_request(&self) -> RequestInProgress<'_> {
+        self.requests_in_progress.fetch_add(1, Ordering::Relaxed);
+        RequestInProgress(self)
+    }
+
+    pub(super) fn has_requests_in_progress(&self) -> bool {
+        self.requests_in_progress.load(Ordering::Relaxed) > 0
+    }
+
+    /// Releases the tasks that wait for the remote side, because the connection has ended.
+    pub(super) fn release_waiters(&self) {
+        self.record_write(true);
+        self.silences.confirm(u64::MAX);
     }
 
     /// Makes the OS acknowledge received data immediately, at the cost of one system call per read.
@@ -176,6 +230,16 @@ impl ConnectionHandle {
             self.blocked_since_ms.store(self.age_ms(), Ordering::Relaxed);
             self.blocked.store(true, Ordering::Relaxed);
         }
+    }
+}
+
+/// Guard of [`ConnectionHandle::begin_request`].
+#[derive(Debug)]
+pub struct RequestInProgress<'a>(&'a ConnectionHandle);
+
+impl Drop for RequestInProgress<'_> {
+    fn drop(&mut self) {
+        self.0.requests_in_progress.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
@@ -303,8 +367,11 @@ impl AsyncRead for ConnectionStream {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let read = self.as_mut().as_io().poll_read(cx, buffer);
-        if self.connection.quick_ack.load(Ordering::Relaxed) && read.is_ready() {
-            self.send_quick_ack();
+        if read.is_ready() {
+            self.connection.silences.record_read(self.connection.age_ms());
+            if self.connection.quick_ack.load(Ordering::Relaxed) {
+                self.send_quick_ack();
+            }
         }
         read
     }

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use h2::server::SendResponse;
+use h2::{Ping, PingPong};
 use tokio::sync::watch;
 use tokio::time::{Sleep, sleep_until};
 use tracing::debug;
@@ -31,6 +32,7 @@ use crate::cluster::{
     HTTP2_WINDOW_BYTES as PEER_WINDOW_BYTES, InboundConnection, PeerAuthState, PeerRequestExchange,
 };
 use crate::priority_tasks::run_with_priority;
+use crate::shutdown::DISCONNECT_GRACE_PERIOD;
 use crate::tls::peer::NO_CERTIFICATE_MESSAGE;
 
 /// An HTTP/2 connection, and the stream that buffers its output.
@@ -41,8 +43,8 @@ pub(super) struct Http2Connection {
 
 /// Maximum number of requests accepted per poll, after which the task yields.
 const REQUESTS_PER_POLL: usize = 64;
-/// Time from `ConnectionHandle::disconnect` until the connection is closed.
-const DISCONNECT_GRACE_PERIOD: Duration = Duration::from_secs(1);
+/// Interval at which a draining connection checks whether its requests are still in progress.
+const DRAIN_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Response to clients that use TLS without the required client certificate.
 const CERTIFICATE_REQUIRED_STATUS: GrpcStatus = GrpcStatus {
@@ -76,7 +78,13 @@ pub(super) struct ConnectionTask {
     /// Whether the connection has received a request.
     has_request: bool,
     draining: bool,
-    /// Time at which the connection is closed, unless [`ConnectionTask::may_stay_open`].
+    /// Whether the grace period of a stopping node's client begins only when its requests are answered.
+    waits_for_handlers: bool,
+    /// The handle for pinging a client; `None` until the first ping.
+    pings: Option<PingPong>,
+    /// The silence that the response to the outstanding ping confirms.
+    pinged_silence: Option<u64>,
+    /// Time at which the connection is closed, unless [`ConnectionTask::extend_deadline`] postpones that.
     deadline: Option<Pin<Box<Sleep>>>,
     inbound: Option<Arc<InboundConnection>>,
     auth_state: Option<watch::Receiver<PeerAuthState>>,
@@ -109,6 +117,9 @@ impl ConnectionTask {
             is_missing_tls: false,
             has_request: false,
             draining: false,
+            waits_for_handlers: false,
+            pings: None,
+            pinged_silence: None,
             deadline: None,
             inbound,
             auth_state: None,
@@ -156,27 +167,53 @@ impl ConnectionTask {
             self.poll_auth_state();
         }
         if commands.contains(ConnectionCommand::DisconnectAll) {
-            self.drain(self.server.limits.drain_timeout);
+            self.drain();
+            if !self.has_request {
+                self.set_close_deadline(Duration::ZERO);
+            }
         }
         if commands.contains(ConnectionCommand::DisconnectClients) && !self.is_peer {
             self.reserved = true;
             if self.handler.is_some() {
-                self.drain(self.server.limits.drain_timeout);
+                self.drain();
             } else if self.deadline.is_none() {
                 self.set_close_deadline(self.server.limits.peer_auth_timeout);
             }
         }
         if commands.contains(ConnectionCommand::Disconnect) {
-            self.draining = false;
-            self.drain(DISCONNECT_GRACE_PERIOD);
+            self.drain();
+        }
+        if commands.contains(ConnectionCommand::Ping) && self.pinged_silence.is_none() {
+            self.send_ping();
         }
     }
 
-    /// Rejects new streams and lets open ones finish.
-    fn drain(&mut self, within: Duration) {
+    fn send_ping(&mut self) {
+        let silence = self.connection.silences.latest();
+        if self.pings.is_none() {
+            self.pings = self.http.protocol.ping_pong();
+        }
+        match self.pings.as_mut().map(|pings| pings.send_ping(Ping::opaque())) {
+            Some(Ok(())) => self.pinged_silence = Some(silence),
+            // The connection has failed, or belongs to a peer. No response will come.
+            Some(Err(_)) | None => self.connection.silences.confirm(silence),
+        }
+    }
+
+    fn poll_pong(&mut self, cx: &mut Context<'_>) {
+        if let (Some(silence), Some(pings)) = (self.pinged_silence, &mut self.pings)
+            && pings.poll_pong(cx).is_ready()
+        {
+            self.pinged_silence = None;
+            self.connection.silences.confirm(silence);
+        }
+    }
+
+    /// Rejects new streams, and gives open ones the grace period to finish.
+    fn drain(&mut self) {
         if !self.draining {
             self.draining = true;
-            self.set_close_deadline(within);
+            self.set_close_deadline(DISCONNECT_GRACE_PERIOD);
             self.http.protocol.graceful_shutdown();
             if let Some(handler) = &self.handler {
                 handler.on_closing();
@@ -207,7 +244,7 @@ impl ConnectionTask {
                     debug!("failed to increase the flow control window of a peer: {error}");
                 }
             }
-            PeerAuthState::Failed => self.drain(self.server.limits.drain_timeout),
+            PeerAuthState::Failed => self.drain(),
         }
     }
 
@@ -246,7 +283,7 @@ impl ConnectionTask {
             }
             Err(exchange) if self.connection.is_missing_certificate() && self.server.tls.is_none() => {
                 reject_with_status(exchange.1, NO_SERVER_CERTIFICATE_STATUS);
-                self.drain(DISCONNECT_GRACE_PERIOD);
+                self.drain();
             }
             Err(exchange) if self.connection.is_missing_certificate() && !self.is_peer => {
                 self.reject_without_certificate(exchange.1);
@@ -281,7 +318,7 @@ impl ConnectionTask {
         let reason = "clients must use TLS (RNACOS_GRPC_TLS_REQUIRED)";
         self.server
             .log_connection_failure(self.connection.remote, "gRPC connection was rejected", &reason);
-        self.drain(DISCONNECT_GRACE_PERIOD);
+        self.drain();
     }
 
     /// Rejects a client request without a valid client certificate, and drains the connection.
@@ -296,7 +333,7 @@ impl ConnectionTask {
         let reason = "the client has no valid certificate signed by a CA in RNACOS_TLS_CLIENT_CA_FILE";
         self.server
             .log_connection_failure(self.connection.remote, "gRPC connection was rejected", &reason);
-        self.drain(DISCONNECT_GRACE_PERIOD);
+        self.drain();
     }
 
     /// Rejects a client request on a connection that is reserved for peers.
@@ -313,6 +350,25 @@ impl ConnectionTask {
                 TOO_MANY_CONNECTIONS_STATUS
             },
         );
+    }
+
+    /// Sets a new deadline after the previous one has expired. Returns false if the connection must be closed instead.
+    fn extend_deadline(&mut self) -> bool {
+        let is_answering_before_stop = self.server.clients.has_begun()
+            && !self.server.network.has_begun()
+            && self.connection.has_requests_in_progress();
+        let extension = if is_answering_before_stop {
+            DRAIN_CHECK_INTERVAL
+        } else if self.waits_for_handlers {
+            DISCONNECT_GRACE_PERIOD
+        } else if self.may_stay_open() {
+            self.server.limits.registration_timeout
+        } else {
+            return false;
+        };
+        self.waits_for_handlers = is_answering_before_stop;
+        self.set_close_deadline(extension);
+        true
     }
 
     /// Returns whether the connection may stay open after its deadline: it belongs to a registered client or a peer, or
@@ -360,12 +416,15 @@ impl Future for ConnectionTask {
             if let Some(deadline) = &mut this.deadline
                 && deadline.as_mut().poll(own).is_ready()
             {
-                if !this.may_stay_open() {
+                if !this.extend_deadline() {
+                    // A handler may just have finished. If the frames cannot be sent, the connection is closed anyway.
+                    drop(this.http.protocol.poll_closed(own));
+                    drop(this.send_frames(own));
                     return Poll::Ready(());
                 }
-                this.set_close_deadline(this.server.limits.registration_timeout);
                 continue;
             }
+            this.poll_pong(own);
             match this.http.protocol.poll_accept(own) {
                 Poll::Pending if this.send_frames(own).is_err() => return Poll::Ready(()),
                 Poll::Pending if this.waker.try_park() => return Poll::Pending,
@@ -405,5 +464,6 @@ impl Drop for ConnectionTask {
         if let Some(handler) = &self.handler {
             handler.on_closed();
         }
+        self.connection.release_waiters();
     }
 }

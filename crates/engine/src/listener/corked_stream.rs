@@ -6,7 +6,7 @@
 use std::cell::Cell;
 use std::io::{self, IoSlice};
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::task::{Context, Poll, ready};
 
 use bytes::{Buf as _, BytesMut};
@@ -29,6 +29,19 @@ thread_local! {
 #[derive(Debug)]
 pub(super) struct CorkedStream<S>(Arc<Mutex<BufferedStream<S>>>);
 
+/// Gives other tasks a view of the stream, without keeping the connection open.
+#[derive(Debug)]
+pub(super) struct WeakStream<S>(Weak<Mutex<BufferedStream<S>>>);
+
+impl<S> WeakStream<S> {
+    /// Calls `look` with the stream; `None` if the connection has ended.
+    pub(super) fn inspect<T>(&self, look: impl FnOnce(&S) -> T) -> Option<T> {
+        let shared = self.0.upgrade()?;
+        let inner = shared.lock();
+        Some(look(&inner.stream))
+    }
+}
+
 #[derive(Debug)]
 struct BufferedStream<S> {
     stream: S,
@@ -46,6 +59,10 @@ impl<S> CorkedStream<S> {
     pub(super) fn new(stream: S) -> Self {
         let buffer = BytesMut::new();
         CorkedStream(Arc::new(Mutex::new(BufferedStream { stream, buffer })))
+    }
+
+    pub(super) fn downgrade(&self) -> WeakStream<S> {
+        WeakStream(Arc::downgrade(&self.0))
     }
 
     fn lock(&self) -> MutexGuard<'_, BufferedStream<S>> {

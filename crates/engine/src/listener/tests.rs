@@ -183,11 +183,7 @@ async fn open_streams_finish_on_shutdown() {
 #[tokio::test]
 async fn unfinished_streams_are_aborted_at_deadline() {
     let handler = Arc::new(BlockingHandler::default());
-    let limits = Limits {
-        drain_timeout: Duration::from_millis(1),
-        ..Limits::default()
-    };
-    let server = TestListener::start(limits, handler.clone());
+    let server = TestListener::start(Limits::default(), handler.clone());
     let send = server.connect().await;
     let (response, _stream) = send
         .clone()
@@ -201,6 +197,57 @@ async fn unfinished_streams_are_aborted_at_deadline() {
     assert!(timeout(TEST_TIMEOUT, response).await.expect("cut").is_err());
     handler.resume.notify_one();
     assert!(server.shutdown.wait_for_tasks(TEST_TIMEOUT).await);
+}
+
+/// Takes much longer than the grace period to respond.
+struct SlowHandler(Arc<ConnectionHandle>);
+
+struct SlowServer(Arc<Notify>);
+
+impl Handler for SlowServer {
+    fn open(self: Arc<Self>, connection: &Arc<ConnectionHandle>) -> Arc<dyn ConnectionHandler> {
+        self.0.notify_one();
+        Arc::new(SlowHandler(connection.clone()))
+    }
+}
+
+impl ConnectionHandler for SlowHandler {
+    fn handle(self: Arc<Self>, (_, respond): PeerRequestExchange) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let _in_progress = self.0.begin_request();
+            sleep(Duration::from_secs(5)).await;
+            reject_with_status(respond, UNIMPLEMENTED_STATUS);
+        })
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn stop_waits_for_a_request_in_progress() {
+    let has_request = Arc::new(Notify::new());
+    let clients = Shutdown::new();
+    let network = Shutdown::new();
+    let address = SocketAddr::from(([127, 0, 0, 1], 1));
+    let handler = Arc::new(SlowServer(has_request.clone()));
+    let metrics = Arc::new(GrpcMetrics::new(std::iter::empty()));
+    let server = Arc::new(ListenerState::new(
+        None,
+        handler,
+        Limits::default(),
+        address,
+        metrics,
+        &clients,
+        &network,
+    ));
+    drop(network.spawn(server.clone().forward_stop_signals()));
+    let (near, far) = tokio::io::duplex(1 << 16);
+    server.spawn_connection(address, address, ConnectionStreamKind::Memory(far));
+    let (mut send, connection) = h2::client::handshake(near).await.unwrap();
+    drop(tokio::spawn(connection));
+
+    let (response, _stream) = send.send_request(request(None), true).unwrap();
+    has_request.notified().await;
+    clients.begin();
+    assert_eq!(response.await.unwrap().headers()["grpc-status"], "12");
 }
 
 #[tokio::test]

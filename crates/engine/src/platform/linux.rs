@@ -1,4 +1,4 @@
-//! Linux-only features: statistics in `/proc` and `/sys`, inotify, two socket options, and systemd.
+//! Linux-only features: statistics in `/proc` and `/sys`, inotify, socket options, and systemd.
 
 use std::io;
 use std::os::fd::OwnedFd;
@@ -42,6 +42,13 @@ pub fn set_tcp_user_timeout(socket: &SockRef<'_>, within: Duration) -> io::Resul
 /// Makes the OS acknowledge received data immediately. If this fails, the acknowledgement is only delayed.
 pub fn set_quick_ack(socket: &SockRef<'_>) {
     let _ = socket.set_tcp_quickack(true);
+}
+
+/// Whether the remote side has closed, half-closed or reset the connection, even if unread data precedes that.
+pub fn is_closed_by_remote(socket: &SockRef<'_>) -> bool {
+    let mut watched = [PollFd::new(&**socket, PollFlags::RDHUP)];
+    // A reset is always reported. If the call fails, nothing is known, and the connection counts as open.
+    rustix::io::retry_on_intr(|| poll(&mut watched, Some(&Timespec::default()))).is_ok_and(|ready| ready > 0)
 }
 
 /// inotify watch for files that are renamed into a directory.

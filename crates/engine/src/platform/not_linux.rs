@@ -31,6 +31,11 @@ pub fn set_tcp_user_timeout(_: &SockRef<'_>, _: Duration) -> io::Result<()> {
 /// Does nothing: the OS decides when to acknowledge.
 pub fn set_quick_ack(_: &SockRef<'_>) {}
 
+/// Always returns false: only clusters need it, and they run on Linux.
+pub fn is_closed_by_remote(_: &SockRef<'_>) -> bool {
+    false
+}
+
 /// Uninhabited, because rename notifications are not supported.
 #[derive(Debug)]
 pub enum RenameWatcher {}

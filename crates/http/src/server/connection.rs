@@ -4,25 +4,27 @@ use std::convert::Infallible;
 use std::future::{Future, poll_fn};
 use std::net::{IpAddr, SocketAddr};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::FutureExt as _;
 use http::header::{ALLOW, CONNECTION, HeaderValue};
 use http::{HeaderMap, StatusCode};
 use hyper::body::{Body as _, Incoming};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::time::{Instant, sleep};
 
 use super::Port;
 use super::body::{BodyReadProgress, BodyRejection, body_rejection, declared_length, read_body};
 use super::limits::{HEADER_BYTES_MAX, HEADERS_MAX, READ_BUFFER_BYTES_MAX};
 use super::request_origin::ProxyInfo;
+use super::watched_socket::{ClientStream, WatchedSocket};
 use super::wire::{HttpConnectionState, HttpSocketAdapter, LongQuery};
 use super::{admission, upload};
 use crate::dialect::{Dialect, error_reply};
@@ -35,12 +37,13 @@ use crate::read_consistency;
 use crate::reply::{self, JSON, Reply, TEXT_PLAIN_UTF8, with_result_code};
 use crate::request::Request;
 use crate::router::{self, RouteMatch};
-use crate::routes::{Call, RequiredData, Route};
+use crate::routes::{Call, Policy, RequiredData, Route};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::listener::coalesce_wakeups;
 use engine::local_node;
-use engine::shutdown::Shutdown;
+use engine::shutdown::{DISCONNECT_GRACE_PERIOD, Shutdown};
+use engine::waiting_client::{ResponseChannel, WaitingClient};
 use rnacos_service::Services;
 use rnacos_service::access::Identity;
 use rnacos_service::api_code::truncate_input;
@@ -48,9 +51,10 @@ use rnacos_service::base::caller::Authorization;
 use rnacos_service::clients::admission::{Client, ConnectionSlot};
 use rnacos_service::clients::request_stats::{ClientCounterKey, CountedRequest};
 
-/// Serves a connection until it ends. After `shutdown`, it ends once the current request completes.
-pub(crate) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
+/// Serves a connection until it ends. After `shutdown`, it ends once a complete request is answered.
+pub(crate) async fn serve<S: ClientStream>(
     socket: S,
+    accepted: Instant,
     peer: SocketAddr,
     port: Port,
     slot: &ConnectionSlot,
@@ -58,13 +62,17 @@ pub(crate) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
     shutdown: Shutdown,
 ) {
     let exchange = Arc::new(HttpConnectionState::new(clock::now()));
+    let socket = WatchedSocket::new(socket, accepted);
+    let channel = socket.response_channel();
     let io = TokioIo::new(HttpSocketAdapter::new(socket, Arc::clone(&exchange)));
-    let service = service_fn(move |request| {
-        let services = Arc::clone(&services);
-        let exchange = Arc::clone(&exchange);
-        async move {
-            Ok::<_, Infallible>(handle_one_request(&services, &exchange, slot, peer, port, request).await)
+    let service = service_fn(|request: http::Request<Incoming>| {
+        // IMPORTANT: decide this here. hyper may read the end of the connection before it first polls the future.
+        let found = find_route(&services, port, &request);
+        if outlives_its_client(found) {
+            exchange.defer_close();
         }
+        handle_one_request(&services, &exchange, &channel, slot, peer, found, request)
+            .map(Ok::<_, Infallible>)
     });
     let mut hyper = http1::Builder::new();
     // NOTE: `pipeline_flush` must stay off. With it, hyper (1.12, io.rs) delays writing while there are unread bytes in
@@ -86,16 +94,57 @@ pub(crate) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
         () = shutdown.wait_for_signal() => {}
     }
     connection.as_mut().graceful_shutdown();
-    drop(connection.await);
+    drain(connection, &exchange).await;
 }
 
-/// Reads, routes, handles and counts one request.
+/// Runs a closing connection. It waits for a handler without a limit, but for the client only for the grace period.
+async fn drain(mut connection: Pin<&mut impl Future>, exchange: &HttpConnectionState) {
+    let mut grace_period = None;
+    poll_fn(|cx| {
+        if connection.as_mut().poll(cx).is_ready() {
+            return Poll::Ready(());
+        }
+        if exchange.is_handling() {
+            grace_period = None;
+            return Poll::Pending;
+        }
+        let timer = grace_period.get_or_insert_with(|| Box::pin(sleep(DISCONNECT_GRACE_PERIOD)));
+        timer.as_mut().poll(cx)
+    })
+    .await;
+}
+
+fn find_route(services: &Services, port: Port, request: &http::Request<Incoming>) -> RouteMatch {
+    let local_path = router::local_path(
+        services.node.trusted.context_path.as_deref(),
+        request.uri().path(),
+    );
+    match router::find(request.method(), local_path) {
+        RouteMatch::Route(_, route, _) | RouteMatch::MethodNotAllowed(route) if !port.serves_route(route) => {
+            RouteMatch::NotFound
+        }
+        found => found,
+    }
+}
+
+/// Whether the handler runs even if the client has closed the connection. A provider that exits may not wait for the
+/// response to its deregistration. The replicated writes of these routes are checked like all others.
+fn outlives_its_client(found: RouteMatch) -> bool {
+    let RouteMatch::Route(_, route, _) = found else {
+        return false;
+    };
+    let changes_registry = route.required_data == RequiredData::Registry && admission::is_write(route);
+    changes_registry || route.has(Policy::Lifecycle)
+}
+
+/// Reads, handles and counts one request.
 async fn handle_one_request(
     services: &Arc<Services>,
     exchange: &HttpConnectionState,
+    channel: &Arc<dyn ResponseChannel>,
     slot: &ConnectionSlot,
     peer: SocketAddr,
-    port: Port,
+    found: RouteMatch,
     request: http::Request<Incoming>,
 ) -> Reply {
     let started = clock::now();
@@ -105,12 +154,6 @@ async fn handle_one_request(
     let (head, body) = request.into_parts();
     let local_path = router::local_path(services.node.trusted.context_path.as_deref(), head.uri.path());
     let local_path_len = local_path.len();
-    let found = match router::find(&head.method, local_path) {
-        RouteMatch::Route(_, route, _) | RouteMatch::MethodNotAllowed(route) if !port.serves_route(route) => {
-            RouteMatch::NotFound
-        }
-        found => found,
-    };
     let logged =
         tracing::enabled!(tracing::Level::DEBUG).then(|| (head.method.clone(), head.uri.path().to_owned()));
     let long_query = exchange.take_long_query();
@@ -142,7 +185,12 @@ async fn handle_one_request(
                     multipart,
                     long_query,
                     peer,
+                    waiting_client: Some(WaitingClient {
+                        arrived: started,
+                        channel: Arc::clone(channel),
+                    }),
                 };
+                exchange.begin_handling();
                 admit_and_handle(services, slot, found, request).await
             }
         },

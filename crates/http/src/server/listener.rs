@@ -17,7 +17,7 @@ use engine::clock;
 use engine::listener::ACCEPTS_PER_YIELD;
 use engine::metrics::process;
 use engine::open_files::{FileDescriptorBudget, FileDescriptorPermit, Protocol};
-use engine::shutdown::Shutdown;
+use engine::shutdown::{DISCONNECT_GRACE_PERIOD, Shutdown};
 use engine::tls::{TLS_HANDSHAKE_BYTE, Tls};
 use rnacos_service::Services;
 use rnacos_service::clients::admission::ConnectionSlot;
@@ -38,7 +38,7 @@ const TLS_REQUIRED_RESPONSE: &[u8] =
     this node rejects plain HTTP: use HTTPS.";
 /// Limits for draining the rest of a rejected plaintext request.
 const DRAIN_BYTES_MAX: u64 = 1 << 20;
-const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
+const DRAIN_TIMEOUT: Duration = DISCONNECT_GRACE_PERIOD;
 
 /// Serves HTTP on a listener, and also HTTPS if `tls` is given, until `shutdown` is triggered. After that, no
 /// connections are accepted, and each open one closes after its current request ([`Shutdown::wait_for_tasks`] waits for
@@ -101,7 +101,16 @@ pub async fn serve(
         let ending = shutdown.clone();
         let Some(tls) = tls.clone() else {
             drop(shutdown.spawn(async move {
-                connection::serve(socket, peer, port, &open.admission_slot, services, ending).await;
+                connection::serve(
+                    socket,
+                    clock::now(),
+                    peer,
+                    port,
+                    &open.admission_slot,
+                    services,
+                    ending,
+                )
+                .await;
                 drop(open);
             }));
             continue;
@@ -119,7 +128,7 @@ pub fn connect_in_memory(services: Arc<Services>, shutdown: Shutdown) -> tokio::
     let peer = SocketAddr::from(([127, 0, 0, 1], 1));
     drop(shutdown.clone().spawn(async move {
         let slot = services.clients.admission.connection_slot(peer.ip());
-        connection::serve(socket, peer, Port::Main, &slot, services, shutdown).await;
+        connection::serve(socket, clock::now(), peer, Port::Main, &slot, services, shutdown).await;
     }));
     client
 }
@@ -134,9 +143,15 @@ async fn serve_tls_or_plaintext(
     services: Arc<Services>,
     ending: Shutdown,
 ) {
-    match tokio::time::timeout(HEAD_TIMEOUT, detect_and_accept_tls(socket, tls)).await {
+    let accepted = clock::now();
+    let detected = tokio::select! {
+        biased;
+        detected = tokio::time::timeout(HEAD_TIMEOUT, detect_and_accept_tls(socket, tls)) => detected,
+        () = ending.wait_for_signal() => return,
+    };
+    match detected {
         Ok(Ok(MaybeTlsStream::Tls(stream))) => {
-            connection::serve(*stream, peer, port, slot, services, ending).await
+            connection::serve(*stream, accepted, peer, port, slot, services, ending).await
         }
         Ok(Ok(MaybeTlsStream::Plaintext(stream)))
             if tls.is_required() && !peer.ip().to_canonical().is_loopback() =>
@@ -144,7 +159,7 @@ async fn serve_tls_or_plaintext(
             reject_plaintext(stream).await;
         }
         Ok(Ok(MaybeTlsStream::Plaintext(stream))) => {
-            connection::serve(stream, peer, port, slot, services, ending).await
+            connection::serve(stream, accepted, peer, port, slot, services, ending).await
         }
         Ok(Err(error)) => tracing::debug!(%peer, %error, "TLS handshake failed"),
         Err(_) => tracing::debug!(%peer, "timed out waiting for data from the client"),

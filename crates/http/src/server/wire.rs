@@ -1,6 +1,6 @@
 //! Adapter between the socket and hyper.
 //!
-//! It does three things that hyper cannot do:
+//! It does four things that hyper cannot do:
 //!
 //! 1. **Very long request lines.** Old Python clients publish configs in the query, which may have up to a megabyte,
 //!    but `http::Uri` is limited to 64 KiB. If the line of a POST or PUT is longer, it is read here. Its query is
@@ -9,6 +9,8 @@
 //!    much longer. hyper has a single timer for both.
 //! 3. **Error messages.** hyper rejects requests that it cannot parse with a status but without a body
 //!    ([`hyper_errors`]).
+//! 4. **Requests that outlive their client.** hyper drops a handler when the client closes the connection. For some
+//!    requests, it learns of that only after the response ([`HttpConnectionState::defer_close`]).
 //!
 //! # When a line is rewritten
 //! A line may only be rewritten at the start of a request, and that start must be certain. If a part of a body were
@@ -23,7 +25,7 @@ use std::io;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, LazyLock};
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -79,6 +81,12 @@ pub(crate) struct HttpConnectionState {
     created: Instant,
     has_long_query: AtomicBool,
     long_query: Mutex<Option<LongQuery>>,
+    /// True from the end of the request body until the response is ready.
+    is_handling: AtomicBool,
+    /// True while the end of the connection is hidden from hyper.
+    defers_close: AtomicBool,
+    /// Wakes the reader from which the end of the connection was hidden.
+    deferred_reader: Mutex<Option<Waker>>,
 }
 
 /// Phase: no byte of the next request has arrived.
@@ -100,6 +108,9 @@ impl HttpConnectionState {
             created: now,
             has_long_query: AtomicBool::new(false),
             long_query: Mutex::new(None),
+            is_handling: AtomicBool::new(false),
+            defers_close: AtomicBool::new(false),
+            deferred_reader: Mutex::new(None),
         }
     }
 
@@ -109,6 +120,30 @@ impl HttpConnectionState {
             // The head was already in hyper's buffer, so the client uses pipelining.
             self.is_at_request_boundary.store(false, Relaxed);
         }
+    }
+
+    /// Lets the current request finish even if its client closes the connection.
+    pub(crate) fn defer_close(&self) {
+        self.defers_close.store(true, Relaxed);
+    }
+
+    /// Called when the request is complete.
+    pub(crate) fn begin_handling(&self) {
+        self.is_handling.store(true, Relaxed);
+    }
+
+    /// Whether the connection waits for this node, instead of for the client.
+    pub(crate) fn is_handling(&self) -> bool {
+        self.is_handling.load(Relaxed)
+    }
+
+    /// Passes the end of the connection to hyper, unless that is deferred. The socket then reports it again later.
+    fn report_close(&self, cx: &Context<'_>, end: io::Result<()>) -> Poll<io::Result<()>> {
+        if !self.defers_close.load(Relaxed) {
+            return Poll::Ready(end);
+        }
+        *self.deferred_reader.lock() = Some(cx.waker().clone());
+        Poll::Pending
     }
 
     /// Called when the response is ready. `body` is the declared length of the request body, if it was read to the end.
@@ -123,6 +158,12 @@ impl HttpConnectionState {
         }
         self.set_phase_start(now);
         self.phase.store(PHASE_IDLE, Relaxed);
+        self.is_handling.store(false, Relaxed);
+        if self.defers_close.swap(false, Relaxed)
+            && let Some(reader) = self.deferred_reader.lock().take()
+        {
+            reader.wake();
+        }
     }
 
     /// The query that [`HttpSocketAdapter`] has stored for this request.
@@ -326,12 +367,12 @@ impl<S: AsyncRead + Unpin> AsyncRead for HttpSocketAdapter<S> {
                     let before = buf.filled().len();
                     match Pin::new(&mut wire.socket).poll_read(cx, buf) {
                         Poll::Ready(Ok(())) => {}
-                        Poll::Ready(Err(error)) => return Poll::Ready(Err(error)),
+                        Poll::Ready(Err(error)) => return wire.state.report_close(cx, Err(error)),
                         Poll::Pending => return wire.poll_timeout(cx),
                     }
                     let fresh = buf.filled().get(before..).unwrap_or_default();
                     if fresh.is_empty() {
-                        return Poll::Ready(Ok(()));
+                        return wire.state.report_close(cx, Ok(()));
                     }
                     let Some(line) = wire.detect_long_line(fresh) else {
                         return Poll::Ready(Ok(()));

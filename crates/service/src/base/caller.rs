@@ -14,6 +14,7 @@ use domain::access::{ADMINISTRATOR_ROLE, Account, Directory};
 use domain::follow::SyncGuard;
 use domain::state::{Author, AuthorType, Record};
 use engine::clock;
+use engine::waiting_client::WaitingClient;
 
 /// Maximum length of the reason for an emergency change, in bytes. Longer reasons are truncated.
 const EMERGENCY_REASON_BYTES_MAX: usize = 1_024;
@@ -36,6 +37,9 @@ pub struct Caller {
     pub release_options: ReleaseOptions,
     /// Time that the request spent queued. It counts against the timeout of its writes.
     pub queue_time: Duration,
+    /// The client that waits for the response. Once it has given up, a cluster executes none of its writes, so work
+    /// that continues after the response must clear this.
+    pub waiting_client: Option<WaitingClient>,
     /// The access control data that authorized a write request; `None` for reads and for API areas that never
     /// require a login.
     pub authorization: Option<Authorization>,

@@ -4,6 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::time::Instant;
+
 use super::caller::{Caller, Identity};
 use super::readiness::Readiness;
 use super::release_options::MultiPartRelease;
@@ -12,9 +14,15 @@ use domain::model::NamespaceId;
 use domain::proposal::EMERGENCY_ROLE;
 use domain::state::{Author, AuthorType, Command, Outcome, Reader};
 use engine::clock;
-use engine::consensus::{Handle, ProposeError};
+use engine::consensus::{Handle, ProposeError, WriteClient};
 use engine::discovery::Discovery;
 use engine::error::{Error, Result};
+use engine::waiting_client::ResponseChannel;
+
+const RESUMED_MESSAGE: &str =
+    "this node has just resumed from a pause and did not process the request; retry on another node";
+const CLOSED_MESSAGE: &str = "the client has closed the connection, so the request was not processed";
+const NO_PONG_MESSAGE: &str = "the client did not respond in time, so the request was not processed";
 
 /// Writes to the replicated state, and orders local reads after writes.
 #[derive(Clone, Debug)]
@@ -96,15 +104,16 @@ impl ReplicatedLog {
         let guarded = guard.map(|guard| Box::new(Command::SyncWrite(Box::new((guard, command.clone())))));
         loop {
             self.readiness.check_not_lagging()?;
-            self.check_not_just_resumed()?;
+            let client = self.check_client_still_waits(caller, deadline).await?;
             let revision = self.recheck_authorization(caller, &command)?;
             match self
                 .consensus
-                .propose_with_access_revision(
+                .propose_for_client(
                     author.as_ref(),
                     revision,
                     guarded.as_deref().unwrap_or(&command),
                     deadline,
+                    client,
                 )
                 .await?
             {
@@ -118,16 +127,31 @@ impl ReplicatedLog {
         }
     }
 
-    /// Rejects the writes that have waited in the kernel while this process was paused. Their clients have given up, and
-    /// may have written newer values through another node.
-    fn check_not_just_resumed(&self) -> Result<()> {
-        if !self.discovery.may_read_abandoned_requests() {
-            return Ok(());
+    /// Rejects a write whose client may have given up, and written a newer value through another node. Returns the
+    /// client, which is checked again before each retry. A single node has no other node, so it executes every write.
+    async fn check_client_still_waits(
+        &self,
+        caller: &Caller,
+        deadline: Instant,
+    ) -> Result<Option<Box<dyn WriteClient>>> {
+        if self.consensus.status().raft.configuration.members.len() <= 1 {
+            return Ok(None);
         }
-        Err(Error::Unavailable(
-            "this node has just resumed from a pause and did not process the request; retry on another node"
-                .to_owned(),
-        ))
+        let waiting = caller.waiting_client.as_ref();
+        let client = ClusterClient {
+            discovery: Arc::clone(&self.discovery),
+            arrived: waiting.map_or_else(clock::now, |waiting| waiting.arrived),
+            channel: waiting.map(|waiting| Arc::clone(&waiting.channel)),
+        };
+
+        if let Some(channel) = &client.channel {
+            let waited = tokio::time::timeout_at(deadline, channel.wait_for_delayed_close()).await;
+            waited.map_err(|_| Error::Unavailable(NO_PONG_MESSAGE.to_owned()))?;
+        }
+        match client.reason_to_give_up() {
+            Some(reason) => Err(Error::Unavailable(reason.to_owned())),
+            None => Ok(Some(Box::new(client))),
+        }
     }
 
     /// Checks that the caller may still write the command. Returns the revision of the access control data
@@ -223,5 +247,34 @@ impl ReplicatedLog {
     /// The Raft core.
     pub(crate) fn consensus(&self) -> &Handle {
         &self.consensus
+    }
+}
+
+/// The client of a write in a cluster of several members.
+#[derive(Debug)]
+struct ClusterClient {
+    discovery: Arc<Discovery>,
+    arrived: Instant,
+    /// `None` for the server's own writes.
+    channel: Option<Arc<dyn ResponseChannel>>,
+}
+
+impl ClusterClient {
+    fn reason_to_give_up(&self) -> Option<&'static str> {
+        if self.discovery.may_have_waited_through_pause(self.arrived) {
+            return Some(RESUMED_MESSAGE);
+        }
+        let is_closed = self.channel.as_ref().is_some_and(|channel| channel.is_closed());
+        is_closed.then_some(CLOSED_MESSAGE)
+    }
+}
+
+impl WriteClient for ClusterClient {
+    fn waits_since(&self) -> Instant {
+        self.arrived
+    }
+
+    fn may_have_given_up(&self) -> bool {
+        self.reason_to_give_up().is_some()
     }
 }

@@ -159,8 +159,10 @@ impl ImportJobs {
         &self,
         source: ImportSource,
         wanted: ImportFilter,
-        options: ImportOptions,
+        mut options: ImportOptions,
     ) -> BoxFuture<'_, Result<()>> {
+        // The job outlives the request that starts it.
+        options.caller.waiting_client = None;
         Box::pin(async move {
             if self
                 .status()

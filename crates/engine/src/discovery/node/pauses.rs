@@ -2,7 +2,9 @@
 
 use std::sync::atomic::Ordering;
 
-use super::{Discovery, DiscoveryState, duration_to_ms};
+use tokio::time::Instant;
+
+use super::{CLOCK_START_MS, Discovery, DiscoveryState, duration_to_ms};
 use crate::cluster::LinkKind;
 use crate::discovery::network::FORWARD_TIMEOUT;
 use crate::discovery::record_file::SavedRecords;
@@ -30,9 +32,22 @@ impl Discovery {
             || now_ms < self.resumed_ms.load(Ordering::Acquire) + RESUMPTION_MS
     }
 
-    /// Whether the requests that this process reads now may have been abandoned, and repeated on another member.
-    pub fn may_read_abandoned_requests(&self) -> bool {
-        self.has_just_resumed() && self.lock().members.count() > 1
+    /// Whether a request that this process began to read at `arrived` may have waited through a pause of
+    /// [`FORWARD_TIMEOUT`], in this process or in the kernel. SDKs give up a write after 3 s.
+    pub fn may_have_waited_through_pause(&self, arrived: Instant) -> bool {
+        // IMPORTANT: read the last tick first. `record_tick` stores it after the end of the pause.
+        if self.is_tick_overdue_for_writes(self.now_ms()) {
+            return true;
+        }
+        let arrived_ms = CLOCK_START_MS + duration_to_ms(arrived.saturating_duration_since(self.started));
+        let ended_ms = self.write_pause_ended_ms.load(Ordering::Acquire);
+        ended_ms > 0 && arrived_ms < ended_ms + RESUMPTION_MS
+    }
+
+    /// The time before the first tick is the start of the node, not a pause.
+    fn is_tick_overdue_for_writes(&self, now_ms: u64) -> bool {
+        let ticked_ms = self.ticked_ms.load(Ordering::Acquire);
+        ticked_ms > CLOCK_START_MS && now_ms.saturating_sub(ticked_ms) > duration_to_ms(FORWARD_TIMEOUT)
     }
 
     /// Returns whether this process was suspended for too long for links of this kind. See
@@ -50,6 +65,9 @@ impl Discovery {
         let late_ms = self.since_last_tick_ms(now_ms);
         if late_ms > CLIENT_TIMEOUT_MS {
             self.resumed_ms.store(now_ms, Ordering::Release);
+        }
+        if self.is_tick_overdue_for_writes(now_ms) {
+            self.write_pause_ended_ms.store(now_ms, Ordering::Release);
         }
         let begun_anew =
             late_ms > duration_to_ms(FORWARD_TIMEOUT) && self.handle_suspension(shared, now_ms, late_ms);
