@@ -9,6 +9,7 @@
 //! load), [`disk`] (simulated power failures), [`strace`] (the system calls of a server), [`data_dir_image`] (an
 //! in-memory data directory). Each scenario is a module that uses them.
 
+pub mod abandoned_writes;
 pub mod api;
 pub mod auth_rollout;
 pub mod chaos;

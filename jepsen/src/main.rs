@@ -13,8 +13,8 @@ use jepsen::chaos::faults::FaultGroup;
 use jepsen::chaos::network::{self, PartitionMethod};
 use jepsen::verdict::{Report, Verdict, log_progress};
 use jepsen::{
-    auth_rollout, chaos, churn, data_dir, degraded, errors, first_starts, fsync_trace, hostile,
-    injected_bugs, kill_all, leader_kill, naming, old_version_crash, pause_leader, power_cut,
+    abandoned_writes, auth_rollout, chaos, churn, data_dir, degraded, errors, first_starts, fsync_trace,
+    hostile, injected_bugs, kill_all, leader_kill, naming, old_version_crash, pause_leader, power_cut,
     restored_data_dir, scale, scheduled_release, slow_disks, small_volume, stale_data_dirs,
     three_node_example, upgrade, year_simulation,
 };
@@ -117,6 +117,8 @@ enum Scenario {
         #[arg(long, default_value_t = 9.0)]
         seconds: f64,
     },
+    /// Pause or cut off a node while its clients give up and write elsewhere; check that no newer value is reverted.
+    AbandonedWrites(abandoned_writes::Plan),
     /// Scale through 1, 3, 5 and 3 nodes with `rnacos cluster` under writes, with a rolling restart and a lost disk.
     Scale {
         /// Number of clients that write continuously.
@@ -375,6 +377,9 @@ fn try_main() -> anyhow::Result<u8> {
         Scenario::InjectedBugs(bugs) => bugs.network = network::enter_network_namespace(bugs.network)?,
         Scenario::Naming(naming) => naming.network = network::enter_network_namespace(naming.network)?,
         Scenario::Degraded(plan) => plan.network = network::enter_network_namespace(PartitionMethod::Auto)?,
+        Scenario::AbandonedWrites(_) => {
+            network::enter_network_namespace(PartitionMethod::Namespaces)?;
+        }
         _ => {}
     }
     let server = std::fs::canonicalize(&arguments.server).with_context(|| {
@@ -448,6 +453,7 @@ async fn run(scenario: Scenario, server: &std::path::Path, scratch: &ScratchDir)
         Scenario::PauseLeader { rounds, seconds } => {
             pause_leader::run(server, scratch, rounds, Duration::from_secs_f64(seconds)).await
         }
+        Scenario::AbandonedWrites(plan) => abandoned_writes::run(server, scratch, &plan).await,
         Scenario::Scale { writers, rate } => scale::run(server, scratch, writers, rate).await,
         Scenario::Upgrade(upgrade) => run_upgrade(server, scratch, upgrade).await,
         Scenario::AuthRollout { patience } => auth_rollout::run(server, scratch, patience).await,

@@ -200,6 +200,24 @@ impl Network {
         ])
     }
 
+    /// Drops the packets from clients to a node, or stops that. Needs network namespaces.
+    pub fn set_cut_from_clients(node: usize, is_cut: bool) -> anyhow::Result<()> {
+        let target = node_address(node).to_string();
+        let change: &[&str] = if is_cut {
+            &[
+                "replace",
+                &target,
+                "lladdr",
+                UNUSED_MAC_ADDRESS,
+                "nud",
+                "permanent",
+            ]
+        } else {
+            &["del", &target]
+        };
+        run_ip_command(&[&["neigh"], change, &["dev", "jepsen"]].concat())
+    }
+
     /// Passes the node PIDs to the proxies, which use them to identify connecting nodes. Not needed with namespaces.
     pub fn set_pids(&self, pids: &[Option<u32>]) {
         if let PartitionBackend::Proxy(cutter) = &self.links {
