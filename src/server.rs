@@ -217,6 +217,11 @@ impl Server {
         &self.handle
     }
 
+    /// The replicated state; `None` once the node has stopped.
+    pub fn replicated_state(&self) -> Option<Arc<Reader>> {
+        self.reader.upgrade()
+    }
+
     /// Completes when a new cluster has finished its initial setup: it has reached the feature level of this node, and
     /// the configured first administrator exists.
     ///

@@ -250,7 +250,8 @@ async fn logout_below_level_9_is_exchanged_and_stored_after_the_upgrade() {
     })
     .await;
     wait_until("the logout is stored", async || {
-        !is_accepted(&first, &ended).await
+        let state = first.server().replicated_state().expect("it runs");
+        state.access_directory().logouts().iter().count() == 1
     })
     .await;
 
