@@ -93,8 +93,26 @@ impl HealthCheckRunner {
     }
 
     pub(crate) fn start(self, handle: Handle, tasks: &ServiceTasks) {
-        let _first = self.log.set(handle);
-        tasks.spawn(self.probes.run());
+        let _first = self.log.set(handle.clone());
+        tasks.spawn(check_while_leader_is_known(self.probes, handle));
+    }
+}
+
+/// Runs the checks only while this node has a leader. Without one, this node may be cut off from the network, so that all
+/// its checks fail. Those results must not be written once it is connected again.
+async fn check_while_leader_is_known(probes: Arc<ProbeRunner>, handle: Handle) {
+    let mut changes = handle.status_changes();
+    loop {
+        let leader = changes.borrow_and_update().leader();
+        let change = async { changes.wait_for(|status| status.leader() != leader).await.is_ok() };
+        let is_running = tokio::select! {
+            biased;
+            is_running = change => is_running,
+            () = Arc::clone(&probes).run(), if leader.is_some() => false,
+        };
+        if !is_running {
+            return;
+        }
     }
 }
 

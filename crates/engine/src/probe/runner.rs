@@ -165,8 +165,9 @@ impl ProbeRunner {
     /// Runs health checks as they become due; never returns.
     ///
     /// # Cancel safety
-    /// Dropping the future cancels the checks in progress. Later checks produce the same results.
+    /// Dropping the future cancels the checks and the report in progress. The next call discards all earlier results.
     pub async fn run(self: Arc<Self>) {
+        self.schedule.lock().restart(self.now_ms());
         let mut work = ProbeTasks {
             checks: JoinSet::new(),
             waiting: BTreeMap::new(),

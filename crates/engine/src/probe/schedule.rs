@@ -222,6 +222,17 @@ impl ProbeSchedule {
         }
     }
 
+    /// Discards all results so far, including those of the checks in progress, and schedules every instance again.
+    pub fn restart(&mut self, now_ms: u64) {
+        self.due.clear();
+        for checked in self.instances.values_mut() {
+            checked.consecutive_results.1 = 0;
+        }
+        for place in Vec::from_iter(self.instances.keys().cloned()) {
+            self.schedule_first_check(now_ms, place);
+        }
+    }
+
     fn set_cluster_settings(
         &mut self,
         service: &ServiceKey,
@@ -465,6 +476,26 @@ mod tests {
             assert_eq!(next_health_change(&mut plan, well), None);
         }
         assert_eq!(next_health_change(&mut plan, well), Some(true));
+    }
+
+    #[test]
+    fn restart_discards_earlier_failures() {
+        let mut plan = ProbeSchedule::default();
+        plan.apply_change(0, &instance_change(1, Some(true)));
+        for _ in 0..2 {
+            assert_eq!(next_health_change(&mut plan, CONNECT_TIMEOUT_RESULT), None);
+        }
+        let (at_ms, in_progress) = take_next_check(&mut plan);
+        plan.restart(at_ms);
+
+        assert_eq!(
+            plan.record_result(at_ms, in_progress, CONNECTION_REFUSED_RESULT),
+            None
+        );
+        for _ in 0..2 {
+            assert_eq!(next_health_change(&mut plan, CONNECT_TIMEOUT_RESULT), None);
+        }
+        assert_eq!(next_health_change(&mut plan, CONNECT_TIMEOUT_RESULT), Some(false));
     }
 
     #[test]
