@@ -223,7 +223,8 @@ impl Distro {
 
     /// Ends the acknowledgement of new changes. Peers take it as proof that a new registration does not come from a
     /// client of this node, so call this before the clients are disconnected.
-    pub fn begin_stop(&mut self) {
+    pub fn begin_stop(&mut self, now_ms: u64, registry: &mut Registry) {
+        registry.drop_superseded_records_now(now_ms);
         self.is_stopping = !is_bug_enabled(RegistryBug::StoppingNodeAcknowledges);
     }
 

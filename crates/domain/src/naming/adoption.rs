@@ -78,7 +78,7 @@ pub(super) struct NewConnection {
     /// Monotonic time of its last subscription or registration, in milliseconds.
     active_ms: u64,
     /// Whether its client seems to have lost an earlier connection: it has registered an instance that a placeholder
-    /// kept listed, or it has connected while this node waited for its clients.
+    /// or another node already listed, or it has connected while this node waited for its clients.
     pub(super) is_reconnect: bool,
     /// True until it subscribes or registers, or until its close was checked.
     pub(super) is_unused: bool,

@@ -66,16 +66,12 @@ impl Registry {
         };
         let opened_ms = new.opened_ms;
         let is_young = now_ms < opened_ms + SECOND_RECONNECT_WINDOW_MS;
-        if !is_young || self.instance_count_of_connection(connection) == 0 {
-            return false;
-        }
-        // A client can register before this node has noticed that its previous node is gone.
-        let is_reconnect = new.is_reconnect || self.covers_placeholder(connection);
-        if !is_reconnect || is_bug_enabled(RegistryBug::SecondReconnectEndsRegistration) {
+        let is_reconnect = new.is_reconnect && !is_bug_enabled(RegistryBug::SecondReconnectEndsRegistration);
+        if !is_young || !is_reconnect || self.instance_count_of_connection(connection) == 0 {
             return false;
         }
 
-        self.retain_moved_instances(now_ms, connection);
+        self.retain_for_reconnect_window(now_ms, connection);
         self.reconnecting.unchecked.push_back(UncheckedConnection {
             id: Arc::clone(connection),
             opened_ms,
@@ -170,25 +166,19 @@ impl Registry {
         Some(step.next_bucket).filter(|bucket| *bucket < BUCKET_COUNT)
     }
 
-    /// Records that a connection registers an instance that a placeholder has kept listed.
-    pub(super) fn note_replaced_placeholder(&mut self, connection: &str) {
+    /// Records that a connection registers an instance that may have the record of its client's earlier connection.
+    pub(super) fn mark_as_reconnect(&mut self, connection: &str) {
         if let Some(new) = self.adoptions.new_connections.get_mut(connection) {
             new.is_reconnect = true;
         }
     }
 
-    pub(super) fn has_placeholder(&self, entry: &InstanceEntry) -> bool {
-        entry.unhidden_records().any(|record| self.is_placeholder(record))
-    }
-
-    /// Whether an instance of a connection also has a record of a lost node.
-    fn covers_placeholder(&self, connection: &str) -> bool {
-        let ids = self.connections.get(connection).into_iter().flatten();
-        ids.take(ADOPTION_BATCH_SIZE)
-            .filter_map(|id| self.own.get(*id))
-            .filter_map(|key| self.instance_entry(&key.service, &key.endpoint))
-            .flat_map(InstanceEntry::unhidden_records)
-            .any(|record| record.origin != self.local_origin && self.is_placeholder(record))
+    /// Whether an instance may have the record of a closed connection. Only its own node knows that a record is retained.
+    pub(super) fn may_have_closed_owner(&self, entry: &InstanceEntry) -> bool {
+        entry
+            .unhidden_records()
+            .filter(|record| record.owner != Owner::Heartbeats)
+            .any(|record| record.origin != self.local_origin || self.is_placeholder(record))
     }
 }
 

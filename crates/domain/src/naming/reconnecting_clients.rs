@@ -4,7 +4,8 @@
 //! of a client that was [asked to move](Registry::retain_moved_instances) are released by a timer.
 //!
 //! A retained record is dropped after any node reports a newer record of the instance, usually because the client has
-//! registered it again. So is a record that this node has adopted from a lost node (`adoption`).
+//! registered it again. So is a record that this node has adopted from a lost node (`adoption`). A record that was
+//! already there long before the connection closed belongs to another worker, so the retained record is put above it.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
@@ -14,7 +15,7 @@ use crate::model::{Endpoint, ServiceKey};
 use super::adoption::{ADOPTION_BATCH_SIZE, RECONNECT_WINDOW_MS};
 use super::early_closes::UncheckedConnection;
 use super::injected_bugs::{RegistryBug, is_bug_enabled};
-use super::record::{Owner, Record};
+use super::record::{Owner, Record, RecordKey};
 use super::registry::Registry;
 use super::service::InstanceEntry;
 use super::timestamp::Timestamp;
@@ -22,6 +23,9 @@ use super::timestamp::Timestamp;
 /// How long an instance record adopted from a failed node is kept after another node reports a newer one, in
 /// milliseconds. Otherwise peers could receive the removal before the newer record, and show no instance in between.
 const SUPERSEDED_GRACE_MS: u64 = 2_000;
+/// Time for which a newer record must have existed beside an open connection to count as that of another worker, in
+/// milliseconds. An SDK closes its old connection before it registers on the new one.
+const OTHER_OWNER_AGE_MIN_MS: u64 = 2_000;
 /// Interval between scans for expired adopted instance records, in milliseconds.
 const SWEEP_INTERVAL_MS: u64 = 1_000;
 /// Time that a recovered node needs to resend its instance records after it was considered lost, in
@@ -63,32 +67,71 @@ impl Registry {
     /// Retains the instances of a closed connection until each is registered again or
     /// [`Registry::remove_retained_instance_batch`] is called.
     pub fn retain_connection_instances(&mut self, now_ms: u64, connection: &Arc<str>) {
-        let Some(records) = self.connections.get(connection) else {
-            return;
-        };
-        let keys = records
-            .iter()
-            .take(ADOPTION_BATCH_SIZE)
-            .filter_map(|id| self.own.get(*id));
-        let keys: Vec<_> = keys.cloned().collect();
-        self.reconnecting.retained.insert(Arc::clone(connection));
-        // The client may have re-registered before its old connection was detected as closed.
-        for key in keys {
-            self.supersede_retained_record(now_ms, &key.service, &key.endpoint);
-        }
+        self.raise_above_other_owners(now_ms, connection);
+        self.retain_records(now_ms, connection);
     }
 
     /// Retains the instances of a client that left on request, until each is registered again or this node has been
     /// connected to a majority for `RECONNECT_WINDOW_MS`.
     pub fn retain_moved_instances(&mut self, now_ms: u64, connection: &Arc<str>) {
+        self.raise_above_other_owners(now_ms, connection);
+        self.retain_for_reconnect_window(now_ms, connection);
+    }
+
+    pub(super) fn retain_for_reconnect_window(&mut self, now_ms: u64, connection: &Arc<str>) {
         if self.connections.contains_key(connection) {
-            self.retain_connection_instances(now_ms, connection);
+            self.retain_records(now_ms, connection);
             let moved = MovedConnection {
                 due_ms: now_ms + RECONNECT_WINDOW_MS,
                 suspended_ms: 0,
                 was_majority_reachable: false,
             };
             self.reconnecting.moved.insert(Arc::clone(connection), moved);
+        }
+    }
+
+    fn retain_records(&mut self, now_ms: u64, connection: &Arc<str>) {
+        if !self.connections.contains_key(connection) {
+            return;
+        }
+        self.reconnecting.retained.insert(Arc::clone(connection));
+        // The client may have re-registered before its old connection was detected as closed.
+        for key in self.first_record_keys(connection) {
+            self.supersede_retained_record(now_ms, &key.service, &key.endpoint);
+        }
+    }
+
+    /// Makes the records of a closed connection newer than the equal records of other workers, so that they stay if those
+    /// workers exit.
+    fn raise_above_other_owners(&mut self, now_ms: u64, connection: &Arc<str>) {
+        for key in self.first_record_keys(connection) {
+            if let Some(entry) = self.instance_entry(&key.service, &key.endpoint)
+                && let Some(own) = entry.record(self.local_origin, &key.owner)
+                && let Some(winner) = entry.winning_record()
+                && winner.owner != Owner::Heartbeats
+                && winner.owner != key.owner
+                && winner.body == own.body
+                && winner.last_activity_ms + OTHER_OWNER_AGE_MIN_MS <= now_ms
+                && (self.is_isolated || !self.is_placeholder(winner))
+            {
+                let stamp = Timestamp(entry.highest_timestamp().0.saturating_add(1));
+                let body = own.body.clone();
+                self.write_local_record(now_ms, &key.service, &key.endpoint, &key.owner, stamp, body);
+            }
+        }
+    }
+
+    fn first_record_keys(&self, connection: &str) -> Vec<RecordKey> {
+        let ids = self.connections.get(connection).into_iter().flatten();
+        let keys = ids.take(ADOPTION_BATCH_SIZE).filter_map(|id| self.own.get(*id));
+        keys.cloned().collect()
+    }
+
+    /// Drops all retained records whose clients have registered elsewhere, without their usual delay. Once this node is
+    /// gone, its peers would take them for those of other workers.
+    pub(crate) fn drop_superseded_records_now(&mut self, now_ms: u64) {
+        for (service, endpoint) in std::mem::take(&mut self.reconnecting.superseded).into_keys() {
+            self.remove_superseded_records(now_ms, &service, &endpoint);
         }
     }
 
@@ -213,9 +256,13 @@ impl Registry {
             .extract_if(|_, due_ms| *due_ms <= now_ms);
         let due: Vec<_> = due.take(ADOPTION_BATCH_SIZE).map(|(place, _)| place).collect();
         for (service, endpoint) in due {
-            for owner in self.superseded_record_owners(&service, &endpoint).0 {
-                self.remove_local_record(now_ms, &service, &endpoint, &owner);
-            }
+            self.remove_superseded_records(now_ms, &service, &endpoint);
+        }
+    }
+
+    fn remove_superseded_records(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) {
+        for owner in self.superseded_record_owners(service, endpoint).0 {
+            self.remove_local_record(now_ms, service, endpoint, &owner);
         }
     }
 

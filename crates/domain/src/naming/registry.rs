@@ -315,9 +315,9 @@ impl Registry {
             return self.record_client_activity(now_ms, service, endpoint, owner);
         }
         if let Owner::Connection(connection) = owner
-            && entry.is_some_and(|entry| self.has_placeholder(entry))
+            && entry.is_some_and(|entry| self.may_have_closed_owner(entry))
         {
-            self.note_replaced_placeholder(connection);
+            self.mark_as_reconnect(connection);
         }
         self.clocks
             .records

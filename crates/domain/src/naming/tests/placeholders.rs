@@ -132,3 +132,52 @@ fn exit_before_the_new_registration_ends_only_a_direct_placeholder() {
     node.on_client_connected(17_000, "2_10.0.0.1_3");
     assert_eq!(node.find_reconnected(17_000, &closed), ["1_10.0.0.1_2"]);
 }
+
+#[test]
+fn second_reconnect_keeps_an_instance_that_a_reachable_node_had_retained() {
+    let mut node = node_with_remote_record();
+    node.set_reachable_origins(0, &[PEER_ORIGIN].into());
+    let first = "1_10.0.9.1_2";
+    node.on_client_connected(1_000, first);
+    register(&mut node, 1_000, &connection(first), "s", 1);
+    node.disconnect(5_000, &first.into());
+    assert!(node.is_instance_retained(&service("s"), &endpoint_with_port(1)));
+}
+
+#[test]
+fn exit_of_a_worker_keeps_an_older_one_that_is_moving() {
+    let mut drained = registry(PEER_ORIGIN);
+    drained.set_reachable_origins(0, &[LOCAL_ORIGIN].into());
+    register(&mut drained, 0, &connection("older"), "s", 1);
+    let mut node = registry(LOCAL_ORIGIN);
+    node.set_reachable_origins(0, &[PEER_ORIGIN].into());
+    replicate_changes(0, &drained, &mut node);
+    register(&mut node, 10, &connection("newer"), "s", 1);
+    replicate_changes(10, &node, &mut drained);
+
+    drained.retain_moved_instances(5_000, &"older".into());
+    drained.tick(10_000);
+    replicate_changes(10_000, &drained, &mut node);
+    node.deregister_via_grpc(10_000, &"newer".into(), &service("s"), &endpoint_with_port(1));
+    replicate_changes(10_000, &node, &mut drained);
+    replicate_changes(10_000, &drained, &mut node);
+    assert_eq!(visible_instances(&node, "s"), [(1, true)]);
+    assert_eq!(visible_instances(&drained, "s"), [(1, true)]);
+}
+
+#[test]
+fn node_that_stops_after_a_drain_leaves_no_record_of_a_moved_client() {
+    let mut drained = registry(PEER_ORIGIN);
+    register(&mut drained, 0, &connection("old"), "s", 1);
+    let mut node = registry(LOCAL_ORIGIN);
+    replicate_changes(0, &drained, &mut node);
+    drained.retain_moved_instances(5_000, &"old".into());
+    register(&mut node, 5_100, &connection("new"), "s", 1);
+    replicate_changes(5_100, &node, &mut drained);
+    node.record_acknowledgement(PEER_ORIGIN, node.newest_revision());
+
+    drained.drop_superseded_records_now(5_200);
+    replicate_changes(5_200, &drained, &mut node);
+    node.disconnect(9_000, &"new".into());
+    assert_eq!(visible_instances(&node, "s"), []);
+}

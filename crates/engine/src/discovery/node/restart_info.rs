@@ -36,7 +36,12 @@ impl Discovery {
 
     /// Must be called before a stopping node disconnects its clients; see `Distro::begin_stop`.
     pub fn begin_stop(&self) {
-        self.lock().distro.begin_stop();
+        let mut shared = self.lock();
+        let state = &mut *shared;
+        state.distro.begin_stop(self.now_ms(), &mut state.registry);
+        drop(shared);
+        // A node without clients may stop before the next tick would send the resulting changes.
+        self.run_tick();
     }
 
     /// Persists the registry state needed after a restart. Must be called when no more changes can happen. Blocks.

@@ -148,12 +148,9 @@ impl Deployment {
 
     fn begin_stop(&mut self, id: u64) {
         self.stopping = Some(id);
-        self.cluster
-            .nodes
-            .get_mut(&id)
-            .expect("a node")
-            .distro
-            .begin_stop();
+        let now_ms = self.cluster.node_time_ms(id);
+        let node = self.cluster.nodes.get_mut(&id).expect("a node");
+        node.distro.begin_stop(now_ms, &mut node.registry);
         self.disconnect_workers(id);
     }
 

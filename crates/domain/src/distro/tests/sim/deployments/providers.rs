@@ -268,7 +268,7 @@ impl Deployment {
         }
     }
 
-    /// Whether a young connection closes during a fault, while its client could have another one that is not registered.
+    /// Whether a young connection closes while its client could have another one that is not registered.
     fn may_seem_reconnecting(&self, index: usize, closed: &Connection) -> bool {
         let cluster = &self.cluster;
         let is_young = cluster.now_ms < closed.opened_ms + SECOND_RECONNECT_WINDOW_MS;
@@ -276,7 +276,7 @@ impl Deployment {
             && cluster.now_ms >= self.disturbed_ms + PROPAGATION_MS;
         let is_later = |at_ms: &&u64| **at_ms + PROPAGATION_MS >= closed.opened_ms;
         let has_later_connection = self.providers[index].connected_ms.iter().filter(is_later).count() > 1;
-        is_young && cluster.now_ms > FAULT_START_MS && (!is_complete || has_later_connection)
+        is_young && (!is_complete || has_later_connection)
     }
 
     /// Gives all nodes the overrides of a provider, as the Raft log does.
