@@ -1,7 +1,9 @@
 //! Checks that docs/openapi.json describes every route. It is generated from the route table. Operations that Nacos
 //! also has are described from the requests and responses of `tests/server/conformance.rs`, and the others from
-//! `rnacos_http::openapi`. `REWRITE=1 cargo test --workspace --test project openapi` updates it.
+//! `rnacos_http::openapi`, like the responses that the web console reads.
+//! `REWRITE=1 cargo test --workspace --test project openapi` updates it.
 
+mod nacos_responses;
 mod operations;
 mod responses;
 mod schemas;
@@ -258,6 +260,13 @@ fn describe_operation(route: &Route, exchanges: &[RecordedExchange], schemas: &S
         Some(own) => operations::render_operation(route, own, schemas),
         None => describe_recorded_operation(route, exchanges),
     };
+    let typed = route_table::nacos_responses().find(|it| (it.method, it.path) == (route.method, route.path));
+    if let Some(typed) = typed {
+        operation["responses"]["200"] = json!({
+            "description": "Success, if `code` is 0. As in Nacos, some errors also have this status, and other `data`.",
+            "content": {"application/json": {"schema": schemas.response_schema(typed.schema)}},
+        });
+    }
     let variables = path_template(route.path).1.into_iter();
     let variables = variables
         .map(|name| json!({"name": name, "in": "path", "required": true, "schema": {"type": "string"}}));

@@ -136,7 +136,7 @@ async fn configs_sync_in_both_directions() {
     let form = format!("url={}", nacos.url);
     wait_until("the other cluster is refused", async || {
         let rejected = other.post(SYNC_PATH, &form).await;
-        rejected.status == 400 && rejected.body.contains("is already syncing with that registry")
+        rejected.status == 400 && rejected.header("x-rnacos-reason") == Some("already-syncing")
     })
     .await;
     other.close().await;

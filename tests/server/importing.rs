@@ -118,6 +118,7 @@ async fn console_imports_from_another_registry() {
     let rejected = import(&server, &format!("{from}x")).await;
     let reason = rejected["report"]["brokenOff"].as_str().expect("a reason");
     assert!(reason.contains("failed to log in as nacos"), "{reason}");
+    assert_eq!(rejected["reason"], "remote-login-failed");
     source.close().await;
     server.close().await;
 }
@@ -135,6 +136,7 @@ async fn unreachable_registry_is_reported() {
     let silent = import(&server, &from).await;
     let reason = silent["report"]["brokenOff"].as_str().expect("a reason");
     assert!(reason.contains("no server answers at"), "{reason}");
+    assert_eq!(silent["reason"], "remote-unreachable");
     assert_eq!((&silent["taken"], &silent["state"]), (&json!(0), &json!("done")));
     server.close().await;
 }

@@ -37,6 +37,11 @@ pub(crate) fn error_with_hint(error: &ClientError) -> String {
             Reason::SecretPermissionDenied
             | Reason::ApprovalRequired
             | Reason::FeatureLevel
+            | Reason::ListenersDenied
+            | Reason::NoLeader
+            | Reason::RemoteUnreachable
+            | Reason::RemoteLoginFailed
+            | Reason::AlreadySyncing
             | Reason::NothingRemoved
             | Reason::AccessRemains
             | Reason::Unsupported,

@@ -36,6 +36,14 @@ pub enum Error {
     /// A value is not allowed for this operation.
     #[error("{0}")]
     Invalid(String),
+    /// Like [`Error::Invalid`], for a rejection that programs handle.
+    #[error("{text}")]
+    Rejected {
+        /// The stable code.
+        reason: Reason,
+        /// The error message.
+        text: String,
+    },
     /// The requested item does not exist.
     #[error("{0}")]
     NotFound(String),
@@ -166,6 +174,7 @@ impl Error {
     pub fn reason(&self) -> Option<Reason> {
         match self {
             Error::Denied(denied) => denied.reason(),
+            Error::Rejected { reason, .. } => Some(*reason),
             Error::NeedsApproval => Some(Reason::ApprovalRequired),
             Error::FeatureLevel(_) => Some(Reason::FeatureLevel),
             Error::Ai {
@@ -182,6 +191,11 @@ impl Error {
             self,
             Error::Unavailable(_) | Error::FeatureLevel(_) | Error::Overloaded(_)
         )
+    }
+
+    /// The error for a rejection that programs handle.
+    pub fn rejected(reason: Reason, text: String) -> Error {
+        Error::Rejected { reason, text }
     }
 
     /// The error for a missing parameter of type `String`.

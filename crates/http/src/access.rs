@@ -11,13 +11,14 @@ use std::sync::Arc;
 use http::StatusCode;
 use http::header::{AUTHORIZATION, HeaderValue};
 use serde::Serialize;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::dialect::Dialect;
 use super::handler_output::HandlerOutput;
+use super::openapi::NacosResponse;
 use super::pagination::{PageJson, parse_page};
 use super::reply::{self, JSON_UTF8, Reply, TEXT_PLAIN_UTF8};
-use super::routes::{Call, Route, route_table};
+use super::routes::{Call, Route, Verb, route_table};
 use super::{cookie, guard};
 use domain::model::Reason;
 use domain::model::{Page, PageRequest};
@@ -34,6 +35,16 @@ pub(super) static ROUTE_TABLE: &[&[Route]] = &[
     audit::ROUTE_TABLE,
     oidc::ROUTE_TABLE,
     users::ROUTE_TABLE,
+];
+
+/// Response types of the routes that Nacos also has.
+#[rustfmt::skip]
+pub(super) static NACOS_RESPONSES: &[NacosResponse] = &[
+    NacosResponse::v3::<CredentialsJson>(Verb::Post, "/v3/auth/user/admin"),
+    NacosResponse::v3::<PageJson<Vec<CredentialsJson>>>(Verb::Get, "/v3/auth/user/list"),
+    NacosResponse::v3::<Vec<String>>(Verb::Get, "/v3/auth/user/search"),
+    NacosResponse::v3::<PageJson<Vec<RoleMemberJson>>>(Verb::Get, "/v3/auth/role/list"),
+    NacosResponse::v3::<PageJson<Vec<RolePermissionJson>>>(Verb::Get, "/v3/auth/permission/list"),
 ];
 
 #[rustfmt::skip]
@@ -99,11 +110,11 @@ fn login(call: Call<'_>) -> Result<HandlerOutput> {
                 }
                 Ok(welcome) => login_success_reply(&welcome),
                 // Nacos 2 returns a different error message for a blank user name or password.
-                Err(AccessDenied::NoUser) if is_blank => reply::reply(
-                    StatusCode::FORBIDDEN,
-                    Some(TEXT_PLAIN_UTF8),
-                    AccessDenied::NoUser.to_string(),
-                ),
+                Err(AccessDenied::NoUser) if is_blank => {
+                    let text = AccessDenied::NoUser.to_string();
+                    let reply = reply::reply(StatusCode::FORBIDDEN, Some(TEXT_PLAIN_UTF8), text);
+                    reply::with_reason(reply, Some(Reason::InvalidCredentials))
+                }
                 Err(denied) => login_denied_reply(denied),
             },
         )
@@ -177,7 +188,10 @@ fn create_first_admin(call: Call<'_>) -> Result<HandlerOutput> {
             .accounts
             .create_first_administrator(password.as_deref(), from)
             .await?;
-        Ok(dialect.reply(json!({"username": user, "password": password})))
+        Ok(dialect.reply(CredentialsJson {
+            username: user.to_string(),
+            password: password.to_string(),
+        }))
     }))
 }
 
@@ -329,24 +343,54 @@ where
     }))
 }
 
+/// A user and its password.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+struct CredentialsJson {
+    username: String,
+    /// Empty in lists.
+    password: String,
+}
+
+/// A user that has a role.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+struct RoleMemberJson {
+    role: String,
+    username: String,
+    /// Set if the user has the role only through an SSO or LDAP group. Rows of assigned roles have only the fields of
+    /// Nacos.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    mapped: bool,
+}
+
+/// A permission of a role.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+struct RolePermissionJson {
+    role: String,
+    resource: String,
+    action: &'static str,
+}
+
 fn list_users(call: Call<'_>) -> Result<HandlerOutput> {
     paginated_list_reply(call, |access, wanted, page| {
         // Password hashes are never shown. The empty field remains for clients that expect it.
-        let shown = |user: String| json!({"username": user, "password": ""});
+        let shown = |username: String| CredentialsJson {
+            username,
+            password: String::new(),
+        };
         access.accounts.users(wanted, page).map(shown)
     })
 }
 
 fn list_roles(call: Call<'_>) -> Result<HandlerOutput> {
     paginated_list_reply(call, |access, wanted, page| {
-        access.accounts.role_members(wanted, page).map(|member| {
-            // Rows of assigned roles have only the fields of Nacos.
-            if member.is_mapped {
-                json!({"role": member.role, "username": member.user, "mapped": true})
-            } else {
-                json!({"role": member.role, "username": member.user})
-            }
-        })
+        access
+            .accounts
+            .role_members(wanted, page)
+            .map(|member| RoleMemberJson {
+                role: member.role,
+                username: member.user,
+                mapped: member.is_mapped,
+            })
     })
 }
 
@@ -356,7 +400,12 @@ fn list_permissions(call: Call<'_>) -> Result<HandlerOutput> {
         return has_permission(call);
     }
     paginated_list_reply(call, |access, wanted, page| {
-        let shown = |(role, resource, actions): (String, String, domain::access::Actions)| json!({"role": role, "resource": resource, "action": actions.as_str()});
+        let shown =
+            |(role, resource, actions): (String, String, domain::access::Actions)| RolePermissionJson {
+                role,
+                resource,
+                action: actions.as_str(),
+            };
         access.accounts.permissions(wanted, page).map(shown)
     })
 }
@@ -375,9 +424,9 @@ fn has_permission(call: Call<'_>) -> Result<HandlerOutput> {
     Ok(HandlerOutput::Ready(Dialect::V3.reply(has)))
 }
 
-fn paginated_list_reply(
+fn paginated_list_reply<Row: Serialize>(
     call: Call<'_>,
-    list: impl FnOnce(&Access, &AccessFilter<'_>, PageRequest) -> Page<Value>,
+    list: impl FnOnce(&Access, &AccessFilter<'_>, PageRequest) -> Page<Row>,
 ) -> Result<HandlerOutput> {
     let wanted = AccessFilter {
         user: call.params.get("username").unwrap_or_default(),

@@ -26,7 +26,9 @@ mod v1;
 mod v2;
 mod v3;
 
-use super::routes::Route;
+use super::openapi::NacosResponse;
+use super::pagination::PageJson;
+use super::routes::{Route, Verb};
 
 /// Routes of this module.
 pub(super) static ROUTE_TABLE: &[&[Route]] = &[
@@ -46,4 +48,17 @@ pub(super) static ROUTE_TABLE: &[&[Route]] = &[
     v1::ROUTE_TABLE,
     v2::ROUTE_TABLE,
     v3::ROUTE_TABLE,
+];
+
+/// Response types of the routes that Nacos also has.
+#[rustfmt::skip]
+pub(super) static NACOS_RESPONSES: &[NacosResponse] = &[
+    NacosResponse::v3::<Option<v3::ConfigDetailJson<'_>>>(Verb::Get, "/v3/console/cs/config"),
+    NacosResponse::v3::<gray::GrayVersionsJson<'_>>(Verb::Get, "/v3/console/cs/config/gray"),
+    NacosResponse::v3::<history_v3::HistoryDetailJson<'_>>(Verb::Get, "/v3/console/cs/history"),
+    NacosResponse::v3::<PageJson<Vec<history_v3::HistoryRowJson>>>(Verb::Get, "/v3/console/cs/history/list"),
+    NacosResponse::v3::<import_export::TransferResultJson<'_>>(Verb::Post, "/v3/console/cs/config/import"),
+    NacosResponse::v3::<import_export::TransferResultJson<'_>>(Verb::Post, "/v3/console/cs/config/clone"),
+    NacosResponse::v3::<listener::ListenerStatusJson>(Verb::Get, "/v3/console/cs/config/listener/ip"),
+    NacosResponse::v3::<listener::ListenerStatusJson>(Verb::Get, "/v3/admin/cs/listener"),
 ];

@@ -5,7 +5,8 @@ mod v1;
 mod v2;
 mod v3;
 
-use super::routes::Route;
+use super::openapi::NacosResponse;
+use super::routes::{Route, Verb};
 
 /// Routes of this module.
 pub(super) static ROUTE_TABLE: &[&[Route]] = &[
@@ -13,4 +14,10 @@ pub(super) static ROUTE_TABLE: &[&[Route]] = &[
     v2::ROUTE_TABLE,
     v3::ROUTE_TABLE,
     counts::ROUTE_TABLE,
+];
+
+/// Response types of the routes that Nacos also has.
+#[rustfmt::skip]
+pub(super) static NACOS_RESPONSES: &[NacosResponse] = &[
+    NacosResponse::v3::<Vec<v1::NamespaceJson>>(Verb::Get, "/v3/console/core/namespace/list"),
 ];

@@ -22,7 +22,9 @@ mod service;
 mod v2;
 mod v3;
 
-use super::routes::Route;
+use super::openapi::NacosResponse;
+use super::pagination::PageJson;
+use super::routes::{Route, Verb};
 pub(super) use json::{HealthJson, InstanceWithHealthJson};
 
 /// Routes of this module.
@@ -40,4 +42,16 @@ pub(super) static ROUTE_TABLE: &[&[Route]] = &[
     service::ROUTE_TABLE,
     v2::ROUTE_TABLE,
     v3::ROUTE_TABLE,
+];
+
+/// Response types of the routes that Nacos also has.
+#[rustfmt::skip]
+pub(super) static NACOS_RESPONSES: &[NacosResponse] = &[
+    NacosResponse::v3::<PageJson<Vec<v3::ListedInstanceJson<'_>>>>(Verb::Get, "/v3/console/ns/instance/list"),
+    NacosResponse::v3::<v3::ServiceDetailJson<'_>>(Verb::Get, "/v3/console/ns/service"),
+    NacosResponse::v3::<PageJson<Vec<v3::SubscriberJson>>>(Verb::Get, "/v3/console/ns/service/subscribers"),
+    NacosResponse::v3::<batch::UpdatedMetadataJson>(Verb::Put, "/v3/admin/ns/instance/metadata/batch"),
+    NacosResponse::v3::<batch::UpdatedMetadataJson>(Verb::Delete, "/v3/admin/ns/instance/metadata/batch"),
+    NacosResponse::v3::<Vec<clients_v3::ClientServiceJson>>(Verb::Get, "/v3/admin/ns/client/publish/list"),
+    NacosResponse::v3::<Vec<clients_v3::ClientServiceJson>>(Verb::Get, "/v3/admin/ns/client/subscribe/list"),
 ];

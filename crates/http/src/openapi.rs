@@ -38,6 +38,29 @@ pub struct Operation {
     pub response: Response,
 }
 
+/// The type of the response of a route that Nacos also has. It replaces the schema that is inferred from recorded
+/// responses of Nacos, which lacks the fields that rnacos adds. The web console needs one for each response that it reads.
+#[derive(Debug)]
+pub struct NacosResponse {
+    /// Method of the route.
+    pub method: Verb,
+    /// Path of the route.
+    pub path: &'static str,
+    /// Schema of the response to a successful request.
+    pub schema: SchemaFn,
+}
+
+impl NacosResponse {
+    /// Describes a JSON response in the API v3 envelope.
+    pub(super) const fn v3<T: JsonSchema>(method: Verb, path: &'static str) -> NacosResponse {
+        NacosResponse {
+            method,
+            path,
+            schema: ResultEnvelope::<String, T>::json_schema,
+        }
+    }
+}
+
 /// A parameter in the query or the form body.
 #[derive(Debug)]
 pub struct Parameter {

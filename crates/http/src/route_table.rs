@@ -32,6 +32,19 @@ pub fn operations() -> impl Iterator<Item = &'static super::openapi::Operation> 
     .flatten()
 }
 
+/// The response types of routes that Nacos also has.
+pub fn nacos_responses() -> impl Iterator<Item = &'static super::openapi::NacosResponse> {
+    [
+        access::NACOS_RESPONSES,
+        ai::NACOS_RESPONSES,
+        config::NACOS_RESPONSES,
+        namespace::NACOS_RESPONSES,
+        naming::NACOS_RESPONSES,
+    ]
+    .into_iter()
+    .flatten()
+}
+
 /// The table of routes in Markdown, for docs/reference/routes.md.
 pub fn routes_markdown() -> String {
     let mut text = String::from("| Method | Path below `/nacos` | Access |\n|---|---|---|\n");

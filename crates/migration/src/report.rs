@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use domain::model::Reason;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -59,6 +60,9 @@ pub struct ItemImportResult {
     /// difference is not a failure.
     #[serde(default, rename = "isNewer", skip_serializing_if = "std::ops::Not::not")]
     pub is_newer: bool,
+    /// The code of the error in `why`, if it has one. Only reports include it.
+    #[serde(skip)]
+    pub reason: Option<Reason>,
 }
 
 impl ItemImportResult {
@@ -69,6 +73,7 @@ impl ItemImportResult {
             outcome,
             why,
             is_newer: false,
+            reason: None,
         }
     }
 }
@@ -143,6 +148,9 @@ struct ReportedItemJson<'a> {
     item: &'a str,
     outcome: Outcome,
     why: &'a str,
+    /// The code of the error in `why`, if it has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reason: Option<Reason>,
 }
 
 impl Report {
@@ -297,6 +305,7 @@ impl Report {
             item,
             outcome: it.outcome,
             why: &it.why,
+            reason: it.reason,
         });
         let details = ReportDetailsJson {
             items: items.collect(),

@@ -45,6 +45,7 @@ pub fn http_status(error: &Error) -> u16 {
         | Error::Unreadable { .. }
         | Error::Illegal(_)
         | Error::Invalid(_)
+        | Error::Rejected { .. }
         | Error::NamespaceTaken { .. }
         | Error::NamespaceIllegal(_)
         | Error::Gray { .. }
@@ -128,7 +129,9 @@ pub fn to_v2_error(error: &Error) -> CodedError {
         Error::Missing { .. } => (10_000, "parameter missing"),
         // The web framework of the Java server fails to convert these parameters, which results in a server error.
         Error::Unreadable { .. } => (30_000, "server error"),
-        Error::Illegal(_) | Error::Invalid(_) => (20_002, "parameter validate error"),
+        Error::Illegal(_) | Error::Invalid(_) | Error::Rejected { .. } => {
+            (20_002, "parameter validate error")
+        }
         Error::NotFound(_) => (20_004, "resource not found"),
         Error::NoNamespace { .. } => (22_001, "namespace not exist"),
         // Nacos reports an existing namespace ID as illegal here, not with code 22002.
@@ -256,6 +259,7 @@ pub fn to_grpc_error(error: &Error) -> GrpcError {
         | Error::Unreadable { .. }
         | Error::Illegal(_)
         | Error::Invalid(_)
+        | Error::Rejected { .. }
         | Error::NamespaceTaken { .. }
         | Error::NamespaceIllegal(_)
         | Error::Gray { .. }
@@ -272,7 +276,7 @@ pub fn to_grpc_error(error: &Error) -> GrpcError {
     };
     let message = match error {
         // Uses the exact Nacos error message, because users search the web for it.
-        Error::Illegal(text) | Error::Invalid(text) => {
+        Error::Illegal(text) | Error::Invalid(text) | Error::Rejected { text, .. } => {
             format!(
                 "Param check invalid:{}",
                 truncate_with_size_suffix(text, ERROR_MESSAGE_CHARS_MAX)

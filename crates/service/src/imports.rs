@@ -212,9 +212,10 @@ impl Importer {
         };
         match done.await {
             Err(Error::CasMismatch) => Ok(ItemImportResult::new(Outcome::Kept, CHANGED_CONCURRENTLY)),
-            Err(error) if !is_transient(&error) => {
-                Ok(ItemImportResult::new(Outcome::Refused, error.to_string()))
-            }
+            Err(error) if !is_transient(&error) => Ok(ItemImportResult {
+                reason: error.reason(),
+                ..ItemImportResult::new(Outcome::Refused, error.to_string())
+            }),
             done => done,
         }
     }

@@ -11,6 +11,7 @@ use support::mock_oidc::{CALLBACK_URL, CLIENT_ID, CLIENT_SECRET, MockOidcProvide
 use support::test_server::TestServer;
 use support::wait::wait_until;
 
+use super::nacos_responses::check_nacos_routes;
 use super::validating_client::ValidatingClient;
 
 const BACKUP_TOKEN: &str = "0123456789abcdef0123456789abcdef";
@@ -53,6 +54,7 @@ async fn responses_and_parameters_match_document() {
     check_proposal_routes(&mut api).await;
     check_secret_routes(&mut api, &server, &admin).await;
     check_service_routes(&mut api, &server).await;
+    check_nacos_routes(&mut api, &server, &admin).await;
     check_ops_routes(&mut api, &remote).await;
     check_import_routes(&mut api, &remote).await;
     check_sync_routes(&mut api, &remote).await;

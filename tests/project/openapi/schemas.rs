@@ -34,6 +34,7 @@ impl Schemas {
             Response::Json(schema) | Response::JsonLines(schema) => Some(schema),
             Response::Media(_) | Response::Redirect => None,
         });
+        let responses = responses.chain(route_table::nacos_responses().map(|response| response.schema));
         let responses = SchemaSet::new(SchemaSettings::draft2020_12().for_serialize(), responses);
         let requests = route_table::operations().flat_map(|own| {
             parameters(own)

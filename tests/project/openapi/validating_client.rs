@@ -22,6 +22,9 @@ const UNDOCUMENTED_COMMON_PARAMS: [&str; 4] = ["tenant", "group", "import", "eme
 /// instances. `tests/suites/openapi` covers that case.
 const OPERATION_WITH_EMPTY_RESPONSE: &str = "listLostServices";
 
+/// The route that needs the setup code from the log of a process. `/v3/auth/user/list` has rows of the same type.
+const SETUP_ROUTE: &str = "/v3/auth/user/admin";
+
 pub(super) struct ValidatingClient {
     pub(super) server: SocketAddr,
     /// Headers with the credentials.
@@ -32,6 +35,8 @@ pub(super) struct ValidatingClient {
     validator: RefCell<Validator>,
     /// For each operation that has succeeded, whether any of its responses contained data.
     succeeded: BTreeMap<&'static str, bool>,
+    /// Method and path of the routes of Nacos whose responses were validated.
+    validated_nacos_routes: BTreeSet<(&'static str, &'static str)>,
     /// Operations and parameters for which an invalid request was sent.
     probed: BTreeSet<(&'static str, &'static str)>,
 }
@@ -47,6 +52,7 @@ impl ValidatingClient {
             validator: RefCell::new(Validator::new(&document)),
             document,
             succeeded: BTreeMap::new(),
+            validated_nacos_routes: BTreeSet::new(),
             probed: BTreeSet::new(),
         }
     }
@@ -75,6 +81,36 @@ impl ValidatingClient {
         let data = value.get_mut("data").map(Value::take).unwrap_or(value);
         *self.succeeded.entry(own.id).or_default() |= has_data(&data);
         data
+    }
+
+    /// Reads from a route that Nacos also has, validates the response and returns its `data`.
+    pub(super) async fn get_from_nacos_route(&mut self, path: &'static str, params: &str) -> Value {
+        let mut request = request(self.server, "GET", &format!("/nacos{path}"));
+        for (name, value) in &self.headers {
+            request = request.header(name, value);
+        }
+        let response = request.query(&parse_params(params)).await;
+        self.check_nacos_response("GET", path, &response)
+    }
+
+    /// Validates a successful response of a route that Nacos also has, and returns its `data`, which must not be empty.
+    pub(super) fn check_nacos_response(
+        &mut self,
+        method: &'static str,
+        path: &'static str,
+        response: &HttpResponse,
+    ) -> Value {
+        assert_eq!(response.status, 200, "{path}: {response:?}");
+        let mut value: Value = serde_json::from_str(&response.body).expect("JSON");
+        assert!(has_data(&value["data"]), "{path}: {response:?}");
+
+        let described = &self.document["paths"][path][method.to_ascii_lowercase()]["responses"]["200"];
+        let schema = &described["content"]["application/json"]["schema"];
+        if let Err(error) = self.validator.borrow_mut().validate(schema, &value) {
+            panic!("{path}: {value}\n{error}");
+        }
+        self.validated_nacos_routes.insert((method, path));
+        value["data"].take()
     }
 
     /// Repeats a call until its response contains data.
@@ -113,6 +149,14 @@ impl ValidatingClient {
                 read.iter()
                     .map(|name| format!("{}: the parameter `{name}` is not described", own.id)),
             );
+        }
+        for typed in route_table::nacos_responses().filter(|typed| typed.path != SETUP_ROUTE) {
+            if !self
+                .validated_nacos_routes
+                .contains(&(typed.method.as_str(), typed.path))
+            {
+                wrong.push(format!("{}: add a call to nacos_responses.rs", typed.path));
+            }
         }
         assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     }

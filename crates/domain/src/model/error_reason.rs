@@ -1,14 +1,17 @@
 //! Stable codes for errors that programs handle, so that messages can be reworded.
 
+use serde::{Deserialize, Serialize};
+
 /// The HTTP response header with the code of a [`Reason`].
 pub const REASON_HEADER: &str = "x-rnacos-reason";
 
 macro_rules! reasons {
     ($($name:ident $code:literal $meaning:literal;)*) => {
         /// The cause of an error. The server sends some in [`REASON_HEADER`], and the client detects the others.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+        #[schemars(rename = "ErrorReason")]
         pub enum Reason {
-            $(#[doc = $meaning] $name,)*
+            $(#[doc = $meaning] #[serde(rename = $code)] $name,)*
         }
 
         impl Reason {
@@ -40,6 +43,11 @@ reasons! {
     ApprovalRequired "approval-required" "An approval rule applies to the change.";
     FeatureLevel "feature-level" "The operation requires a higher feature level.";
     VersionExists "version-exists" "This version of an MCP server or an agent already exists.";
+    ListenersDenied "listeners-denied" "Current listeners of the config may not read a secret that the change refers to.";
+    NoLeader "no-leader" "A readiness probe has failed, and the node knows no leader.";
+    RemoteUnreachable "remote-unreachable" "The address of a remote registry is invalid, or no registry responds there.";
+    RemoteLoginFailed "remote-login-failed" "A remote registry has rejected the credentials, or requires some.";
+    AlreadySyncing "already-syncing" "Another cluster is already syncing with the remote registry.";
     NothingRemoved "nothing-removed" "A removal has succeeded without a change, because the role assignment or permission does not exist.";
     AccessRemains "access-remains" "A removal has changed nothing, and another permission or a group still grants the access.";
     Unsupported "unsupported" "The server does not have the route.";

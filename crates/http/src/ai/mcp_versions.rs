@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use serde::Serialize;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
@@ -33,19 +34,33 @@ pub(super) static ROUTE_TABLE: &[Route] = admin_and_console_routes! {
     Put    "/mcp/labels"        set_labels;
 };
 
-/// Renders an MCP server version as a list item.
-fn version_json(summary: &McpServerSummary, version: &str, state: State) -> Value {
-    let detail = summary.version(version).unwrap_or_default();
-    let since = summary.hidden_since(version).map(Value::from);
-    let since = since.or_else(|| detail.get("release_date").cloned());
-    json!({
-        "version": version,
-        "status": state.as_str(),
-        "latest": summary.latest_version() == Some(version),
-        "description": summary.0.get("description"),
-        "createTime": since,
-        "updateTime": since,
-    })
+/// A version of an MCP server in lists.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct McpVersionJson {
+    version: String,
+    status: &'static str,
+    latest: bool,
+    /// As the client has specified it, like the times.
+    description: Option<Value>,
+    create_time: Option<Value>,
+    update_time: Option<Value>,
+}
+
+impl McpVersionJson {
+    fn new(summary: &McpServerSummary, version: &str, state: State) -> McpVersionJson {
+        let detail = summary.version(version).unwrap_or_default();
+        let since = summary.hidden_since(version).map(Value::from);
+        let since = since.or_else(|| detail.get("release_date").cloned());
+        McpVersionJson {
+            version: version.to_owned(),
+            status: state.as_str(),
+            latest: summary.latest_version() == Some(version),
+            description: summary.0.get("description").cloned(),
+            create_time: since.clone(),
+            update_time: since,
+        }
+    }
 }
 
 fn list_versions(call: Call<'_>) -> Result<HandlerOutput> {
@@ -60,7 +75,7 @@ fn list_versions(call: Call<'_>) -> Result<HandlerOutput> {
     let all = summary.version_states();
     let all = all.filter(|(_, state)| wanted.is_none_or(|wanted| wanted == state.as_str()));
     let all: Vec<_> = all
-        .map(|(version, state)| version_json(&summary, version, state))
+        .map(|(version, state)| McpVersionJson::new(&summary, version, state))
         .collect();
     call.reply(PageJson::from(page.paginate(all)))
 }
@@ -148,7 +163,7 @@ fn transition_version(
                 .change_version_state(&namespace, &name, version.as_deref(), turn, &caller);
         let ((version, summary), released) = turned.await?;
         let state = summary.version_state(&version).unwrap_or(State::Offline);
-        Ok((version_json(&summary, &version, state), released))
+        Ok((McpVersionJson::new(&summary, &version, state), released))
     })
 }
 

@@ -1,6 +1,9 @@
 //! `/v3/admin/ai/prompt`: prompts and their drafts.
 
+use std::collections::BTreeMap;
+
 use http::header::{CONTENT_DISPOSITION, CONTENT_TYPE, HeaderValue};
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::lifecycle::{self, requested_resource_key};
@@ -35,42 +38,106 @@ pub(super) static ROUTE_TABLE: &[Route] = admin_and_console_routes! {
     Put  "/prompt/description"      set_description;
 };
 
-fn summary_json(name: &str, resource: &Resource) -> Value {
-    let tags = resource.tags.join(",");
-    let newest = resource.versions.iter().map(|stored| stored.modified_ms).max();
-    json!({
-        "schemaVersion": 1,
-        "promptKey": name,
-        "description": resource.description,
-        "enable": !resource.is_disabled,
-        "bizTags": resource.tags,
-        "bizTagsStr": tags,
-        "latestVersion": resource.latest_version().map(|stored| &stored.version),
-        "gmtModified": newest,
-        "editingVersion": resource.draft().map(|stored| &stored.version),
-        "reviewingVersion": null,
-        "onlineCnt": resource.online_versions().count(),
-        "labels": resource.labels_with_latest(),
-        "downloadCount": 0,
-    })
+/// A prompt in lists.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct PromptSummaryJson<'a> {
+    schema_version: u32,
+    prompt_key: &'a str,
+    description: &'a str,
+    enable: bool,
+    biz_tags: &'a [Box<str>],
+    biz_tags_str: String,
+    latest_version: Option<&'a str>,
+    gmt_modified: Option<i64>,
+    editing_version: Option<&'a str>,
+    reviewing_version: Option<&'a str>,
+    online_cnt: usize,
+    labels: BTreeMap<Box<str>, Box<str>>,
+    download_count: u32,
 }
 
-/// Renders a prompt or skill version as a list item.
-pub(super) fn version_json(name_field: &str, name: &str, stored: &StoredVersion) -> Value {
-    json!({
-        name_field: name,
-        "version": stored.version,
-        "status": stored.state.as_str(),
-        "md5": stored.md5.hex().as_str(),
-        "commitMsg": stored.message,
-        "author": stored.author,
-        "srcUser": stored.author,
-        "createTime": stored.created_ms,
-        "updateTime": stored.modified_ms,
-        "gmtModified": stored.modified_ms,
-        "publishPipelineInfo": null,
-        "downloadCount": 0,
-    })
+impl<'a> PromptSummaryJson<'a> {
+    fn new(name: &'a str, resource: &'a Resource) -> PromptSummaryJson<'a> {
+        PromptSummaryJson {
+            schema_version: 1,
+            prompt_key: name,
+            description: &resource.description,
+            enable: !resource.is_disabled,
+            biz_tags: &resource.tags,
+            biz_tags_str: resource.tags.join(","),
+            latest_version: resource.latest_version().map(|stored| &*stored.version),
+            gmt_modified: resource.versions.iter().map(|stored| stored.modified_ms).max(),
+            editing_version: resource.draft().map(|stored| &*stored.version),
+            reviewing_version: None,
+            online_cnt: resource.online_versions().count(),
+            labels: resource.labels_with_latest(),
+            download_count: 0,
+        }
+    }
+}
+
+/// A prompt with its versions, the newest first.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct PromptDetailJson<'a> {
+    #[serde(flatten)]
+    summary: PromptSummaryJson<'a>,
+    versions: Vec<&'a str>,
+    version_details: Vec<ListedVersionJson<'a>>,
+}
+
+/// A version of a prompt with its content.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+pub(super) struct PromptVersionJson<'a> {
+    #[serde(flatten)]
+    version: ListedVersionJson<'a>,
+    #[serde(flatten)]
+    prompt: Prompt,
+}
+
+/// A version of a prompt or skill in lists.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[schemars(rename = "ListedAiVersion")]
+#[serde(rename_all = "camelCase")]
+pub(super) struct ListedVersionJson<'a> {
+    /// The name of a prompt.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    prompt_key: Option<&'a str>,
+    /// The name of a skill.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    name: Option<&'a str>,
+    version: &'a str,
+    status: &'static str,
+    md5: String,
+    commit_msg: &'a str,
+    author: &'a str,
+    src_user: &'a str,
+    create_time: i64,
+    update_time: i64,
+    gmt_modified: i64,
+    publish_pipeline_info: Option<&'a str>,
+    download_count: u32,
+}
+
+impl<'a> ListedVersionJson<'a> {
+    pub(super) fn new(key: &'a Key, stored: &'a StoredVersion) -> ListedVersionJson<'a> {
+        ListedVersionJson {
+            prompt_key: (key.kind == Kind::Prompt).then_some(&*key.name),
+            name: (key.kind == Kind::Skill).then_some(&*key.name),
+            version: &stored.version,
+            status: stored.state.as_str(),
+            md5: stored.md5.hex().as_str().to_owned(),
+            commit_msg: &stored.message,
+            author: &stored.author,
+            src_user: &stored.author,
+            create_time: stored.created_ms,
+            update_time: stored.modified_ms,
+            gmt_modified: stored.modified_ms,
+            publish_pipeline_info: None,
+            download_count: 0,
+        }
+    }
 }
 
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
@@ -91,7 +158,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
         });
         let found = page.paginate(found);
         list.reply(PageJson::with_lazy_items(&found, |(name, resource)| {
-            summary_json(name, resource)
+            PromptSummaryJson::new(name, resource)
         }))
     })
 }
@@ -99,17 +166,14 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
 fn get_governance_details(call: Call<'_>) -> Result<HandlerOutput> {
     let key = requested_resource_key(&call)?;
     let resource = call.services.ai.resources.get(&key, &call.caller())?;
-    let mut shown = summary_json(&key.name, &resource);
-    let versions: Vec<_> = resource.versions.iter().rev().collect();
-    shown["versions"] = versions
-        .iter()
-        .map(|stored| Value::from(&*stored.version))
-        .collect();
-    shown["versionDetails"] = versions
-        .iter()
-        .map(|stored| version_json("promptKey", &key.name, stored))
-        .collect();
-    call.reply(shown)
+    let versions = resource.versions.iter().rev();
+    call.reply(PromptDetailJson {
+        summary: PromptSummaryJson::new(&key.name, &resource),
+        versions: versions.clone().map(|stored| &*stored.version).collect(),
+        version_details: versions
+            .map(|stored| ListedVersionJson::new(&key, stored))
+            .collect(),
+    })
 }
 
 fn list_versions(call: Call<'_>) -> Result<HandlerOutput> {
@@ -118,7 +182,7 @@ fn list_versions(call: Call<'_>) -> Result<HandlerOutput> {
     let resource = call.services.ai.resources.get(&key, &call.caller())?;
     let versions = resource.versions.iter().rev();
     let versions: Vec<_> = versions
-        .map(|stored| version_json("promptKey", &key.name, stored))
+        .map(|stored| ListedVersionJson::new(&key, stored))
         .collect();
     call.reply(PageJson::from(page.paginate(versions)))
 }
@@ -140,14 +204,10 @@ fn get_version(call: Call<'_>) -> Result<HandlerOutput> {
     let key = requested_resource_key(&call)?;
     let stored = find_requested_version(&call, &key)?;
     call.reply_blocking(move |services| {
-        let mut shown = version_json("promptKey", &key.name, &stored);
-        if let (Some(shown), Value::Object(content)) = (
-            shown.as_object_mut(),
-            services.ai.resources.prompt_json(&key, &stored)?,
-        ) {
-            shown.extend(content);
-        }
-        Ok(shown)
+        Ok(json!(PromptVersionJson {
+            version: ListedVersionJson::new(&key, &stored),
+            prompt: services.ai.resources.read_prompt(&key, &stored.version)?,
+        }))
     })
 }
 

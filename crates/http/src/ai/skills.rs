@@ -1,13 +1,15 @@
 //! `/v3/admin/ai/skills`: skills, their uploads and drafts.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::json;
 
 use super::client;
 use super::lifecycle::{is_public_scope, requested_resource_key};
-use super::prompt::{self, add_version, find_requested_version, published_version_json, version_json};
+use super::prompt::{self, ListedVersionJson, add_version, find_requested_version, published_version_json};
 use super::request::admin_and_console_routes;
 use super::request::{
     OK, apply_change, name_pattern, non_blank_param, requested_namespace, required_param, visibility_filter,
@@ -37,24 +39,53 @@ pub(super) static ROUTE_TABLE: &[Route] = admin_and_console_routes! {
     Put  "/skills/draft"            update_draft;
 };
 
-fn summary_json(namespace: &NamespaceId, name: &str, resource: &Resource) -> Value {
-    let newest = resource.versions.iter().map(|stored| stored.modified_ms).max();
-    json!({
-        "namespaceId": namespace.as_public_str(),
-        "name": name,
-        "description": resource.description,
-        "updateTime": newest,
-        "owner": resource.owner,
-        "enable": !resource.is_disabled,
-        "bizTags": resource.tags.join(","),
-        "from": "rnacos",
-        "scope": if resource.is_public { "PUBLIC" } else { "PRIVATE" },
-        "labels": resource.labels_with_latest(),
-        "editingVersion": resource.draft().map(|stored| &stored.version),
-        "reviewingVersion": null,
-        "onlineCnt": resource.online_versions().count(),
-        "downloadCount": 0,
-    })
+/// A skill in lists.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct SkillSummaryJson<'a> {
+    namespace_id: String,
+    name: &'a str,
+    description: &'a str,
+    update_time: Option<i64>,
+    owner: &'a str,
+    enable: bool,
+    biz_tags: String,
+    from: &'static str,
+    scope: &'static str,
+    labels: BTreeMap<Box<str>, Box<str>>,
+    editing_version: Option<&'a str>,
+    reviewing_version: Option<&'a str>,
+    online_cnt: usize,
+    download_count: u32,
+}
+
+impl<'a> SkillSummaryJson<'a> {
+    fn new(namespace: &NamespaceId, name: &'a str, resource: &'a Resource) -> SkillSummaryJson<'a> {
+        SkillSummaryJson {
+            namespace_id: namespace.as_public_str().to_owned(),
+            name,
+            description: &resource.description,
+            update_time: resource.versions.iter().map(|stored| stored.modified_ms).max(),
+            owner: &resource.owner,
+            enable: !resource.is_disabled,
+            biz_tags: resource.tags.join(","),
+            from: "rnacos",
+            scope: if resource.is_public { "PUBLIC" } else { "PRIVATE" },
+            labels: resource.labels_with_latest(),
+            editing_version: resource.draft().map(|stored| &*stored.version),
+            reviewing_version: None,
+            online_cnt: resource.online_versions().count(),
+            download_count: 0,
+        }
+    }
+}
+
+/// A skill with its versions, the newest first.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+pub(super) struct SkillDetailJson<'a> {
+    #[serde(flatten)]
+    summary: SkillSummaryJson<'a>,
+    versions: Vec<ListedVersionJson<'a>>,
 }
 
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
@@ -79,7 +110,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
         });
         let found = page.paginate(found);
         list.reply(PageJson::with_lazy_items(&found, |(name, resource)| {
-            summary_json(&namespace, name, resource)
+            SkillSummaryJson::new(&namespace, name, resource)
         }))
     })
 }
@@ -87,12 +118,13 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
     let key = requested_resource_key(&call)?;
     let resource = call.services.ai.resources.get(&key, &call.caller())?;
-    let mut shown = summary_json(&key.namespace, &key.name, &resource);
     let versions = resource.versions.iter().rev();
-    shown["versions"] = versions
-        .map(|stored| version_json("name", &key.name, stored))
-        .collect();
-    call.reply(shown)
+    call.reply(SkillDetailJson {
+        summary: SkillSummaryJson::new(&key.namespace, &key.name, &resource),
+        versions: versions
+            .map(|stored| ListedVersionJson::new(&key, stored))
+            .collect(),
+    })
 }
 
 fn get_version(call: Call<'_>) -> Result<HandlerOutput> {

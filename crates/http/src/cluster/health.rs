@@ -4,8 +4,9 @@ use http::StatusCode;
 use http::header::USER_AGENT;
 
 use crate::handler_output::HandlerOutput;
-use crate::reply::with_result_code;
+use crate::reply::{with_reason, with_result_code};
 use crate::routes::{Call, Route, route_table};
+use domain::model::Reason;
 use engine::error::Result;
 use rnacos_service::status::Probe;
 
@@ -24,14 +25,10 @@ pub(super) fn liveness(call: Call<'_>) -> Result<HandlerOutput> {
 pub(super) fn readiness(call: Call<'_>) -> Result<HandlerOutput> {
     match check_readiness(&call) {
         Ok(()) => call.reply("ok"),
-        Err(reason) => {
-            let status = StatusCode::INTERNAL_SERVER_ERROR;
-            Ok(HandlerOutput::Ready(with_result_code(
-                status,
-                30_000,
-                "server error",
-                reason,
-            )))
+        Err(text) => {
+            let reply = with_result_code(StatusCode::INTERNAL_SERVER_ERROR, 30_000, "server error", text);
+            let reason = (!call.services.cluster.has_leader()).then_some(Reason::NoLeader);
+            Ok(HandlerOutput::Ready(with_reason(reply, reason)))
         }
     }
 }

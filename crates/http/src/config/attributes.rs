@@ -1,13 +1,14 @@
 //! Names of a config's attributes in requests and responses.
 
 use serde::Serialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use domain::config::ConfigHistoryRow;
 use domain::model::{Attributes, SecretPins};
 
 /// All attributes of a config. A client that copies a config sends them back unchanged.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[schemars(rename = "StoredAttributes")]
 #[serde(rename_all = "camelCase")]
 pub(super) struct AttributesJson<'a> {
     pub(super) r#type: &'a str,
@@ -49,13 +50,30 @@ impl<'a> From<&'a Attributes> for AttributesJson<'a> {
     }
 }
 
-/// The config attributes stored in a history row, as JSON.
-pub(super) fn history_row_attributes(row: &ConfigHistoryRow) -> Value {
-    let mut attributes = json!(AttributesJson::from(&*row.attributes));
-    if let Some(attributes) = attributes.as_object_mut().filter(|_| !row.has_all_attributes) {
-        attributes.retain(|name, _| matches!(name.as_str(), "type" | "appName" | "encryptedDataKey"));
+/// The config attributes stored in a history row. Rows of old versions have only some.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(untagged, rename_all_fields = "camelCase")]
+pub(super) enum HistoryAttributesJson<'a> {
+    All(AttributesJson<'a>),
+    Basic {
+        r#type: &'a str,
+        app_name: &'a str,
+        encrypted_data_key: &'a str,
+    },
+}
+
+impl<'a> From<&'a ConfigHistoryRow> for HistoryAttributesJson<'a> {
+    fn from(row: &'a ConfigHistoryRow) -> HistoryAttributesJson<'a> {
+        let attributes = AttributesJson::from(&*row.attributes);
+        if row.has_all_attributes {
+            return HistoryAttributesJson::All(attributes);
+        }
+        HistoryAttributesJson::Basic {
+            r#type: attributes.r#type,
+            app_name: attributes.app_name,
+            encrypted_data_key: attributes.encrypted_data_key,
+        }
     }
-    attributes
 }
 
 /// `extInfo` of a history row: a JSON string with the non-blank attributes under their Nacos names, and the author's

@@ -3,9 +3,12 @@
 
 use std::sync::Arc;
 
+use serde::Serialize;
+use serde_json::json;
+
 use super::publishing;
 use super::removal::remove_gray_version;
-use super::v3::{self, gray_version_json};
+use super::v3::{self, GrayVersionJson};
 use crate::handler_output::HandlerOutput;
 use crate::routes::{Call, Route, route_table};
 use domain::config::VersionSelector;
@@ -22,6 +25,14 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Delete "/v3/console/cs/config/gray" Console ConfigWrite Leader  V3 remove;
 };
 
+/// The gray version that `grayName` names, or all of them.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(untagged)]
+pub(super) enum GrayVersionsJson<'a> {
+    Named(Box<GrayVersionJson<'a>>),
+    All(Vec<GrayVersionJson<'a>>),
+}
+
 /// Returns the gray version named by `grayName`, or all gray versions in the order in which their rules are
 /// evaluated. With `withBase=true`, a named version includes its base.
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
@@ -33,26 +44,22 @@ fn get(call: Call<'_>) -> Result<HandlerOutput> {
             reserved_names::check_gray_name(name).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
             return Err(Error::NotFound("Config gray version not found".to_owned()));
         };
-        let mut json = gray_version_json(gray, Some(gray.attributes.kind));
         if call.params.flag("withBase")? != Some(true) {
-            return call.reply(json);
+            let shown = GrayVersionJson::new(gray, Some(gray.attributes.kind));
+            return call.reply(GrayVersionsJson::Named(Box::new(shown)));
         }
         let releases = Arc::clone(&call.services.configs.releases);
         let gray = Arc::clone(gray);
         return call.reply_async(async move {
             let base = releases.describe_gray_base(&gray).await?;
-            if let Some(fields) = json.as_object_mut() {
-                fields.insert("base".to_owned(), serde_json::json!(base));
-            }
-            Ok(json)
+            let mut shown = GrayVersionJson::new(&gray, Some(gray.attributes.kind));
+            shown.base = Some(base);
+            Ok(json!(GrayVersionsJson::Named(Box::new(shown))))
         });
     }
-    let shown: Vec<_> = gray_versions
-        .as_slice()
-        .iter()
-        .map(|gray| gray_version_json(gray, Some(gray.attributes.kind)))
-        .collect();
-    call.reply(shown)
+    let shown = gray_versions.as_slice().iter();
+    let shown = shown.map(|gray| GrayVersionJson::new(gray, Some(gray.attributes.kind)));
+    call.reply(GrayVersionsJson::All(shown.collect()))
 }
 
 fn publish(call: Call<'_>) -> Result<HandlerOutput> {

@@ -1,9 +1,12 @@
 //! `/v3/admin/cs/history`, `/v3/console/cs/history`: the history of configs.
 
-use http::StatusCode;
-use serde_json::{Value, json};
+use std::borrow::Cow;
 
-use super::attributes::{ext_info, history_row_attributes};
+use http::StatusCode;
+use serde::Serialize;
+use serde_json::json;
+
+use super::attributes::{HistoryAttributesJson, ext_info};
 use super::history::{self, number_param};
 use super::v3::gray_rule_json;
 use crate::dialect::Dialect;
@@ -41,18 +44,14 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_blocking(move |services| {
         let rows = services.configs.history.page(&key, page)?;
         let listed = |row: &ConfigHistoryRow| {
-            let mut shown = history_summary_json(row);
-            if let Some(shown) = shown.as_object_mut().filter(|_| with_md5) {
-                shown.insert("md5".to_owned(), json!(row.md5.hex().as_str()));
-                if let VersionSelector::Gray { name, rule: selected } = &row.version {
-                    shown.insert("grayName".to_owned(), json!(name));
-                    shown.insert("grayRule".to_owned(), gray_rule_json(selected).into());
-                }
+            if with_md5 {
+                HistoryRowJson::with_md5(row)
+            } else {
+                HistoryRowJson::new(row)
             }
-            shown
         };
         let shown = rows.items.iter().map(listed).collect();
-        Ok(to_page_json::<Value>(page, rows.total, shown))
+        Ok(to_page_json(page, rows.total, shown))
     })
 }
 
@@ -122,47 +121,95 @@ fn missing_row_reply(is_elsewhere: bool) -> Result<Reply> {
 }
 
 fn row_with_content_reply(row: &ConfigHistoryRow) -> Reply {
-    let mut shown = history_summary_json(row);
-    if let Some(shown) = shown.as_object_mut() {
-        let more = [
-            ("md5", json!(row.md5.hex().as_str())),
-            ("content", json!(String::from_utf8_lossy(&row.content))),
-            ("encryptedDataKey", json!(&*row.attributes.encrypted_data_key)),
-            ("grayName", json!(row.version.gray_name())),
-            ("extInfo", json!(ext_info(row))),
-            ("schema", json!(row.attributes.schema)),
-            ("attributes", history_row_attributes(row)),
-        ];
-        if let VersionSelector::Gray { rule: selected, .. } = &row.version {
-            shown.insert("grayRule".to_owned(), gray_rule_json(selected).into());
-        }
-        shown.extend(more.map(|(name, value)| (name.to_owned(), value)));
-    }
-    Dialect::V3.reply(shown)
+    Dialect::V3.reply(HistoryDetailJson {
+        row: HistoryRowJson {
+            gray_name: Some(row.version.gray_name().to_owned()),
+            ..HistoryRowJson::with_md5(row)
+        },
+        content: String::from_utf8_lossy(&row.content),
+        encrypted_data_key: &row.attributes.encrypted_data_key,
+        ext_info: ext_info(row),
+        schema: row.attributes.schema.as_deref(),
+        attributes: HistoryAttributesJson::from(row),
+    })
 }
 
-fn history_summary_json(row: &ConfigHistoryRow) -> Value {
-    let is_stable = row.version == VersionSelector::Stable;
-    let mut shown = json!({
-        "id": row.id.0.to_string(),
-        "namespaceId": row.key.public_namespace(),
-        "groupName": row.key.group(),
-        "dataId": row.key.data_id(),
-        "md5": null,
-        "type": null,
-        "appName": &*row.attributes.app_name,
-        "createTime": history::HISTORY_CREATED_TIME_MS,
-        "modifyTime": row.at_ms,
-        "srcIp": empty_to_null(&row.ip),
-        "srcUser": empty_to_null(&row.user),
-        "opType": history::padded_operation_type(row),
-        "publishType": if is_stable { "formal" } else { "gray" },
-    });
-    if let Some(shown) = shown.as_object_mut().filter(|_| !row.message.is_empty()) {
-        shown.insert("changeMessage".to_owned(), json!(&*row.message));
+/// A history row with its content.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct HistoryDetailJson<'a> {
+    #[serde(flatten)]
+    row: HistoryRowJson,
+    content: Cow<'a, str>,
+    encrypted_data_key: &'a str,
+    ext_info: String,
+    schema: Option<&'a str>,
+    attributes: HistoryAttributesJson<'a>,
+}
+
+/// A history row without its content.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct HistoryRowJson {
+    id: String,
+    namespace_id: String,
+    group_name: String,
+    data_id: String,
+    /// MD5 of the row's content. In lists, only with `withMd5=true`, like `grayName` and `grayRule`.
+    md5: Option<String>,
+    /// Always null, as in Nacos.
+    r#type: Option<String>,
+    app_name: String,
+    create_time: i64,
+    modify_time: i64,
+    src_ip: Option<String>,
+    src_user: Option<String>,
+    op_type: String,
+    publish_type: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    change_message: Option<String>,
+    /// ID of the release that made the change.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    release: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    gray_name: Option<String>,
+    /// The rule that selected the clients of a gray version, as a JSON string.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    gray_rule: Option<String>,
+}
+
+impl HistoryRowJson {
+    fn new(row: &ConfigHistoryRow) -> HistoryRowJson {
+        let is_stable = row.version == VersionSelector::Stable;
+        HistoryRowJson {
+            id: row.id.0.to_string(),
+            namespace_id: row.key.public_namespace().to_owned(),
+            group_name: row.key.group().to_owned(),
+            data_id: row.key.data_id().to_owned(),
+            md5: None,
+            r#type: None,
+            app_name: row.attributes.app_name.to_string(),
+            create_time: history::HISTORY_CREATED_TIME_MS,
+            modify_time: row.at_ms,
+            src_ip: empty_to_null(&row.ip).map(str::to_owned),
+            src_user: empty_to_null(&row.user).map(str::to_owned),
+            op_type: history::padded_operation_type(row),
+            publish_type: if is_stable { "formal" } else { "gray" },
+            change_message: empty_to_null(&row.message).map(str::to_owned),
+            release: (row.release != 0).then_some(row.release),
+            gray_name: None,
+            gray_rule: None,
+        }
     }
-    if let Some(shown) = shown.as_object_mut().filter(|_| row.release != 0) {
-        shown.insert("release".to_owned(), row.release.into());
+
+    /// Also includes the name and the rule of a gray version.
+    fn with_md5(row: &ConfigHistoryRow) -> HistoryRowJson {
+        let mut shown = HistoryRowJson::new(row);
+        shown.md5 = Some(row.md5.hex().as_str().to_owned());
+        if let VersionSelector::Gray { name, rule } = &row.version {
+            shown.gray_name = Some(name.to_string());
+            shown.gray_rule = Some(gray_rule_json(rule));
+        }
+        shown
     }
-    shown
 }

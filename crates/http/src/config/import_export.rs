@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use http::header::{CONTENT_DISPOSITION, CONTENT_TYPE, HeaderValue};
 use http::{Response, StatusCode};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::selection::{self, parse_config_ids};
@@ -24,7 +24,7 @@ use domain::config::{ConfigId, Pattern, Query};
 use domain::model::{NamespaceId, format_date_time};
 use engine::clock;
 use engine::error::{Error, Result};
-use rnacos_service::config::import_export::{ImportConflictPolicy, ImportTarget, TransferResult};
+use rnacos_service::config::import_export::{ImportConflictPolicy, ImportItem, ImportTarget, TransferResult};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
@@ -166,50 +166,90 @@ fn import_or_clone_reply(
     done: &TransferResult,
     release: Option<u64>,
 ) -> Reply {
-    let mut data = import_result_json(done);
-    if let Some(id) = release {
-        data["release"] = id.into();
-    }
+    let data = TransferResultJson::new(done, release);
     match dialect {
         Dialect::V3 => dialect.reply(data),
         _ => reply_with_code(dialect, 200, message, data),
     }
 }
 
-fn reply_with_code(dialect: Dialect, code: i32, message: &'static str, data: Value) -> Reply {
+fn reply_with_code(dialect: Dialect, code: i32, message: &'static str, data: impl Serialize) -> Reply {
     let body = ResultEnvelope { code, message, data };
     reply::json_with_status(StatusCode::OK, dialect.content_type(), &body)
 }
 
-/// The `data` field of an import or clone response. Empty lists are omitted.
-fn import_result_json(done: &TransferResult) -> Value {
-    let mut data = json!({"succCount": done.written, "skipCount": done.skipped.len()});
-    let lists = [
-        ("failData", json!(done.failed)),
-        ("skipData", json!(done.skipped)),
-        ("plannedData", json!(done.planned)),
-        ("warnData", json!(done.warned)),
-        ("notCopied", json!(done.not_copied)),
-    ];
-    if let Some(data) = data.as_object_mut() {
-        let filled = lists
-            .into_iter()
-            .filter(|(_, list)| list.as_array().is_some_and(|list| !list.is_empty()));
-        data.extend(filled.map(|(name, list)| (name.to_owned(), list)));
-        if let Some(proposal) = done.released.proposal {
-            data.insert("proposal".to_owned(), proposal.into());
-            data.insert("warnings".to_owned(), json!(done.released.warnings));
-        }
-    }
-    add_unrecognized_files(&mut data, &done.unrecognized);
-    data
+/// The result of an import or a clone. Empty lists are omitted.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct TransferResultJson<'a> {
+    succ_count: usize,
+    skip_count: usize,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    fail_data: &'a [ImportItem],
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    skip_data: &'a [ImportItem],
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    planned_data: &'a [ImportItem],
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    warn_data: &'a [ImportItem],
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    not_copied: &'a [String],
+    /// Only with `withRelease=true`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    release: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    proposal: Option<u64>,
+    /// Only with `proposal`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    warnings: Option<&'a [String]>,
+    #[serde(flatten)]
+    unrecognized: UnrecognizedFilesJson<'a>,
 }
 
-fn add_unrecognized_files(data: &mut Value, names: &[String]) {
-    if let Some(data) = data.as_object_mut().filter(|_| !names.is_empty()) {
-        let items = names.iter().map(|name| json!({"itemName": name}));
-        data.insert("unrecognizedCount".to_owned(), names.len().into());
-        data.insert("unrecognizedData".to_owned(), items.collect());
+impl<'a> TransferResultJson<'a> {
+    fn new(done: &'a TransferResult, release: Option<u64>) -> TransferResultJson<'a> {
+        let proposal = done.released.proposal;
+        TransferResultJson {
+            succ_count: done.written,
+            skip_count: done.skipped.len(),
+            fail_data: &done.failed,
+            skip_data: &done.skipped,
+            planned_data: &done.planned,
+            warn_data: &done.warned,
+            not_copied: &done.not_copied,
+            release,
+            proposal,
+            warnings: proposal.map(|_| done.released.warnings.as_slice()),
+            unrecognized: UnrecognizedFilesJson::new(&done.unrecognized),
+        }
+    }
+}
+
+/// The entries of an archive that are not configs.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct UnrecognizedFilesJson<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unrecognized_count: Option<usize>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    unrecognized_data: Vec<UnrecognizedFileJson<'a>>,
+}
+
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct UnrecognizedFileJson<'a> {
+    item_name: &'a str,
+}
+
+impl<'a> UnrecognizedFilesJson<'a> {
+    fn new(names: &'a [String]) -> UnrecognizedFilesJson<'a> {
+        UnrecognizedFilesJson {
+            unrecognized_count: (!names.is_empty()).then_some(names.len()),
+            unrecognized_data: names
+                .iter()
+                .map(|item_name| UnrecognizedFileJson { item_name })
+                .collect(),
+        }
     }
 }
 
@@ -243,8 +283,8 @@ pub(super) fn import(call: Call<'_>) -> Result<HandlerOutput> {
         let archive = match opened.map_err(|error| Error::Internal(error.to_string()))? {
             Ok(archive) => archive,
             Err(ArchiveError::Empty { unrecognized }) => {
-                let mut data = json!({"succCount": 0});
-                add_unrecognized_files(&mut data, &unrecognized);
+                let mut data = json!(UnrecognizedFilesJson::new(&unrecognized));
+                data["succCount"] = 0.into();
                 return Ok(empty_import_reply(dialect, EmptyImportReason::Empty, data));
             }
             Err(error @ ArchiveError::InvalidZip(_)) => {

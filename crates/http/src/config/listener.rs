@@ -8,7 +8,6 @@ use form_urlencoded::byte_serialize;
 use http::StatusCode;
 use http::header::{HeaderName, HeaderValue};
 use serde::Serialize;
-use serde_json::json;
 
 use crate::dialect::Dialect;
 use crate::form::{self, Params};
@@ -258,11 +257,23 @@ struct ListenersJson {
     listeners: BTreeMap<String, String>,
 }
 
+/// Listeners in the format of API v3.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct ListenerStatusJson {
+    query_type: &'static str,
+    /// The MD5 that the client has, by address or by `dataId+group+namespace`.
+    listeners_status: BTreeMap<String, String>,
+}
+
 /// Renders the listeners of a config (`kind` is `config`) or the configs of a client (`ip`) in the format of the API
 /// version.
 fn listeners_reply(dialect: Dialect, kind: &'static str, found: BTreeMap<String, String>) -> Reply {
     match dialect {
-        Dialect::V3 => dialect.reply(json!({"queryType": kind, "listenersStatus": found})),
+        Dialect::V3 => dialect.reply(ListenerStatusJson {
+            query_type: kind,
+            listeners_status: found,
+        }),
         _ => dialect.reply(ListenersJson {
             collect_status: Some(200),
             listeners: found,

@@ -1,5 +1,6 @@
 //! `/v3/admin/cs/config`, `/v3/console/cs/config`, `/v3/client/cs/config`: configs without their history.
 
+use std::borrow::Cow;
 use std::io::Write as _;
 use std::sync::Arc;
 
@@ -19,11 +20,12 @@ use crate::request_names;
 use crate::routes::{Call, Route, route_table};
 use domain::access::Kind;
 use domain::config::{Entry, EntryWithAuthor, GrayRule, GrayVersion, Pattern, Query, RuleKind};
-use domain::model::{ConfigType, NamespaceId};
+use domain::model::{ConfigType, NamespaceId, SecretPins};
 use engine::error::{Error, Result};
 use engine::shared_json::SharedJson;
 use rnacos_service::api_code;
 use rnacos_service::config::{RawConfigName, ServedVersion};
+use rnacos_service::release::gray_base::GrayBase;
 use rnacos_service::search_pattern::SearchPattern;
 
 #[rustfmt::skip]
@@ -45,7 +47,7 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
 const MESSAGE_CHARS_MAX: usize = 512;
 
 /// A config in lists (`ConfigBasicInfo`).
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 struct ConfigBasicInfoJson<'a> {
     id: String,
@@ -80,23 +82,58 @@ impl<'a> From<&'a Entry> for ConfigBasicInfoJson<'a> {
     }
 }
 
-fn config_detail_json(detail: &EntryWithAuthor) -> Value {
-    let entry = &detail.entry;
-    let more = json!({
-        "content": String::from_utf8_lossy(&entry.content),
-        "createUser": empty_to_null(&detail.user),
-        "createIp": empty_to_null(&detail.ip),
-    });
-    let attributes = AttributesJson::from(&*entry.attributes);
-    let parts = [json!(attributes), json!(ConfigBasicInfoJson::from(entry)), more];
-    let fields = parts.into_iter().filter_map(|part| match part {
-        Value::Object(fields) => Some(fields),
-        _ => None,
-    });
-    // Nacos does not return `use` and `effect` on this route, so they are included only if they have a value.
-    let is_shown =
-        |(name, value): &(String, Value)| !matches!(name.as_str(), "use" | "effect") || !value.is_null();
-    Value::Object(fields.flatten().filter(is_shown).collect())
+/// A config with its content (`ConfigDetailInfo`).
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct ConfigDetailJson<'a> {
+    #[serde(flatten)]
+    basic: ConfigBasicInfoJson<'a>,
+    content: Cow<'a, str>,
+    create_user: Option<&'a str>,
+    create_ip: Option<&'a str>,
+    schema: Option<&'a str>,
+    encrypted_data_key: &'a str,
+    #[serde(flatten)]
+    extra: ExtraAttributesJson<'a>,
+}
+
+impl<'a> From<&'a EntryWithAuthor> for ConfigDetailJson<'a> {
+    fn from(detail: &'a EntryWithAuthor) -> ConfigDetailJson<'a> {
+        let entry: &Entry = &detail.entry;
+        let attributes = AttributesJson::from(&*entry.attributes);
+        ConfigDetailJson {
+            basic: ConfigBasicInfoJson::from(entry),
+            content: String::from_utf8_lossy(&entry.content),
+            create_user: empty_to_null(&detail.user),
+            create_ip: empty_to_null(&detail.ip),
+            schema: attributes.schema,
+            encrypted_data_key: attributes.encrypted_data_key,
+            extra: ExtraAttributesJson::from(&attributes),
+        }
+    }
+}
+
+/// Attributes that Nacos does not return. They are included if they have a value, so that consoles can send them back
+/// with the next publish.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct ExtraAttributesJson<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    r#use: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    effect: Option<&'a str>,
+    #[serde(skip_serializing_if = "SecretPins::is_empty")]
+    secret_versions: &'a SecretPins,
+}
+
+impl<'a> From<&AttributesJson<'a>> for ExtraAttributesJson<'a> {
+    fn from(attributes: &AttributesJson<'a>) -> ExtraAttributesJson<'a> {
+        ExtraAttributesJson {
+            r#use: attributes.r#use,
+            effect: attributes.effect,
+            secret_versions: attributes.secret_versions,
+        }
+    }
 }
 
 /// GET: a config. If it does not exist, consoles get an empty response instead of an error.
@@ -105,7 +142,7 @@ fn get(call: Call<'_>) -> Result<HandlerOutput> {
     let console = call.is_for_console();
     call.reply_blocking(
         move |services| match super::reading::read_config_details(services, &key)? {
-            Some(found) => Ok(config_detail_json(&found)),
+            Some(found) => Ok(json!(ConfigDetailJson::from(&found))),
             None if console => Ok(Value::Null),
             None => Err(Error::NotFound(
                 "Config not exist, please publish Config first.".to_owned(),
@@ -156,7 +193,7 @@ fn get_beta(call: Call<'_>) -> Result<HandlerOutput> {
             None
         };
         let kind = stable.map(|stable| stable.entry.attributes.kind);
-        Ok(gray_version_json(&gray, kind))
+        Ok(json!(GrayVersionJson::new(&gray, kind)))
     })
 }
 
@@ -180,52 +217,62 @@ pub(super) fn gray_rule_json(rule: &GrayRule) -> String {
     serde_json::to_string(&rule).unwrap_or_default()
 }
 
-/// A gray version as JSON. The author is omitted, as in Nacos.
-pub(super) fn gray_version_json(gray: &GrayVersion, kind: Option<ConfigType>) -> Value {
-    let AttributesJson {
-        r#type: _,
-        app_name,
-        config_tags,
-        desc,
-        r#use: purpose,
-        effect,
-        schema,
-        encrypted_data_key,
-        secret_versions,
-    } = AttributesJson::from(&*gray.attributes);
-    let mut shown = json!({
-        "id": gray.id.0.to_string(),
-        "namespaceId": gray.key.public_namespace(),
-        "groupName": gray.key.group(),
-        "dataId": gray.key.data_id(),
-        "md5": gray.md5_hex.as_str(),
-        "type": kind.map(ConfigType::as_str),
-        "appName": app_name,
-        "createTime": 0,
-        "modifyTime": gray.modified_ms,
-        "content": String::from_utf8_lossy(&gray.content),
-        "desc": desc,
-        "encryptedDataKey": empty_to_null(encrypted_data_key),
-        "createUser": null,
-        "createIp": null,
-        "configTags": empty_to_null(&config_tags),
-        "schema": schema,
-        "grayName": &*gray.name,
-        "grayRule": gray_rule_json(&gray.rule),
-    });
-    // Nacos does not return `use` and `effect` on this route. They are included so that consoles can send them back
-    // with the next publish.
-    let more = [("use", purpose), ("effect", effect)];
-    let more = more
-        .into_iter()
-        .filter_map(|(name, text)| Some((name.to_owned(), text?.into())));
-    if let Some(shown) = shown.as_object_mut() {
-        shown.extend(more);
-        shown.extend(
-            (!secret_versions.is_empty()).then(|| ("secretVersions".to_owned(), json!(secret_versions))),
-        );
+/// A gray version. The author is omitted, as in Nacos.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct GrayVersionJson<'a> {
+    id: String,
+    namespace_id: &'a str,
+    group_name: &'a str,
+    data_id: &'a str,
+    md5: &'a str,
+    r#type: Option<&'a str>,
+    app_name: &'a str,
+    create_time: i64,
+    modify_time: i64,
+    content: Cow<'a, str>,
+    desc: Option<&'a str>,
+    encrypted_data_key: Option<&'a str>,
+    create_user: Option<&'a str>,
+    create_ip: Option<&'a str>,
+    config_tags: Option<String>,
+    schema: Option<&'a str>,
+    gray_name: &'a str,
+    /// The rule that selects the clients, as a JSON string.
+    gray_rule: String,
+    #[serde(flatten)]
+    extra: ExtraAttributesJson<'a>,
+    /// Only with `withBase=true`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) base: Option<GrayBase>,
+}
+
+impl<'a> GrayVersionJson<'a> {
+    pub(super) fn new(gray: &'a GrayVersion, kind: Option<ConfigType>) -> GrayVersionJson<'a> {
+        let attributes = AttributesJson::from(&*gray.attributes);
+        GrayVersionJson {
+            id: gray.id.0.to_string(),
+            namespace_id: gray.key.public_namespace(),
+            group_name: gray.key.group(),
+            data_id: gray.key.data_id(),
+            md5: gray.md5_hex.as_str(),
+            r#type: kind.map(ConfigType::as_str),
+            app_name: attributes.app_name,
+            create_time: 0,
+            modify_time: gray.modified_ms,
+            content: String::from_utf8_lossy(&gray.content),
+            desc: attributes.desc,
+            encrypted_data_key: empty_to_null(attributes.encrypted_data_key),
+            create_user: None,
+            create_ip: None,
+            config_tags: empty_to_null(&attributes.config_tags).map(str::to_owned),
+            schema: attributes.schema,
+            gray_name: &gray.name,
+            gray_rule: gray_rule_json(&gray.rule),
+            extra: ExtraAttributesJson::from(&attributes),
+            base: None,
+        }
     }
-    shown
 }
 
 /// GET `/list`: configs by name, where `*` is a wildcard, and by content.
@@ -361,7 +408,7 @@ struct ConfigQueryJson<'a> {
     request_id: Option<()>,
     /// The content of the config. Omitted if it is large, because large content is added pre-encoded.
     #[serde(skip_serializing_if = "Option::is_none")]
-    content: Option<std::borrow::Cow<'a, str>>,
+    content: Option<Cow<'a, str>>,
     encrypted_data_key: &'a str,
     content_type: &'a str,
     md5: &'a str,

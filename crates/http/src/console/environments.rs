@@ -105,8 +105,8 @@ pub(super) struct EnvironmentsJson<'a, Configs> {
 #[derive(Debug, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct EnvironmentRowJson<'a> {
-    group_name: Option<&'a str>,
-    data_id: Option<&'a str>,
+    group_name: &'a str,
+    data_id: &'a str,
     /// How the config compares across the namespaces: `same`, `differs`, `missing`, `unequal` or `unknown`.
     state: Option<&'static str>,
     differs: bool,
@@ -150,8 +150,8 @@ fn config_row_json<'a>(row: &'a EnvironmentRow, room: &Cell<usize>) -> Environme
         })
     });
     EnvironmentRowJson {
-        group_name: key.map(|key| key.group()),
-        data_id: key.map(|key| key.data_id()),
+        group_name: key.map_or("", |key| key.group()),
+        data_id: key.map_or("", |key| key.data_id()),
         state: state.map(|(name, _)| *name),
         differs: row.has_different_content(),
         is_missing: agreement == ContentComparison::Missing,

@@ -13,6 +13,7 @@ use serde::Serialize;
 use super::registry_sync::parse_registry;
 use crate::handler_output::HandlerOutput;
 use crate::routes::{Call, Route, route_table};
+use domain::model::Reason;
 use engine::error::{Error, Result};
 use rnacos_service::imports::{ImportOptions, ImportSource, ItemImportResult};
 
@@ -167,7 +168,7 @@ fn parse_import_source(call: &Call<'_>) -> Result<ImportSource> {
     }
     if url.len() > URL_BYTES_MAX {
         let reason = format!("the URL is longer than {URL_BYTES_MAX} bytes");
-        return Err(Error::Invalid(reason));
+        return Err(Error::rejected(Reason::RemoteUnreachable, reason));
     }
     let password = call.params.get("remotePassword").unwrap_or_default().to_owned();
     let source = match (given("remoteToken"), given("remoteUser")) {
@@ -178,7 +179,7 @@ fn parse_import_source(call: &Call<'_>) -> Result<ImportSource> {
         }
         (token, _) => ImportSource::from_server(url, Credentials::Token(token.to_owned()), kind),
     };
-    source.map_err(|error| Error::Invalid(error.to_string()))
+    source.map_err(|error| Error::rejected(Reason::RemoteUnreachable, error.to_string()))
 }
 
 fn uploaded_source(

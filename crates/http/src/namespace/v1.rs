@@ -21,7 +21,7 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
 };
 
 /// A namespace in the format of v1 and v2.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct NamespaceJson {
     namespace: String,

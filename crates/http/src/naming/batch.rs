@@ -4,7 +4,6 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use serde::Deserialize;
-use serde_json::json;
 
 use super::metadata;
 use super::params::{parse_number, required_param};
@@ -55,8 +54,16 @@ fn patch_metadata(
             .registry
             .update_metadata_batch(service, chosen, patch(given), &caller)
             .await?;
-        Ok(json!({"updated": changed.iter().map(instance_label).collect::<Vec<_>>()}))
+        Ok(UpdatedMetadataJson {
+            updated: changed.iter().map(instance_label).collect(),
+        })
     })
+}
+
+/// The instances whose metadata was changed.
+#[derive(Debug, serde::Serialize, schemars::JsonSchema)]
+pub(super) struct UpdatedMetadataJson {
+    updated: Vec<String>,
 }
 
 /// Formats an updated instance for the response. The literal `unknown` takes the place of an ID that earlier Nacos

@@ -1,5 +1,6 @@
 //! `/v3/admin/ns/client`: clients of the registry, for operators.
 
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::clients_v2::{query_one_client, subscriber_port_filter};
@@ -54,10 +55,16 @@ fn list_published_instances(call: Call<'_>) -> Result<HandlerOutput> {
     query_one_client(&call, |services, id| {
         let published = services.naming.subscribers.published_instances(id)?;
         let shown = published.iter().map(|(service, place)| {
-            let publisher = json!({
-                "clientId": null, "ip": &*place.ip, "port": place.port, "clusterName": &*place.cluster,
-            });
-            service_entry_json(service, publisher, Value::Null)
+            let publisher = ClientPublisherJson {
+                client_id: None,
+                ip: place.ip.to_string(),
+                port: place.port,
+                cluster_name: place.cluster.to_string(),
+            };
+            ClientServiceJson {
+                publisher_info: Some(publisher),
+                ..ClientServiceJson::new(service)
+            }
         });
         Ok(shown.collect::<Vec<_>>())
     })
@@ -68,24 +75,60 @@ fn list_subscribed_services(call: Call<'_>) -> Result<HandlerOutput> {
     query_one_client(&call, |services, id| {
         let subscribed = services.naming.subscribers.subscribed_services(id)?;
         let shown = subscribed.iter().map(|(service, who)| {
-            let address = address::join_host_port(&who.ip, who.port);
-            let subscriber = json!({
-                "clientId": null, "address": address, "agent": &*who.agent, "appName": &*who.app,
-            });
-            service_entry_json(service, Value::Null, subscriber)
+            let subscriber = ClientSubscriberJson {
+                client_id: None,
+                address: address::join_host_port(&who.ip, who.port),
+                agent: who.agent.to_string(),
+                app_name: who.app.to_string(),
+            };
+            ClientServiceJson {
+                subscriber_info: Some(subscriber),
+                ..ClientServiceJson::new(service)
+            }
         });
         Ok(shown.collect::<Vec<_>>())
     })
 }
 
-fn service_entry_json(service: &ServiceKey, publisher: Value, subscriber: Value) -> Value {
-    json!({
-        "namespaceId": service.namespace_id().to_string(),
-        "groupName": service.group(),
-        "serviceName": service.name(),
-        "publisherInfo": publisher,
-        "subscriberInfo": subscriber,
-    })
+/// A service that a client provides or subscribes to (`ClientServiceInfo`).
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct ClientServiceJson {
+    namespace_id: String,
+    group_name: String,
+    service_name: String,
+    publisher_info: Option<ClientPublisherJson>,
+    subscriber_info: Option<ClientSubscriberJson>,
+}
+
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct ClientPublisherJson {
+    client_id: Option<String>,
+    ip: String,
+    port: u16,
+    cluster_name: String,
+}
+
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct ClientSubscriberJson {
+    client_id: Option<String>,
+    address: String,
+    agent: String,
+    app_name: String,
+}
+
+impl ClientServiceJson {
+    fn new(service: &ServiceKey) -> ClientServiceJson {
+        ClientServiceJson {
+            namespace_id: service.namespace_id().to_string(),
+            group_name: service.group().to_owned(),
+            service_name: service.name().to_owned(),
+            publisher_info: None,
+            subscriber_info: None,
+        }
+    }
 }
 
 /// GET `/service/publisher/list`: clients that have registered an instance.

@@ -10,7 +10,8 @@ use rnacos_service::naming::instance_id;
 use rnacos_service::naming::lists::ListedInstance;
 
 /// Metadata as a JSON object.
-#[derive(Debug)]
+#[derive(Debug, schemars::JsonSchema)]
+#[schemars(with = "std::collections::BTreeMap<String, String>", inline)]
 pub(super) struct MetadataJson<'a>(pub &'a Metadata);
 
 impl Serialize for MetadataJson<'_> {
@@ -20,7 +21,7 @@ impl Serialize for MetadataJson<'_> {
 }
 
 /// An instance with all its fields.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct InstanceJson<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -142,6 +143,26 @@ pub(crate) struct InstanceWithHealthJson<'a, Instance> {
     pub(crate) instance: Instance,
     #[serde(flatten)]
     pub(crate) health: HealthJson<'a>,
+}
+
+/// The schema of [`selector_json`]. Selectors are returned as they were set, so they can have more fields.
+pub(super) fn selector_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
+    schemars::json_schema!({
+        "type": "object",
+        "properties": {"type": {"type": "string"}, "expression": {"type": "string"}, "contextType": {"type": "string"}},
+        "required": ["type", "contextType"],
+        "additionalProperties": true,
+    })
+}
+
+/// The schema of [`health_checker_json`], which can also have more fields.
+pub(super) fn health_checker_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
+    schemars::json_schema!({
+        "type": "object",
+        "properties": {"type": {"type": "string"}, "path": {"type": "string"}, "headers": {"type": "string"}},
+        "required": ["type"],
+        "additionalProperties": true,
+    })
 }
 
 /// A service's selector as JSON. If it is blank, returns the selector that accepts all clients.

@@ -1,5 +1,6 @@
 //! `/v3/client/ns`, `/v3/admin/ns`, `/v3/console/ns`: services and instances in the formats of API v3.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use http::StatusCode;
@@ -9,7 +10,8 @@ use serde_json::{Map, Value, json};
 use super::heartbeat::count_heartbeat;
 use super::instance;
 use super::json::{
-    HealthJson, InstanceJson, InstanceWithHealthJson, MetadataJson, health_checker_json, selector_json,
+    HealthJson, InstanceJson, InstanceWithHealthJson, MetadataJson, health_checker_json,
+    health_checker_schema, selector_json, selector_schema,
 };
 use super::params::{flag_with_aliases, instance_address};
 use crate::handler_output::HandlerOutput;
@@ -158,6 +160,17 @@ fn list_instances(call: Call<'_>) -> Result<HandlerOutput> {
     }
 }
 
+/// An instance in the console's list.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct ListedInstanceJson<'a> {
+    #[serde(flatten)]
+    instance: InstanceWithHealthJson<'a, InstanceJson<'a>>,
+    /// When an offline instance is automatically brought online, as Unix time in milliseconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    until_ms: Option<i64>,
+}
+
 /// GET `/v3/console/ns/instance/list`: returns one page of a service's instances.
 fn list_instances_page(call: Call<'_>) -> Result<HandlerOutput> {
     let page = parse_page_v3(&call.params)?;
@@ -181,14 +194,13 @@ fn list_instances_page(call: Call<'_>) -> Result<HandlerOutput> {
                     .into_iter()
                     .zip(&health);
                 let shown = shown.zip(until).map(|((instance, report), until_ms)| {
-                    let mut shown = json!(InstanceWithHealthJson {
-                        instance,
-                        health: HealthJson::new(report, now_ms),
-                    });
-                    if let (Some(fields), Some(until_ms)) = (shown.as_object_mut(), until_ms) {
-                        fields.insert("untilMs".to_owned(), until_ms.into());
-                    }
-                    shown
+                    json!(ListedInstanceJson {
+                        instance: InstanceWithHealthJson {
+                            instance,
+                            health: HealthJson::new(report, now_ms)
+                        },
+                        until_ms,
+                    })
                 });
                 Ok(to_page_json(page, found.len(), shown.collect()))
             })
@@ -197,16 +209,50 @@ fn list_instances_page(call: Call<'_>) -> Result<HandlerOutput> {
     }
 }
 
-/// Renders a service's cluster in the Nacos format (`ClusterInfo`).
-fn cluster_json(name: &str, cluster: &ClusterMetadata, hosts: Value) -> Value {
-    json!({
-        "clusterName": name,
-        "healthChecker": health_checker_json(cluster),
-        "healthyCheckPort": cluster.check_port,
-        "useInstancePortForCheck": cluster.use_instance_port,
-        "metadata": MetadataJson(&cluster.metadata),
-        "hosts": hosts,
-    })
+/// A service's cluster in the Nacos format (`ClusterInfo`).
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct ServiceClusterJson<'a> {
+    cluster_name: &'a str,
+    #[schemars(schema_with = "health_checker_schema")]
+    health_checker: Value,
+    healthy_check_port: u16,
+    use_instance_port_for_check: bool,
+    metadata: MetadataJson<'a>,
+    /// Only set in lists of services with their instances.
+    hosts: Option<Vec<InstanceJson<'a>>>,
+}
+
+impl<'a> ServiceClusterJson<'a> {
+    fn new(
+        name: &'a str,
+        cluster: &'a ClusterMetadata,
+        hosts: Option<Vec<InstanceJson<'a>>>,
+    ) -> ServiceClusterJson<'a> {
+        ServiceClusterJson {
+            cluster_name: name,
+            health_checker: health_checker_json(cluster),
+            healthy_check_port: cluster.check_port,
+            use_instance_port_for_check: cluster.use_instance_port,
+            metadata: MetadataJson(&cluster.metadata),
+            hosts,
+        }
+    }
+}
+
+/// A service with its settings (`ServiceDetailInfo`).
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct ServiceDetailJson<'a> {
+    namespace_id: String,
+    service_name: &'a str,
+    group_name: &'a str,
+    cluster_map: BTreeMap<&'a str, ServiceClusterJson<'a>>,
+    metadata: MetadataJson<'a>,
+    protect_threshold: f64,
+    #[schemars(schema_with = "selector_schema")]
+    selector: Value,
+    ephemeral: bool,
 }
 
 fn get_service(call: Call<'_>) -> Result<HandlerOutput> {
@@ -224,19 +270,17 @@ fn get_service(call: Call<'_>) -> Result<HandlerOutput> {
             .require_service_description(&service)?,
     };
     let clusters = described.clusters.iter();
-    let clusters: Map<String, Value> = clusters
-        .map(|(name, set)| (name.to_string(), cluster_json(name, set, Value::Null)))
-        .collect();
-    call.reply(json!({
-        "namespaceId": service.namespace_id().to_string(),
-        "serviceName": service.name(),
-        "groupName": service.group(),
-        "clusterMap": clusters,
-        "metadata": MetadataJson(&described.settings.metadata),
-        "protectThreshold": described.settings.protect_threshold,
-        "selector": selector_json(&described.settings.selector),
-        "ephemeral": described.settings.ephemeral,
-    }))
+    let clusters = clusters.map(|(name, cluster)| (&**name, ServiceClusterJson::new(name, cluster, None)));
+    call.reply(ServiceDetailJson {
+        namespace_id: service.namespace_id().to_string(),
+        service_name: service.name(),
+        group_name: service.group(),
+        cluster_map: clusters.collect(),
+        metadata: MetadataJson(&described.settings.metadata),
+        protect_threshold: described.settings.protect_threshold,
+        selector: selector_json(&described.settings.selector),
+        ephemeral: described.settings.ephemeral,
+    })
 }
 
 /// An item of the list of services (`ServiceView`).
@@ -333,7 +377,7 @@ fn service_with_hosts_json(services: &Services, service: &ServiceKey) -> Value {
             .map(|found| InstanceJson::with_remote_registry(service, found, site.as_deref()).without_id());
         shown.insert(
             name.to_string(),
-            cluster_json(name, settings, json!(hosts.collect::<Vec<_>>())),
+            json!(ServiceClusterJson::new(name, settings, Some(hosts.collect()))),
         );
     }
     let metadata: &Metadata = &settings.metadata;
@@ -347,6 +391,19 @@ fn service_with_hosts_json(services: &Services, service: &ServiceKey) -> Value {
         "selector": null,
         "ephemeral": null,
     })
+}
+
+/// A subscriber of a service (`SubscriberInfo`).
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct SubscriberJson {
+    namespace_id: String,
+    group_name: String,
+    service_name: String,
+    ip: String,
+    port: u16,
+    agent: String,
+    app_name: String,
 }
 
 /// GET `/service/subscribers`: subscribers of a service, on all nodes or (`aggregation=false`) on this one.
@@ -366,18 +423,19 @@ fn list_subscribers(call: Call<'_>) -> Result<HandlerOutput> {
         } else {
             services.naming.subscribers.local_subscribers(&service, first)
         };
-        let shown = found.page(page.offset(), page.size)?.iter().map(|one| {
-            json!({
-                "namespaceId": service.namespace_id().to_string(),
-                "groupName": service.group(),
-                "serviceName": service.name(),
-                "ip": one.ip,
-                "port": one.port,
-                "agent": one.agent,
-                "appName": one.app,
-            })
-        });
-        Ok(to_page_json::<Value>(page, found.count, shown.collect()))
+        let shown = found
+            .page(page.offset(), page.size)?
+            .iter()
+            .map(|one| SubscriberJson {
+                namespace_id: service.namespace_id().to_string(),
+                group_name: service.group().to_owned(),
+                service_name: service.name().to_owned(),
+                ip: one.ip.clone(),
+                port: one.port,
+                agent: one.agent.clone(),
+                app_name: one.app.clone(),
+            });
+        Ok(to_page_json(page, found.count, shown.collect()))
     })
 }
 

@@ -3,7 +3,8 @@
 use std::io::{self, Write};
 
 use client::http::Route;
-use client::{ClientError, Credentials, Transport};
+use client::{ClientError, Credentials, Message, Transport};
+use domain::model::Reason;
 
 /// Path of the r-nacos backup route.
 const BACKUP_ROUTE_PATH: &str = "/backup";
@@ -31,7 +32,12 @@ pub async fn fetch_backup<Out: Write + Send + 'static>(
                 "failed to download a backup from r-nacos: {}",
                 response.body_text()
             );
-            return Err(ClientError::Refused(reason.into()));
+            // r-nacos has no specific status for a wrong token.
+            let cause = match response.status.as_u16() {
+                404 => Reason::RemoteUnreachable,
+                _ => Reason::RemoteLoginFailed,
+            };
+            return Err(ClientError::Refused(Message::new(reason, cause)));
         }
     };
     let mut bytes = 0;

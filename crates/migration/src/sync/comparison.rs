@@ -208,6 +208,7 @@ impl Comparison {
             outcome: result.outcome,
             why: notes.join("; "),
             is_newer,
+            reason: result.reason,
         }
     }
 

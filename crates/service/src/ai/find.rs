@@ -16,6 +16,7 @@ use domain::model::{NamespaceId, PageRequest};
 #[derive(Debug, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AiSearchHit {
+    #[schemars(with = "String", extend("enum" = ["mcpServer", "agent", "prompt", "skill"]))]
     kind: StoredKind,
     namespace_id: String,
     name: String,

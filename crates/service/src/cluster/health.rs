@@ -68,6 +68,11 @@ impl Cluster {
         self.notices.resolver.check_startup_keys()
     }
 
+    /// Whether this node knows a leader.
+    pub fn has_leader(&self) -> bool {
+        self.log.consensus().status().raft.leader.is_some()
+    }
+
     /// Waits until this node has applied all writes that were acknowledged before it started.
     pub async fn wait_until_caught_up(&self) {
         while !self.readiness.has_caught_up() {

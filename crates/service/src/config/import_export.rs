@@ -22,7 +22,7 @@ use domain::archive::{Archive, ConfigDescriptor, ManifestFormat, Writer};
 use domain::config::batch::BatchStepPrecondition;
 use domain::config::{ConfigId, Entry, Query};
 use domain::kinds::CopyOperation;
-use domain::model::{ConfigKey, NamespaceId, reserved_names};
+use domain::model::{ConfigKey, NamespaceId, Reason, reserved_names};
 use engine::error::{Error, Result};
 
 /// Number of configs that are written concurrently.
@@ -72,7 +72,8 @@ impl ImportTarget {
 }
 
 /// A config in the result of an import.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, schemars::JsonSchema)]
+#[schemars(rename = "TransferredConfig")]
 #[serde(rename_all = "camelCase")]
 pub struct ImportItem {
     /// Data ID of the config.
@@ -82,6 +83,9 @@ pub struct ImportItem {
     /// The reason why the config was not written or, in a dry run, what would happen to it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
+    /// The code of the error in `message`, if it has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reason: Option<Reason>,
 }
 
 /// Result of an import.
@@ -118,7 +122,7 @@ enum ItemOutcome {
     /// The config will be added to the proposal instead of being written.
     Proposed(ValidatedPublish, BatchStepPrecondition),
     Exists,
-    Refused(String),
+    Refused(Error),
 }
 
 impl Configs {
@@ -318,7 +322,7 @@ impl Configs {
         let written = some.map(|(about, item)| async move {
             let came = match item {
                 Ok(item) => self.import_one_config(item, target).await,
-                Err(reason) => ItemOutcome::Refused(reason),
+                Err(reason) => ItemOutcome::Refused(Error::Invalid(reason)),
             };
             (about, came)
         });
@@ -344,7 +348,10 @@ impl Configs {
                     result.proposed.publish(publication, expected);
                 }
                 ItemOutcome::Exists => result.skipped.push(import_item(about, None)),
-                ItemOutcome::Refused(reason) => result.failed.push(import_item(about, Some(reason))),
+                ItemOutcome::Refused(error) => result.failed.push(ImportItem {
+                    reason: error.reason(),
+                    ..import_item(about, Some(error.to_string()))
+                }),
             }
         }
     }
@@ -381,7 +388,7 @@ impl Configs {
         };
         let publication = match self.prepare_publish(new, &target.caller) {
             Ok(publication) => publication,
-            Err(error) => return ItemOutcome::Refused(error.to_string()),
+            Err(error) => return ItemOutcome::Refused(error),
         };
         let routing = &target.caller.release_options;
         if routing.proposal.is_some() {
@@ -396,7 +403,7 @@ impl Configs {
             Ok(warning) if routing.is_dry_run => ItemOutcome::Planned(what, warning),
             Ok(warning) => ItemOutcome::Written(warning),
             Err(Error::CasMismatch) => ItemOutcome::Exists,
-            Err(error) => ItemOutcome::Refused(error.to_string()),
+            Err(error) => ItemOutcome::Refused(error),
         }
     }
 }
@@ -428,5 +435,6 @@ fn import_item(about: &ConfigDescriptor, message: Option<String>) -> ImportItem 
         data_id: about.data_id.clone(),
         group: about.group.clone(),
         message,
+        reason: None,
     }
 }

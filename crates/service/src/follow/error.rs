@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use client::ClientError;
+use domain::model::Reason;
 use domain::state::ReadError;
 use engine::error::Error;
 
@@ -15,6 +16,9 @@ pub(super) enum SyncError {
     /// A transient error; a retry may succeed.
     #[error("{0}")]
     Transient(String),
+    /// The remote registry rejects the credentials. This requires operator action.
+    #[error("{0}")]
+    Denied(String),
     /// A permanent error that requires operator action.
     #[error("{0}")]
     NeedsOperator(String),
@@ -27,7 +31,7 @@ impl SyncError {
     pub(super) fn backoff(&self) -> Duration {
         match self {
             SyncError::Unreachable(_) | SyncError::Transient(_) => Duration::from_millis(500),
-            SyncError::NeedsOperator(_) => Duration::from_secs(3),
+            SyncError::Denied(_) | SyncError::NeedsOperator(_) => Duration::from_secs(3),
         }
     }
 }
@@ -45,7 +49,7 @@ impl From<ClientError> for SyncError {
     fn from(error: ClientError) -> SyncError {
         match error {
             ClientError::Unreachable(reason) => SyncError::Unreachable(reason.into()),
-            ClientError::NotAllowed(reason) => SyncError::NeedsOperator(reason.into()),
+            ClientError::NotAllowed(reason) => SyncError::Denied(reason.into()),
             ClientError::NotFound(reason) | ClientError::Conflict(reason) | ClientError::Refused(reason) => {
                 SyncError::Transient(reason.into())
             }
@@ -78,6 +82,11 @@ impl From<tokio::task::JoinError> for SyncError {
 impl From<SyncError> for Error {
     /// Converts a sync error into an API error for the operator who made the request.
     fn from(error: SyncError) -> Error {
-        Error::Invalid(format!("remote registry: {error}"))
+        let text = format!("remote registry: {error}");
+        match error {
+            SyncError::Unreachable(_) => Error::rejected(Reason::RemoteUnreachable, text),
+            SyncError::Denied(_) => Error::rejected(Reason::RemoteLoginFailed, text),
+            SyncError::Transient(_) | SyncError::NeedsOperator(_) => Error::Invalid(text),
+        }
     }
 }

@@ -91,7 +91,7 @@ impl RemoteClientPool {
                 self.previous_client = self.clients.drain(..).next();
                 self.node_index += 1;
             }
-            SyncError::NeedsOperator(_) => {
+            SyncError::Denied(_) | SyncError::NeedsOperator(_) => {
                 self.clients = Vec::new();
                 self.previous_client = None;
             }

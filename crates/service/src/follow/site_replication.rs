@@ -86,7 +86,7 @@ pub(super) async fn check_primary_cluster(client: &mut Client, task: &SyncTask, 
         let reason = format!("cannot replicate from {source_address} as a remote site: {error}");
         match error {
             ClientError::Unreachable(_) => SyncError::Unreachable(reason),
-            ClientError::NotAllowed(_) => SyncError::NeedsOperator(reason),
+            ClientError::NotAllowed(_) => SyncError::Denied(reason),
             _ => SyncError::Transient(reason),
         }
     })?;

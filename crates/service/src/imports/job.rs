@@ -22,7 +22,9 @@ use crate::base::blocking::read_storage;
 use crate::base::dependencies::SharedDependencies;
 use crate::base::node::ThisNode;
 use crate::peer_queries::{PeerQuerier, PeerQuery};
+use client::ClientError;
 use domain::follow::resembling_registries;
+use domain::model::Reason;
 use domain::naming::ReplicatedNamingValue;
 use engine::clock;
 use engine::cluster::BoxFuture;
@@ -75,6 +77,8 @@ struct JobProgress {
     differing: usize,
     /// End time, as Unix time in milliseconds; 0 while the job is running.
     ended_ms: i64,
+    /// The code of the error that has ended the job.
+    reason: Option<Reason>,
 }
 
 /// State of an import job.
@@ -110,6 +114,13 @@ pub struct JobStatus {
     left_out: usize,
     /// Number of configs whose local content differs from the source after the import. `report` may list fewer.
     differing: usize,
+    /// The code of the error in `report.brokenOff`, if it has one.
+    #[serde(
+        default,
+        deserialize_with = "deserialize_known_reason",
+        skip_serializing_if = "Option::is_none"
+    )]
+    reason: Option<Reason>,
     /// The import report, in the same format as for `rnacos import`. While the job runs, it contains only counts.
     #[schemars(with = "migration::report::ReportJson<'static>")]
     report: Value,
@@ -143,6 +154,31 @@ impl ImportJobs {
         let newest = self.newest.lock();
         let running = newest.as_ref().filter(|job| job.is_running());
         running.inspect(|job| job.cancelled.begin()).is_some()
+    }
+}
+
+/// Ignores the codes of a newer version.
+fn deserialize_known_reason<'de, D: serde::Deserializer<'de>>(
+    deserializer: D,
+) -> std::result::Result<Option<Reason>, D::Error> {
+    let code = Option::<String>::deserialize(deserializer)?;
+    Ok(code.as_deref().and_then(Reason::from_code))
+}
+
+/// Converts the failure of a source, and says whether its address or the credentials are the cause.
+fn source_error(error: &SourceError) -> Error {
+    let text = error.to_string();
+    let SourceError::Client(error) = error else {
+        return Error::Invalid(text);
+    };
+    match (error, error.reason()) {
+        (ClientError::NotAllowed(_), _) | (_, Some(Reason::RemoteLoginFailed)) => {
+            Error::rejected(Reason::RemoteLoginFailed, text)
+        }
+        (ClientError::Unreachable(_), _) | (_, Some(Reason::Unsupported | Reason::RemoteUnreachable)) => {
+            Error::rejected(Reason::RemoteUnreachable, text)
+        }
+        _ => Error::Invalid(text),
     }
 }
 
@@ -202,7 +238,7 @@ impl ImportJobs {
         let job = self.new_job(&source, &wanted, &options);
         Box::pin(job.run_import(&self.importer, &self.node, source, &wanted, &options))
             .await
-            .map_err(Error::Unavailable)?;
+            .map_err(|error| Error::Unavailable(error.to_string()))?;
         Ok(job.progress.into_inner().batcher.report)
     }
 
@@ -220,6 +256,7 @@ impl ImportJobs {
                 ),
                 differing: 0,
                 ended_ms: 0,
+                reason: None,
             }),
         }
     }
@@ -299,25 +336,23 @@ impl ImportJob {
         source: ImportSource,
         wanted: &ImportFilter,
         options: &ImportOptions,
-    ) -> std::result::Result<(), String> {
-        let source = source.preload(node).await.map_err(|error| error.to_string())?;
+    ) -> Result<()> {
+        let source = source.preload(node).await.map_err(|error| source_error(&error))?;
         if wanted.includes_users() && importer.access.refuses_public_administrators() {
             // Sources yield their accounts last, when the configs would already be written.
             let administrators = source.administrators(node).await;
-            let administrators = administrators.map_err(|error| error.to_string())?;
+            let administrators = administrators.map_err(|error| source_error(&error))?;
             let checked = Box::pin(
                 importer
                     .access
                     .check_imported_administrators(&administrators, options),
             );
-            checked.await.map_err(|error| error.to_string())?;
+            checked.await?;
         }
 
         let (sender, receiver) = mpsc::channel(source.read_ahead_items());
         let is_running = source.is_running_server();
-        let options = &Box::pin(self.open_base(importer, node, &source, wanted, options.clone()))
-            .await
-            .map_err(|error| error.to_string())?;
+        let options = &Box::pin(self.open_base(importer, node, &source, wanted, options.clone())).await?;
         let reading = Box::pin(source.read(wanted, node, sender));
         let taking = Box::pin(self.receive_items(importer, receiver, options));
         let (read, taken) = tokio::join!(reading, taking);
@@ -328,18 +363,20 @@ impl ImportJob {
             .notices
             .remove(&importer.suppressed_warning_topics());
         if is_running && read.is_ok() && taken.is_ok() {
-            self.report_local_only_configs(importer).await?;
-            self.report_local_only_instances(importer)
+            self.report_local_only_configs(importer)
                 .await
-                .map_err(|error| error.to_string())?;
+                .map_err(Error::Internal)?;
+            self.report_local_only_instances(importer).await?;
         }
         if !self.dry_run {
-            self.compare_config_contents(importer).await?;
+            self.compare_config_contents(importer)
+                .await
+                .map_err(Error::Internal)?;
         }
-        taken?;
+        taken.map_err(Error::Internal)?;
         match read {
             Ok(()) | Err(SourceError::Stopped) => Ok(()),
-            Err(error) => Err(error.to_string()),
+            Err(error) => Err(source_error(&error)),
         }
     }
 
@@ -366,7 +403,7 @@ impl ImportJob {
                 Box::pin(source.clone().read(wanted, node, sender)),
                 source_md5s(receiver)
             );
-            read.map_err(|error| Error::Invalid(error.to_string()))?;
+            read.map_err(|error| source_error(&error))?;
             resembles = resembling_registries(&base, |key| *md5s.get(key)?);
         }
         named.resembles = Some(resembles);
@@ -486,7 +523,7 @@ impl ImportJob {
     }
 
     /// Records the result of the import job; `None` means that the job was cancelled.
-    fn record_job_result(&self, done: Option<std::result::Result<(), String>>) {
+    fn record_job_result(&self, done: Option<Result<()>>) {
         let mut progress = self.progress.lock();
         progress.ended_ms = clock::wall_ms();
         progress.state = if done.is_some() {
@@ -494,7 +531,9 @@ impl ImportJob {
         } else {
             JobState::Cancelled
         };
-        let why = done.and_then(std::result::Result::err);
+        let error = done.and_then(Result::err);
+        progress.reason = error.as_ref().and_then(Error::reason);
+        let why = error.map(|error| error.to_string());
         tracing::info!(source = self.source, state = ?progress.state, why, "import finished");
         progress.batcher.report.abort_reason = why;
     }
@@ -518,6 +557,7 @@ impl ImportJob {
             configs_expected: intake.expected,
             left_out: intake.report.skipped_count(),
             differing: progress.differing,
+            reason: progress.reason,
             report,
         }
     }

@@ -15,7 +15,7 @@ use domain::state::{ReadError, Reader};
 use engine::error::Result;
 
 /// The base of a running gray version.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct GrayBase {
     /// `None` if the base is unknown.

@@ -8,7 +8,7 @@ use crate::access::{AccessDenied, ApiArea, Credentials};
 use crate::peer_queries::{PeerQuery, SecretListenerPermissionQuery};
 use domain::config::Publish;
 use domain::config::{Client, ClientConfigVersion, GrayRule, RuleKind, VersionSelector};
-use domain::model::{ConfigKey, Md5, NamespaceId, SecretPins};
+use domain::model::{ConfigKey, Md5, NamespaceId, Reason, SecretPins};
 use domain::secret::SecretReader;
 use engine::error::{Error, Result};
 use engine::push::ConfigWatcher;
@@ -210,11 +210,14 @@ impl SecretResolver {
         if count == 0 {
             return Ok(());
         }
-        Err(Error::Invalid(format!(
-            "listeners of {name} would be denied access (count: {count}, such as {}): give their applications a login with \
+        Err(Error::rejected(
+            Reason::ListenersDenied,
+            format!(
+                "listeners of {name} would be denied access (count: {count}, such as {}): give their applications a login with \
              read permission for the config and its secrets, or force the release",
-            addresses.join(", ")
-        )))
+                addresses.join(", ")
+            ),
+        ))
     }
 
     /// Handles [`PeerQuery::SecretListeners`]. Returns the number of listeners that would be denied, and some

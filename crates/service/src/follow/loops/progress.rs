@@ -118,7 +118,8 @@ impl SyncWorker {
                 .collect();
         }
         let progress = self.lock_progress();
-        let needs_operator = |error: &&SyncError| matches!(error, SyncError::NeedsOperator(_));
+        let needs_operator =
+            |error: &&SyncError| matches!(error, SyncError::Denied(_) | SyncError::NeedsOperator(_));
         let permanent_error = progress.errors.values().find(needs_operator);
         report.needs_operator = permanent_error.is_some();
         let error = permanent_error.or(progress.errors.values().next());

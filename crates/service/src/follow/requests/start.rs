@@ -14,6 +14,7 @@ use crate::follow::{
 };
 use client::Client;
 use domain::follow::{RegistryId, SyncEditRejection, SyncKey, normalize_registry_address};
+use domain::model::Reason;
 use engine::clock;
 use engine::cluster::BoxFuture;
 use engine::error::{Error, Result};
@@ -150,7 +151,8 @@ impl RegistrySync {
     /// Validates a sync task and fills in its derived fields. Unless it is a dry run, this also writes this
     /// cluster's marker to the remote registry.
     async fn validate_task(&self, task: &mut SyncTask, options: SyncOptions, is_dry_run: bool) -> Result<()> {
-        let url = normalize_registry_address(&task.url).map_err(|error| Error::Invalid(error.to_string()))?;
+        let url = normalize_registry_address(&task.url)
+            .map_err(|error| Error::rejected(Reason::RemoteUnreachable, error.to_string()))?;
         task.url = url.into();
         // Nothing may be written to the remote registry if this cluster rejects the sync task.
         self.log.catch_up().await?;
@@ -234,10 +236,13 @@ impl RegistrySync {
         if current_owner.is_empty() || current_owner == self.node.cluster_id() || take_over {
             return Ok(current_owner);
         }
-        Err(Error::Invalid(format!(
-            "rnacos cluster {current_owner} is already syncing with that registry; use --take-over to sync from this cluster \
+        Err(Error::rejected(
+            Reason::AlreadySyncing,
+            format!(
+                "rnacos cluster {current_owner} is already syncing with that registry; use --take-over to sync from this cluster \
              instead"
-        )))
+            ),
+        ))
     }
 
     /// Writes this cluster's ID to the remote marker in place of `current_owner`, and returns the new ID.
