@@ -2,8 +2,20 @@ import js from '@eslint/js';
 import hooks from 'eslint-plugin-react-hooks';
 import ts from 'typescript-eslint';
 
+// Expressions that yield the text of an error or a warning.
+const MESSAGE =
+  ":matches(MemberExpression[property.name='message'], CallExpression[callee.name=/^(messageOf|localizeMessage)$/])";
+const SEARCH = '/^(includes|startsWith|endsWith|indexOf|search|match|matchAll)$/';
+
+/** Messages are reworded and translated, so no decision may depend on one. */
+const NO_DECISIONS_BY_MESSAGE = [
+  `CallExpression > MemberExpression.callee[property.name=${SEARCH}] > ${MESSAGE}.object`,
+  `CallExpression[callee.property.name=/^(test|exec)$/] > ${MESSAGE}.arguments`,
+  `BinaryExpression[operator=/^[!=]==$/][right.value=/\\w \\w/] > ${MESSAGE}.left`,
+].map(selector => ({ selector, message: 'Decide by `ApiError.reason`, `code` or `status`, not by a message.' }));
+
 export default ts.config(
-  { ignores: ['dist', 'bundle', 'node_modules'] },
+  { ignores: ['dist', 'bundle', 'generated', 'node_modules'] },
   js.configs.recommended,
   ...ts.configs.recommendedTypeChecked.map(config => ({ ...config, files: ['src/**/*.{ts,tsx}'] })),
   {
@@ -12,6 +24,7 @@ export default ts.config(
     plugins: { 'react-hooks': hooks },
     rules: {
       ...hooks.configs.recommended.rules,
+      'no-restricted-syntax': ['error', ...NO_DECISIONS_BY_MESSAGE],
       '@typescript-eslint/no-misused-promises': ['error', { checksVoidReturn: { attributes: false } }],
     },
   },

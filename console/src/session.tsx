@@ -32,10 +32,11 @@ export function useSessionQuery() {
   return useQuery({
     queryKey: ['session'],
     queryFn: async () => {
-      const now = await get<Session>('v3/console/rnacos/session', { active: Date.now() - touchedMs < USED_MS });
+      const now = await get('v3/console/rnacos/session', { active: Date.now() - touchedMs < USED_MS });
       const before = client.getQueryData<Session>(['session']);
       // A node that has just started does not know its users for a moment. There is an administrator, so wait.
-      if (now.needsSetup && before && !before.needsSetup) throw new ApiError(503, i18next.t('The node is starting.'));
+      if (now.needsSetup && before && !before.needsSetup)
+        throw new ApiError({ status: 503, message: i18next.t('The node is starting.') });
       return now;
     },
     refetchInterval: ({ state }) => (state.error || state.data?.needsSetup ? 2_000 : 15_000),
@@ -81,7 +82,7 @@ function loggedIn(client: QueryClient): Promise<Session> {
 export const useNamespaces = (isFresh = false) =>
   useQuery({
     queryKey: ['namespaces'],
-    queryFn: () => get<Namespace[]>('v3/console/core/namespace/list'),
+    queryFn: () => get('v3/console/core/namespace/list'),
     staleTime: isFresh ? 0 : 30_000,
     refetchInterval: isFresh && 10_000,
   });

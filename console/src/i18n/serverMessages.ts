@@ -66,7 +66,7 @@ function inChinese(said: string): string {
 
 /** Returns the localized message, or the original if there is no translation. */
 export function localizeMessage(said: string): string {
-  const plain = said.replace(/^Code: \d+, Message: (.*?)\.?$/s, '$1').trim();
+  const plain = said.replace(/(?:access denied: )?Code: \d+, Message: (.*?)\.?$/s, '$1').trim();
   for (const [pattern, text] of WORDS) {
     const found = pattern.exec(plain);
     const values = Object.entries(found?.groups ?? {}).map(([name, value]) => [

@@ -13,7 +13,7 @@ import { NamespaceName } from '../ui/namespaceLabels';
 import { BreakableText } from '../ui/breakableText';
 import { PageHeader } from '../ui/pageHeader';
 import { Time } from '../ui/timestamp';
-import { type Found, titleOf } from './clients/connected';
+import { titleOf } from './clients/connected';
 import { UnreachableNodes } from './clients/unreachableNodes';
 import { configPath } from './configs';
 import { servicePath } from './services';
@@ -24,7 +24,7 @@ export function ClientPage() {
   const { id = '' } = useParams();
   const query = useQuery({
     queryKey: ['client', id],
-    queryFn: () => get<Found>('v3/console/rnacos/clients/processes', { id }),
+    queryFn: () => get('v3/console/rnacos/clients/processes', { id }),
     refetchInterval: 10_000,
   });
   const found = query.data?.processes[0];

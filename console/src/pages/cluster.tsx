@@ -3,6 +3,7 @@ import { Suspense, useMemo, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import type { Member } from '../api/clusterTypes';
 import { get, post, remove } from '../api/requests';
+import type { Schemas } from '../api/schema';
 import { formatBytes, formatCount } from '../lib/common/numberAndTimeFormat';
 import { isFailed, toleratedFailures, votersOf } from '../lib/cluster/nodeHealth';
 import { lazyComponent } from '../lib/browser/lazyImport';
@@ -255,22 +256,9 @@ function Consequences({ removed, all }: { removed: Member; all: Member[] }) {
   );
 }
 
-export interface Point {
-  atMs: number;
-  http: number;
-  grpc: number;
-  pushes: number;
-  errors: number;
-  changes: number;
-  cpu: number;
-  clients: number;
-  memory: number;
-}
+export type Point = Schemas['TrendPoint'];
 
-export interface NodeMetrics {
-  node: number;
-  points: Point[] | null;
-}
+export type NodeMetrics = Schemas['NodeTrend'];
 
 type Measure = Exclude<keyof Point, 'atMs'>;
 
@@ -282,7 +270,7 @@ export function Trends() {
   const range = filter('range') || 'hour';
   const query = useQuery({
     queryKey: ['trends', range],
-    queryFn: () => get<NodeMetrics[]>('v3/console/rnacos/trends', { range }),
+    queryFn: () => get('v3/console/rnacos/trends', { range }),
     refetchInterval: 10_000,
   });
   const charts = useMemo(() => chart(query.data ?? [], range, id => t('Node {{id}}', { id })), [query.data, range, t]);

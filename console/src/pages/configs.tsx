@@ -5,7 +5,7 @@ import { useMemo, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useNavigate } from 'react-router';
 import type { ConfigHit } from '../api/configTypes';
-import { type Page, get } from '../api/requests';
+import { get } from '../api/requests';
 import { AI_GROUPS } from '../lib/ai/entries';
 import { TYPES } from '../lib/syntax/workerClient';
 import { configPath, inNamespace } from '../lib/navigation/paths';
@@ -67,7 +67,7 @@ export function Configs() {
   };
   const query = useQuery({
     queryKey: ['configs', params],
-    queryFn: () => get<Page<ConfigHit>>('v3/console/rnacos/configs', { ...params, withText: true }),
+    queryFn: () => get('v3/console/rnacos/configs', { ...params, withText: true }),
     placeholderData: keepPreviousData,
   });
   const filters = ['name', 'content', 'group', 'tag', 'type', 'namespaceId'].filter(name => filter(name) !== '');

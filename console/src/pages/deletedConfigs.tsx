@@ -3,8 +3,7 @@
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import type { Deleted as Gone } from '../api/configTypes';
-import { type Page, get } from '../api/requests';
+import { get } from '../api/requests';
 import { Columns } from '../ui/tableColumns';
 import { Empty, Loaded } from '../ui/queryStates';
 import { PageHeader } from '../ui/pageHeader';
@@ -30,7 +29,7 @@ export function Deleted() {
   };
   const query = useQuery({
     queryKey: ['deleted', params],
-    queryFn: () => get<Page<Gone>>('v3/console/rnacos/configs/deleted', params),
+    queryFn: () => get('v3/console/rnacos/configs/deleted', params),
     placeholderData: keepPreviousData,
   });
   return (

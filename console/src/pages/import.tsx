@@ -3,8 +3,7 @@
 import { type FormEvent, useEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useLocation } from 'react-router';
-import { ApiError, post, upload } from '../api/requests';
-import { failureOf } from '../lib/migration/importJobs';
+import { post, upload } from '../api/requests';
 import { type ErrorField, idsOf } from '../lib/migration/remoteRegistryForm';
 import { useRefresh } from '../session';
 import { Loaded } from '../ui/queryStates';
@@ -15,7 +14,7 @@ import { JOB, useJob } from './import/jobQuery';
 import { FROM_FILE } from './import/importLink';
 import { Login } from './import/remoteLoginFields';
 import { Progress, Report } from './import/report';
-import { toFieldError } from './import/fieldErrors';
+import { type FieldError, jobFieldError, requestFieldError } from './import/fieldErrors';
 
 type From = 'nacos' | 'r-nacos' | 'file' | 'dump';
 
@@ -69,7 +68,7 @@ export function Import() {
   const [zip, setZip] = useState<File | null>(null);
   const [busy, setBusy] = useState(false);
   /** The error from starting the job. */
-  const [refused, setRefused] = useState('');
+  const [refused, setRefused] = useState<FieldError | null>(null);
   /** The start time of the job that used the current options. */
   const [mine, setMine] = useState(0);
   const form = useRef<HTMLFormElement>(null);
@@ -77,10 +76,11 @@ export function Import() {
   const job = query.data ?? null;
   const isRunning = job?.state === 'running';
   const isMine = job !== null && mine !== 0 && job.startedMs >= mine;
-  const said = refused || (isMine && failureOf(job)) || '';
-  const { about: field, words } = toFieldError(said);
+  const failure = refused ?? (isMine ? jobFieldError(job) : null);
+  const field = failure?.field ?? '';
+  const words = failure?.message ?? '';
   const about = field && choices.file ? 'address' : field;
-  const isPreviewed = isMine && !isRunning && job.report.dryRun && job.state === 'done' && !said;
+  const isPreviewed = isMine && !isRunning && job.report.dryRun && job.state === 'done' && !failure;
   useEffect(() => {
     if (about) form.current?.querySelector<HTMLElement>('[aria-invalid=true]')?.focus();
   }, [about]);
@@ -89,18 +89,18 @@ export function Import() {
     setChoices({ ...choices, ...change });
     // The previous result applies to the previous options.
     setMine(0);
-    setRefused('');
+    setRefused(null);
   };
   const start = (dryRun: boolean): void => {
     setBusy(true);
-    setRefused('');
+    setRefused(null);
     const before = job?.startedMs ?? 0;
     begin(choices, dryRun)
       .then(async () => {
         setMine(before + 1);
         await refresh();
       })
-      .catch((error: unknown) => setRefused(error instanceof ApiError ? error.said : String(error)))
+      .catch((error: unknown) => setRefused(requestFieldError(error)))
       .finally(() => setBusy(false));
   };
   const submit = (event: FormEvent): void => {
@@ -167,7 +167,7 @@ export function Import() {
       <div>
         <Loaded query={query}>
           {now =>
-            now && (now.state === 'running' ? <Progress job={now} /> : said && isMine ? null : <Report job={now} />)
+            now && (now.state === 'running' ? <Progress job={now} /> : failure && isMine ? null : <Report job={now} />)
           }
         </Loaded>
       </div>

@@ -117,7 +117,7 @@ export function Setup() {
   const { t } = useTranslation();
   const create = async (form: FormData): Promise<void> => {
     const password = newPasswordOf(form);
-    const made = await post<{ username: string }>('v3/auth/user/admin', {
+    const made = await post('v3/auth/user/admin', {
       setupCode: formText(form, 'code'),
       password,
     });

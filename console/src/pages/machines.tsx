@@ -43,7 +43,7 @@ export function Machines() {
   const query = useQuery({
     queryKey: ['machines', address, onlyOut],
     enabled: seesServices && (address !== '' || onlyOut),
-    queryFn: () => get<MachineInstance[]>('v3/console/rnacos/machines', { address, out: onlyOut || undefined }),
+    queryFn: () => get('v3/console/rnacos/machines', { address, out: onlyOut || undefined }),
   });
   const all = (query.data ?? []).filter(one =>
     rights.one('w', 'naming', one.namespaceId, one.groupName, one.serviceName),

@@ -3,7 +3,6 @@
 import { type UseQueryResult, useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link, Navigate } from 'react-router';
-import type { AuditRow } from '../api/auditTypes';
 import type { ConfigHit } from '../api/configTypes';
 import { type Page, ApiError, get } from '../api/requests';
 import { useBackups } from '../lib/cluster/backupStatus';
@@ -36,12 +35,12 @@ const NOT_READY = 30000;
 function useReadiness() {
   const { isSuccess, error } = useQuery({
     queryKey: ['readiness'],
-    queryFn: () => get<string>('v3/console/health/readiness', { probe: 'health' }),
+    queryFn: () => get('v3/console/health/readiness', { probe: 'health' }),
     refetchInterval: 5_000,
     retry: false,
   });
   const refusal = error instanceof ApiError && error.code === NOT_READY ? error : null;
-  return { isReady: isSuccess, reason: refusal?.message ?? '', lacksLeader: !!refusal?.said.startsWith('no leader') };
+  return { isReady: isSuccess, reason: refusal?.message ?? '', lacksLeader: refusal?.reason === 'no-leader' };
 }
 
 /** Services with problems come first, and only the first few get a card. */
@@ -56,7 +55,7 @@ export function Overview() {
     queryKey: ['services', 'troubled'],
     enabled: seesServices,
     queryFn: () =>
-      get<Found>('v3/console/rnacos/services', {
+      get('v3/console/rnacos/services', {
         withInstances: true,
         uncreated: true,
         pageNo: 1,
@@ -69,7 +68,7 @@ export function Overview() {
     queryKey: ['configs', 'newest'],
     enabled: seesConfigs,
     queryFn: () =>
-      get<Page<ConfigHit>>('v3/console/rnacos/configs', {
+      get('v3/console/rnacos/configs', {
         order: 'changed',
         withoutAi: true,
         uncreated: true,
@@ -240,7 +239,7 @@ function Recent({ configs }: { configs?: UseQueryResult<Page<ConfigHit>> }) {
   const { t } = useTranslation();
   const query = useQuery({
     queryKey: ['activity', 'newest'],
-    queryFn: () => get<{ items: AuditRow[] }>(ACTIVITY, { pageSize: 10 }),
+    queryFn: () => get(ACTIVITY, { pageSize: 10 }),
     refetchInterval: 10_000,
     retry: false,
   });

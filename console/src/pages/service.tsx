@@ -3,7 +3,7 @@ import { useDeferredValue, useMemo, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useParams } from 'react-router';
 import { type Page, ApiError, get, getAll } from '../api/requests';
-import type { Instance, ServiceHit } from '../api/serviceTypes';
+import type { Instance } from '../api/serviceTypes';
 import { withPort } from '../lib/services/addressFormat';
 import {
   type ServiceName,
@@ -73,7 +73,7 @@ export function ServicePage() {
   const path = servicePath(namespaceId, groupName, name);
   const instances = useQuery({
     queryKey: ['instances', service],
-    queryFn: () => getAll<Instance>('v3/console/ns/instance/list', { ...service }).catch(emptyIfUnknown),
+    queryFn: () => getAll('v3/console/ns/instance/list', { ...service }).catch(emptyIfUnknown),
     refetchInterval: ({ state }) => ((state.data?.totalCount ?? 0) > 1_000 ? 30_000 : 5_000),
   });
   const all = instances.data?.pageItems ?? [];
@@ -134,7 +134,7 @@ function useIsProtected({ namespaceId, groupName, serviceName }: ServiceName, en
   const params = { namespaceId, name: serviceName };
   const { data } = useQuery({
     queryKey: ['services', params],
-    queryFn: () => getAll<ServiceHit>('v3/console/rnacos/services', params),
+    queryFn: () => getAll('v3/console/rnacos/services', params),
     enabled,
     retry: false,
   });
@@ -435,7 +435,7 @@ function Subscribers({ service }: { service: ServiceName }) {
   const query = useQuery({
     queryKey: ['subscribers', service, pageNo],
     queryFn: () =>
-      get<Page<{ ip: string; port: number; agent: string; appName: string }>>('v3/console/ns/service/subscribers', {
+      get('v3/console/ns/service/subscribers', {
         ...service,
         pageNo,
         pageSize: 100,

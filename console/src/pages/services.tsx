@@ -29,7 +29,7 @@ export { servicePath };
 
 /** Services with problems come first. Of the last page that has some, the others are left out. */
 async function withProblems(params: Params, pageNo: number): Promise<Found> {
-  const found = await get<Found>('v3/console/rnacos/services', { ...params, withInstances: true });
+  const found = await get('v3/console/rnacos/services', { ...params, withInstances: true });
   const pageItems = found.pageItems.slice(0, Math.max(0, found.troubled - (pageNo - 1) * SIZE));
   return { ...found, totalCount: found.troubled, pageItems };
 }
@@ -53,8 +53,7 @@ export function Services() {
   const troubled = filter('state') === 'troubled';
   const query = useQuery({
     queryKey: ['services', params, troubled],
-    queryFn: () =>
-      troubled ? withProblems(params, Number(params.pageNo)) : get<Found>('v3/console/rnacos/services', params),
+    queryFn: () => (troubled ? withProblems(params, Number(params.pageNo)) : get('v3/console/rnacos/services', params)),
     placeholderData: keepPreviousData,
     refetchInterval: 10_000,
   });

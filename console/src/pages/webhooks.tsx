@@ -3,6 +3,7 @@
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { post, remove } from '../api/requests';
+import type { Schemas } from '../api/schema';
 import { localizeMessage } from '../i18n/serverMessages';
 import { punct } from '../lib/common/punctuation';
 import { useRefresh, useSession } from '../session';
@@ -20,12 +21,7 @@ import { Deliveries } from './webhooks/deliveries';
 import { HookForm } from './webhooks/form';
 import { HOOKS, type Hook, useFormNames, useHooks, useKindNames } from './webhooks/queries';
 
-interface Answered {
-  isAccepted: boolean;
-  status: number | null;
-  answer: string;
-  error: string;
-}
+type Answered = Schemas['ReceiverResponse'];
 
 export function Webhooks() {
   const { t } = useTranslation();
@@ -113,7 +109,7 @@ export function Webhooks() {
                       type="button"
                       className="button"
                       onClick={() =>
-                        void attempt(() => post<Answered>(`${HOOKS}/test`, { number: hook.number }).then(setAnswered))
+                        void attempt(() => post(`${HOOKS}/test`, { number: hook.number }).then(setAnswered))
                       }
                     >
                       {t('Send test')}

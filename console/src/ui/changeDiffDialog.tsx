@@ -6,7 +6,7 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import type { AuditRow } from '../api/auditTypes';
 import type { ConfigName, HistoryRow } from '../api/configTypes';
-import { type Page, get } from '../api/requests';
+import { get } from '../api/requests';
 import { actionLabelOf, targetOf } from '../lib/audit/rowFormat';
 import { punct } from '../lib/common/punctuation';
 import { PAGE_SIZE, initialVersionOf, fetchVersion } from '../lib/configs/historyVersions';
@@ -52,7 +52,7 @@ function searchFor(rows: HistoryRow[], at: number): string {
 
 /** The history row with this timestamp has the old content; the version has the new content. */
 async function changeAt(name: ConfigName, atMs: number): Promise<Change | null> {
-  const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', {
+  const { pageItems } = await get('v3/console/cs/history/list', {
     ...name,
     pageNo: 1,
     pageSize: ROWS_MAX,
@@ -61,7 +61,7 @@ async function changeAt(name: ConfigName, atMs: number): Promise<Change | null> 
   const found = pageItems[at];
   if (!found) return null;
   const [row, published] = await Promise.all([
-    get<HistoryRow>('v3/console/cs/history', { ...name, nid: found.id }),
+    get('v3/console/cs/history', { ...name, nid: found.id }),
     fetchVersion(name, found.id),
   ]);
   const operation = row.opType.trim();

@@ -6,8 +6,8 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import type { AuditRow } from '../api/auditTypes';
 import type { Member, NodeOutage } from '../api/clusterTypes';
-import type { ConfigName, HistoryRow } from '../api/configTypes';
-import { type Page, get } from '../api/requests';
+import type { ConfigName } from '../api/configTypes';
+import { get } from '../api/requests';
 import { actionLabelOf, targetOf } from '../lib/audit/rowFormat';
 import type { ActivityEvent, Login, Loss } from '../lib/audit/activityEvents';
 import { configPath, servicePath } from '../lib/navigation/paths';
@@ -156,7 +156,7 @@ function Act({
 
 /** The listeners of the version published at this time; `null` if it was superseded. */
 async function arrivalOf(name: ConfigName, atMs: number): Promise<{ listening: number; current: number } | null> {
-  const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', {
+  const { pageItems } = await get('v3/console/cs/history/list', {
     ...name,
     pageNo: 1,
     pageSize: PAGE_SIZE,

@@ -30,7 +30,7 @@ export function useLoad(range: Range | undefined, about: ActivityFilter) {
     queryFn: async () => {
       const span = spanOf(range!);
       const trends = isAdministrator
-        ? get<NodeMetrics[]>('v3/console/rnacos/trends', { range: range === 'hour' ? 'hour' : 'day' })
+        ? get('v3/console/rnacos/trends', { range: range === 'hour' ? 'hour' : 'day' })
         : null;
       const [nodes, happened] = await Promise.all([trends, fetchActivity({ ...about, ...span }, sees, CHANGES_MAX)]);
       return { span, nodes, happened };

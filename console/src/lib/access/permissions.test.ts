@@ -13,7 +13,7 @@ test('a pattern matches the whole text', () => {
 });
 
 test('a reader may write nothing, and sees its namespaces only', () => {
-  const rights = new Rights({ permissions: [{ resource: 'test:*:*', action: 'r' }] });
+  const rights = new Rights({ permissions: [{ role: 'team', resource: 'test:*:*', action: 'r' }] });
   expect([
     rights.any('r', 'config', 'test'),
     rights.any('r', 'naming', 'test'),
@@ -27,7 +27,7 @@ test('a reader may write nothing, and sees its namespaces only', () => {
 });
 
 test('write access to one group allows creating configs, but not importing a file', () => {
-  const rights = new Rights({ permissions: [{ resource: 'prod:pay:config/*', action: 'rw' }] });
+  const rights = new Rights({ permissions: [{ role: 'team', resource: 'prod:pay:config/*', action: 'rw' }] });
   expect([
     rights.any('w', 'config', 'prod'),
     rights.any('w', 'naming', 'prod'),
@@ -41,13 +41,13 @@ test('write access to one group allows creating configs, but not importing a fil
 
 test('only a pattern with the type secret applies to secrets', () => {
   for (const resource of ['*', '*:*:*', 'prod:*:*/db', 'prod:*:sec*']) {
-    const rights = new Rights({ permissions: [{ resource, action: 'rw' }] });
+    const rights = new Rights({ permissions: [{ role: 'team', resource, action: 'rw' }] });
     expect([rights.listsSecrets(), rights.one('w', 'secret', 'prod', 'DEFAULT_GROUP', 'db')], resource).toEqual([
       false,
       false,
     ]);
   }
-  const rights = new Rights({ permissions: [{ resource: 'prod:*:secret/shop-*', action: 'w' }] });
+  const rights = new Rights({ permissions: [{ role: 'team', resource: 'prod:*:secret/shop-*', action: 'w' }] });
   expect([rights.listsSecrets('prod'), rights.listsSecrets('test'), rights.any('w', 'config')]).toEqual([
     true,
     false,

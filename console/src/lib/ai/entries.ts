@@ -2,6 +2,7 @@
 
 import type { TFunction } from 'i18next';
 import { type Page, type Params, get } from '../../api/requests';
+import type { Schemas } from '../../api/schema';
 import { pathOf } from '../navigation/paths';
 
 export const AI_KINDS = ['mcpServer', 'agent', 'prompt', 'skill'] as const;
@@ -18,15 +19,7 @@ export interface AiName {
 }
 
 /** An entry as a search finds it. */
-export interface AiHit extends AiName {
-  /** Set for an MCP server. */
-  id: string | null;
-  /** The default version for clients, if one is published. */
-  version: string | null;
-  description: string | null;
-  /** The MCP server or skill is disabled. */
-  isOff?: boolean;
-}
+export type AiHit = Schemas['AiSearchHit'];
 
 /** The URL segment of each kind. */
 export const AI_PARTS: Record<AiKind, string> = {

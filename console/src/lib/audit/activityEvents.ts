@@ -3,24 +3,17 @@
 import type { AuditRow } from '../../api/auditTypes';
 import type { Member, NodeOutage } from '../../api/clusterTypes';
 import { type Params, get } from '../../api/requests';
-import type { Lost } from '../../api/serviceTypes';
+import type { Schemas } from '../../api/schema';
 import { AI_KINDS } from '../ai/entries';
 import { matches } from '../access/permissions';
 
 export const ACTIVITY = 'v3/console/rnacos/activity';
 
 /** A service outage in the last day, possibly resolved. */
-export type Loss = Lost & { endMs?: number; isDismissed?: boolean };
+export type Loss = Schemas['ServiceOutage'];
 
 /** Logins of a user from an address, since the node has started. */
-export interface Login {
-  event: 'loggedIn' | 'refused' | 'lockedOut';
-  user: string;
-  address: string;
-  count: number;
-  atMs: number;
-  node: number;
-}
+export type Login = Schemas['LoginRecord'];
 
 export type ActivityEvent = { atMs: number } & (
   | { act: AuditRow; loss?: undefined; login?: undefined; member?: undefined }
@@ -105,7 +98,7 @@ async function losses({
   emergency,
 }: ActivityFilter): Promise<ActivityEvent[]> {
   if (kind !== 'services' || user || action || emergency) return [];
-  const all = await get<Loss[]>('v3/console/rnacos/services/lost', { fromMs });
+  const all = await get('v3/console/rnacos/services/lost', { fromMs });
   return all
     .filter(
       loss =>
@@ -121,7 +114,7 @@ async function losses({
 /** Applications log in all the time, so among other events only failed logins are shown, unless one asks for a user. */
 async function logins({ kind, part, user, namespaceId, action, emergency }: ActivityFilter): Promise<ActivityEvent[]> {
   if ((kind && kind !== 'logins') || namespaceId || action || emergency) return [];
-  const found = await get<{ logins: Login[] }>('v3/console/rnacos/access/logins');
+  const found = await get('v3/console/rnacos/access/logins');
   return found.logins
     .filter(
       login =>
@@ -140,7 +133,7 @@ async function silences({
   emergency,
 }: ActivityFilter): Promise<ActivityEvent[]> {
   if (kind !== 'administration' || user || namespaceId || action || emergency) return [];
-  const members = await get<Member[]>('v3/console/rnacos/members');
+  const members = await get('v3/console/rnacos/members');
   return members
     .filter(member => has(part, `node ${member.id}`, member.address))
     .flatMap(member =>

@@ -38,8 +38,8 @@ export function partsOfReason(message: string): Reason {
 }
 
 /** The whole reason in the language of the page. */
-export function reasonInWords(message = ''): string {
-  const { words, isEmergency, proposedBy, approvedBy, undoes, syntax } = partsOfReason(message);
+export function reasonInWords(message?: string | null): string {
+  const { words, isEmergency, proposedBy, approvedBy, undoes, syntax } = partsOfReason(message ?? '');
   const parts = [
     isEmergency ? i18next.t('Emergency: {{reason}}', { reason: words }) : words,
     undoes && i18next.t('Reverted release {{number}}', { number: undoes }),

@@ -76,7 +76,8 @@ export const isAdminOnlyAction = (action: string): boolean =>
   /^(user|role|permission|logins|token|audit|webhook|limit|follow)\./.test(action);
 
 /** The fields of an audit row that determine its action. */
-type Row = Pick<AuditRow, 'action' | 'target' | 'kind' | 'namespaceId' | 'isEmergency' | 'name' | 'version'>;
+type Row = Pick<AuditRow, 'action' | 'target'> &
+  Partial<Pick<AuditRow, 'namespaceId' | 'isEmergency' | 'name' | 'version'>> & { kind?: string };
 
 /** For rows that name a version. */
 const OF_VERSIONS: Record<string, string> = {

@@ -1,38 +1,13 @@
 // Processes of applications, as the server puts them together from their connections. An SDK opens one connection for
 // configs and another one for services.
 
-export interface Connection {
-  id: string;
-  clientIp: string;
-  /** Address and port of the connection. */
-  remote: string;
-  version: string;
-  appName: string;
-  namespace: string;
-  labels: [string, string][];
-  registeredMs: number;
-  heardMs: number;
-}
+import type { Schemas } from '../../api/schema';
 
-export interface Connected {
-  node: number;
-  client: Connection;
-}
+export type Connection = Schemas['ConnectedClient'];
 
-export interface Process {
-  /** The address that the client reports. */
-  ip: string;
-  /** Empty if it has no name. */
-  application: string;
-  sdk: string;
-  /**
-   * Greater than 1 if identical processes share this address. Their connections are indistinguishable, so they are grouped.
-   */
-  count: number;
-  begunMs: number;
-  /** The oldest ones, at least one. */
-  connections: Connected[];
-}
+export type Connected = Schemas['Connection'];
+
+export type Process = Schemas['Process'];
 
 /** Labels that SDKs send by themselves. */
 const OF_THE_SDK = new Set([

@@ -3,19 +3,15 @@
 import { useQueries, useQuery } from '@tanstack/react-query';
 import type { ConfigName } from '../../api/configTypes';
 import { ApiError, get } from '../../api/requests';
+import type { Schemas } from '../../api/schema';
 import { type Process, moduleOf } from './processes';
 
-export interface Registered {
-  namespaceId: string;
-  groupName: string;
-  serviceName: string;
-  publisherInfo: { ip: string; port: number; clusterName: string } | null;
-}
+export type Registered = Schemas['ClientService'];
 
 /** Connections that only read configs are not known to the registry. */
 async function ofClient(what: 'publish' | 'subscribe', clientId: string): Promise<Registered[]> {
   try {
-    return await get<Registered[]>(`v3/admin/ns/client/${what}/list`, { clientId });
+    return await get(`v3/admin/ns/client/${what}/list`, { clientId });
   } catch (error) {
     if (error instanceof ApiError && error.status === 404) return [];
     throw error;
@@ -53,7 +49,7 @@ export const useListened = (ip: string) =>
   useQuery({
     queryKey: ['listened', ip],
     queryFn: async () => {
-      const { listenersStatus } = await get<{ listenersStatus: Record<string, string> }>('v3/admin/cs/listener', {
+      const { listenersStatus } = await get('v3/admin/cs/listener', {
         ip,
         all: true,
       });

@@ -4,6 +4,8 @@ import { attributesOf, historicalAttributes } from './attributes';
 import { changeOf, changedAttributes, stepOf } from './releases';
 
 const config: Config = {
+  createIp: null,
+  schema: null,
   id: '7',
   namespaceId: 'public',
   groupName: 'G',
@@ -26,6 +28,7 @@ test('a copy keeps all attributes, including unknown ones', () => {
     appName: 'shop',
     desc: 'about',
     configTags: '',
+    schema: null,
     encryptedDataKey: 'KEY',
     later: 'x',
     copy: true,
@@ -50,6 +53,7 @@ test('attributes missing from an old history entry are unchanged', () => {
     encryptedDataKey: 'OLD',
     desc: 'about',
     configTags: '',
+    schema: null,
     copy: true,
   });
 });

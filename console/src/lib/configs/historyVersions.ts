@@ -2,8 +2,9 @@
 // This module finds the content that was published with the message.
 
 import type { Config, ConfigName, HistoryRow, GrayVersion } from '../../api/configTypes';
-import { type Page, get } from '../../api/requests';
+import { get } from '../../api/requests';
 import { attributesOf } from './attributes';
+import { grayVersionsOf } from './publishedVersions';
 
 /** Rows on a page of the history. */
 export const PAGE_SIZE = 30;
@@ -52,10 +53,10 @@ const whole = (name: ConfigName, id: string): Promise<HistoryRow> => get('v3/con
 
 async function currentVersion(
   name: ConfigName,
-  grayName: string | undefined,
+  grayName: string | null | undefined,
 ): Promise<Config | GrayVersion | null | undefined> {
-  if (!grayName) return get<Config | null>('v3/console/cs/config', { ...name });
-  const grayVersions = await get<GrayVersion[]>('v3/console/cs/config/gray', { ...name });
+  if (!grayName) return get('v3/console/cs/config', { ...name });
+  const grayVersions = await grayVersionsOf(name);
   return grayVersions.find(one => one.grayName === grayName);
 }
 
@@ -69,7 +70,7 @@ async function nextOf(name: ConfigName, row: HistoryRow): Promise<HistoryRow | n
 async function newerThan(name: ConfigName, row: HistoryRow): Promise<HistoryRow[]> {
   const newer: HistoryRow[] = [];
   for (let pageNo = 1; ; pageNo += 1) {
-    const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', {
+    const { pageItems } = await get('v3/console/cs/history/list', {
       ...name,
       pageNo,
       pageSize: ROWS_MAX,

@@ -2,6 +2,7 @@
 
 import type { Config, ConfigName, Rule, GrayVersion } from '../../api/configTypes';
 import { get } from '../../api/requests';
+import type { Schemas } from '../../api/schema';
 import { partsOf } from '../common/ipAddresses';
 
 /** Extracts the fields that identify a config. */
@@ -35,56 +36,28 @@ export const ruleOf = ({ grayRule }: Pick<GrayVersion, 'grayRule'>): Rule => JSO
 
 export const addressesOf = (gray: GrayKey): string[] => partsOf(ruleOf(gray).expr);
 
-export const grayVersionsOf = (name: ConfigName): Promise<GrayVersion[]> =>
-  get('v3/console/cs/config/gray', { ...name });
+export const grayVersionsOf = async (name: ConfigName): Promise<GrayVersion[]> =>
+  [await get('v3/console/cs/config/gray', { ...name })].flat();
 
 /** The current stable or gray version; `null`: there is none. */
 export async function fetchNewestVersion(name: ConfigName, grayName?: string): Promise<Config | GrayVersion | null> {
-  if (!grayName) return get<Config | null>('v3/console/cs/config', { ...name });
+  if (!grayName) return get('v3/console/cs/config', { ...name });
   return (await grayVersionsOf(name)).find(one => one.grayName === grayName) ?? null;
 }
 
 /** The user's permissions on a config, other than read. */
-export interface ConfigRights {
-  write: boolean;
-  /** How many others must approve a change. */
-  approvals: number;
-  /** Whether this user can change it without them in an emergency. */
-  emergency: boolean;
-}
+export type ConfigRights = Schemas['ConfigPermissions'];
 
 export const fetchConfigRights = (name: ConfigName): Promise<ConfigRights> =>
   get('v3/console/rnacos/configs/rights', { ...name });
 
 /** A client that listens to a config. */
-export interface Listener {
-  /** Whether it has the latest content of its version, stable or gray. */
-  isCurrent: boolean;
-  /** Whether it gets no changes, because it may not read the config. */
-  isSuspended?: boolean;
-  ip: string;
-  /** The connection ID; empty for a polling client. */
-  id: string;
-  md5: string;
-  variant: string;
-  agent?: string;
-  app?: string;
-  /** Last message, ms since 1970. */
-  heardMs?: number | null;
-}
+export type Listener = Schemas['ListeningClient'];
 
 /** The port that a client connects from. The id of a connection is `time_address_port`, as in Nacos. */
-export const portOf = ({ id }: Listener): string => id.slice(id.lastIndexOf('_') + 1);
+export const portOf = ({ id }: Pick<Listener, 'id'>): string => id.slice(id.lastIndexOf('_') + 1);
 
-export interface Listeners {
-  listening: number;
-  current: number;
-  /** How many of them see a gray version. */
-  onVariant?: number;
-  /** The listeners; truncated if there are very many. */
-  clients: Listener[];
-  silent: number[];
-}
+export type Listeners = Schemas['ClusterDeliveryStatus'];
 
 export const listenersOf = (name: ConfigName): Promise<Listeners> =>
   get('v3/console/rnacos/configs/listeners', { ...name });
@@ -152,17 +125,7 @@ export const fetchGrayReach = (
   get('v3/console/rnacos/configs/reach', { ...name, grayType: kind, grayRuleExp: expression });
 
 /** The rule for a share of the current listeners. Clients at one address count as one. */
-export interface PercentPlan {
-  expression: string;
-  listening: number;
-  reached: number;
-  clients: number;
-  reachedClients: number;
-  /** Shared addresses make the rule reach far more clients than its percentage. */
-  exceedsShare: boolean;
-  /** Nodes that did not report their listeners. */
-  silent: number[];
-}
+export type PercentPlan = Schemas['PercentPlan'];
 
 export const planPercent = (name: ConfigName, percent: number, grayName = 'percent'): Promise<PercentPlan> =>
   get('v3/console/rnacos/gray/plan', { ...name, grayName, percent });

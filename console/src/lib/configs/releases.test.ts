@@ -18,7 +18,9 @@ const config: Config = {
   appName: 'shop',
   desc: 'about',
   configTags: null,
-  encryptedDataKey: null,
+  encryptedDataKey: '',
+  createIp: null,
+  schema: null,
   createUser: 'ann',
   createTime: 1,
   modifyTime: 2,
@@ -29,6 +31,7 @@ test('a change keeps the attributes, and has only fields that the server knows',
   expect(stepOf(change)).toEqual({
     ...name,
     md5: 'aa',
+    encryptedDataKey: '',
     content: 'a: 2',
     type: 'yaml',
     appName: 'shop',
@@ -68,12 +71,20 @@ test('a client on a gray version does not count for the stable version', () => {
     isCurrent,
     id: '',
     md5: '',
+    agent: '',
+    app: '',
+    heardMs: null,
+    isStableOnly: false,
+    isSuspended: false,
   });
   const found = {
     listening: 3,
     current: 2,
     onVariant: 1,
     clients: [client('c', '', false), client('a', 'beta'), client('b', '')],
+    byVariant: {},
+    md5: '',
+    stableOnly: 0,
     silent: [],
   };
   expect(deliveryStatusOf(found)).toEqual({ have: 1, all: 3, late: ['c'], apart: { count: 1, addresses: ['a'] } });
@@ -121,9 +132,7 @@ test('stored documents are pretty-printed without data loss', () => {
 });
 
 test('clients at one address differ by the port of their connection', () => {
-  const ports = ['1798370574641_10.0.0.1_38206', '1798370574641_::1_59114'].map(id =>
-    portOf({ id, ip: '10.0.0.1', md5: '', variant: '', isCurrent: true }),
-  );
+  const ports = ['1798370574641_10.0.0.1_38206', '1798370574641_::1_59114'].map(id => portOf({ id }));
   expect(ports).toEqual(['38206', '59114']);
 });
 

@@ -2,7 +2,8 @@
 
 import i18next from 'i18next';
 import type { Attributes, Config, ConfigName, GrayVersion } from '../../api/configTypes';
-import { type Params, ApiError, postJson } from '../../api/requests';
+import { type Params, ApiError, postJson, reasonOf } from '../../api/requests';
+import type { Schemas } from '../../api/schema';
 import { messageOf } from '../common/numberAndTimeFormat';
 import { attributesOf } from './attributes';
 import { type GrayKey, nameOf, fetchNewestVersion, ruleOf } from './publishedVersions';
@@ -20,11 +21,7 @@ export type ReleaseOptions = {
 };
 
 /** The server's response to a release. */
-export interface Released {
-  release?: number | null;
-  proposal?: number | null;
-  warnings?: string[];
-}
+export type Released = Partial<Pick<Schemas['ReleaseResult'], 'release' | 'proposal' | 'warnings'>>;
 
 /** Some routes return another type, such as `true`. */
 export const releasedIn = (answer: unknown): Released => (typeof answer === 'object' && answer !== null ? answer : {});
@@ -168,11 +165,7 @@ export const inverse = (changes: readonly Change[]): Change[] =>
     .map(one => ({ ...one, step: undefined, before: one.after, after: one.md5 === '' ? null : one.before }))
     .reverse();
 
-export interface AttributeChange {
-  name: string;
-  live: string;
-  proposed: string;
-}
+export type AttributeChange = Schemas['AttributeChange'];
 
 export function changedAttributes({ before, after }: Pick<Change, 'before' | 'after'>): AttributeChange[] {
   if (!after) return [];
@@ -183,22 +176,23 @@ export function changedAttributes({ before, after }: Pick<Change, 'before' | 'af
   );
 }
 
-export const isApprovalText = (said: string): boolean => said.includes('others must approve this change first');
+export const needsApproval = (error: unknown): boolean => reasonOf(error) === 'approval-required';
 
-export const needsApproval = (error: unknown): boolean => error instanceof ApiError && isApprovalText(error.said);
-
-export const isDeniedListenersText = (said: string): boolean => said.includes('would be denied access');
+/** The error for a change that the console knows to need approval. */
+export const approvalError = (): ApiError =>
+  new ApiError({ status: 403, reason: 'approval-required', message: 'others must approve this change first' });
 
 /** Whether the server rejected a reference to a secret that current listeners may not read. The option `force` skips this check. */
-export const deniesListeners = (error: unknown): boolean =>
-  error instanceof ApiError && isDeniedListenersText(error.said);
+export const deniesListeners = (error: unknown): boolean => reasonOf(error) === 'listeners-denied';
 
 /** Code of Nacos for content that has changed since it was read. */
 const CHANGED_MEANWHILE = 20005;
 
-export const isConflict = (error: unknown): boolean =>
-  error instanceof ApiError &&
-  (error.code === CHANGED_MEANWHILE || error.said.includes('somebody has changed it meanwhile'));
+export const isConflict = (error: unknown): boolean => error instanceof ApiError && error.code === CHANGED_MEANWHILE;
+
+/** The error for a conflict that the console has detected. */
+export const conflictError = (): ApiError =>
+  new ApiError({ status: 409, code: CHANGED_MEANWHILE, message: 'somebody has changed it meanwhile' });
 
 /** A change in the API's format. */
 export type Step = Attributes & ConfigName & { content?: string };
@@ -240,20 +234,23 @@ export class PartialReleaseError extends Error {
   }
 }
 
+/** Only an undo can have a null response. */
+const sendRelease = async (request: object): Promise<Released> => (await postJson(RELEASES, {}, request)) ?? {};
+
 /** The parts of a large release share one id. As proposals, each has its own number, and the first is returned. */
 export async function sendSteps(steps: readonly Step[], route: ReleaseOptions): Promise<Released> {
   const all: Released = {};
   let accepted = 0;
   for (const changes of inBatches(steps)) {
-    const told = await postJson<Released>(RELEASES, {}, { ...route, changes, partOf: all.release ?? undefined }).catch(
+    const released = await sendRelease({ ...route, changes, partOf: all.release ?? undefined }).catch(
       (error: unknown) => {
         throw accepted > 0 ? new PartialReleaseError(accepted, steps.length, error) : error;
       },
     );
     if (!route.dryRun) accepted += changes.length;
-    all.release ??= told.release;
-    all.proposal ??= told.proposal;
-    all.warnings = [...(all.warnings ?? []), ...(told.warnings ?? [])];
+    all.release ??= released.release;
+    all.proposal ??= released.proposal;
+    all.warnings = [...(all.warnings ?? []), ...(released.warnings ?? [])];
   }
   return all;
 }
@@ -263,7 +260,7 @@ const COMPARED_MAX = 20;
 
 export async function sendChanges(changes: readonly Change[], route: ReleaseOptions): Promise<Released> {
   const named = changes.find(change => change.step);
-  if (named) return postJson<Released>(RELEASES, {}, { ...route, gray: { ...nameOf(named), ...named.step } });
+  if (named) return sendRelease({ ...route, gray: { ...nameOf(named), ...named.step } });
   if (route.propose && !route.dryRun) {
     // The server would open a proposal that is outdated from the start.
     const isOld = await Promise.all(
@@ -271,7 +268,7 @@ export async function sendChanges(changes: readonly Change[], route: ReleaseOpti
         .slice(0, COMPARED_MAX)
         .map(async one => ((await fetchNewestVersion(nameOf(one), one.grayName))?.md5 ?? '') !== one.md5),
     );
-    if (isOld.includes(true)) throw new ApiError(409, 'somebody has changed it meanwhile');
+    if (isOld.includes(true)) throw conflictError();
   }
   return sendSteps(changes.map(stepOf), route);
 }
@@ -282,7 +279,7 @@ export const revise = (
   revision: number,
   changes: readonly Change[],
   route: ReleaseOptions,
-): Promise<Released> => postJson(RELEASES, {}, { ...route, proposal, revision, changes: changes.map(stepOf) });
+): Promise<Released> => sendRelease({ ...route, proposal, revision, changes: changes.map(stepOf) });
 
 /** A release that was made: its id, its changes as far as the page knows them, or both. */
 export interface CompletedRelease {
@@ -292,11 +289,7 @@ export interface CompletedRelease {
 
 export interface Undone extends Released {
   /** `keep`: changed after the release, so it is skipped. `final`: irreversible, such as a deleted prompt version. */
-  changes: (ConfigName & {
-    grayName?: string;
-    isResource?: boolean;
-    action: 'create' | 'change' | 'remove' | 'keep' | 'final';
-  })[];
+  changes: Schemas['UndoItem'][];
 }
 
 export const isSkippedByUndo = ({ action }: Undone['changes'][number]): boolean =>
@@ -315,9 +308,10 @@ export class NotRevertibleError extends Error {
 /** Reverts a release. Configs that were changed later are left as they are. */
 export async function undo({ release, changes = [] }: CompletedRelease, route: ReleaseOptions): Promise<Undone> {
   const undone = release
-    ? await postJson<Undone | null>(RELEASES, {}, { ...route, undo: { releases: [release] } })
+    ? await postJson(RELEASES, {}, { ...route, undo: { releases: [release] } })
     : await publishEarlier(changes, route);
-  if (!undone) throw new NotRevertibleError(i18next.t('This release is no longer in the history.'), []);
+  if (!undone || !('changes' in undone))
+    throw new NotRevertibleError(i18next.t('This release is no longer in the history.'), []);
   if (undone.changes.every(one => one.action === 'final'))
     throw new NotRevertibleError(i18next.t('This change cannot be reverted.'), undone.changes);
   if (undone.changes.every(isSkippedByUndo))
@@ -333,7 +327,12 @@ async function publishEarlier(changes: readonly Change[], route: ReleaseOptions)
     const now = await fetchNewestVersion(nameOf(one), one.grayName);
     const isUntouched = now?.content === one.before?.content;
     if (isUntouched) back.push({ ...one, md5: now?.md5 ?? '' });
-    listed.push({ ...nameOf(one), grayName: one.grayName, action: isUntouched ? 'change' : 'keep' });
+    listed.push({
+      ...nameOf(one),
+      grayName: one.grayName ?? '',
+      isResource: false,
+      action: isUntouched ? 'change' : 'keep',
+    });
   }
   return { ...(await sendChanges(back, { ...route, reason: route.reason || i18next.t('Reverted') })), changes: listed };
 }

@@ -1,8 +1,8 @@
 // The routes for import and clone take no MD5s. So the console checks itself that what the user has reviewed is still true.
 
 import type { ConfigName } from '../../api/configTypes';
-import { ApiError } from '../../api/requests';
 import { fetchNewestVersion } from './publishedVersions';
+import { conflictError } from './releases';
 
 /** What the dialog of an import or clone has shown: the plan of its dry run, and the diffs that the user has opened. */
 export class ReviewedOverwrites {
@@ -26,7 +26,7 @@ export class ReviewedOverwrites {
     const results = await Promise.all([this.isPlanCurrent(), ...checks]);
     if (results.every(Boolean)) return;
     this.diffs.clear();
-    throw new ApiError(409, 'somebody has changed it meanwhile');
+    throw conflictError();
   }
 
   private async isPlanCurrent(): Promise<boolean> {

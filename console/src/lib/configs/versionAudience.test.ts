@@ -1,12 +1,26 @@
 import { expect, test } from 'vitest';
 import { type Listeners, audienceOf } from './publishedVersions';
 
-const client = (variant: string, isCurrent = true) => ({ ip: '10.0.0.1', id: '', md5: '', variant, isCurrent });
+const client = (variant: string, isCurrent = true) => ({
+  ip: '10.0.0.1',
+  id: '',
+  md5: '',
+  variant,
+  isCurrent,
+  agent: '',
+  app: '',
+  heardMs: null,
+  isStableOnly: false,
+  isSuspended: false,
+});
 const found: Listeners = {
   listening: 4,
   current: 3,
   onVariant: 2,
   clients: [client('beta', false), client('tag_a'), client(''), client('')],
+  byVariant: {},
+  md5: '',
+  stableOnly: 0,
   silent: [],
 };
 

@@ -1,7 +1,8 @@
 // Which namespaces are environments, in which order, and their configs side by side.
 
 import type { Namespace } from '../../api/configTypes';
-import { type Page, type Params, get } from '../../api/requests';
+import { type Params, get } from '../../api/requests';
+import type { Schemas } from '../../api/schema';
 import type { Rights } from '../access/permissions';
 
 /** Common names of environments, from development to production. */
@@ -27,33 +28,12 @@ export function guessEnvironments(all: Namespace[]): string[] {
 /** The maximum number of namespaces that the server compares. */
 export const ENVIRONMENTS_MAX = 12;
 
-export interface Cell {
-  md5: string;
-  type: string;
-  modifiedMs: number;
-  /** Missing in rows that are the same everywhere, and for very large contents. */
-  content?: string | null;
-}
+export type Cell = Schemas['EnvironmentCell'];
 
 /** A config in each of the namespaces; `null` where it is missing, or the user may not read it. */
-export interface Row {
-  groupName: string;
-  dataId: string;
-  cells: (Cell | null)[];
-}
+export type Row = Pick<Schemas['EnvironmentRow'], 'groupName' | 'dataId' | 'cells'>;
 
-export interface Found {
-  /** The namespaces of the cells. */
-  namespaces: string[];
-  same: number;
-  differing: number;
-  missing: number;
-  /** Configs that differ, are missing somewhere, or both. */
-  unequal: number;
-  /** Configs that the user may not read everywhere, and that are the same elsewhere. */
-  unknown: number;
-  configs: Page<Row>;
-}
+export type Found = Schemas['EnvironmentComparison'];
 
 export const fetchComparison = (params: Params): Promise<Found> =>
   get('v3/console/rnacos/configs/stages', { ...params, overlapping: true });

@@ -1,35 +1,11 @@
 // Response types and helpers for server-side imports.
 
+import type { Schemas } from '../../api/schema';
 import { pathOf } from '../navigation/paths';
 
-export type Outcome = 'created' | 'changed' | 'equal' | 'kept' | 'refused';
+export type Outcome = Schemas['ImportOutcome'];
 
-export interface Job {
-  node: number;
-  state: 'running' | 'done' | 'cancelled';
-  /** Address of the other registry. */
-  source: string;
-  startedMs: number;
-  endedMs: number;
-  taken: number;
-  configs: number;
-  /** 0 if the source does not report it. */
-  configsExpected: number;
-  leftOut: number;
-  differing: number;
-  /** While the job runs, it has only counts. */
-  report: {
-    dryRun: boolean;
-    counts: Record<Outcome, number>;
-    items?: { item: string; outcome: Outcome; why: string }[];
-    leftOut?: { what: string; why: string; isFailure?: boolean }[];
-    onlyInTarget?: { what: string; why: string }[];
-    /** Warnings to read before migrating applications. `count` may exceed the number of names. */
-    notices?: { topic: string; text: string; count: number; names: string[] }[];
-    brokenOff?: string | null;
-    differing?: string[] | null;
-  };
-}
+export type Job = Schemas['ImportJob'];
 
 /** The error if nothing could be read from the source; otherwise empty. */
 export const failureOf = (job: Job): string =>

@@ -1,5 +1,7 @@
 // Approval rules as edited in the console. The server has one rule per AI registry group; the console shows them as one line.
 
+import { get } from '../../api/requests';
+import type { Schemas } from '../../api/schema';
 import type { Rule } from '../proposals/proposalStatus';
 
 export const APPROVALS = 'v3/console/rnacos/approvals';
@@ -65,17 +67,13 @@ export const relaxesRules = (present: readonly Rule[], wanted: readonly Rule[]):
   );
 
 /** A preview of the effects of approval rules. Only available to administrators. */
-export interface RulesPreview {
-  /** The current rules. */
-  rules: Rule[];
-  /** For each requested rule, the first 100 users with write access to its whole scope. */
-  approvers: string[][];
-  administrators: string[];
-  /** Groups that a rule must name, and none does. */
-  leftOpen: string[];
-  warnings: string[];
-  /** API clients that published directly in the last 30 days. */
-  programs: Record<string, number>;
+export type RulesPreview = Required<Schemas['ApprovalRulesView']>;
+
+/** Previews the given rules, or else the present ones. The lists are empty unless the user is an administrator. */
+export async function fetchRulesPreview(namespaceId: string, rules?: readonly Rule[]): Promise<RulesPreview> {
+  const view = await get(APPROVALS, { namespaceId, rules: rules && JSON.stringify(rules) });
+  const { administrators = [], approvers = [], leftOpen = [], warnings = [] } = view;
+  return { ...view, administrators, approvers, leftOpen, warnings };
 }
 
 /** The eligible approvers for a line. `rules` are the previewed rules. */

@@ -2,26 +2,17 @@
 
 import { useQuery } from '@tanstack/react-query';
 import { get, put } from '../../api/requests';
+import type { Schemas } from '../../api/schema';
 import { pathOf } from '../navigation/paths';
-import type { Rule } from '../proposals/proposalStatus';
 
 export const SETTINGS = 'v3/console/rnacos/namespaces';
 
 export const COLOURS = ['red', 'orange', 'green', 'blue', 'purple'] as const;
 export type Colour = (typeof COLOURS)[number];
 
-export type SyntaxMode = 'off' | 'warn' | 'refuse';
+export type SyntaxMode = Schemas['SyntaxMode'];
 
-export interface NamespaceSettings {
-  namespaceId: string;
-  colour: Colour | null;
-  /** Keys that keep their values when a config is promoted to this namespace. */
-  mayDiffer: string[];
-  syntax: { mode: SyntaxMode; patterns: { dataId: string; mode: SyntaxMode }[] };
-  rules: Rule[];
-  /** Stored settings that cannot be parsed. */
-  errors?: string[];
-}
+export type NamespaceSettings = Schemas['NamespaceSettingsView'];
 
 export const namespacePath = (id: string): string => pathOf('namespaces', 'id', id);
 

@@ -10,7 +10,7 @@ import { PROPOSALS, type Proposal, waitingFor } from './proposalStatus';
 export const useProposals = (everyMs = 30_000) =>
   useQuery({
     queryKey: ['proposals'],
-    queryFn: () => get<Proposal[]>(PROPOSALS),
+    queryFn: () => get(PROPOSALS),
     refetchInterval: everyMs,
     staleTime: 2_000,
   });

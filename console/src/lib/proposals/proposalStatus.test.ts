@@ -48,7 +48,7 @@ test('a proposal needs attention from users who can take the next step', () => {
   expect(waits({})).toEqual(['bob']);
   expect(waits({ approvals: ['bob'], needed: 2 })).toEqual([]);
   expect(waits({ approvals: ['bob'], isApproved: true })).toEqual(['ann', 'bob']);
-  expect(waits({ isApproved: true, schedule: { atMs: 1, user: 'ann' } })).toEqual([]);
+  expect(waits({ isApproved: true, schedule: { atMs: 1, user: 'ann', isGuarded: true } })).toEqual([]);
   expect(waits({ isOutdated: true })).toEqual(['ann']);
   expect(waits({ error: 'the time was missed' })).toEqual(['ann', 'bob']);
   expect(waits({ canPublish: false })).toEqual([]);
@@ -70,7 +70,7 @@ test('an outdated proposal is rebased on the published version', () => {
     live: 'a\r\nb\r\nc\r\nd\r\n',
     liveMd5: '5',
     base: 'a\nb\nc\n',
-    attributes: { desc: 'x' },
+    attributes: { desc: 'x', encryptedDataKey: '', grayPriority: 0 },
     changedAttributes: [],
     isOutdated: true,
   };
@@ -81,7 +81,7 @@ test('an outdated proposal is rebased on the published version', () => {
   const config = { namespaceId: 'public', groupName: 'g', dataId: 'a', grayName: '', oldMd5: '4', newMd5: '6' };
   const name = { namespaceId: 'public', groupName: 'g', dataId: 'a', md5: '5' };
   expect(changesOf([config], [text], ['a\nB\nc\nd\n']).map(stepOf)).toEqual([
-    { ...name, type: 'text', content: 'a\r\nB\r\nc\r\nd\r\n', desc: 'x' },
+    { ...name, type: 'text', content: 'a\r\nB\r\nc\r\nd\r\n', desc: 'x', encryptedDataKey: '', grayPriority: 0 },
   ]);
   expect(changesOf([config], [{ ...text, content: null }], ['']).map(stepOf)).toEqual([name]);
   expect(changesOf([config], [{ ...text, content: null, live: null }], [''])).toEqual([]);
@@ -95,7 +95,7 @@ test('an outdated proposal is rebased on the published version', () => {
     ...text,
     content: 'my cipher',
     live: 'their cipher',
-    attributes: { encryptedDataKey: 'my key' },
+    attributes: { encryptedDataKey: 'my key', grayPriority: 0 },
     changedAttributes: [{ name: 'encryptedDataKey', live: 'their key', proposed: 'my key' }],
   };
   expect(stepFor(encrypted, 'their cipher')).toMatchObject({ encryptedDataKey: 'their key' });

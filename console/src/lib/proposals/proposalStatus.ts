@@ -1,113 +1,20 @@
 // Proposals as the server returns them, and which ones need a user's attention.
 
-import type { ConfigName } from '../../api/configTypes';
-import type { Params } from '../../api/requests';
-import type { AttributeChange } from '../configs/releases';
+import type { Schemas } from '../../api/schema';
 
 export const PROPOSALS = 'v3/console/rnacos/proposals';
 
-export interface Proposed extends ConfigName {
-  /** Empty for the stable version. */
-  grayName: string;
-  /** MD5 of the base content; empty for a new config. */
-  oldMd5: string;
-  /** MD5 of the proposed content; empty for a deletion. */
-  newMd5: string;
-  /** Set for a prompt or a skill. The group is `prompt` or `skill` then, and the data ID its name. */
-  resourceRevision?: number;
-  /** The MCP server or agent that this config stores a part of. */
-  subject?: string;
-}
+export type Proposed = Schemas['ProposedChange'];
 
-export interface Proposal {
-  id: number;
-  /** Rises with each change of the contents or the time. Approvals count for one revision. */
-  revision: number;
-  author: string;
-  reason: string;
-  openedMs: number;
-  configs: Proposed[];
-  /** Set if it changes rules instead of configs. */
-  rules: { namespaceId: string; rules: Rule[] } | null;
-  /** Set if it releases a version of a secret. `configs` then has only those that this user may read. */
-  rotation?: { namespaceId: string; name: string; version: number; release: number | null };
-  /** The rules that there were when it was opened. */
-  oldRules: Rule[];
-  /** Users who wrote a part of it. They cannot approve it. */
-  editors: string[];
-  approvals: string[];
-  comments: { user: string; atMs: number; text: string }[];
-  schedule: { atMs: number; user: string } | null;
-  phase: 'open' | 'published' | 'rejected' | 'withdrawn';
-  endedBy: string;
-  endedMs: number;
-  error: string;
-  /** The number of required approvals. */
-  needed: number;
-  /** The number of approvals from users who still have write access. */
-  given: number;
-  isApproved: boolean;
-  isOutdated: boolean;
-  /** Whether this user may write all that it changes. */
-  canPublish: boolean;
-  /** When this revision was made. Missing in proposals that version 0.3 stored. */
-  revisedMs?: number;
-  /** Problems that block publishing. Only in the response for a single proposal. */
-  warnings?: string[];
-  /** Why the scheduled publish will fail. */
-  scheduleWarning?: string;
-}
+export type Proposal = Schemas['ListedProposal'];
 
-export interface Rule {
-  groupName: string;
-  dataId: string;
-  approvals: number;
-}
+export type Rule = Schemas['ApprovalRule'];
 
 /** Content of an open proposal, in the order of its configs. */
-export interface ProposedText {
-  /** `null`: the config is removed. */
-  content: string | null;
-  type: string | null;
-  /** The current content; `null` if none is published. */
-  live: string | null;
-  liveMd5: string;
-  /** The base content of an outdated proposal, if it is still in the history. */
-  base: string | null;
-  attributes: Params | null;
-  /** Changed attributes; an empty value means unset. */
-  changedAttributes: AttributeChange[];
-  isOutdated: boolean;
-  /** The first one, also if the namespace checks nothing. */
-  syntaxError?: string;
-  /** The earlier scheduled change of the same config that this one is based on. */
-  earlier?: { id: number; content: string | null };
-  /** The structured form of `content` and `live`, for a prompt or skill. */
-  resource?: Resource;
-  liveResource?: Resource;
-}
+export type ProposedText = Schemas['ProposedContent'];
 
 /** A prompt or a skill before or after a proposed change. */
-export interface Resource {
-  description: string;
-  isDisabled: boolean;
-  isPublic: boolean;
-  owner: string;
-  tags: string[];
-  /** Versions by label, with `latest`. */
-  labels: Record<string, string>;
-  versions: { version: string; state: 'draft' | 'online' | 'offline'; md5: string }[];
-  /** Covers the latest version and a few versions that the change affects. */
-  contents: {
-    version: string;
-    prompt?: {
-      template: string;
-      variables: { name: string; defaultValue: string | null; description: string | null }[];
-    };
-    /** A file has no `text` if it is binary or too large. */
-    files?: { path: string; bytes: number; md5: string; isExecutable: boolean; text: string | null }[];
-  }[];
-}
+export type Resource = Schemas['ResourceView'];
 
 /** The comment with which the console closes a proposal whose contents it has published in an emergency. */
 export const EMERGENCY = 'Its texts were published in an emergency.';

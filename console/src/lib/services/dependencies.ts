@@ -1,44 +1,22 @@
 // Service dependencies: callers, called services and configs.
 
 import { useQuery } from '@tanstack/react-query';
-import type { ConfigName } from '../../api/configTypes';
 import { get } from '../../api/requests';
+import type { Schemas } from '../../api/schema';
 import type { ServiceName } from './instanceOverrides';
 import { joinList } from '../common/punctuation';
 
-export interface NamedService {
-  namespaceId: string;
-  groupName: string;
-  name: string;
-}
+export type NamedService = Schemas['ServiceKey'];
 
-export interface Callers {
-  /** Services that these clients offer themselves. */
-  services: NamedService[];
-  application: string;
-  sdk: string;
-  count: number;
-  /** A sample of their addresses. */
-  addresses: string[];
-  configs: ConfigName[];
-}
+export type Callers = Schemas['Callers'];
 
-export interface Dependencies {
-  /** The total number of subscribers, including those that were not inspected. */
-  callerCount: number;
-  callers: Callers[];
-  called: (NamedService & { instances: number; healthy: number })[];
-  configs: ConfigName[];
-  /** False if another process at the same address may be meant. */
-  isCertain: boolean;
-  silent: number[];
-}
+export type Dependencies = Schemas['Dependencies'];
 
 export const useDependencies = (service: ServiceName, isWanted = true) =>
   useQuery({
     queryKey: ['neighbours', service],
     enabled: isWanted,
-    queryFn: () => get<Dependencies>('v3/console/rnacos/services/neighbours', { ...service }),
+    queryFn: () => get('v3/console/rnacos/services/neighbours', { ...service }),
     refetchInterval: 15_000,
     retry: false,
   });

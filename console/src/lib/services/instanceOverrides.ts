@@ -26,18 +26,19 @@ export async function overrideInstance(
   const address = { ip: instance.ip, port: instance.port, clusterName: instance.clusterName };
   const edited = Object.entries(metadata).filter(([name, value]) => instance.metadata[name] !== value);
   const deleted = Object.entries(instance.metadata).filter(([name]) => !Object.hasOwn(metadata, name));
-  const changeLabels = async (send: typeof put, labels: [string, string][]): Promise<void> => {
+  const changeLabels = async (method: 'put' | 'delete', labels: [string, string][]): Promise<void> => {
     const params = {
       ...service,
       instances: JSON.stringify([address]),
       metadata: JSON.stringify(Object.fromEntries(labels)),
     };
-    const { updated } = await send<{ updated: string[] }>('v3/admin/ns/instance/metadata/batch', params);
+    const path = 'v3/admin/ns/instance/metadata/batch';
+    const { updated } = await (method === 'put' ? put(path, params) : remove(path, params));
     if (updated.length === 0) throw new Error(i18next.t('The instance is no longer registered.'));
   };
 
-  if (edited.length > 0) await changeLabels(put, edited);
-  if (deleted.length > 0) await changeLabels(remove, deleted);
+  if (edited.length > 0) await changeLabels('put', edited);
+  if (deleted.length > 0) await changeLabels('delete', deleted);
   if (weight !== undefined) await put('v3/admin/ns/instance/partial', { ...service, ...address, weight });
 }
 
@@ -54,7 +55,7 @@ export async function setInstancesEnabled(all: ServiceInstance[], enabled: boole
     port,
     clusterName,
   }));
-  const { count } = await put<{ count: number }>('v3/console/rnacos/instances', {
+  const { count } = await put('v3/console/rnacos/instances', {
     enabled,
     instances: JSON.stringify(instances),
     seconds: seconds || undefined,

@@ -2,13 +2,10 @@
 
 import { useQuery } from '@tanstack/react-query';
 import { get } from '../../api/requests';
+import type { Schemas } from '../../api/schema';
 import type { ServiceHit } from '../../api/serviceTypes';
 
-export interface StatusDetails {
-  subscribers: number;
-  /** When the first unhealthy instance became unhealthy. */
-  failingSinceMs: number | null;
-}
+export type StatusDetails = Schemas['ServiceStats'];
 
 /** In the order of the services; `undefined` until they are known. */
 export const useStatusDetails = (services: ServiceHit[]) => {
@@ -16,7 +13,7 @@ export const useStatusDetails = (services: ServiceHit[]) => {
   return useQuery({
     queryKey: ['notes', names],
     enabled: services.length > 0,
-    queryFn: () => get<StatusDetails[]>('v3/console/rnacos/services/notes', { services: names }),
+    queryFn: () => get('v3/console/rnacos/services/notes', { services: names }),
     refetchInterval: 15_000,
     retry: false,
   }).data;

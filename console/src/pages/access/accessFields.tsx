@@ -3,7 +3,7 @@
 import i18next from 'i18next';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { type Page, get, post, remove } from '../../api/requests';
+import { get, post, remove } from '../../api/requests';
 import { formText } from '../../lib/common/formValues';
 import { useNamespaces } from '../../session';
 import { NamespaceOptions, useNamespaceName } from '../../ui/namespaceLabels';
@@ -71,8 +71,8 @@ interface Permission {
 /** Names that are tried for the role of a namespace. */
 const NAMES_MAX = 10;
 
-const rowsOf = <Row,>(list: 'role' | 'permission', role: string, more = {}): Promise<Page<Row>> =>
-  get(`v3/auth/${list}/list`, { search: 'accurate', role, ...more, pageNo: 1, pageSize: 2 });
+const rowsOf = <List extends 'role' | 'permission'>(list: List, role: string, more = {}) =>
+  get(`v3/auth/${list}/list` as const, { search: 'accurate', role, ...more, pageNo: 1, pageSize: 2 });
 
 /**
  * A role with exactly the permission that the form asks for, or an unused name for one. A role of that name with other
@@ -84,10 +84,7 @@ async function roleFor(form: FormData): Promise<{ permission: Permission; exists
   const name = `${namespaceId}-${action === 'r' ? 'read' : 'write'}`;
   for (let number = 1; number <= NAMES_MAX; number += 1) {
     const role = number === 1 ? name : `${name}-${number}`;
-    const [{ pageItems: granted }, users] = await Promise.all([
-      rowsOf<Permission>('permission', role),
-      rowsOf('role', role),
-    ]);
+    const [{ pageItems: granted }, users] = await Promise.all([rowsOf('permission', role), rowsOf('role', role)]);
     const exists = granted.length === 1 && granted[0]!.resource === resource && granted[0]!.action === action;
     if (exists || granted.length + users.totalCount === 0) return { permission: { role, resource, action }, exists };
   }

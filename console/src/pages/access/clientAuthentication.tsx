@@ -2,6 +2,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { get, put } from '../../api/requests';
+import type { Schemas } from '../../api/schema';
 import { localizeMessage } from '../../i18n/serverMessages';
 import { useRefresh } from '../../session';
 import { Columns } from '../../ui/tableColumns';
@@ -9,18 +10,7 @@ import { Empty, Loaded } from '../../ui/queryStates';
 import { FormDialog } from '../../ui/dialogs';
 import { Time } from '../../ui/timestamp';
 
-interface Seen {
-  address: string;
-  client: string;
-  application: string;
-  user: string;
-  request: string;
-  reason: string;
-  refused: boolean;
-  count: number;
-  firstMs: number;
-  lastMs: number;
-}
+type Seen = Schemas['UnauthorizedRequestSummary'];
 
 const keyOf = (row: Seen): string =>
   JSON.stringify([row.address, row.client, row.application, row.user, row.request, row.reason]);
@@ -54,8 +44,8 @@ export function ClientAuthentication() {
     queryKey: ['refused'],
     queryFn: async () => {
       const [seen, state] = await Promise.all([
-        get<{ observing: boolean; silent: number[]; requests: Seen[] }>('v3/console/rnacos/access/observed'),
-        get<{ required: boolean; setByEnvironment: boolean }>('v3/console/rnacos/access/required'),
+        get('v3/console/rnacos/access/observed'),
+        get('v3/console/rnacos/access/required'),
       ]);
       // After the switch was turned, the list still has rows from before.
       return { ...seen, ...state, requests: together(seen.requests.filter(row => row.refused === state.required)) };

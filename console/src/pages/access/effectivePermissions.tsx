@@ -1,6 +1,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { get } from '../../api/requests';
+import type { Schemas } from '../../api/schema';
 import { joinList, punct } from '../../lib/common/punctuation';
 import { useNamespaces } from '../../session';
 import { Columns } from '../../ui/tableColumns';
@@ -12,21 +13,7 @@ import { formText } from '../../lib/common/formValues';
 import { useAllowed } from './grantDialogs';
 import { NameSuggestions } from './nameSuggestions';
 
-interface Rule {
-  role: string;
-  resource: string;
-  action: string;
-}
-
-interface Found {
-  username: string;
-  exists: boolean;
-  isInactive: boolean;
-  isAdministrator: boolean;
-  roles: string[];
-  permissions: Rule[];
-  decision?: { resource: string; read: Rule | null; write: Rule | null };
-}
+type Rule = Schemas['PermissionRule'];
 
 /** A user's effective permissions, and the roles that grant them. */
 export function EffectivePermissions() {
@@ -43,7 +30,7 @@ export function EffectivePermissions() {
   const query = useQuery({
     queryKey: ['effective', params],
     enabled: params.username !== '',
-    queryFn: () => get<Found>('v3/console/rnacos/access/effective', params),
+    queryFn: () => get('v3/console/rnacos/access/effective', params),
   });
   const actions = useAllowed();
   const told = (rule: Rule | null, may: string, mayNot: string): string =>
@@ -66,7 +53,7 @@ export function EffectivePermissions() {
       >
         <Field name={t('User')}>
           <input name="user" required defaultValue={params.username} list="known-users" autoComplete="off" />
-          <NameSuggestions id="known-users" path="v3/auth/user/list" field="username" />
+          <NameSuggestions id="known-users" kind="user" />
         </Field>
         <Field name={t('Resource type')}>
           <select name="kind" defaultValue={filter('kind') || 'config'}>

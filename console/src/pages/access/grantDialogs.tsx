@@ -3,7 +3,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { type Page, get, post } from '../../api/requests';
+import { get, post } from '../../api/requests';
 import { formText } from '../../lib/common/formValues';
 import { joinList, punct } from '../../lib/common/punctuation';
 import { useNamespaces, useRefresh } from '../../session';
@@ -63,7 +63,7 @@ export function AssignRole({ role, onClose }: { role?: string; onClose: () => vo
       )}
       <Field name={t('User')} help={t('Separate multiple users with commas.')}>
         <input name="user" required autoFocus={!!role} list="known-users" autoComplete="off" />
-        <NameSuggestions id="known-users" path="v3/auth/user/list" field="username" />
+        <NameSuggestions id="known-users" kind="user" />
       </Field>
       {results.length > 0 && (
         <ul role="alert">
@@ -159,7 +159,7 @@ function RoleWithUser({ known = '' }: { known?: string }) {
   const query = useQuery({
     queryKey: ['v3/auth/role/list', params],
     enabled: role !== '',
-    queryFn: () => get<Page<object>>('v3/auth/role/list', params),
+    queryFn: () => get('v3/auth/role/list', params),
   });
   return (
     <>
@@ -172,7 +172,7 @@ function RoleWithUser({ known = '' }: { known?: string }) {
           )}
         >
           <input name="user" list="known-users" autoComplete="off" />
-          <NameSuggestions id="known-users" path="v3/auth/user/list" field="username" />
+          <NameSuggestions id="known-users" kind="user" />
         </Field>
       )}
     </>

@@ -3,7 +3,8 @@
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { type Page, get, put } from '../../api/requests';
+import { get, put } from '../../api/requests';
+import type { Schemas } from '../../api/schema';
 import { formText } from '../../lib/common/formValues';
 import { joinList, punct } from '../../lib/common/punctuation';
 import { useRefresh } from '../../session';
@@ -13,31 +14,10 @@ import { Field } from '../../ui/formField';
 import { Time } from '../../ui/timestamp';
 import { useLossText } from './removalImpact';
 
-export interface Person {
-  username: string;
-  /** `ldap`, or the URL of an identity provider; null for a local user. */
-  source: string | null;
-  /** The current name at the identity provider. */
-  companyName: string | null;
-  lacksGroups: boolean;
-  /** The claim with the groups, if the provider has not sent it. */
-  missingClaim: string | null;
-  roles: string[];
-  mappedRoles: string[];
-  locked: boolean;
-  /** The server refuses to delete or lock this user, or to revoke that role. */
-  isLastAdministrator: boolean;
-  lastLoginMs: number | null;
-}
+export type Person = Schemas['ListedUser'];
 
 /** An SSO or LDAP account that cannot log in, because another user has its name. */
-interface Stranger {
-  user: string;
-  source: string;
-  id: string;
-  name: string;
-  atMs: number;
-}
+type Stranger = Schemas['UnlinkedAccount'];
 
 /** The display name of an identity provider. */
 const placeOf = (source: string): string => (source === 'ldap' ? 'LDAP' : source.replace(/^https?:\/\//, ''));
@@ -96,7 +76,7 @@ export const useIsLastAdministrator = (username: string, role: string): boolean 
   const params = { username, search: 'accurate', pageNo: 1, pageSize: 1 };
   const query = useQuery({
     queryKey: [PATH, params],
-    queryFn: () => get<Page<Person>>(PATH, params),
+    queryFn: () => get(PATH, params),
     enabled: role === 'ROLE_ADMIN',
   });
   return query.data?.pageItems[0]?.isLastAdministrator ?? false;
@@ -144,7 +124,7 @@ export function LockButton({ person }: { person: Person }) {
 export function UnlinkedAccounts() {
   const { t } = useTranslation();
   const refresh = useRefresh();
-  const query = useQuery({ queryKey: ['strangers'], queryFn: () => get<Stranger[]>(`${PATH}/strangers`) });
+  const query = useQuery({ queryKey: ['strangers'], queryFn: () => get(`${PATH}/strangers`) });
   const [linked, setLinked] = useState<Stranger | null>(null);
   const strangers = query.data ?? [];
   if (strangers.length === 0) return null;

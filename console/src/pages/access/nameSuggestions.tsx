@@ -5,18 +5,17 @@ import { useTranslation } from 'react-i18next';
 import { getAll } from '../../api/requests';
 import { Field } from '../../ui/formField';
 
-/** Names that the server knows already, offered while the user types. */
-function useKnown(path: string, field: string): string[] {
-  const query = useQuery({
-    queryKey: [path, 'known'],
-    queryFn: () => getAll<Record<string, string>>(path),
-    staleTime: 30_000,
-  });
-  return [...new Set((query.data?.pageItems ?? []).map(one => one[field] ?? ''))].filter(Boolean).sort();
+type NameKind = 'user' | 'role';
+
+async function fetchNames(kind: NameKind): Promise<string[]> {
+  if (kind === 'user') return (await getAll('v3/auth/user/list')).pageItems.map(user => user.username);
+  return (await getAll('v3/auth/role/list')).pageItems.map(member => member.role);
 }
 
-export function NameSuggestions({ id, path, field }: { id: string; path: string; field: string }) {
-  const known = useKnown(path, field);
+/** Names that the server knows already, offered while the user types. */
+export function NameSuggestions({ id, kind }: { id: string; kind: NameKind }) {
+  const query = useQuery({ queryKey: ['known names', kind], queryFn: () => fetchNames(kind), staleTime: 30_000 });
+  const known = [...new Set(query.data)].filter(Boolean).sort();
   return (
     <datalist id={id}>
       {known.map(one => (
@@ -49,7 +48,7 @@ export function RoleField({
         list="known-roles"
         autoComplete="off"
       />
-      <NameSuggestions id="known-roles" path="v3/auth/role/list" field="role" />
+      <NameSuggestions id="known-roles" kind="role" />
     </Field>
   );
 }

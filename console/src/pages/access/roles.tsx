@@ -4,7 +4,8 @@ import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { type ReactNode, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { type Page, get, post, remove } from '../../api/requests';
+import { getPage, post, remove } from '../../api/requests';
+import type { PagedPath, RowOf, Schemas } from '../../api/schema';
 import { punct } from '../../lib/common/punctuation';
 import { useRefresh, useSession } from '../../session';
 import { useBackgroundAction } from '../../ui/backgroundAction';
@@ -26,10 +27,10 @@ const FEW = 8;
 const ASKED = 1_000;
 const PAGES_MAX = 20;
 
-type Grant = { role: string; resource: string; action: string };
+type Grant = Schemas['RolePermission'];
 
 /** `mapped` is set if the user has the role only through an SSO or LDAP group. */
-type Member = { role: string; username: string; mapped?: boolean };
+type Member = Schemas['RoleMember'];
 
 interface Role {
   name: string;
@@ -42,10 +43,13 @@ type Asked =
   | { what: 'dismiss'; role: string; username: string }
   | { what: 'revoke'; grant: Grant };
 
-async function allOf<Row>(path: string, part: string): Promise<{ rows: Row[]; isWhole: boolean }> {
-  const rows: Row[] = [];
+async function allOf<Path extends PagedPath>(
+  path: Path,
+  part: string,
+): Promise<{ rows: RowOf<Path>[]; isWhole: boolean }> {
+  const rows: RowOf<Path>[] = [];
   for (let pageNo = 1; pageNo <= PAGES_MAX; pageNo += 1) {
-    const page = await get<Page<Row>>(path, {
+    const page = await getPage(path, {
       search: 'blur',
       ignoreCase: true,
       role: part && `*${part}*`,
@@ -61,8 +65,8 @@ async function allOf<Row>(path: string, part: string): Promise<{ rows: Row[]; is
 /** The server has one list of who has which role, and one of permissions. */
 async function rolesNamed(part: string): Promise<{ roles: Role[]; isWhole: boolean }> {
   const [given, granted] = await Promise.all([
-    allOf<Member>('v3/auth/role/list', part),
-    allOf<Grant>('v3/auth/permission/list', part),
+    allOf('v3/auth/role/list', part),
+    allOf('v3/auth/permission/list', part),
   ]);
   const roles = new Map<string, Role>();
   const named = (name: string): Role =>

@@ -2,6 +2,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { get, post, remove } from '../../api/requests';
+import type { Schemas } from '../../api/schema';
 import { useRefresh, useSession } from '../../session';
 import { Columns } from '../../ui/tableColumns';
 import { Empty, Loaded } from '../../ui/queryStates';
@@ -11,14 +12,7 @@ import { Field } from '../../ui/formField';
 import { Time } from '../../ui/timestamp';
 import { AccessFields, roleOfToken } from './accessFields';
 
-interface Token {
-  name: string;
-  role: string;
-  creator: string;
-  createdMs: number;
-  expiresMs: number;
-  isExpired: boolean;
-}
+type Token = Schemas['ListedApiToken'];
 
 export function Tokens() {
   const { t } = useTranslation();
@@ -27,7 +21,7 @@ export function Tokens() {
   const [adding, setAdding] = useState(false);
   const [ending, setEnding] = useState<Token | null>(null);
   const [made, setMade] = useState('');
-  const query = useQuery({ queryKey: ['tokens'], queryFn: () => get<Token[]>('v3/console/rnacos/access/tokens') });
+  const query = useQuery({ queryKey: ['tokens'], queryFn: () => get('v3/console/rnacos/access/tokens') });
   return (
     <>
       <div className="bar row between">
@@ -73,7 +67,7 @@ export function Tokens() {
           action={t('Create token')}
           onClose={() => setAdding(false)}
           onDo={async form => {
-            const told = await post<{ token: string }>('v3/console/rnacos/access/tokens', {
+            const told = await post('v3/console/rnacos/access/tokens', {
               name: form.get('name') as string,
               role: await roleOfToken(user, form),
               days: form.get('days') as string,

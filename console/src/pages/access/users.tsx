@@ -4,7 +4,7 @@ import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { type Page, get, post, put, remove } from '../../api/requests';
+import { get, post, put, remove } from '../../api/requests';
 import { formText } from '../../lib/common/formValues';
 import { useRefresh, useSession } from '../../session';
 import { Columns } from '../../ui/tableColumns';
@@ -44,7 +44,7 @@ export function Users() {
   };
   const query = useQuery({
     queryKey: [PATH, params],
-    queryFn: () => get<Page<Person>>(PATH, params),
+    queryFn: () => get(PATH, params),
     placeholderData: keepPreviousData,
   });
   const close = (): void => setAsked(null);

@@ -2,7 +2,6 @@
 
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
-import type { AuditRow } from '../../api/auditTypes';
 import { get } from '../../api/requests';
 import type { AiName } from '../../lib/ai/entries';
 import { ACTIVITY } from '../../lib/audit/activityEvents';
@@ -13,8 +12,7 @@ export function Activity({ name }: { name: AiName }) {
   const { t } = useTranslation();
   const query = useInfiniteQuery({
     queryKey: ['ai', 'activity', name],
-    queryFn: ({ pageParam }) =>
-      get<{ items: AuditRow[]; next: number | null }>(ACTIVITY, { ...name, below: pageParam, pageSize: 100 }),
+    queryFn: ({ pageParam }) => get(ACTIVITY, { ...name, below: pageParam, pageSize: 100 }),
     initialPageParam: null as number | null,
     getNextPageParam: page => page.next,
     select: ({ pages }) => pages.flatMap(page => page.items),

@@ -64,7 +64,7 @@ function Endpoints({ name, version }: { name: AiName; version: string }) {
   const { t } = useTranslation();
   const query = useQuery({
     queryKey: ['ai', 'served', name.namespaceId, name.name, version],
-    queryFn: () => get<Row>(routeOf('agent'), { ...paramsOf(name), version }),
+    queryFn: () => get(routeOf('agent'), { ...paramsOf(name), version }),
   });
   return (
     <Section title={t('Endpoints')}>

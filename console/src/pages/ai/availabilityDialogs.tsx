@@ -6,7 +6,7 @@ import type { AiName } from '../../lib/ai/entries';
 import { joinList } from '../../lib/common/punctuation';
 import { Change, WithEntry, useNamed } from './changeFlow';
 import { Compared } from './diffs';
-import { type Entry, routeOf } from './entryLoading';
+import { type Entry, lifecycleKindOf, routeOf } from './entryLoading';
 import { compare } from './versionNumbers';
 import { labelsOf } from './sharedComponents';
 
@@ -48,7 +48,10 @@ function Turning({ entry, version, isOn, onClose }: Props & { entry: Entry; vers
           : close => <ChangeVersionState name={entry} version={version} isOn={!isOn} onClose={close} />
       }
       send={params =>
-        post(routeOf(entry.kind, isDraft ? '/submit' : isOn ? '/online' : '/offline'), { ...params, version })
+        post(routeOf(lifecycleKindOf(entry), isDraft ? '/submit' : isOn ? '/online' : '/offline'), {
+          ...params,
+          version,
+        })
       }
       onClose={onClose}
     >

@@ -89,7 +89,10 @@ function Asking({ entry, version, onClose }: { entry: Entry; version?: string; o
       isReady={!isPending}
       back={isResource(entry) ? restore : undefined}
       send={params =>
-        remove(routeOf(entry.kind, isResource(entry) && !isWhole ? '/versions' : ''), { ...params, version })
+        remove(isResource(entry) && !isWhole ? routeOf(entry.kind, '/versions') : routeOf(entry.kind), {
+          ...params,
+          version,
+        })
       }
       onDone={({ isProposed }) => {
         if (isWhole && !isProposed) void go(aiListPath(entry.kind, entry.namespaceId));

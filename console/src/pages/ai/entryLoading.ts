@@ -1,7 +1,8 @@
 // Loads AI registry entries. Each kind has its own routes and response format.
 
 import { useQuery } from '@tanstack/react-query';
-import { type Page, type Params, ApiError, get, getBlob } from '../../api/requests';
+import { type Params, ApiError, get, getBlob } from '../../api/requests';
+import type { Schemas } from '../../api/schema';
 import type { AiKind, AiName } from '../../lib/ai/entries';
 import { type Row, listOf, rowOf, textOf } from './untypedJson';
 import { compare, nextAfter } from './versionNumbers';
@@ -29,16 +30,9 @@ export interface Entry extends AiName {
   isPublic: boolean;
 }
 
-export interface Variable {
-  name: string;
-  defaultValue: string | null;
-  description: string | null;
-}
+export type Variable = Schemas['Variable'];
 
-export interface Prompt {
-  template: string;
-  variables: Variable[];
-}
+export type Prompt = Schemas['Prompt'];
 
 /** The content of a version. */
 export type Content =
@@ -48,73 +42,133 @@ export type Content =
   | { kind: 'skill'; files: Files; zip: Blob };
 
 /** Path of the routes, and the parameter that names an entry. */
-const ROUTES: Record<AiKind, { path: string; by: string }> = {
+const ROUTES = {
   mcpServer: { path: 'v3/console/ai/mcp', by: 'mcpName' },
   agent: { path: 'v3/console/ai/a2a', by: 'agentName' },
   prompt: { path: 'v3/console/ai/prompt', by: 'promptKey' },
   skill: { path: 'v3/console/ai/skills', by: 'skillName' },
-};
+} as const;
 
-export const routeOf = (kind: AiKind, rest = ''): string => `${ROUTES[kind].path}${rest}`;
+export const routeOf = <Kind extends AiKind, Rest extends string = ''>(kind: Kind, rest?: Rest) =>
+  `${ROUTES[kind].path}${rest ?? ''}` as `${(typeof ROUTES)[Kind]['path']}${NoInfer<Rest>}`;
+
+/** For the routes of labels and version states. Pages do not offer these for agents, which have none. */
+export function lifecycleKindOf({ kind }: AiName): Exclude<AiKind, 'agent'> {
+  if (kind === 'agent') throw new TypeError('an agent has no labels or version states');
+  return kind;
+}
 
 export const paramsOf = ({ kind, namespaceId, name }: AiName): Params => ({ namespaceId, [ROUTES[kind].by]: name });
 
 /** The server's maximum page size. */
 const PAGE_MAX = 500;
 
-async function allPages(path: string, params: Params): Promise<Row[]> {
-  const rows: Row[] = [];
+type Details = Omit<Entry, keyof AiName>;
+
+function versionOf(
+  row: Pick<Schemas['ListedAiVersion'], 'version' | 'status' | 'author' | 'commitMsg' | 'createTime'>,
+): Version {
+  return {
+    version: row.version,
+    state: row.status === 'draft' || row.status === 'offline' ? row.status : 'online',
+    author: row.author,
+    message: row.commitMsg,
+    atMs: row.createTime,
+  };
+}
+
+/** MCP servers and agents have no authors, and clients may specify the time. */
+function specifiedVersionOf(version: unknown, status: unknown, time: unknown): Version {
+  const createTime = typeof time === 'number' ? time : Date.parse(textOf(time)) || 0;
+  return versionOf({ version: textOf(version), status: textOf(status), author: '', commitMsg: '', createTime });
+}
+
+async function promptDetails(params: Params): Promise<Details> {
+  const prompt = await get(routeOf('prompt', '/governance'), params);
+  const { latest = '', ...labels } = prompt.labels;
+  return {
+    description: prompt.description,
+    latest,
+    versions: prompt.versionDetails.map(versionOf),
+    labels,
+    tags: prompt.bizTags,
+    isOff: !prompt.enable,
+    isPublic: false,
+  };
+}
+
+async function skillDetails(params: Params): Promise<Details> {
+  const skill = await get(routeOf('skill'), params);
+  const { latest = '', ...labels } = skill.labels;
+  return {
+    description: skill.description,
+    latest,
+    versions: skill.versions.map(versionOf),
+    labels,
+    tags: skill.bizTags.split(',').filter(Boolean),
+    isOff: !skill.enable,
+    isPublic: skill.scope === 'PUBLIC',
+  };
+}
+
+/** The attributes that all versions of an MCP server or agent share. */
+async function summaryOf(kind: 'mcpServer' | 'agent', params: Params): Promise<Omit<Details, 'versions'>> {
+  const { pageItems } = await get(routeOf(kind, '/list'), { ...params, search: 'accurate' });
+  const summary = rowOf(pageItems[0]);
+  const labelled = Object.entries(rowOf(summary.labels)).map(([label, version]) => [label, textOf(version)] as const);
+  const { latest = '', ...labels } = Object.fromEntries(labelled);
+  const tags = Array.isArray(summary.bizTags) ? summary.bizTags.map(textOf) : textOf(summary.bizTags).split(',');
+  return {
+    description: textOf(summary.description),
+    latest,
+    labels,
+    tags: tags.filter(Boolean),
+    isOff: summary.enabled === false || summary.enable === false,
+    isPublic: summary.scope === 'PUBLIC',
+  };
+}
+
+async function mcpVersions(params: Params): Promise<Schemas['McpVersion'][]> {
+  const rows = [];
   for (let pageNo = 1; ; pageNo += 1) {
-    const page = await get<Page<Row>>(path, { ...params, pageNo, pageSize: PAGE_MAX });
+    const page = await get(routeOf('mcpServer', '/versions'), { ...params, pageNo, pageSize: PAGE_MAX });
     rows.push(...page.pageItems);
     if (pageNo >= page.pagesAvailable) return rows;
   }
 }
 
-/** The shared attributes of an entry, and its versions. */
-async function rowsOf(name: AiName): Promise<[Row, Row[]]> {
-  const [{ kind }, params] = [name, paramsOf(name)];
-  if (isResource(name)) {
-    const whole = await get<Row>(routeOf(kind, kind === 'prompt' ? '/governance' : ''), params);
-    return [whole, listOf(whole.versionDetails ?? whole.versions)];
-  }
-  const [listed, versions] = await Promise.all([
-    get<Page<Row>>(routeOf(kind, '/list'), { ...params, search: 'accurate' }),
-    kind === 'agent'
-      ? get<Row[]>(routeOf(kind, '/version/list'), params)
-      : allPages(routeOf(kind, '/versions'), params),
-  ]);
-  return [rowOf(listed.pageItems[0]), listOf(versions)];
-}
-
-function versionOf(row: Row): Version {
-  const at = row.createTime ?? row.createdAt;
+async function mcpServerDetails(params: Params): Promise<Details> {
+  const [summary, rows] = await Promise.all([summaryOf('mcpServer', params), mcpVersions(params)]);
   return {
-    version: textOf(row.version),
-    state: row.status === 'draft' || row.status === 'offline' ? row.status : 'online',
-    author: textOf(row.author),
-    message: textOf(row.commitMsg),
-    atMs: typeof at === 'number' ? at : Date.parse(textOf(at)) || 0,
+    ...summary,
+    latest: rows.find(row => row.latest)?.version ?? '',
+    versions: rows.map(row => specifiedVersionOf(row.version, row.status, row.createTime)),
   };
 }
+
+async function agentDetails(params: Params): Promise<Details> {
+  const [summary, listed] = await Promise.all([
+    summaryOf('agent', params),
+    get(routeOf('agent', '/version/list'), params),
+  ]);
+  const rows = listOf(listed);
+  return {
+    ...summary,
+    latest: textOf(rows.find(row => row.latest === true)?.version) || summary.latest,
+    versions: rows.map(row => specifiedVersionOf(row.version, row.status, row.createTime ?? row.createdAt)),
+  };
+}
+
+const DETAILS = { mcpServer: mcpServerDetails, agent: agentDetails, prompt: promptDetails, skill: skillDetails };
 
 /** `null` if the entry does not exist. */
 export async function entryOf(name: AiName): Promise<Entry | null> {
   try {
-    const [whole, rows] = await rowsOf(name);
-    const { latest, ...labels } = rowOf(whole.labels) as Record<string, string>;
+    const details = await DETAILS[name.kind](paramsOf(name));
     return {
       ...name,
-      description: textOf(whole.description),
-      latest:
-        textOf(rows.find(row => row.latest === true)?.version) || (name.kind === 'mcpServer' ? '' : (latest ?? '')),
-      versions: rows.map(versionOf).sort((one, other) => compare(other.version, one.version)),
-      labels,
-      tags: (Array.isArray(whole.bizTags) ? whole.bizTags.map(textOf) : textOf(whole.bizTags).split(',')).filter(
-        Boolean,
-      ),
-      isOff: whole.enabled === false || whole.enable === false,
-      isPublic: whole.scope === 'PUBLIC',
+      ...details,
+      versions: details.versions.sort((one, other) => compare(other.version, one.version)),
     };
   } catch (error) {
     if (error instanceof ApiError && error.status === 404) return null;
@@ -129,7 +183,8 @@ export const useEntry = (name: AiName) =>
 export const mainVersion = (entry: Entry): string => entry.latest || (entry.versions[0]?.version ?? '');
 
 /** Prompts and skills have no separate history, and their latest version is always the highest online one. */
-export const isResource = ({ kind }: AiName): boolean => kind === 'prompt' || kind === 'skill';
+export const isResource = <Name extends AiName>(name: Name): name is Name & { kind: 'prompt' | 'skill' } =>
+  name.kind === 'prompt' || name.kind === 'skill';
 
 /** The highest published version. It may be offline. */
 export const newestOf = (entry: Entry | null): string =>
@@ -144,13 +199,13 @@ export const releasedCard = (name: AiName, version: string): Promise<Row> =>
   get(routeOf('agent'), { ...paramsOf(name), version, registrationType: 'URL' });
 
 export async function promptOf(name: AiName, version: string): Promise<Prompt> {
-  const { template, variables } = await get<Prompt>(routeOf('prompt', '/version'), { ...paramsOf(name), version });
+  const { template, variables } = await get(routeOf('prompt', '/version'), { ...paramsOf(name), version });
   return { template, variables };
 }
 
 export async function contentOf(name: AiName, version: string): Promise<Content> {
   const [{ kind }, params] = [name, { ...paramsOf(name), version }];
-  if (kind === 'mcpServer') return { kind, server: await get<Row>(routeOf(kind), params) };
+  if (kind === 'mcpServer') return { kind, server: await get(routeOf(kind), params) };
   if (kind === 'agent') return { kind, card: await releasedCard(name, version) };
   if (kind === 'prompt') return { kind, ...(await promptOf(name, version)) };
   const zip = await getBlob(routeOf(kind, '/version/download'), params);

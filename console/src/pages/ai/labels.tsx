@@ -2,11 +2,12 @@
 
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { ApiError, put } from '../../api/requests';
+import { put } from '../../api/requests';
+import { conflictError } from '../../lib/configs/releases';
 import type { AiName } from '../../lib/ai/entries';
 import { Change, WithEntry, useNamed } from './changeFlow';
 import { pretty } from './untypedJson';
-import { type Entry, entryOf, routeOf } from './entryLoading';
+import { type Entry, entryOf, lifecycleKindOf, routeOf } from './entryLoading';
 
 interface Props {
   name: AiName;
@@ -60,9 +61,8 @@ function Form({ entry, first, onClose }: Props & { entry: Entry }) {
       back={close => <Labels name={entry} first={entry.labels} onClose={close} />}
       send={async params => {
         // The request replaces all labels.
-        if (!params.dryRun && pretty((await entryOf(entry))?.labels) !== pretty(entry.labels))
-          throw new ApiError(409, 'somebody has changed it meanwhile');
-        return put(routeOf(entry.kind, '/labels'), { ...params, labels: JSON.stringify(labels) });
+        if (!params.dryRun && pretty((await entryOf(entry))?.labels) !== pretty(entry.labels)) throw conflictError();
+        return put(routeOf(lifecycleKindOf(entry), '/labels'), { ...params, labels: JSON.stringify(labels) });
       }}
       onClose={onClose}
     >

@@ -3,7 +3,6 @@
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import type { AuditRow } from '../../api/auditTypes';
 import { get } from '../../api/requests';
 import type { AiName } from '../../lib/ai/entries';
 import { ACTIVITY } from '../../lib/audit/activityEvents';
@@ -19,7 +18,7 @@ export function MissingEntry({ name }: { name: AiName }) {
   const [restores, setRestores] = useState(false);
   const query = useQuery({
     queryKey: ['ai', 'last change', name],
-    queryFn: () => get<{ items: (AuditRow & { release?: number | null })[] }>(ACTIVITY, { ...name, pageSize: 1 }),
+    queryFn: () => get(ACTIVITY, { ...name, pageSize: 1 }),
     enabled: canWrite && !isResource(name),
   });
   const last = query.data?.items[0];

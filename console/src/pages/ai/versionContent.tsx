@@ -39,7 +39,7 @@ export function VersionContent({ entry, children }: { entry: Entry; children?: R
   const query = useContent(entry, version);
   const save = () =>
     download(
-      routeOf(entry.kind, '/version/download'),
+      routeOf(entry.kind === 'skill' ? 'skill' : 'prompt', '/version/download'),
       { ...paramsOf(entry), version },
       `${entry.name}-${version}.${entry.kind === 'skill' ? 'zip' : 'md'}`,
     );

@@ -2,25 +2,13 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { get } from '../../api/requests';
+import type { Schemas } from '../../api/schema';
 import { Columns } from '../../ui/tableColumns';
 import { Empty, Loaded } from '../../ui/queryStates';
 import { LimitDialog } from './rateLimits';
 import { UnreachableNodes } from './unreachableNodes';
 
-interface Busy {
-  silent: number[];
-  clients: {
-    address: string;
-    client: string;
-    application: string;
-    requests: number;
-    perSecond: number;
-    mostly: string;
-    costPerSecond: number;
-    delayed: number;
-    delayedBy: string;
-  }[];
-}
+type Busy = Schemas['ClusterBusiestClients'];
 
 /** Java sends `unknown` if the application has no name. */
 const isNamed = ({ application }: Busy['clients'][number]): boolean => application !== '' && application !== 'unknown';
@@ -30,7 +18,7 @@ export function Busiest() {
   const { t, i18n } = useTranslation();
   const query = useQuery({
     queryKey: ['busiest'],
-    queryFn: () => get<Busy>('v3/console/rnacos/clients/busiest'),
+    queryFn: () => get('v3/console/rnacos/clients/busiest'),
     refetchInterval: 10_000,
   });
   const number = (value: number): string =>

@@ -2,6 +2,7 @@ import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { get } from '../../api/requests';
+import type { Schemas } from '../../api/schema';
 import { withPort } from '../../lib/services/addressFormat';
 import { type Process, idOf, labelsOf } from '../../lib/clients/processes';
 import { joinList, punct } from '../../lib/common/punctuation';
@@ -14,11 +15,7 @@ import { Time } from '../../ui/timestamp';
 import { SearchField, useFilters } from '../../ui/urlFilters';
 import { UnreachableNodes } from './unreachableNodes';
 
-export interface Found {
-  silent: number[];
-  totalCount: number;
-  processes: Process[];
-}
+export type Found = Schemas['ProcessPage'];
 
 const SIZE = 50;
 /** Equal processes register the same services, so the first ones name all. */
@@ -35,7 +32,7 @@ export function Connected() {
   const asked = { part: filter('part'), pageNo: filter('page') || 1, pageSize: SIZE };
   const query = useQuery({
     queryKey: ['clients', asked],
-    queryFn: () => get<Found>('v3/console/rnacos/clients/processes', asked),
+    queryFn: () => get('v3/console/rnacos/clients/processes', asked),
     placeholderData: keepPreviousData,
     refetchInterval: 10_000,
   });

@@ -2,6 +2,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { get, post, remove } from '../../api/requests';
+import type { Schemas } from '../../api/schema';
 import { useRefresh, useSession } from '../../session';
 import { Columns } from '../../ui/tableColumns';
 import { Empty, Loaded } from '../../ui/queryStates';
@@ -12,16 +13,7 @@ import { useNotify } from '../../ui/actionNotice';
 
 const LIMITS = 'v3/console/rnacos/limits';
 
-interface Limit {
-  number: number;
-  address: string;
-  user: string;
-  requests: number | null;
-  writes: number | null;
-  connections: number | null;
-  observes: boolean;
-  untilMs: number | null;
-}
+type Limit = Schemas['NumberedLimit'];
 
 /** The limits that administrators have set for clients. */
 export function Limits() {
@@ -30,7 +22,7 @@ export function Limits() {
   const refresh = useRefresh();
   const [adding, setAdding] = useState(false);
   const [ending, setEnding] = useState<Limit | null>(null);
-  const query = useQuery({ queryKey: ['limits'], queryFn: () => get<Limit[]>(LIMITS), refetchInterval: 10_000 });
+  const query = useQuery({ queryKey: ['limits'], queryFn: () => get(LIMITS), refetchInterval: 10_000 });
   const allowed = (limit: Limit): [string, number | null][] => [
     [t('Requests per second'), limit.requests],
     [t('Writes per second'), limit.writes],
@@ -101,7 +93,7 @@ export function LimitDialog({ address, onClose }: { address: string; onClose: ()
   const refresh = useRefresh();
   const notify = useNotify();
   const add = async (form: FormData): Promise<void> => {
-    const { number } = await post<{ number: number }>(LIMITS, Object.fromEntries(form) as Record<string, string>);
+    const { number } = await post(LIMITS, Object.fromEntries(form) as Record<string, string>);
     notify({ text: t('Added limit {{number}}.', { number }) });
     await refresh();
   };

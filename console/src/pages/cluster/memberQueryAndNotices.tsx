@@ -7,7 +7,7 @@ export const useMembers = (enabled = true) =>
   useQuery({
     queryKey: ['members'],
     enabled,
-    queryFn: () => get<Member[]>('v3/console/rnacos/members'),
+    queryFn: () => get('v3/console/rnacos/members'),
     refetchInterval: 5_000,
   });
 

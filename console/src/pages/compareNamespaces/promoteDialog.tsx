@@ -27,13 +27,13 @@ export async function bothOf(
   { namespaceId, groupName, dataId }: ConfigName,
   to: string,
 ): Promise<{ source: Config | null; target: Config | null }> {
-  const read = (id: string) => get<Config | null>('v3/console/cs/config', { namespaceId: id, groupName, dataId });
+  const read = (id: string) => get('v3/console/cs/config', { namespaceId: id, groupName, dataId });
   const [source, target] = await Promise.all([read(namespaceId), read(to)]);
   if (!source || !target || groupName !== 'mapping' || source.content.length > MAPPING_LENGTH_MAX)
     return { source, target };
 
   // A Dubbo mapping keeps the applications of the target.
-  const merged = await get<string | null>('v3/console/rnacos/configs/mapping', {
+  const merged = await get('v3/console/rnacos/configs/mapping', {
     namespaceId: to,
     groupName,
     dataId,

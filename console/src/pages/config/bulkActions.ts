@@ -9,7 +9,7 @@ import { readersIn } from '../ai/zipReader';
 
 /** All configs that a search finds, not only those of one page. */
 export async function allFound(params: Params): Promise<ConfigHit[]> {
-  return (await getAll<ConfigHit>('v3/console/rnacos/configs', params)).pageItems;
+  return (await getAll('v3/console/rnacos/configs', params)).pageItems;
 }
 
 /** What a saved zip file contains. */

@@ -1,7 +1,7 @@
 // Reads the change messages of a gray release from the history.
 
 import type { ConfigName, HistoryRow, GrayVersion } from '../../api/configTypes';
-import { type Page, get } from '../../api/requests';
+import { get } from '../../api/requests';
 import { partsOfReason } from '../../lib/audit/changeReasons';
 
 /** Rows of the history that are searched; the server returns no more in one page. */
@@ -19,7 +19,7 @@ export const joined = (reasons: string[]): string =>
 
 /** The change descriptions since the gray release began, oldest first. The release to all clients includes them. */
 export async function grayReasonOf(name: ConfigName, gray: GrayVersion): Promise<string> {
-  const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', {
+  const { pageItems } = await get('v3/console/cs/history/list', {
     ...name,
     pageNo: 1,
     pageSize: ROWS_MAX,

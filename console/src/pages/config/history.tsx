@@ -4,7 +4,7 @@ import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import type { ConfigName, HistoryRow } from '../../api/configTypes';
-import { type Page, get } from '../../api/requests';
+import { get } from '../../api/requests';
 import { attributesOf, historicalAttributes } from '../../lib/configs/attributes';
 import { type RollbackPlan, fetchRollbackPlan } from '../../lib/configs/rollback';
 import { normalizeLineEndings } from '../../lib/text/lineEndings';
@@ -45,7 +45,7 @@ export function History({ name, published }: { name: ConfigName; published: Publ
     queryKey: ['history', name, pageNo],
     queryFn: async () => {
       const [found, plan] = await Promise.all([
-        get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo, pageSize: PAGE_SIZE, withMd5: true }),
+        get('v3/console/cs/history/list', { ...name, pageNo, pageSize: PAGE_SIZE, withMd5: true }),
         fetchRollbackPlan(name),
       ]);
       // The newest row represents the published content, so that content must not be older than the rows.

@@ -204,7 +204,7 @@ function Late({
   const refresh = useRefresh();
   const notify = useNotify();
   const notifyAgain = async (): Promise<void> => {
-    const { count } = await put<{ count: number }>('v3/console/rnacos/configs/listeners', { ...name });
+    const { count } = await put('v3/console/rnacos/configs/listeners', { ...name });
     notify({ text: t('Notified {{count}} clients again.', { count }) });
     await refresh();
   };

@@ -4,6 +4,7 @@ import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import type { Config, ConfigName, GrayVersion } from '../../api/configTypes';
 import { get } from '../../api/requests';
+import type { Schemas } from '../../api/schema';
 import { normalizeLineEndings, restoreLineEndings } from '../../lib/text/lineEndings';
 import { hasConflictMarkers, merge } from '../../lib/text/threeWayMerge';
 import { lazyComponent } from '../../lib/browser/lazyImport';
@@ -19,17 +20,15 @@ export interface GrayState {
   config: Config | null;
   gray: GrayVersion;
   /** The stable version that the gray version is based on. `md5` is null if it is unknown. */
-  base: { md5: string | null; isCurrent: boolean; content: string | null };
+  base: Schemas['GrayBase'];
 }
 
 /** Reads both versions again, because another user may have published since the page was loaded. */
 export async function grayStateOf(name: ConfigName, grayName: string): Promise<GrayState> {
   const config = (await fetchNewestVersion(name)) as Config | null;
-  const { base, ...gray } = await get<GrayVersion & Pick<GrayState, 'base'>>('v3/console/cs/config/gray', {
-    ...name,
-    grayName,
-    withBase: true,
-  });
+  const found = await get('v3/console/cs/config/gray', { ...name, grayName, withBase: true });
+  if (Array.isArray(found) || !found.base) throw new TypeError('expected one gray version with its base');
+  const { base, ...gray } = found;
   return { config, gray, base };
 }
 

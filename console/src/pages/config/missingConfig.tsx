@@ -3,8 +3,8 @@
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import type { ConfigName, HistoryRow } from '../../api/configTypes';
-import { type Page, get } from '../../api/requests';
+import type { ConfigName } from '../../api/configTypes';
+import { get } from '../../api/requests';
 import { formatTime } from '../../lib/common/numberAndTimeFormat';
 import { Empty, Loaded } from '../../ui/queryStates';
 import { configPath } from '../../lib/navigation/paths';
@@ -21,7 +21,7 @@ export function MissingConfig({
   const { t, i18n } = useTranslation();
   const query = useQuery({
     queryKey: ['history', name, 'last'],
-    queryFn: () => get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: 1 }),
+    queryFn: () => get('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: 1 }),
   });
   return (
     <Loaded query={query}>

@@ -1,8 +1,8 @@
 // State shared by the tabs of a config page: content, gray versions and permissions.
 
 import { useQuery, useQueryClient } from '@tanstack/react-query';
-import type { Config, ConfigName, HistoryRow } from '../../api/configTypes';
-import { type Page, get } from '../../api/requests';
+import type { ConfigName } from '../../api/configTypes';
+import { get } from '../../api/requests';
 import { fetchConfigRights, grayVersionsOf } from '../../lib/configs/publishedVersions';
 import type { Published } from '../config';
 
@@ -11,7 +11,7 @@ export const usePublished = (name: ConfigName, refetchInterval: number | false =
     queryKey: ['config', name],
     queryFn: async (): Promise<Published> => {
       const [config, grayVersions, rights] = await Promise.all([
-        get<Config | null>('v3/console/cs/config', { ...name }),
+        get('v3/console/cs/config', { ...name }),
         grayVersionsOf(name),
         fetchConfigRights(name),
       ]);
@@ -29,7 +29,7 @@ export function useFollowsChanges(name: ConfigName): void {
   useQuery({
     queryKey,
     queryFn: async (): Promise<string> => {
-      const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', {
+      const { pageItems } = await get('v3/console/cs/history/list', {
         ...name,
         pageNo: 1,
         pageSize: 1,

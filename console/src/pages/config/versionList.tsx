@@ -61,8 +61,8 @@ export function Versions({
       : ((publishType === 'gray' ? grayOperations : operations)[opType.trim()] ?? opType);
   /** The scope after a change. The row of an update has the scope from before it, so the next row or the running version is used. */
   const clientsOf = (changed: HistoryRow): string => {
-    const { grayName = '' } = changed;
-    const isOwn = (one: { grayName?: string }): boolean => one.grayName === grayName;
+    const grayName = changed.grayName ?? '';
+    const isOwn = (one: { grayName?: string | null }): boolean => one.grayName === grayName;
     const next =
       found.pageItems.slice(0, found.pageItems.indexOf(changed)).findLast(isOwn) ??
       (found.pageNumber === 1 ? published.grayVersions.find(isOwn) : undefined);

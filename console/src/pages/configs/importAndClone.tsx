@@ -6,6 +6,7 @@ import { useTranslation } from 'react-i18next';
 import { useNavigate } from 'react-router';
 import type { ConfigHit, Namespace } from '../../api/configTypes';
 import { ApiError, postJson, upload } from '../../api/requests';
+import type { Schemas } from '../../api/schema';
 import { localizeMessage } from '../../i18n/serverMessages';
 import { AI_GROUPS } from '../../lib/ai/entries';
 import { configIn, encryptedConfigsWithoutKey } from '../../lib/configs/zipArchive';
@@ -14,13 +15,7 @@ import { useNamespaceSettings } from '../../lib/namespaces/settings';
 import { lazyComponent } from '../../lib/browser/lazyImport';
 import { nameOf, fetchNewestVersion } from '../../lib/configs/publishedVersions';
 import { joinList, punct } from '../../lib/common/punctuation';
-import {
-  type Released,
-  type Version,
-  changeOf,
-  isApprovalText,
-  isDeniedListenersText,
-} from '../../lib/configs/releases';
+import { type Version, changeOf } from '../../lib/configs/releases';
 import { ReviewedOverwrites } from '../../lib/configs/reviewedOverwrites';
 import { inNamespace } from '../../lib/navigation/paths';
 import { useNamespaces, useRights, useSession } from '../../session';
@@ -58,26 +53,14 @@ export function NamespaceField({ label }: { label: string }) {
   );
 }
 
-interface Item {
-  dataId: string;
-  group: string;
-  message?: string;
-}
+type Item = Schemas['TransferredConfig'];
 
-interface Transferred extends Released {
-  succCount: number;
-  skipCount?: number;
-  skipData?: Item[];
-  failData?: Item[];
-  warnData?: Item[];
-  plannedData?: Item[];
-  unrecognizedData?: { itemName: string }[];
-}
+type Transferred = Schemas['TransferResult'];
 
 /** The server rejects configs individually. If an approval rule is the cause, the whole release needs another mode. */
 function unlessRuled(told: Transferred): Transferred {
-  const ruled = told.failData?.find(one => isApprovalText(one.message ?? ''));
-  if (ruled) throw new ApiError(403, ruled.message!);
+  const ruled = told.failData?.find(one => one.reason === 'approval-required');
+  if (ruled) throw new ApiError({ status: 403, reason: ruled.reason, message: ruled.message ?? '' });
   return told;
 }
 
@@ -278,7 +261,7 @@ function Transfer({ send, incoming, nextPath, onClose, ...rest }: TransferProps)
       send={route => sendIfCurrent(route).then(unlessRuled)}
       onConflict={() => setConflicts(conflicts + 1)}
       preview={dry => <Outcome key={conflicts} done={dry} planned incoming={incoming && { ...incoming, reviewed }} />}
-      hasDeniedListeners={dry => Boolean(dry.failData?.some(one => isDeniedListenersText(one.message ?? '')))}
+      hasDeniedListeners={dry => Boolean(dry.failData?.some(one => one.reason === 'listeners-denied'))}
       onDone={async ({ answer, isProposed }) => {
         if (isProposed) return;
         if (answer.failData) failed.current = answer;
@@ -339,9 +322,7 @@ export function Import({ zip, preset, onClose }: { zip?: File; preset?: Goal; on
     <Transfer
       title={t('Import configs')}
       action={t('Import')}
-      send={route =>
-        upload<Transferred>('v3/console/cs/config/import', { ...goal, ...route, withRelease: true }, file!)
-      }
+      send={route => upload('v3/console/cs/config/import', { ...goal, ...route, withRelease: true }, file!)}
       namespaces={[goal.namespaceId]}
       asked={[turn, goal]}
       incoming={
@@ -465,7 +446,7 @@ export function Copy({ chosen, onClose }: { chosen: ConfigHit[]; onClose: () => 
       action={goesOn ? t('Continue') : t('Clone')}
       onNext={goesOn ? () => setBrings(true) : undefined}
       send={route =>
-        postJson<Transferred>(
+        postJson(
           'v3/console/cs/config/clone',
           { targetNamespaceId: goal.namespaceId, policy: goal.policy, ...route, withRelease: true },
           ids,

@@ -1,6 +1,5 @@
 import { useQuery } from '@tanstack/react-query';
 import { get } from '../../api/requests';
-import type { Job } from '../../lib/migration/importJobs';
 
 export const JOB = 'v3/console/rnacos/import/job';
 
@@ -10,6 +9,6 @@ const RESTING_MS = 10_000;
 export const useJob = () =>
   useQuery({
     queryKey: ['import'],
-    queryFn: () => get<Job | null>(JOB),
+    queryFn: () => get(JOB),
     refetchInterval: ({ state }) => (state.data?.state === 'running' ? RUNNING_MS : RESTING_MS),
   });

@@ -14,7 +14,6 @@ import {
   percentOf,
 } from '../../lib/migration/importJobs';
 import { joinList, punct } from '../../lib/common/punctuation';
-import { isApprovalText } from '../../lib/configs/releases';
 import { useRefresh } from '../../session';
 import { useBackgroundAction } from '../../ui/backgroundAction';
 import { Time } from '../../ui/timestamp';
@@ -72,13 +71,17 @@ export function Report({ job }: { job: Job }) {
   const rows = (outcome: Outcome): Row[] =>
     items.filter(one => one.outcome === outcome).map(one => ({ what: one.item, why: one.why }));
   const done = [
-    { title: dryRun ? t('To be created') : t('Created'), count: counts.created, rows: rows('created') },
-    { title: t('Unchanged'), count: counts.equal, rows: rows('equal') },
+    { title: dryRun ? t('To be created') : t('Created'), count: counts.created ?? 0, rows: rows('created') },
+    { title: t('Unchanged'), count: counts.equal ?? 0, rows: rows('equal') },
   ].filter(list => list.count > 0);
   const complaints = [
-    { title: dryRun ? t('To be overwritten') : t('Overwritten'), count: counts.changed, rows: rows('changed') },
-    { title: dryRun ? t('Cannot be imported') : t('Failed to import'), count: counts.refused, rows: rows('refused') },
-    { title: t('Skipped (different content)'), count: counts.kept, rows: rows('kept') },
+    { title: dryRun ? t('To be overwritten') : t('Overwritten'), count: counts.changed ?? 0, rows: rows('changed') },
+    {
+      title: dryRun ? t('Cannot be imported') : t('Failed to import'),
+      count: counts.refused ?? 0,
+      rows: rows('refused'),
+    },
+    { title: t('Skipped (different content)'), count: counts.kept ?? 0, rows: rows('kept') },
     { title: t('Not imported'), count: job.leftOut, rows: leftOut },
     { title: t('Only in this cluster'), count: onlyInTarget.length, rows: onlyInTarget },
   ].filter(list => list.count > 0);
@@ -114,7 +117,7 @@ export function Report({ job }: { job: Job }) {
           text={`${t('The import was interrupted. A new import continues from there.')} ${localizeMessage(brokenOff)}`}
         />
       )}
-      {refusedConfigs.some(row => isApprovalText(row.why)) && (
+      {items.some(one => one.reason === 'approval-required') && (
         <Warning
           text={t(
             'An approval rule applies, and only a zip file can be proposed. Import a zip file, or relax the rule during the import.',

@@ -26,7 +26,7 @@ export function Finish({ onClose }: { onClose: () => void }) {
       wide={remaining.length > 0}
       onClose={onClose}
       onDo={async () => {
-        const told = await remove<{ done: boolean; remaining: User[]; warnings?: string[] }>(FOLLOW, {
+        const told = await remove(FOLLOW, {
           force: force || remaining.length > 0,
         });
         setRemaining(told.remaining);

@@ -36,7 +36,7 @@ export function PlannedWrites({ plan }: { plan: Plan }) {
 function Writes({ title, writes, open }: { title: string; writes: PlannedWrite[]; open?: boolean }) {
   const { t } = useTranslation();
   if (writes.length === 0) return <p>{title}</p>;
-  const actions = { create: t('Create'), update: t('Update'), delete: t('Delete') };
+  const actions: Record<string, string> = { create: t('Create'), update: t('Update'), delete: t('Delete') };
   return (
     <details open={open}>
       <summary>{title}</summary>

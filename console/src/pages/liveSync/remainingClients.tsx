@@ -23,7 +23,7 @@ export function Remaining({ status }: { status: Status }) {
   const query = useQuery({
     queryKey: ['follow', 'remaining'],
     enabled: isKnown,
-    queryFn: () => get<User[]>(`${FOLLOW}/remaining`),
+    queryFn: () => get(`${FOLLOW}/remaining`),
     refetchInterval: AGAIN_MS,
     retry: false,
   });

@@ -2,7 +2,8 @@
 
 import { type FormEvent, useEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { ApiError, post } from '../../api/requests';
+import { post } from '../../api/requests';
+import type { PathOf, ResponseOf } from '../../api/schema';
 import type { Plan, Status } from '../../lib/migration/liveSync';
 import { punct } from '../../lib/common/punctuation';
 import { idsOf } from '../../lib/migration/remoteRegistryForm';
@@ -10,13 +11,11 @@ import { useRefresh } from '../../session';
 import { FormDialog } from '../../ui/dialogs';
 import { Field } from '../../ui/formField';
 import { Login } from '../import/remoteLoginFields';
-import { toFieldError } from '../import/fieldErrors';
+import { type FieldError, requestFieldError } from '../import/fieldErrors';
 import { PlannedWrites } from './plannedWrites';
 import { FOLLOW } from './statusQuery';
 
 /** The server error when another cluster already syncs with the registry. */
-const TAKEN = /is already syncing with that registry/;
-
 /** With `now`, the form edits the running sync. */
 export function SyncForm({ now, takeOver = false, onDone }: { now?: Status; takeOver?: boolean; onDone?: () => void }) {
   const { t } = useTranslation();
@@ -31,28 +30,32 @@ export function SyncForm({ now, takeOver = false, onDone }: { now?: Status; take
     decrypt: now?.decrypts ?? false,
   });
   const [busy, setBusy] = useState(false);
-  const [said, setSaid] = useState('');
+  const [failure, setFailure] = useState<FieldError | null>(null);
   const [plan, setPlan] = useState<Plan | null>(null);
   const form = useRef<HTMLFormElement>(null);
-  const isTaken = TAKEN.test(said);
-  const { about, words } = toFieldError(isTaken ? '' : said);
+  const isTaken = failure?.reason === 'already-syncing';
+  const about = failure && !isTaken ? failure.field : '';
+  const words = failure?.message ?? '';
   useEffect(() => {
     if (about) form.current?.querySelector<HTMLElement>('[aria-invalid=true]')?.focus();
-  }, [about, said]);
+  }, [about, failure]);
   const change = (change: Partial<typeof typed>): void => setTyped({ ...typed, ...change });
   const submit = (event: FormEvent): void => {
     event.preventDefault();
     // Other namespaces and a takeover start with a first sync, whose writes need a review.
     const hasSameScope = typed.namespaces === now?.namespaces.join(', ') && !typed.takeOver;
     if (hasSameScope || now?.isReadOnly) void begin();
-    else void send<Plan>(`${FOLLOW}/plan`, setPlan);
+    else void send(`${FOLLOW}/plan`, setPlan);
   };
   /** Errors are shown beside their fields. */
-  const send = <T,>(path: string, then: (answer: T) => unknown): Promise<unknown> => {
+  const send = <Path extends PathOf<'post'>>(
+    path: Path,
+    then: (answer: ResponseOf<'post', Path>) => unknown,
+  ): Promise<unknown> => {
     setBusy(true);
-    setSaid('');
+    setFailure(null);
     const { url, user, password, configs, namespaces, takeOver, decrypt } = typed;
-    return post<T>(path, {
+    return post(path, {
       url: url.trim(),
       remoteUser: user.trim(),
       remotePassword: password,
@@ -63,7 +66,7 @@ export function SyncForm({ now, takeOver = false, onDone }: { now?: Status; take
       readOnly: now?.isReadOnly ?? false,
     })
       .then(then)
-      .catch((error: unknown) => setSaid(error instanceof ApiError ? error.said : String(error)))
+      .catch((error: unknown) => setFailure(requestFieldError(error)))
       .finally(() => setBusy(false));
   };
   const begin = (): Promise<unknown> => send(FOLLOW, () => refresh().then(onDone));
@@ -93,10 +96,7 @@ export function SyncForm({ now, takeOver = false, onDone }: { now?: Status; take
       />
       {!now?.isReadOnly && (
         <Field name={t('Conflict resolution')}>
-          <select
-            value={typed.configs}
-            onChange={event => change({ configs: event.target.value as Status['decides'] })}
-          >
+          <select value={typed.configs} onChange={event => change({ configs: event.target.value })}>
             <option value="theirs">{t('the remote registry wins')}</option>
             <option value="ours">{t('this cluster wins')}</option>
           </select>

@@ -4,6 +4,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { get, put } from '../../api/requests';
+import type { Schemas } from '../../api/schema';
 import { localizeMessage } from '../../i18n/serverMessages';
 import { joinList } from '../../lib/common/punctuation';
 import { useRefresh } from '../../session';
@@ -13,13 +14,7 @@ import { FOLLOW } from './statusQuery';
 
 const SIDES = ['ours', 'theirs'] as const;
 
-interface Details {
-  item: string;
-  ours: boolean;
-  theirs: boolean;
-  differences: string[];
-  reason?: string;
-}
+type Details = Schemas['UndecidedItem'];
 
 export function Undecided({ registry, items }: { registry: string; items: string[] }) {
   const { t } = useTranslation();
@@ -27,7 +22,7 @@ export function Undecided({ registry, items }: { registry: string; items: string
   const [choice, setChoice] = useState<{ item: string; keep: (typeof SIDES)[number] } | null>(null);
   const { data } = useQuery({
     queryKey: ['undecided', registry, items],
-    queryFn: () => get<Details[]>(`${FOLLOW}/undecided`, { registry }),
+    queryFn: () => get(`${FOLLOW}/undecided`, { registry }),
     enabled: items.length > 0,
   });
   const describe = (one?: Details) =>
@@ -91,7 +86,7 @@ function Versions({ item }: { item: string }) {
   const { t } = useTranslation();
   const { data } = useQuery({
     queryKey: ['undecided-versions', item],
-    queryFn: () => get<Record<'ours' | 'theirs', string | null>>(`${FOLLOW}/versions`, { item }),
+    queryFn: () => get(`${FOLLOW}/versions`, { item }),
     retry: false,
   });
   if (!data) return null;

@@ -8,10 +8,7 @@ import { Loaded } from '../../ui/queryStates';
 import { NamespaceName } from '../../ui/namespaceLabels';
 
 async function listenedBy(ip: string) {
-  const { listenersStatus } = await get<{ listenersStatus: Record<string, string> }>(
-    'v3/console/cs/config/listener/ip',
-    { ip, all: true },
-  );
+  const { listenersStatus } = await get('v3/console/cs/config/listener/ip', { ip, all: true });
   return Object.entries(listenersStatus).map(([key, md5]) => {
     const [dataId = '', groupName = '', namespace] = key.split('+').map(decodeURIComponent);
     return { key, md5, dataId, groupName, namespaceId: namespace || 'public' };

@@ -5,17 +5,17 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import type { Namespace } from '../../api/configTypes';
-import { ApiError, get, postJson, put } from '../../api/requests';
+import { postJson, put } from '../../api/requests';
 import { PROPOSALS, type Rule } from '../../lib/proposals/proposalStatus';
-import type { Released, ReleaseOptions } from '../../lib/configs/releases';
+import { type Released, type ReleaseOptions, approvalError } from '../../lib/configs/releases';
 import {
   APPROVALS,
   type Line,
-  type RulesPreview,
   linesOf,
   relaxesRules,
   rulesOf,
   strictest,
+  fetchRulesPreview,
 } from '../../lib/namespaces/approvalRules';
 import { useRefresh, useSession } from '../../session';
 import { Loaded, Missing } from '../../ui/queryStates';
@@ -40,7 +40,7 @@ interface Props {
 
 const presentOf = async (namespaceId: string) => {
   const [outlook, canSkipApproval] = await Promise.all([
-    get<RulesPreview>(APPROVALS, { namespaceId }),
+    fetchRulesPreview(namespaceId),
     canSkipApprovalIn(namespaceId),
   ]);
   return { ...outlook, canSkipApproval };
@@ -212,14 +212,11 @@ function Lower({
   const isStuck = others.length < needed;
   const send = async ({ dryRun, propose, reason, atMs, emergencyReason }: ReleaseOptions): Promise<Released> => {
     // These routes have no dry run. The dialog requests one after a rejection, to determine the allowed modes.
-    if (dryRun && !propose && !(emergencyReason && (await canSkipApprovalIn(namespaceId))))
-      throw new ApiError(403, 'others must approve this change first');
+    if (dryRun && !propose && !(emergencyReason && (await canSkipApprovalIn(namespaceId)))) throw approvalError();
     if (dryRun) return {};
     if (propose)
       return {
-        proposal: (
-          await postJson<{ id: number }>(PROPOSALS, {}, { reason, atMs, rules: { namespaceId, rules: wanted } })
-        ).id,
+        proposal: (await postJson(PROPOSALS, {}, { reason, atMs, rules: { namespaceId, rules: wanted } })).id,
       };
     await put(APPROVALS, { namespaceId, rules: JSON.stringify(wanted), emergencyReason });
     return {};

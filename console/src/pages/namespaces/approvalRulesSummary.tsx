@@ -4,7 +4,6 @@ import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import type { ReactNode } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { get } from '../../api/requests';
 import { localizeMessage } from '../../i18n/serverMessages';
 import { sentence } from '../../lib/common/numberAndTimeFormat';
 import { revealed } from '../../lib/text/invisibleChars';
@@ -13,13 +12,13 @@ import { fetchConfigRights } from '../../lib/configs/publishedVersions';
 import { joinList, punct } from '../../lib/common/punctuation';
 import {
   AI_RULE_GROUPS,
-  APPROVALS,
   type Line,
   type RulesPreview,
   approversOf,
   isForAll,
   linesOf,
   strictest,
+  fetchRulesPreview,
 } from '../../lib/namespaces/approvalRules';
 import '../../styles/namespaces.css';
 
@@ -32,7 +31,7 @@ export const useRulesPreview = (namespaceId: string, rules: readonly Rule[], ena
   useQuery({
     queryKey: ['approvals', namespaceId, rules],
     queryFn: async () => ({
-      ...(await get<RulesPreview>(APPROVALS, { namespaceId, rules: JSON.stringify(rules) })),
+      ...(await fetchRulesPreview(namespaceId, rules)),
       about: rules,
     }),
     placeholderData: keepPreviousData,

@@ -3,8 +3,9 @@
 import i18next from 'i18next';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import type { ConfigHit, Namespace } from '../../api/configTypes';
-import { type Page, get, post, postJson, put } from '../../api/requests';
+import type { Namespace } from '../../api/configTypes';
+import { get, post, postJson, put } from '../../api/requests';
+import type { Schemas } from '../../api/schema';
 import { localizeMessage } from '../../i18n/serverMessages';
 import { formText } from '../../lib/common/formValues';
 import { mergeField } from '../../lib/common/concurrentEdits';
@@ -133,15 +134,14 @@ export function NewNamespace({
 const AT_ONCE = 1_000;
 
 async function copy(from: string, to: string): Promise<void> {
-  const find = (pageSize: number) =>
-    get<Page<ConfigHit>>('v3/console/rnacos/configs', { namespaceId: from, pageNo: 1, pageSize });
+  const find = (pageSize: number) => get('v3/console/rnacos/configs', { namespaceId: from, pageNo: 1, pageSize });
   const first = await find(AT_ONCE);
   const ids = (first.totalCount > AT_ONCE ? await find(first.totalCount) : first).pageItems.map(one => ({
     configId: one.id,
   }));
-  const failed: { dataId: string; message?: string }[] = [];
+  const failed: Schemas['TransferredConfig'][] = [];
   for (let at = 0; at < ids.length; at += AT_ONCE) {
-    const { failData } = await postJson<{ failData?: typeof failed }>(
+    const { failData } = await postJson(
       'v3/console/cs/config/clone',
       { targetNamespaceId: to, policy: 'SKIP' },
       ids.slice(at, at + AT_ONCE),

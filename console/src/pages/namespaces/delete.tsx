@@ -4,12 +4,11 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useNavigate } from 'react-router';
-import type { ConfigHit, Namespace } from '../../api/configTypes';
-import { type Page, get, remove } from '../../api/requests';
-import type { ServiceHit } from '../../api/serviceTypes';
+import type { Namespace } from '../../api/configTypes';
+import { get, remove } from '../../api/requests';
 import { AI_KINDS } from '../../lib/ai/entries';
 import { formText } from '../../lib/common/formValues';
-import { APPROVALS, type RulesPreview, strictest } from '../../lib/namespaces/approvalRules';
+import { APPROVALS, strictest } from '../../lib/namespaces/approvalRules';
 import { useRefresh } from '../../session';
 import { Loaded } from '../../ui/queryStates';
 import { Dialog, FormDialog, STAY } from '../../ui/dialogs';
@@ -41,15 +40,15 @@ export function Delete({
     gcTime: 0,
     queryFn: async () => {
       const [services, configs, held, { rules }, canSkipApproval] = await Promise.all([
-        get<Page<ServiceHit> & { instances: number }>('v3/console/rnacos/services', {
+        get('v3/console/rnacos/services', {
           namespaceId,
           withInstances: true,
           pageNo: 1,
           pageSize: NAMED,
         }),
-        get<Page<ConfigHit>>('v3/console/rnacos/configs', { namespaceId, withoutAi: true, pageNo: 1, pageSize: NAMED }),
+        get('v3/console/rnacos/configs', { namespaceId, withoutAi: true, pageNo: 1, pageSize: NAMED }),
         resourceCountsOf(namespaceId),
-        get<RulesPreview>(APPROVALS, { namespaceId }),
+        get(APPROVALS, { namespaceId }),
         canSkipApprovalIn(namespaceId),
       ]);
       return {

@@ -3,17 +3,19 @@
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { type Page, get } from '../../api/requests';
-import type { ServiceHit } from '../../api/serviceTypes';
+import { get } from '../../api/requests';
+import type { Schemas } from '../../api/schema';
 import { AI_KINDS, type AiKind, aiListPath } from '../../lib/ai/entries';
 import { secretsPath } from '../../lib/navigation/paths';
 import { useRights } from '../../session';
 import { Loaded } from '../../ui/queryStates';
 
-export const resourceCountsOf = (
-  namespaceId: string,
-): Promise<Record<AiKind | 'config' | 'variant' | 'secret' | 'proposal', number>> =>
-  get('v3/console/rnacos/namespaces/holdings', { namespaceId });
+type CountedKind = Extract<Schemas['StoredKind'], AiKind | 'config' | 'variant' | 'secret' | 'proposal'>;
+
+export async function resourceCountsOf(namespaceId: string): Promise<Record<CountedKind, number>> {
+  const counts = await get('v3/console/rnacos/namespaces/holdings', { namespaceId });
+  return { config: 0, variant: 0, secret: 0, proposal: 0, mcpServer: 0, agent: 0, prompt: 0, skill: 0, ...counts };
+}
 
 export function ResourceCounts({ namespaceId }: { namespaceId: string }) {
   const { t } = useTranslation();
@@ -27,9 +29,7 @@ export function ResourceCounts({ namespaceId }: { namespaceId: string }) {
       // The holdings have only the services that are stored, not those that exist while an instance is registered.
       const [held, services] = await Promise.all([
         resourceCountsOf(namespaceId),
-        seesServices
-          ? get<Page<ServiceHit>>('v3/console/rnacos/services', { namespaceId, pageNo: 1, pageSize: 1 })
-          : null,
+        seesServices ? get('v3/console/rnacos/services', { namespaceId, pageNo: 1, pageSize: 1 }) : null,
       ]);
       return { ...held, service: services?.totalCount ?? 0 };
     },

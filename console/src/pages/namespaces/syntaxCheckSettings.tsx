@@ -50,7 +50,7 @@ export function SyntaxDialog({ namespace, onClose }: { namespace: Namespace; onC
   const namespaceId = namespace.namespace;
   const query = useQuery({
     queryKey: ['syntax', namespaceId],
-    queryFn: () => get<Rules>(PATH, { namespaceId }),
+    queryFn: () => get(PATH, { namespaceId }),
     gcTime: 0,
   });
   const modes = Object.entries(useModes());

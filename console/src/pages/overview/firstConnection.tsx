@@ -15,15 +15,10 @@ const LISTENED_MAX = 3;
 
 async function hasClients(newest: ConfigName[], isAdministrator: boolean): Promise<boolean> {
   const listeners = newest.map(
-    async name =>
-      (await get<{ listening: number }>('v3/console/rnacos/configs/listeners', { ...name, first: 0 })).listening,
+    async name => (await get('v3/console/rnacos/configs/listeners', { ...name, first: 0 })).listening,
   );
   const connected = isAdministrator
-    ? [
-        get<{ totalCount: number }>('v3/console/rnacos/clients/processes', { pageNo: 1, pageSize: 1 }).then(
-          found => found.totalCount,
-        ),
-      ]
+    ? [get('v3/console/rnacos/clients/processes', { pageNo: 1, pageSize: 1 }).then(found => found.totalCount)]
     : [];
   return (await Promise.all([...listeners, ...connected])).some(count => count > 0);
 }

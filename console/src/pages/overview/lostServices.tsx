@@ -2,7 +2,8 @@
 
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { type Page, get, remove } from '../../api/requests';
+import { get, remove } from '../../api/requests';
+import type { Schemas } from '../../api/schema';
 import type { Lost, ServiceHit } from '../../api/serviceTypes';
 import { configPath, servicePath } from '../../lib/navigation/paths';
 import { punct } from '../../lib/common/punctuation';
@@ -11,20 +12,7 @@ import { NamespaceName } from '../../ui/namespaceLabels';
 import { Time } from '../../ui/timestamp';
 
 /** Services, those with problems first, and what concerns all that were found. */
-export type Found = Page<ServiceHit> & {
-  /** The latest services that have lost their last instance, and how many there are. */
-  lost?: Lost[];
-  lostCount?: number;
-  /** Services whose last instance has just disappeared, and may still reconnect. */
-  disconnected?: Lost[];
-  /** Services whose last instance was recently deregistered. */
-  deregistered?: Lost[];
-  /** How many services have problems. */
-  troubled: number;
-  instances: number;
-  /** How many instances were taken offline. */
-  out: number;
-};
+export type Found = Schemas['ServiceSearch'];
 
 /** Whether callers get no instance because of a failure, and not because an operator took all offline. */
 export const isDown = (service: ServiceHit): boolean => service.healthy === 0 && service.out < service.instances;
@@ -65,7 +53,7 @@ export const dismiss = ({ namespaceId, groupName, name }: Lost): Promise<unknown
 /** The server lists them in batches. */
 export async function dismissAll(): Promise<void> {
   for (;;) {
-    const { lost = [] } = await get<Found>('v3/console/rnacos/services', {
+    const { lost = [] } = await get('v3/console/rnacos/services', {
       withInstances: true,
       uncreated: true,
       pageNo: 1,

@@ -3,7 +3,6 @@
 import { type UseQueryResult, useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import type { ConfigName } from '../../api/configTypes';
 import { get } from '../../api/requests';
 import { localizeMessage } from '../../i18n/serverMessages';
 import { configPath } from '../../lib/navigation/paths';
@@ -95,7 +94,7 @@ export function FailedBackup({ reason }: { reason: string }) {
 
 export function RunningGrayReleases() {
   const { t } = useTranslation();
-  const queryFn = () => get<(ConfigName & { grayName: string; startedMs: number })[]>('v3/console/rnacos/gray');
+  const queryFn = () => get('v3/console/rnacos/gray');
   const { data = [] } = useQuery({ queryKey: ['gray releases'], queryFn, refetchInterval: 60_000, retry: false });
   if (data.length === 0) return null;
   return (

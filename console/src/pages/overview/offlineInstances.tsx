@@ -4,7 +4,6 @@ import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { get } from '../../api/requests';
-import type { MachineInstance } from '../../api/serviceTypes';
 import { useRights } from '../../session';
 import { useBackgroundAction } from '../../ui/backgroundAction';
 import { useBringOnline } from '../../ui/bringOnline';
@@ -21,7 +20,7 @@ export function OfflineInstances({ count }: { count: number }) {
   const { data: all = [] } = useQuery({
     queryKey: ['machines', 'out', count],
     enabled: count <= OF_MACHINE_MAX,
-    queryFn: () => get<MachineInstance[]>('v3/console/rnacos/machines', { address: '', out: true }),
+    queryFn: () => get('v3/console/rnacos/machines', { address: '', out: true }),
     refetchInterval: 10_000,
     retry: false,
   });

@@ -5,7 +5,7 @@ import type { Resource } from '../../lib/proposals/proposalStatus';
 import type { AttributeChange } from '../../lib/configs/releases';
 
 /** Attributes by display name. A missing resource counts as disabled and empty. */
-function factsOf(t: TFunction, resource: Resource | undefined): Map<string, string> {
+function factsOf(t: TFunction, resource: Resource | null | undefined): Map<string, string> {
   const { description = '', tags = [], owner = '', isDisabled, isPublic, labels = {}, versions = [] } = resource ?? {};
   const states = { draft: t('draft'), online: t('online'), offline: t('offline') };
   return new Map([
@@ -24,8 +24,8 @@ function factsOf(t: TFunction, resource: Resource | undefined): Map<string, stri
 
 export function changedFacts(
   t: TFunction,
-  before: Resource | undefined,
-  after: Resource | undefined,
+  before: Resource | null | undefined,
+  after: Resource | null | undefined,
 ): AttributeChange[] {
   const [live, proposed] = [factsOf(t, before), factsOf(t, after)];
   const all = [...new Set([...proposed.keys(), ...live.keys()])].map(name => ({
@@ -40,7 +40,10 @@ export function changedFacts(
  * Versions from before and after the change; empty for none. A label that moves is compared with where it pointed. A new
  * label, and a version that is new or goes online, is compared with the latest version. A changed draft is compared with itself.
  */
-export function comparedVersions(before: Resource | undefined, after: Resource | undefined): [string, string][] {
+export function comparedVersions(
+  before: Resource | null | undefined,
+  after: Resource | null | undefined,
+): [string, string][] {
   const [old, now] = [new Map(Object.entries(before?.labels ?? {})), new Map(Object.entries(after?.labels ?? {}))];
   const latest = old.get('latest') ?? '';
   const moved = [...new Set(['latest', ...now.keys()])]

@@ -1,7 +1,7 @@
 // Finds the base of a proposal's diff when the server has not stored it.
 
-import type { Config, ConfigName, HistoryRow } from '../../api/configTypes';
-import { type Page, get } from '../../api/requests';
+import type { ConfigName } from '../../api/configTypes';
+import { get } from '../../api/requests';
 import type { AiName } from '../../lib/ai/entries';
 import type { Proposal, Resource } from '../../lib/proposals/proposalStatus';
 import { entryOf } from '../ai/entryLoading';
@@ -12,9 +12,9 @@ const ROWS_MAX = 500;
 
 /** The stable version at a given time (default: now); `null` if none existed. */
 export async function stableContentAt(name: ConfigName, atMs?: number): Promise<string | null> {
-  const now = await get<Config | null>('v3/console/cs/config', { ...name });
+  const now = await get('v3/console/cs/config', { ...name });
   if (atMs === undefined) return now?.content ?? null;
-  const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', {
+  const { pageItems } = await get('v3/console/cs/history/list', {
     ...name,
     pageNo: 1,
     pageSize: ROWS_MAX,
@@ -24,7 +24,7 @@ export async function stableContentAt(name: ConfigName, atMs?: number): Promise<
   // The history row of an update or deletion contains the previous content.
   return next.opType.trim() === 'I'
     ? null
-    : ((await get<HistoryRow>('v3/console/cs/history', { ...name, nid: next.id })).content ?? null);
+    : ((await get('v3/console/cs/history', { ...name, nid: next.id })).content ?? null);
 }
 
 /** A version may have the time of the request that proposed it, which is at most so much before the proposal, ms. */

@@ -96,7 +96,7 @@ export function EmergencyRules({ proposal, onReadAgain }: Omit<Props, 'texts'>) 
     queryFn: () => canSkipApprovalIn(namespaceId),
   });
   const lower = async (): Promise<void> => {
-    const now = (await get<Proposal[]>(PROPOSALS, { id })).find(one => one.id === id);
+    const now = (await get(PROPOSALS, { id })).find(one => one.id === id);
     // Do not overwrite rules that were changed concurrently. The page reports the conflict.
     if (now?.phase === 'open' && now.revision === revision && !now.isOutdated) {
       await put(APPROVALS, { namespaceId, rules: JSON.stringify(rules), emergencyReason: why.trim() });

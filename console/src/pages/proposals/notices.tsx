@@ -3,8 +3,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import type { HistoryRow } from '../../api/configTypes';
-import { type Page, get } from '../../api/requests';
+import { get } from '../../api/requests';
 import { localizeMessage } from '../../i18n/serverMessages';
 import { aiVersionsPath } from '../../lib/ai/entries';
 import { formatSchedule, formatTime, sentence } from '../../lib/common/numberAndTimeFormat';
@@ -72,10 +71,9 @@ export function Notes({ proposal, texts }: { proposal: Proposal; texts: Proposed
           {t('Scheduled by {{user}}.', when)}
         </Note>
       )}
-      {warnings
-        // An outdated proposal needs no approval.
-        .filter(one => !one.startsWith('the proposal is outdated') && !(isOutdated && one.startsWith('too few')))
-        .map(one => (
+      {/* An outdated proposal must be revised before any warning matters. */}
+      {!isOutdated &&
+        warnings.map(one => (
           <Note key={one} tone="warn">
             {sentence(localizeMessage(one))}
           </Note>
@@ -104,7 +102,7 @@ function OtherRules({ id, namespaceId, rules }: { id: number } & NonNullable<Pro
 
 /** The id of the release that a proposal has become, which the history has; `null` if it has none. */
 async function releaseOf({ configs: [first], endedMs }: Proposal): Promise<number | null> {
-  const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', {
+  const { pageItems } = await get('v3/console/cs/history/list', {
     ...nameOf(first!),
     pageNo: 1,
     pageSize: ROWS_MAX,

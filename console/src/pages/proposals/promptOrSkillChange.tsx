@@ -42,12 +42,14 @@ export function ResourceChange({
   );
 }
 
-type Side = [resource: Resource | undefined, version: string];
+type Side = [resource: Resource | null | undefined, version: string];
 
 function Pair({ name, sides }: { name: string; sides: [Side, Side] }) {
   const { t } = useTranslation();
   const [before, after] = sides.map(([resource, version]) => {
-    const { prompt, files: stored } = resource?.contents.find(one => one.version === version) ?? {};
+    const content = resource?.contents.find(one => one.version === version);
+    const prompt = content && 'prompt' in content ? content.prompt : undefined;
+    const stored = content && 'files' in content ? content.files : undefined;
     // A skill is stored in a folder with its name, which other pages do not show.
     const files = stored?.every(one => one.path.startsWith(`${name}/`))
       ? stored.map(one => ({ ...one, path: one.path.slice(name.length + 1) }))

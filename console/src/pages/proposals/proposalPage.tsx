@@ -32,7 +32,7 @@ import { SidePanel } from './sidePanel';
 import { ListLink } from '../../ui/listLink';
 
 const find = async (id: string): Promise<Proposal | null> =>
-  (/^\d+$/.test(id) && (await get<Proposal[]>(PROPOSALS, { id })).find(one => String(one.id) === id)) || null;
+  (/^\d+$/.test(id) && (await get(PROPOSALS, { id })).find(one => String(one.id) === id)) || null;
 
 export function ProposalPage() {
   const { t } = useTranslation();
@@ -68,7 +68,7 @@ export function ProposalPage() {
 function useTexts({ id, phase, isOutdated, configs }: Proposal, revision: number, enabled: boolean) {
   const client = useQueryClient();
   const queryFn = async (): Promise<ProposedText[] | null> => {
-    const texts = await get<ProposedText[]>(`${PROPOSALS}/texts`, { id });
+    const texts = await get(`${PROPOSALS}/texts`, { id });
     const now = await find(String(id));
     // The server never marks a closed proposal as outdated, but proposing it again also requires a rebase.
     if (now?.revision === revision)

@@ -1,7 +1,6 @@
 // Tells from the audit log whether a proposal was published on schedule. The proposal itself only names the user who set the time.
 
 import { useQuery } from '@tanstack/react-query';
-import type { AuditRow } from '../../api/auditTypes';
 import { get } from '../../api/requests';
 import { isByServer } from '../../lib/audit/rowFormat';
 import { ACTIVITY } from '../../lib/audit/activityEvents';
@@ -12,7 +11,7 @@ export function useWasPublishedOnSchedule({ id, phase, endedMs }: Proposal): boo
     queryKey: ['was timed', id],
     enabled: phase === 'published',
     queryFn: async () => {
-      const { items } = await get<{ items: AuditRow[] }>(ACTIVITY, {
+      const { items } = await get(ACTIVITY, {
         action: 'proposal.publish',
         fromMs: endedMs,
         toMs: endedMs + 1,

@@ -4,19 +4,12 @@ import { useQuery } from '@tanstack/react-query';
 import i18next from 'i18next';
 import type { ConfigName } from '../../api/configTypes';
 import { get, postJson, remove } from '../../api/requests';
+import type { Schemas } from '../../api/schema';
 import type { Released, ReleaseOptions } from '../../lib/configs/releases';
 
 const SECRETS = 'v3/console/rnacos/secrets';
 
-export interface Secret {
-  name: string;
-  /** The released version. Newer ones await approval or their scheduled time, or were reverted. */
-  version: number;
-  versions: { version: number; createdMs: number; user: string }[];
-  configs: { groupName: string; dataId: string; grayName: string; version: number }[];
-  /** Number of additional configs, which the user may not read. */
-  hiddenConfigs: number;
-}
+export type Secret = Schemas['ListedSecret'];
 
 export interface NewValue {
   namespaceId: string;
@@ -26,8 +19,7 @@ export interface NewValue {
   convert?: Omit<ConfigName, 'namespaceId'>;
 }
 
-const listSecrets = (namespaceId: string) =>
-  get<{ secrets: Secret[]; hasKey: boolean; warnings: string[] }>(SECRETS, { namespaceId });
+const listSecrets = (namespaceId: string) => get(SECRETS, { namespaceId });
 
 export const useSecrets = (namespaceId: string, enabled = true) =>
   useQuery({ queryKey: ['secrets', namespaceId], queryFn: () => listSecrets(namespaceId), enabled });

@@ -16,7 +16,7 @@ export function Changes({ service }: { service: ServiceName }) {
   const target = `${namespaceId}:${groupName}:naming/${serviceName}`;
   const query = useQuery({
     queryKey: ['activity', 'service', target],
-    queryFn: () => get<{ items: AuditRow[] }>(ACTIVITY, { target, pageSize: SIZE }),
+    queryFn: () => get(ACTIVITY, { target, pageSize: SIZE }),
   });
   // The filter also finds services whose names begin so.
   const own = (all: AuditRow[]): AuditRow[] =>

@@ -4,31 +4,14 @@ import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { get } from '../../api/requests';
+import type { Schemas } from '../../api/schema';
 import type { ServiceName } from '../../lib/services/instanceOverrides';
 import { punct } from '../../lib/common/punctuation';
 import { CopyButton } from '../../ui/copyButton';
 import { Missing } from '../../ui/queryStates';
 import { servicePath } from '../services';
 
-type Reason = 'off' | 'namespace' | 'characters' | 'length' | 'reserved' | 'case' | 'taken' | 'unknown';
-
-interface Other {
-  namespaceId: string;
-  groupName: string;
-  name: string;
-}
-
-interface Reach {
-  /** The shortest name. Another service can take it. */
-  name?: string | null;
-  fullName?: string | null;
-  isShadowed?: boolean;
-  /** Missing if the user may not see that service. */
-  shadowedBy?: Other | null;
-  reason: Reason | null;
-  /** The service that has its name, and those that differ from it only in case. */
-  others: Other[];
-}
+type Other = Schemas['ServiceKey'];
 
 const isHostName = (name: string) => name.split('.').every(label => /^[a-z0-9]([a-z0-9-]*[a-z0-9])?$/i.test(label));
 
@@ -41,7 +24,7 @@ export function DnsName({ service, saysOff }: { service: ServiceName; saysOff: b
   const { t } = useTranslation();
   const query = useQuery({
     queryKey: ['dns', service],
-    queryFn: () => get<Reach>('v3/console/rnacos/services/dns', { ...service }),
+    queryFn: () => get('v3/console/rnacos/services/dns', { ...service }),
     refetchInterval: ({ state }) => state.data?.reason !== 'off' && 10_000,
     retry: false,
   });
@@ -49,7 +32,7 @@ export function DnsName({ service, saysOff }: { service: ServiceName; saysOff: b
   const { reason, others, isShadowed, shadowedBy } = query.data;
   const name = query.data.fullName ?? query.data.name;
   if (reason === 'off' && !saysOff) return null;
-  const reasons: Record<Reason, string> = {
+  const reasons: Record<string, string> = {
     off: t('DNS is disabled on this node. Set RNACOS_DNS_PORT to enable it.'),
     namespace: t('DNS is not enabled for this namespace. Add it to RNACOS_DNS_NAMESPACES.'),
     characters: t('Each DNS label must consist of 1 to 63 ASCII letters, digits, - and _.'),

@@ -4,7 +4,6 @@ import { skipToken, useQuery } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import type { AuditRow } from '../../api/auditTypes';
 import type { ConfigName } from '../../api/configTypes';
 import { get } from '../../api/requests';
 import { targetOf } from '../../lib/audit/rowFormat';
@@ -44,7 +43,7 @@ export function FailureCause({ service, sinceMs, read: remembered }: Failing) {
     queryKey: ['changes before', sinceMs],
     enabled: seesConfigs,
     queryFn: () =>
-      get<{ items: AuditRow[] }>(ACTIVITY, {
+      get(ACTIVITY, {
         kind: 'config',
         fromMs: sinceMs - BEFORE_MS,
         toMs: sinceMs + AFTER_MS,

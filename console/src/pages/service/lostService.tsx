@@ -4,12 +4,11 @@ import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { get } from '../../api/requests';
 import type { Lost } from '../../api/serviceTypes';
-import type { Loss } from '../../lib/audit/activityEvents';
 import type { ServiceName } from '../../lib/services/instanceOverrides';
 import { punct } from '../../lib/common/punctuation';
 import { Missing } from '../../ui/queryStates';
 import { Time } from '../../ui/timestamp';
-import { EmptiedFacts, type Found, LastInstance, LostLine, emptiedOf, idOf } from '../overview/lostServices';
+import { EmptiedFacts, LastInstance, LostLine, emptiedOf, idOf } from '../overview/lostServices';
 import { FailureCause } from './failureCause';
 
 /** A notice above the service list. `unnamed`: the number of lost services that the server did not list. */
@@ -33,7 +32,7 @@ export function WhenLost({ service }: { service: ServiceName }) {
   const { t } = useTranslation();
   const query = useQuery({
     queryKey: ['losses'],
-    queryFn: () => get<Loss[]>('v3/console/rnacos/services/lost', { fromMs: 0 }),
+    queryFn: () => get('v3/console/rnacos/services/lost', { fromMs: 0 }),
     refetchInterval: 10_000,
     retry: false,
   });
@@ -43,7 +42,7 @@ export function WhenLost({ service }: { service: ServiceName }) {
   const recent = useQuery({
     queryKey: ['services', 'emptied', service],
     queryFn: () =>
-      get<Found>('v3/console/rnacos/services', {
+      get('v3/console/rnacos/services', {
         namespaceId: service.namespaceId,
         name: service.serviceName,
         pageNo: 1,

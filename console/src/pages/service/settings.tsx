@@ -4,6 +4,7 @@ import { type FormEvent, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useNavigate } from 'react-router';
 import { ApiError, get, put, remove } from '../../api/requests';
+import type { Schemas } from '../../api/schema';
 import { formText } from '../../lib/common/formValues';
 import type { ServiceName } from '../../lib/services/instanceOverrides';
 import * as together from '../../lib/common/concurrentEdits';
@@ -15,20 +16,9 @@ import { Field } from '../../ui/formField';
 import { AffectedCallers } from './dependencies';
 import { useWithSelection } from '../../lib/navigation/selectedNamespace';
 
-interface ClusterSet {
-  healthChecker: { type: string; path?: string; headers?: string };
-  healthyCheckPort: number;
-  useInstancePortForCheck: boolean;
-  metadata: Record<string, string>;
-}
+type ClusterSet = Schemas['ServiceCluster'];
 
-interface Described {
-  metadata: Record<string, string>;
-  protectThreshold: number;
-  ephemeral: boolean;
-  selector: { type: string; contextType?: string } | null;
-  clusterMap: Record<string, ClusterSet>;
-}
+type Described = Schemas['ServiceDetail'];
 
 /** Formats metadata as `name=value` lines. */
 const lines = (metadata: Record<string, string>): string =>
@@ -111,7 +101,7 @@ export function ServiceSettings({
   const [cluster, setCluster] = useState<string | null>(null);
   const query = useQuery({
     queryKey: ['service', service],
-    queryFn: () => get<Described>('v3/console/ns/service', { ...service }),
+    queryFn: () => get('v3/console/ns/service', { ...service }),
   });
   if (query.error instanceof ApiError && query.error.status === 404) {
     return (
@@ -269,7 +259,7 @@ function Values({ service, found, canWrite }: { service: ServiceName; found: Des
   const [{ shown, count }, show] = useState({ shown: found, count: 0 });
   const [told, setTold] = useState('');
   const save = async (form: FormData): Promise<void> => {
-    const now = await get<Described>('v3/console/ns/service', { ...service });
+    const now = await get('v3/console/ns/service', { ...service });
     const protectThreshold = together.mergeField(
       shown.protectThreshold,
       Number(form.get('threshold')),

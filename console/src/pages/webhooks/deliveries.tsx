@@ -3,6 +3,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { get } from '../../api/requests';
+import type { Schemas } from '../../api/schema';
 import { localizeMessage } from '../../i18n/serverMessages';
 import { punct } from '../../lib/common/punctuation';
 import { Columns } from '../../ui/tableColumns';
@@ -11,23 +12,13 @@ import { Dialog } from '../../ui/dialogs';
 import { Time } from '../../ui/timestamp';
 import { HOOKS, type Hook } from './queries';
 
-interface Delivery {
-  atMs: number;
-  /** How many of each the message had. */
-  changes: number;
-  troubles: number;
-  isAccepted: boolean;
-  /** `null` if there was no response. */
-  status: number | null;
-  error: string;
-  tookMs: number;
-}
+type Delivery = Schemas['WebhookDelivery'];
 
 export function Deliveries({ hook, onClose }: { hook: Hook; onClose: () => void }) {
   const { t } = useTranslation();
   const query = useQuery({
     queryKey: ['deliveries', hook.number],
-    queryFn: () => get<Delivery[]>(`${HOOKS}/deliveries`, { number: hook.number }),
+    queryFn: () => get(`${HOOKS}/deliveries`, { number: hook.number }),
     refetchInterval: 5_000,
     gcTime: 0,
   });

@@ -11,15 +11,16 @@ import { FormDialog } from '../../ui/dialogs';
 import { Field } from '../../ui/formField';
 import { HOOKS, type Hook, useFormNames, useKindNames } from './queries';
 
-type Filter = Pick<Hook, 'kinds' | 'namespaceId' | 'groupName' | 'dataId'>;
+type Filter = Pick<Hook, 'namespaceId' | 'groupName' | 'dataId'> & { kinds: string[] };
 
 const changed = <Value,>(shown: Value, typed: Value): Value | undefined => (typed === shown ? undefined : typed);
 
 /** The server takes a filter as a whole, so what was left alone gets its newest value. */
 async function filterAfter(shown: Hook, typed: Filter): Promise<Filter> {
-  const now = (await get<Hook[]>(HOOKS)).find(one => one.number === shown.number) ?? shown;
+  const before: Filter = shown;
+  const now: Filter = (await get(HOOKS)).find(one => one.number === shown.number) ?? shown;
   const of = <Name extends keyof Filter>(name: Name): Filter[Name] =>
-    mergeField<Filter[Name]>(shown[name], typed[name], now[name]);
+    mergeField<Filter[Name]>(before[name], typed[name], now[name]);
   return { kinds: of('kinds'), namespaceId: of('namespaceId'), groupName: of('groupName'), dataId: of('dataId') };
 }
 
@@ -36,7 +37,7 @@ export function HookForm({
   const { t, i18n } = useTranslation();
   const formNames = useFormNames();
   const refresh = useRefresh();
-  const [format, setFormat] = useState(hook?.form ?? 'plain');
+  const [format, setFormat] = useState<string>(hook?.form ?? 'plain');
   /** `null` if nothing is selected, because the server treats an empty list as all kinds. */
   const [kinds, setKinds] = useState<string[] | null>(hook?.kinds ?? []);
   const save = async (form: FormData): Promise<void> => {
@@ -66,7 +67,7 @@ export function HookForm({
     } else
       onSecret(
         (
-          await post<{ secret: string }>(HOOKS, {
+          await post(HOOKS, {
             ...hidden,
             name,
             form: format,

@@ -3,28 +3,14 @@
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { get } from '../../api/requests';
+import type { Schemas } from '../../api/schema';
 
 export const HOOKS = 'v3/console/rnacos/webhooks';
 
-export interface Hook {
-  number: number;
-  name: string;
-  host: string;
-  form: string;
-  language?: string;
-  /** Empty means all. */
-  kinds: string[];
-  namespaceId: string;
-  groupName: string;
-  dataId: string;
-  isOn: boolean;
-  failingSinceMs?: number;
-  error?: string;
-  isStopped: boolean;
-}
+export type Hook = Schemas['HookStatus'];
 
 export const useHooks = (everyMs: number, enabled = true) =>
-  useQuery({ queryKey: ['webhooks'], enabled, queryFn: () => get<Hook[]>(HOOKS), refetchInterval: everyMs });
+  useQuery({ queryKey: ['webhooks'], enabled, queryFn: () => get(HOOKS), refetchInterval: everyMs });
 
 export const isFailing = (hook: Hook): boolean => hook.isOn && !!hook.error;
 

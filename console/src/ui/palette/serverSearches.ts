@@ -2,8 +2,8 @@
 
 import { keepPreviousData, useQueries } from '@tanstack/react-query';
 import type { ConfigHit } from '../../api/configTypes';
-import { type Page, type Params, get } from '../../api/requests';
-import type { Lost, MachineInstance, ServiceHit } from '../../api/serviceTypes';
+import { type Params, get } from '../../api/requests';
+import type { MachineInstance, ServiceHit } from '../../api/serviceTypes';
 import { type AiHit, findAi } from '../../lib/ai/entries';
 import { lostNamed } from '../../lib/services/lostServiceFilter';
 import { bestMatches, hasWords, isLikeAddress, interpretationsOf } from '../../lib/navigation/paletteQuery';
@@ -31,10 +31,10 @@ export interface SearchResults {
 }
 
 const findConfigs = async (params: Params): Promise<ConfigHit[]> =>
-  (await get<Page<ConfigHit>>('v3/console/rnacos/configs', { ...params, withoutAi: true, uncreated: true })).pageItems;
+  (await get('v3/console/rnacos/configs', { ...params, withoutAi: true, uncreated: true })).pageItems;
 
 async function findServices(params: Params & { name: string }): Promise<NamedService[]> {
-  const { pageItems, lost } = await get<Page<ServiceHit> & { lost?: Lost[] }>('v3/console/rnacos/services', {
+  const { pageItems, lost } = await get('v3/console/rnacos/services', {
     ...params,
     uncreated: true,
   });
@@ -81,10 +81,8 @@ export function useSearchResults(text: string, isRested: boolean): SearchResults
           one => [one.name, one.kind],
         ),
       ),
-      search('machines', services && isLikeAddress(text), () =>
-        get<MachineInstance[]>('v3/console/rnacos/machines', { address: text }),
-      ),
-      search('users', isAdministrator, () => get<string[]>('v3/auth/user/search', { username: text })),
+      search('machines', services && isLikeAddress(text), () => get('v3/console/rnacos/machines', { address: text })),
+      search('users', isAdministrator, () => get('v3/auth/user/search', { username: text })),
     ],
   });
   const [named, holding, offered, ai, machines, users] = found;

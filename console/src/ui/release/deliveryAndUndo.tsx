@@ -4,8 +4,8 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useNavigate } from 'react-router';
-import type { ConfigName, HistoryRow } from '../../api/configTypes';
-import { type Page, get } from '../../api/requests';
+import type { ConfigName } from '../../api/configTypes';
+import { get } from '../../api/requests';
 import { AI_GROUPS, aiKindName } from '../../lib/ai/entries';
 import { configPath } from '../../lib/navigation/paths';
 import { type DeliveryStatus, nameOf, listenersOf, deliveryStatusOf } from '../../lib/configs/publishedVersions';
@@ -226,12 +226,11 @@ const ROWS_MAX = 100;
 function ForGray({ step, all }: { step: Step; all: Step[] }) {
   const { t } = useTranslation();
   const grayScope = useGrayScope();
-  const [name, grayName] = [nameOf(step), step.grayName!];
+  const [name, grayName] = [nameOf(step), step.grayName];
   // A gray version that has ended has its rule only in the history.
   const { data } = useQuery({
     queryKey: ['rules of variants', name],
-    queryFn: () =>
-      get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: ROWS_MAX, withMd5: true }),
+    queryFn: () => get('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: ROWS_MAX, withMd5: true }),
     gcTime: 0,
   });
   const grayRule = data?.pageItems.find(row => row.grayName === grayName)?.grayRule;
