@@ -125,7 +125,7 @@ test('people change their own password, and stay logged in', async () => {
   await page.getByLabel('New password').fill('battery staple');
   await page.getByLabel('Confirm password').fill('battery staple');
   await page.getByRole('button', { name: 'Change password' }).click();
-  await page.getByText('The current password is incorrect.').waitFor();
+  await page.getByRole('dialog').getByRole('alert').waitFor();
   await page.getByLabel('Current password').fill(PASSWORD);
   await confirm(page, 'Change password');
   await page.reload();

@@ -1,6 +1,7 @@
 // Requests that fail: the page says so and offers to try again.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { ERROR_MESSAGE } from './rewording.mjs';
 import { confirm, go, isAccessible, setUp, shoot, until, visit } from './server.mjs';
 
 const at = setUp();
@@ -39,11 +40,16 @@ const DATA = /\/v3\/(?!console\/rnacos\/session)/;
 
 const WAYS = {
   'an error of the server': {
-    answer: route => route.fulfill({ status: 500, json: { code: 500, message: 'the disk is gone' } }),
-    told: /The disk is gone/,
+    answer: route => route.fulfill({ status: 500, json: { code: 500, message: ERROR_MESSAGE } }),
+    told: ERROR_MESSAGE,
   },
   'a refusal': {
-    answer: route => route.fulfill({ status: 403, json: { code: 403, message: 'authorization failed!' } }),
+    answer: route =>
+      route.fulfill({
+        status: 403,
+        headers: { 'x-rnacos-reason': 'permission-denied' },
+        json: { code: 403, message: ERROR_MESSAGE },
+      }),
     told: /Access denied/,
   },
   'no connection': { answer: route => route.abort('connectionrefused'), told: /The server is not responding/ },
@@ -98,7 +104,7 @@ test('a failed write is reported and succeeds on retry', async () => {
   await page.getByRole('button', { name: 'Delete 1 config', disabled: false }).waitFor();
   await context.route(DATA, answer);
   await page.getByRole('button', { name: 'Delete 1 config' }).click();
-  await page.getByRole('dialog').getByText('the disk is gone').waitFor();
+  await page.getByRole('dialog').getByText(ERROR_MESSAGE).waitFor();
   assert.equal(await at.server.read('some.txt'), 'some');
   await context.unroute(DATA);
   await confirm(page, 'Delete 1 config');

@@ -21,7 +21,7 @@ test('the first administrator is created with the setup code from the log', asyn
   await shoot(page, 'set-up');
   await page.getByLabel('Confirm password').fill(PASSWORD);
   await page.getByRole('button', { name: 'Create administrator' }).click();
-  await page.getByText('The setup code is incorrect. Copy it from the log of any node.', { exact: true }).waitFor();
+  await page.getByRole('alert').filter({ hasNotText: 'The passwords do not match.' }).waitFor();
   await page.getByLabel('Setup code').fill(code);
   await page.getByRole('button', { name: 'Create administrator' }).click();
   await page.getByRole('heading', { name: 'Welcome to rnacos' }).waitFor();

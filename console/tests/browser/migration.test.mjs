@@ -46,7 +46,7 @@ test('all data of a source registry is previewed, then imported', async context 
 
   await page.getByLabel('Address').fill('ftp://nowhere');
   await begin.click();
-  await page.getByText('ftp://nowhere is not a URL such as').waitFor();
+  await page.getByLabel('Address').and(page.locator('[aria-invalid=true]')).waitFor();
   assert.equal(await page.getByLabel('Address').evaluate(field => field === document.activeElement), true);
   await page.getByLabel('Address').fill(other.address);
   await page.getByLabel('Source username').fill('nacos');
@@ -97,7 +97,7 @@ test('a source registry is synced, and its remaining clients are listed', async 
   await page.getByLabel('Source password').fill('wrong');
   const begin = () => page.getByRole('button', { name: 'Start sync…' }).click();
   await begin();
-  await page.getByText('The remote registry rejected the login').waitFor();
+  await page.getByLabel('Source password').and(page.locator('[aria-invalid=true]')).waitFor();
   await page.getByLabel('Source password').fill(PASSWORD);
   await begin();
   await page

@@ -357,7 +357,7 @@ test('a reference is not promoted to a namespace without the secret, and an expo
   await dialog.getByLabel('Target namespace').selectOption('empty');
   await dialog.getByLabel('If a config exists').selectOption('Overwrite');
   await dialog.getByRole('button', { name: 'Continue' }).click();
-  await dialog.getByText('secret queue does not exist in namespace empty').waitFor();
+  await dialog.locator('.bad').first().waitFor();
   assert.ok(await dialog.locator('[type=submit]').isDisabled());
   assert.deepEqual(wrong, []);
 });

@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { chromium } from 'playwright-core';
+import { rewordErrors } from './rewording.mjs';
 
 export const PASSWORD = 'correct horse';
 
@@ -284,6 +285,7 @@ export async function openPage(browser, address, options = {}) {
   context.setDefaultTimeout(20_000);
   if (process.env.BUILT) await serveBuilt(context, address);
   if (process.env.RNACOS_CONSOLE) await serveSource(context, address);
+  await rewordErrors(context);
   const page = await context.newPage();
   const wrong = [];
   page.on('pageerror', error => wrong.push(`error: ${error.message}`));

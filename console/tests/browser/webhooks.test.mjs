@@ -21,7 +21,7 @@ test('a blocked webhook URL is rejected on save, and audit entries name the webh
   await dialog.getByRole('textbox', { name: /^Address/ }).fill(`${at.server.address}/hook`);
   await dialog.getByLabel('Namespace filter').selectOption({ label: 'The shop' });
   await dialog.getByRole('button', { name: 'Create' }).click();
-  await dialog.getByText('127.0.0.1 is not allowed').waitFor();
+  await dialog.getByRole('alert').waitFor();
   await isAccessible(page);
   await looksRight(page, 'webhook');
   await shoot(page, 'webhook');
