@@ -97,7 +97,7 @@ test('a source registry is synced, and its remaining clients are listed', async 
   await page.getByLabel('Source password').fill('wrong');
   const begin = () => page.getByRole('button', { name: 'Start sync…' }).click();
   await begin();
-  await page.getByLabel('Source password').and(page.locator('[aria-invalid=true]')).waitFor();
+  await page.getByLabel('Source username').and(page.locator('[aria-invalid=true]')).waitFor();
   await page.getByLabel('Source password').fill(PASSWORD);
   await begin();
   await page
