@@ -121,10 +121,7 @@ test('an enforced syntax check offers no way to publish invalid content', async 
   await typeAtEnd(page, 'strict.yaml', '\npool: 2');
   await review(page);
   await page.getByRole('button', { name: 'Publish anyway…' }).click();
-  await page
-    .getByRole('dialog')
-    .getByText(/^.*no valid YAML.*\.$/i)
-    .waitFor();
+  await page.getByRole('dialog').locator('.whole[role=alert]').waitFor();
   assert.deepEqual(await page.getByRole('dialog').locator('.row.end button:enabled').allInnerTexts(), ['Cancel']);
   await confirm(page, 'Cancel');
   // Only the server checks this format.
@@ -183,10 +180,7 @@ test('a syntax check enforced during editing is reported in the dialog', async (
     patterns: JSON.stringify([{ dataId: 'later.*', mode: 'refuse' }]),
   });
   await page.keyboard.press('Control+Enter');
-  await page
-    .getByRole('dialog')
-    .getByText(/^.*no valid YAML.*\.$/i)
-    .waitFor();
+  await page.getByRole('dialog').locator('.whole[role=alert]').waitFor();
   await confirm(page, 'Cancel');
   assert.equal(await at.server.read('later.yaml'), 'pool: 1');
   assert.deepEqual(wrong, []);

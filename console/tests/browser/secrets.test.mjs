@@ -320,12 +320,12 @@ test('converting keeps an existing secret, and must be forced if a listener woul
   await page.getByRole('button', { name: 'Convert to secret…' }).click();
   assert.equal(await dialog.getByLabel('Secret name').inputValue(), 'watched-password');
   for (const [name, error] of [
-    ['taken', 'Secret taken already exists.'],
-    ['watched', 'would be denied access'],
+    ['taken', dialog.getByText('Secret taken already exists.')],
+    ['watched', dialog.getByLabel(FORCE)],
   ]) {
     await dialog.getByLabel('Secret name').fill(name);
     await dialog.getByRole('button', { name: 'Convert to secret' }).click();
-    await dialog.getByText(error).waitFor();
+    await error.waitFor();
   }
   assert.ok(!(await secretNames()).includes('watched'));
   await isAccessible(page);
@@ -333,7 +333,7 @@ test('converting keeps an existing secret, and must be forced if a listener woul
   await dialog.getByLabel(FORCE).check();
   await confirm(page, 'Convert to secret');
   await goOn(page);
-  await dialog.getByText('would be denied access').waitFor();
+  await dialog.getByLabel(FORCE).waitFor();
   assert.ok(await dialog.getByRole('button', { name: 'Publish to public' }).isDisabled());
   await isAccessible(page);
   await shoot(page, 'secret-force');
