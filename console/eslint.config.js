@@ -12,6 +12,8 @@ const NO_DECISIONS_BY_MESSAGE = [
   `CallExpression > MemberExpression.callee[property.name=${SEARCH}] > ${MESSAGE}.object`,
   `CallExpression[callee.property.name=/^(test|exec)$/] > ${MESSAGE}.arguments`,
   `BinaryExpression[operator=/^[!=]==$/][right.value=/\\w \\w/] > ${MESSAGE}.left`,
+  // A search for words is a search in a sentence, whatever holds it.
+  `CallExpression[callee.property.name=${SEARCH}] > Literal.arguments[value=/[a-z]{2} [a-z]{2}/]`,
 ].map(selector => ({ selector, message: 'Decide by `ApiError.reason`, `code` or `status`, not by a message.' }));
 
 export default ts.config(

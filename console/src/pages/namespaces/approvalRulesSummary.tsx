@@ -136,7 +136,7 @@ export function Consequences({
   onCoverAi: () => void;
 }) {
   const { t } = useTranslation();
-  const { about: rules, administrators, leftOpen, warnings, programs } = outlook;
+  const { about: rules, administrators, leftOpen, coverageWarnings, programs } = outlook;
   const needed = strictest(rules);
   if (needed === 0) return null;
   const isLocked = saysLocked && administrators.length <= needed;
@@ -160,13 +160,11 @@ export function Consequences({
         </div>
       )}
       {/* The other server warnings are shown above, next to their rules. */}
-      {warnings
-        .filter(one => one.includes('applies only to configs'))
-        .map(one => (
-          <p key={one} className="warn">
-            {sentence(localizeMessage(one))}
-          </p>
-        ))}
+      {coverageWarnings.map(one => (
+        <p key={one} className="warn">
+          {sentence(localizeMessage(one))}
+        </p>
+      ))}
       {Object.keys(programs).length > 0 && (
         <p className="warn">
           {t('These API clients published in the last 30 days and would be rejected:')}{' '}

@@ -68,6 +68,8 @@ pub struct RulesPreview {
     pub left_open: Vec<&'static str>,
     /// Warnings about rules for which there are too few approvers.
     pub warnings: Vec<String>,
+    /// Those of `warnings` that are about a rule that covers less than its group suggests.
+    pub coverage_warnings: Vec<String>,
 }
 
 impl RulesPreview {
@@ -116,6 +118,7 @@ impl RulesPreview {
                     "the approval rule for group {group} applies only to configs. To include prompts and skills, set \
                      the rule again"
                 );
+                preview.coverage_warnings.push(text.clone());
                 preview.warnings.push(text);
             }
             preview.approvers.push(eligible_users);
