@@ -124,6 +124,27 @@ async fn console_imports_from_another_registry() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn preview_refuses_a_persistent_instance_of_an_ephemeral_service() {
+    let source = TestServer::start_open().await;
+    let server = TestServer::start_open().await;
+    let instance = "/nacos/v1/ns/instance?serviceName=orders&port=80";
+    source
+        .post(instance, "ip=10.0.0.1&ephemeral=false")
+        .await
+        .assert_ok();
+    let without_heartbeats = "ip=10.0.0.2&metadata=preserved.ip.delete.timeout%3D900000";
+    server.post(instance, without_heartbeats).await.assert_ok();
+
+    let from = format!("from=nacos&url=http://{}&users=false", source.address());
+    let planned = import(&server, &format!("{from}&dryRun=true")).await;
+    let done = import(&server, &from).await;
+    assert_eq!(items_with_outcome(&planned, "refused").len(), 1, "{planned:#}");
+    assert_eq!(planned["report"]["counts"], done["report"]["counts"]);
+    source.close().await;
+    server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn unreachable_registry_is_reported() {
     let server = TestServer::start_open().await;
     // The port is bound, but not listening.

@@ -153,6 +153,23 @@ async fn new_cluster_checks_instances_unless_they_are_synced() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn offline_instances_do_not_count_for_the_protection_threshold() {
+    let server = TestServer::start_ready(&[CONSOLE_AUTH_DISABLED]).await;
+    for (port, state) in [(1, "healthy=true"), (2, "healthy=false"), (3, "enabled=false")] {
+        let instance = format!("serviceName=p&ip=10.0.0.1&port={port}&ephemeral=false&{state}");
+        server.post("/nacos/v1/ns/instance", &instance).await.assert_ok();
+    }
+    server
+        .put("/nacos/v1/ns/service?serviceName=p&protectThreshold=0.6")
+        .await
+        .assert_ok();
+    wait_until_listed(&server, &[(1, 1.0, true), (2, 1.0, true)]).await;
+    let found = server.get("/nacos/v3/console/rnacos/services").await.data();
+    assert_eq!(found["pageItems"][0]["isProtected"], true);
+    server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn instance_with_weight_0_is_neither_available_nor_failing() {
     let server = TestServer::start_ready(&[CONSOLE_AUTH_DISABLED]).await;
     for (port, weight) in [(1, 0), (2, 1)] {

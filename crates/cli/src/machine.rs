@@ -41,9 +41,6 @@ pub(super) async fn run(command: &MachineCommand, settings: &Settings) -> Comman
                 let shown = format!("{}take {address} offline", alone.concat());
                 context.confirm_changes(&shown, *yes)?;
             }
-            if time.is_some() {
-                warn_about_offline_instances(&found);
-            }
             set_instances_enabled(context, address, found, false, *time).await
         }
         MachineCommand::Online { address, server } => {
@@ -52,15 +49,6 @@ pub(super) async fn run(command: &MachineCommand, settings: &Settings) -> Comman
             let found = context.client.instances_at_address(address).await?;
             set_instances_enabled(context, address, found, true, None).await
         }
-    }
-}
-
-fn warn_about_offline_instances(found: &[ServiceInstance]) {
-    for instance in found.iter().filter(|instance| instance.is_taken_out) {
-        crate::output::warn(format!(
-            "instance {} of {} was already offline, and will come online too when the time is up",
-            instance.address, instance.service
-        ));
     }
 }
 
@@ -105,21 +93,28 @@ async fn set_instances_enabled(
             .with_stderr_message(Some(format!("rnacos: {reason}")))
             .with_failure_exit_code(true));
     }
-    // Instances that are already offline are taken offline again, which replaces their time limit.
+    // Instances that are already offline are taken offline again, which replaces their time limit if they have one.
     let chosen: Vec<_> = found
         .iter()
         .filter(|instance| !is_enabled || instance.is_taken_out)
         .collect();
-    let mut count = context
+    let updated = context
         .client
         .set_instances_enabled(&chosen, is_enabled, time)
         .await?;
     let mut others = String::new();
-    let unchanged = (chosen.len() as u64).saturating_sub(count);
+    let unchanged = (chosen.len() as u64).saturating_sub(updated.count);
     if unchanged > 0 {
         others.push_str(&format!(
             "; {} could not be changed",
             format_count(unchanged, "instance")
+        ));
+    }
+    let mut count = updated.count.saturating_sub(updated.open_ended.len() as u64);
+    for instance in &updated.open_ended {
+        others.push_str(&format!(
+            "\ninstance {} of {}/{}/{} was already offline without a time limit, and stays offline until it is brought online",
+            instance.address, instance.namespace_id, instance.group_name, instance.name
         ));
     }
     if is_enabled {

@@ -70,6 +70,21 @@ fn reason_of(response: &HttpResponse) -> Option<Reason> {
 
 /// The error for a failed login.
 pub(super) fn login_error(name: &str, response: &HttpResponse) -> ClientError {
+    let body = response.body_text().to_lowercase();
+    let is_denial = matches!(response.status.as_u16(), 401 | 403);
+    let is_web_page = body.trim_start().starts_with('<');
+    if !is_denial && is_web_page {
+        let status = response.status;
+        return ClientError::Refused(
+            format!("the server answered {status} with a web page: check the address").into(),
+        );
+    }
+    // Some versions of Nacos report wrong credentials with status 500.
+    let is_about_credentials = body.contains("user") || body.contains("password");
+    if response.status.is_server_error() && !is_about_credentials {
+        return error_from_response(response);
+    }
+
     let (text, reason) = match error_from_response(response) {
         // Servers do not distinguish a wrong password from an unknown user.
         error
@@ -190,6 +205,30 @@ mod tests {
     use http::{HeaderMap, StatusCode};
 
     use super::*;
+
+    #[test]
+    fn only_an_error_about_credentials_is_a_rejected_login() {
+        for (status, body, is_rejected) in [
+            (403, "user not found!", true),
+            (401, "<html>Unauthorized</html>", true),
+            (500, "caused: User nacos not found;", true),
+            (500, "out of memory", false),
+            (502, "<html>Bad Gateway</html>", false),
+            (200, "<!doctype html><input name=user>", false),
+        ] {
+            let response = HttpResponse {
+                status: StatusCode::from_u16(status).expect("a status"),
+                headers: HeaderMap::new(),
+                body: body.into(),
+            };
+            let error = login_error("nacos", &response);
+            assert_eq!(
+                matches!(error, ClientError::NotAllowed(_)),
+                is_rejected,
+                "{error}"
+            );
+        }
+    }
 
     fn error_for_body(status: u16, body: &'static str) -> ClientError {
         error_from_response(&HttpResponse {

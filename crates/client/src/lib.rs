@@ -66,7 +66,7 @@ pub use self::releases::{ReleaseOptions, ReleaseResult, RevertedVersion, UndoRes
 pub use self::sdk_reads::SdkConfigRead;
 pub use self::secrets::SecretRelease;
 pub use self::service_settings::{ClusterSettings, ServiceSettings};
-pub use self::services::{Address, Instance, Service, ServiceInstance};
+pub use self::services::{Address, Instance, OpenEndedInstance, Service, ServiceInstance, UpdatedInstances};
 use self::transport::ApiRequest;
 pub use self::transport::{
     Credentials, HttpResponse, ReadConsistency, StreamedResponse, Transport, WriteStatus, parse_nacos_url,

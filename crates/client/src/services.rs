@@ -5,10 +5,11 @@ mod heartbeats;
 use std::time::Duration;
 
 use http::Method;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use self::heartbeats::Heartbeats;
+use super::releases::parse_response;
 use super::{Client, ClientError, ResourceKey, Result, first_field_as_string, parse_page};
 use domain::model::{address, wildcard};
 
@@ -87,6 +88,31 @@ pub struct ServiceInstance {
     /// The unchanged JSON from the server.
     #[serde(skip)]
     row: Value,
+}
+
+/// The result of taking instances offline or bringing them online.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct UpdatedInstances {
+    /// Number of instances that the server has found.
+    pub count: u64,
+    /// Those of them that got no time limit, because they were already offline without one. Version 0.8 omits this.
+    #[serde(default)]
+    pub open_ended: Vec<OpenEndedInstance>,
+}
+
+/// An instance that stays offline until it is brought online.
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct OpenEndedInstance {
+    /// Namespace of the service.
+    pub namespace_id: String,
+    /// Group of the service.
+    pub group_name: String,
+    /// Name of the service.
+    pub name: String,
+    /// Host and port.
+    pub address: String,
 }
 
 pub(super) fn service_params<'a>((namespace, group, name): ResourceKey<'a>) -> Vec<(&'static str, &'a str)> {
@@ -401,8 +427,7 @@ impl Client {
             .unwrap_or_default())
     }
 
-    /// Enables or disables instances; with a duration, they are re-enabled when it expires. Returns the number of
-    /// instances.
+    /// Enables or disables instances; with a duration, they are re-enabled when it expires.
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
@@ -411,8 +436,8 @@ impl Client {
         chosen: &[&ServiceInstance],
         is_enabled: bool,
         time: Option<Duration>,
-    ) -> Result<u64> {
-        let mut count = 0;
+    ) -> Result<UpdatedInstances> {
+        let mut updated = UpdatedInstances::default();
         let seconds = time.map(|time| time.as_secs().to_string());
         for part in chosen.chunks(INSTANCES_PER_REQUEST) {
             let rows: Vec<_> = part.iter().map(|one| &one.row).collect();
@@ -425,9 +450,11 @@ impl Client {
             let done = self
                 .request_extension(Method::PUT, "/v3/console/rnacos/instances", &params)
                 .await?;
-            count += done.get("count").and_then(Value::as_u64).unwrap_or_default();
+            let done: UpdatedInstances = parse_response(done)?;
+            updated.count += done.count;
+            updated.open_ended.extend(done.open_ended);
         }
-        Ok(count)
+        Ok(updated)
     }
 }
 

@@ -8,7 +8,7 @@ pub mod find;
 pub mod health;
 pub mod lists;
 pub mod lost_services;
-mod maintenance;
+pub mod maintenance;
 mod metrics;
 pub mod proxied_clients;
 pub mod service_stats;

@@ -1,6 +1,6 @@
-//! Removes the settings of services that have been empty for a minute, and the overrides of instances that have been
-//! gone for as long (nacos-protocol.md, "Services over HTTP"). Only the leader does this, with Raft commands that skip
-//! settings and overrides that were changed in the meantime.
+//! Removes the overrides of instances that have been gone for a minute. With `RNACOS_NAMING_KEEP_EMPTY_SERVICES=false`,
+//! it also removes the settings of services that have been empty for as long (nacos-protocol.md, "Services over HTTP").
+//! Only the leader does this, with Raft commands that skip settings and overrides that were changed in the meantime.
 //!
 //! Imported settings are kept until their service has had an instance, because its applications may migrate weeks
 //! later. The same command ends that exemption.

@@ -50,14 +50,30 @@ fn maintenance_leaves_each_instance_as_it_was() {
     run(dir.path(), &["machine", "online", ADDRESS]);
     assert_eq!(listed(), [true, true, false, false, false]);
 
+    // A time limit does not shorten an open-ended maintenance, whichever API has started it.
+    let open_ended = ["repaired", "disabled"];
+    let target = format!("/nacos/v1/ns/instance?serviceName=repaired&ip={ADDRESS}&port=81&{LONG_TIMEOUTS}");
+    node.send_request("POST", &target).assert_ok();
     run(
+        dir.path(),
+        &["machine", "offline", &format!("{ADDRESS}:81"), "--yes"],
+    );
+    send(&node, "POST", "disabled", "");
+    send(&node, "PUT", "disabled", "enabled=false");
+    let output = run(
         dir.path(),
         &["machine", "offline", ADDRESS, "--yes", "--for", "1m"],
     );
+    assert!(output.contains("took 5 instances offline"), "{output}");
+    for service in open_ended {
+        let line = format!("public/DEFAULT_GROUP/{service} was already offline");
+        assert!(output.contains(&line), "{output}");
+    }
     wait_until_blocking("the end of the maintenance", || is_listed(&node, "plain"));
     wait_until_blocking("the earlier states", || {
         listed() == [true, true, false, false, false]
     });
+    assert_eq!(open_ended.map(|service| is_listed(&node, service)), [false; 2]);
     node.stop();
 }
 

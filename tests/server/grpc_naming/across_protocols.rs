@@ -8,7 +8,7 @@ use super::requests::{
 };
 use support::grpc_node::Client;
 use support::http::encode_form;
-use support::test_server::TestServer;
+use support::test_server::{CONSOLE_AUTH_DISABLED, TestServer};
 use support::wait::wait_until;
 
 const SHOP: &str = "serviceName=g@@shop&ip=10.0.0.1&port=80";
@@ -115,10 +115,50 @@ async fn set_enabled(server: &TestServer, instances: &Value, enabled: &str) {
     assert_eq!(updated.data()["count"], 1);
 }
 
-/// The service has settings, because the cleanup of an empty service also removes its overrides.
+fn instance_path(service: &str, ephemeral: bool) -> String {
+    format!("/nacos/v1/ns/instance?serviceName={service}&ip=10.0.0.1&port=80&ephemeral={ephemeral}")
+}
+
+/// Starts a server with default settings, and leaves a persistent and an ephemeral service with settings empty.
+async fn start_with_empty_services() -> TestServer {
+    let server = TestServer::start_open().await;
+    let settings = |service: &str| format!("/nacos/v1/ns/service?serviceName={service}&protectThreshold=0.5");
+    server.post(&settings("created"), "").await.assert_ok();
+    server
+        .post(&instance_path("configured", true), "")
+        .await
+        .assert_ok();
+    server.put(&settings("configured")).await.assert_ok();
+    server
+        .delete(&instance_path("configured", true))
+        .await
+        .assert_ok();
+    server
+}
+
+async fn assert_empty_services_are_kept_and_accept_either_kind(server: &TestServer) {
+    for (service, ephemeral) in [("created", true), ("configured", false)] {
+        wait_until("the other kind is accepted", async || {
+            server.post(&instance_path(service, ephemeral), "").await.status == 200
+        })
+        .await;
+        let kept = server
+            .get(&format!("/nacos/v1/ns/service?serviceName={service}"))
+            .await;
+        assert_eq!(kept.json()["protectThreshold"], 0.5);
+    }
+}
+
+/// The service has settings, because the cleanup of an empty service also removes its overrides. A second server,
+/// which keeps empty services, shares the wait.
 #[tokio::test]
 async fn offline_machine_outlasts_the_cleanup_and_can_be_brought_online_while_absent() {
-    let server = TestServer::start_open().await;
+    let keeping = start_with_empty_services().await;
+    let server = TestServer::start_ready(&[
+        CONSOLE_AUTH_DISABLED,
+        ("RNACOS_NAMING_KEEP_EMPTY_SERVICES", "false"),
+    ])
+    .await;
     let machine = "/nacos/v3/console/rnacos/machines?address=10.0.0.1";
     let mut client = server.client().await;
     client.send_request(&register_request("shop", 80)).await;
@@ -143,6 +183,8 @@ async fn offline_machine_outlasts_the_cleanup_and_can_be_brought_online_while_ab
             != 200
     })
     .await;
+    assert_empty_services_are_kept_and_accept_either_kind(&keeping).await;
+    keeping.close().await;
 
     let mut client = server.client().await;
     client.send_request(&register_request("shop", 80)).await;

@@ -83,6 +83,11 @@ impl InstanceOverride {
         self.is_maintenance || self.until_ms.is_some()
     }
 
+    /// Whether an operator has taken the instance offline without a time limit, through any API.
+    pub fn is_offline_indefinitely(&self) -> bool {
+        self.enabled == Some(false) && self.until_ms.is_none()
+    }
+
     fn metadata_without(&self, names: &BTreeSet<Box<str>>) -> Metadata {
         self.metadata
             .iter()

@@ -46,14 +46,27 @@ pub enum RegistryEvent {
     /// A service has gained its first instance.
     Appeared(ServiceKey),
     /// A service has lost its last instance.
-    Vanished {
-        /// Key of the service that is now empty.
+    Vanished(ServiceKey),
+    /// A service has an online instance again, or its first one. See [`Instance::is_offline`].
+    Available {
+        /// Key of the service.
         service: ServiceKey,
+        /// The time of the change, if it happened before a restart; see [`Registry::restore_batch`].
+        saved_at: Option<Timestamp>,
+    },
+    /// The last online instance of a service has disappeared. Offline instances may remain.
+    Unavailable {
+        /// Key of the service.
+        service: ServiceKey,
+        /// The time of the change, if it happened before a restart; see [`Registry::restore_batch`].
+        saved_at: Option<Timestamp>,
         /// True if the instance was deregistered; false if its heartbeats stopped or its connection closed.
         is_deregistered: bool,
         /// Address of the last instance.
         last: Endpoint,
     },
+    /// A service was deleted with its settings.
+    Deleted(ServiceKey),
     /// A local registration has replaced the instance synced from a remote registry at the same address, or the
     /// reverse. Consumers see no difference.
     Replaced(ServiceKey),

@@ -6,6 +6,8 @@
 //! not have the record: the record has since been removed, and a late message must not resurrect it. If the origin has
 //! discarded a removal, or if digests differ, an entire bucket of services is replaced (`bucket`).
 
+use std::collections::BTreeMap;
+
 use crate::model::{Endpoint, ServiceKey};
 
 use super::changelog::{BUCKET_COUNT, Digest, RecordChange, bucket_index};
@@ -240,6 +242,32 @@ impl Registry {
         copies.dropping = None;
         copies.floor = copies.floor.max(batch.through);
         Ok(copies.floor)
+    }
+
+    /// Applies changes that this node saved before a restart. Their events get the time of the original change, so that
+    /// an outage keeps its start.
+    ///
+    /// # Errors
+    /// Same as [`Registry::apply_batch`].
+    pub fn restore_batch(&mut self, now_ms: u64, batch: Batch) -> Result<(), BatchRejected> {
+        let stamps: BTreeMap<ServiceKey, Timestamp> = batch
+            .deltas
+            .iter()
+            .map(|delta| (delta.key.service.clone(), delta.service_stamp))
+            .collect();
+        let first_event = self.events.len();
+        self.apply_batch(now_ms, batch)?;
+
+        for event in self.events.iter_mut().skip(first_event) {
+            if let RegistryEvent::Available { service, saved_at }
+            | RegistryEvent::Unavailable {
+                service, saved_at, ..
+            } = event
+            {
+                *saved_at = stamps.get(service).copied();
+            }
+        }
+        Ok(())
     }
 
     /// Returns this node's record or tombstone for a heartbeat-based instance. It is sent in response to a forwarded

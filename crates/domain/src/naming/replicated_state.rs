@@ -8,7 +8,7 @@ use crate::model::{Endpoint, ServiceKey};
 
 use super::changelog::{BUCKET_COUNT, bucket_index};
 use super::operator_settings::{ClusterMetadata, InstanceOverride, OperatorSettings, ServiceMetadata};
-use super::registry::Registry;
+use super::registry::{Registry, RegistryEvent};
 use super::service::StoredInstance;
 use super::timestamp::Timestamp;
 
@@ -100,12 +100,14 @@ impl Registry {
 
     /// Sets the settings of a service; `None` removes them.
     pub fn set_service_settings(&mut self, now_ms: u64, service: &ServiceKey, set: Option<ServiceMetadata>) {
-        if set.is_none()
-            && let Some(service) = self.services.get_mut(service)
-        {
+        let known = self.service_mut(now_ms, service);
+        if set.is_none() {
             // Remove a deleted service from the service list immediately, instead of after one minute like an empty
             // service.
-            service.last_kind = None;
+            known.last_kind = None;
+            self.events.push(RegistryEvent::Deleted(service.clone()));
+        } else if known.overlay.service.is_none() {
+            known.is_kind_reserved = true;
         }
         self.update_operator_settings(now_ms, service, |overlay| {
             let differs = overlay.service != set;
@@ -140,6 +142,7 @@ impl Registry {
         endpoint: &Endpoint,
         set: Option<InstanceOverride>,
     ) {
+        let before = self.instance(service, endpoint);
         self.update_operator_settings(now_ms, service, |overlay| {
             let differs = overlay.instances.get(endpoint) != set.as_ref();
             match set {
@@ -149,6 +152,17 @@ impl Registry {
             differs
         });
         self.recheck_deadlines(now_ms, service, endpoint);
+
+        let after = self.instance(service, endpoint);
+        let known = self.service_mut(now_ms, service);
+        let was_available = known.online > 0;
+        known.recount_online(before.as_ref(), after.as_ref());
+        if !was_available && known.online > 0 {
+            self.events.push(RegistryEvent::Available {
+                service: service.clone(),
+                saved_at: None,
+            });
+        }
     }
 
     /// Applies a change to the operator settings of a service. `change` returns whether it modified anything.
@@ -229,6 +243,11 @@ impl Registry {
                         // The health changed at an unknown time.
                         self.clear_health_change_time(service, endpoint);
                     }
+                }
+                ReplicatedNamingValue::Service { service, .. } => {
+                    self.apply_replicated_value(now_ms, &row);
+                    // The service may be old, and its clients may be about to register the other kind again.
+                    self.service_mut(now_ms, service).is_kind_reserved = false;
                 }
                 _ => self.apply_replicated_value(now_ms, &row),
             }

@@ -205,6 +205,8 @@ pub(super) struct Service {
     pub(super) had_several_clusters: bool,
     /// Number of entries with an instance that consumers may see, as opposed to only a tombstone.
     pub(super) live: usize,
+    /// Number of those instances that are not [offline](Instance::is_offline), whatever their health.
+    pub(super) online: usize,
     /// Number of entries with a persistent instance.
     pub(super) persistent: usize,
     pub(super) overlay: OperatorSettings,
@@ -212,6 +214,9 @@ pub(super) struct Service {
     pub(super) empty_since: Option<u64>,
     /// The kind of the last instance, if it was removed recently. As in Nacos, the service stays listed for a while.
     pub(super) last_kind: Option<InstanceKind>,
+    /// True from the creation of the settings until the service has been empty for a minute. Nacos deletes the service
+    /// at that point, so that its name accepts either kind of instance again.
+    pub(super) is_kind_reserved: bool,
 }
 
 impl Service {
@@ -224,10 +229,12 @@ impl Service {
             entries: BTreeMap::new(),
             had_several_clusters: false,
             live: 0,
+            online: 0,
             persistent: 0,
             overlay: OperatorSettings::default(),
             empty_since: Some(now_ms),
             last_kind: None,
+            is_kind_reserved: false,
         }
     }
 
@@ -280,6 +287,7 @@ impl Service {
         };
         self.persistent = self.persistent + usize::from(stands) - usize::from(stood);
         self.live = self.live + usize::from(after.is_some()) - usize::from(before.is_some());
+        self.recount_online(before.as_ref(), after.as_ref());
         self.empty_since = (self.live == 0).then(|| self.empty_since.unwrap_or(now_ms));
         self.last_kind = if self.live == 0 {
             held.or(self.last_kind)
@@ -301,6 +309,13 @@ impl Service {
             is_deregistered,
             is_replaced,
         }
+    }
+
+    /// Updates [`Service::online`] after a change of one instance.
+    pub(super) fn recount_online(&mut self, before: Option<&InstanceView>, after: Option<&InstanceView>) {
+        let is_online = |view: &InstanceView| !view.instance.is_offline();
+        self.online += usize::from(after.is_some_and(is_online));
+        self.online -= usize::from(before.is_some_and(is_online));
     }
 
     /// True for a service that appears in service lists.

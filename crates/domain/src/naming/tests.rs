@@ -163,10 +163,66 @@ fn take_last_instance_deregistered_flags(registry: &mut Registry) -> Vec<bool> {
     let events = registry.take_events().into_iter();
     events
         .filter_map(|event| match event {
-            RegistryEvent::Vanished { is_deregistered, .. } => Some(is_deregistered),
+            RegistryEvent::Unavailable { is_deregistered, .. } => Some(is_deregistered),
             _ => None,
         })
         .collect()
+}
+
+#[test]
+fn only_online_instances_count_for_an_outage() {
+    let mut registry = registry(LOCAL_ORIGIN);
+    let set_enabled = |registry: &mut Registry, port, enabled| {
+        let set = InstanceOverride {
+            enabled: Some(enabled),
+            ..InstanceOverride::default()
+        };
+        registry.set_override(0, &service("s"), &endpoint_with_port(port), Some(set));
+    };
+    register(&mut registry, 0, &connection("a"), "s", 1);
+    register(&mut registry, 0, &connection("b"), "s", 2);
+    set_enabled(&mut registry, 1, false);
+    registry.disconnect(0, &"b".into());
+    assert_eq!(take_last_instance_deregistered_flags(&mut registry), [false]);
+
+    set_enabled(&mut registry, 1, true);
+    let available = RegistryEvent::Available {
+        service: service("s"),
+        saved_at: None,
+    };
+    assert!(registry.take_events().contains(&available));
+
+    set_enabled(&mut registry, 1, false);
+    registry.disconnect(0, &"a".into());
+    assert!(!registry.has_instances(&service("s")));
+    assert!(take_last_instance_deregistered_flags(&mut registry).is_empty());
+}
+
+#[test]
+fn empty_service_keeps_its_settings_and_accepts_either_kind_after_a_minute() {
+    let settings = [ReplicatedNamingValue::Service {
+        service: service("s"),
+        value: Some(ServiceMetadata::default()),
+    }];
+    let mut running = registry(LOCAL_ORIGIN);
+    running.apply_replicated_value(0, &settings[0]);
+    running.sweep_empty_services(59_999);
+    assert_eq!(
+        running.service_kind(&service("s")),
+        Some(InstanceKind::Persistent)
+    );
+    running.sweep_empty_services(60_000);
+
+    let mut restarted = registry(LOCAL_ORIGIN);
+    restarted.replace_replicated_values(0, settings);
+
+    for registry in [&mut running, &mut restarted] {
+        assert!(registry.is_listed(&service("s")));
+        for id in ["first", "second"] {
+            register(registry, 60_000, &connection(id), "s", 1);
+            registry.disconnect(60_000, &id.into());
+        }
+    }
 }
 
 #[test]

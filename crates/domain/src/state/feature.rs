@@ -67,6 +67,7 @@ features! {
     DefaultHealthChecks = 9, "A cluster that is created at this level checks the health of persistent instances by default";
     BindingSwitch = 9, "The authentication switch applies to every node, whatever its settings";
     UniformMaintenance = 9, "Maintenance ends in the same way for persistent and ephemeral instances";
+    ReusableServices = 9, "An empty service that had ephemeral instances and has settings accepts persistent instances";
     Logouts = 9, "The logout of a console session survives a restart";
     DisabledLogins = 9, "An LDAP lookup that cannot see that an account is disabled does not restore its access";
 }

@@ -281,7 +281,7 @@ impl Discovery {
         }
         let count = shared.last_known.len().min(RESTORE_BATCHES_PER_LOCK);
         for batch in shared.last_known.drain(..count) {
-            if let Err(error) = shared.registry.apply_batch(now_ms, batch) {
+            if let Err(error) = shared.registry.restore_batch(now_ms, batch) {
                 tracing::warn!(
                     %error,
                     "failed to restore some instances saved by the previous run: they are missing until their \

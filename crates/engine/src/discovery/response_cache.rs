@@ -461,7 +461,7 @@ impl ResponseCache {
                     shown.is_outdated = true;
                 }
             }
-            RegistryEvent::Vanished { service, .. } => {
+            RegistryEvent::Vanished(service) => {
                 let removed = self.by_service.bucket_for_service(service).remove(service);
                 self.bytes -= removed.map_or(0, |shown| shown.size_bytes());
             }
@@ -472,7 +472,12 @@ impl ResponseCache {
                     shown.stamp = *stamp;
                 }
             }
-            RegistryEvent::Appeared(_) | RegistryEvent::Replaced(_) | RegistryEvent::ProbeConnection(_) => {}
+            RegistryEvent::Appeared(_)
+            | RegistryEvent::Available { .. }
+            | RegistryEvent::Unavailable { .. }
+            | RegistryEvent::Deleted(_)
+            | RegistryEvent::Replaced(_)
+            | RegistryEvent::ProbeConnection(_) => {}
         }
     }
 

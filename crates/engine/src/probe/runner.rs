@@ -162,6 +162,15 @@ impl ProbeRunner {
         last.collect()
     }
 
+    /// For each instance, whether this node would check it, if its settings allowed that.
+    pub fn forbidden_checks(&self, places: &[InstanceKey]) -> Vec<bool> {
+        let plan = self.schedule.lock();
+        places
+            .iter()
+            .map(|place| plan.is_check_forbidden(place))
+            .collect()
+    }
+
     /// Runs health checks as they become due; never returns.
     ///
     /// # Cancel safety

@@ -115,14 +115,21 @@ struct CheckedInstance {
     /// Sequence number of the check that is due or in progress.
     number: u64,
     last: Option<LastCheck>,
+    /// True if the settings of this node did not allow the last check.
+    is_forbidden: bool,
 }
 
 impl CheckedInstance {
     fn record_check_result(&mut self, at_ms: u64, found: ProbeResult) {
+        self.is_forbidden = found == ProbeResult::Forbidden;
         let failure = match found {
             ProbeResult::Healthy { .. } => None,
             ProbeResult::TransientFailure(failure) | ProbeResult::DefiniteFailure(failure) => Some(failure),
-            ProbeResult::Forbidden | ProbeResult::Skipped => return,
+            ProbeResult::Forbidden => {
+                self.last = None;
+                return;
+            }
+            ProbeResult::Skipped => return,
         };
         let before = self.last.map_or(0, |last| last.failures);
         self.last = Some(LastCheck {
@@ -130,6 +137,12 @@ impl CheckedInstance {
             failure,
             failures: failure.map_or(0, |_| before.saturating_add(1)),
         });
+    }
+
+    fn forget_results(&mut self) {
+        self.consecutive_results.1 = 0;
+        self.last = None;
+        self.is_forbidden = false;
     }
 }
 
@@ -202,6 +215,7 @@ impl ProbeSchedule {
                     average_response_ms: 0,
                     number: 0,
                     last: None,
+                    is_forbidden: false,
                 };
                 self.instances.insert(place.clone(), checked);
                 self.schedule_first_check(now_ms, place);
@@ -254,8 +268,7 @@ impl ProbeSchedule {
         self.clusters.insert(place, cluster);
     }
 
-    /// Schedules health checks for a cluster's previously unchecked instances after the cluster's settings have
-    /// changed.
+    /// Restarts the health checks of a cluster after its settings have changed. Earlier results are about another check.
     fn schedule_cluster_checks(&mut self, now_ms: u64, service: &ServiceKey, cluster: &Arc<str>) {
         let first = Endpoint {
             ip: "".into(),
@@ -268,6 +281,9 @@ impl ProbeSchedule {
         let of_cluster = of_service.filter(|((_, endpoint), _)| endpoint.cluster == *cluster);
         let places: Vec<InstanceKey> = of_cluster.map(|(place, _)| place.clone()).collect();
         for place in places {
+            if let Some(checked) = self.instances.get_mut(&place) {
+                checked.forget_results();
+            }
             self.schedule_first_check(now_ms, place);
         }
     }
@@ -328,8 +344,7 @@ impl ProbeSchedule {
             }
             if !is_ours(&instance.0) {
                 if let Some(checked) = self.instances.get_mut(&instance) {
-                    checked.consecutive_results.1 = 0;
-                    checked.last = None;
+                    checked.forget_results();
                 }
                 self.schedule_check(now_ms + OWNERSHIP_RECHECK_MS, instance);
                 continue;
@@ -385,6 +400,13 @@ impl ProbeSchedule {
     /// The last check of an instance, if this node ran it and no other node has become responsible since.
     pub fn last_check(&self, place: &InstanceKey) -> Option<LastCheck> {
         self.instances.get(place)?.last
+    }
+
+    /// True if this node is responsible for an instance, but its settings do not allow the check.
+    pub fn is_check_forbidden(&self, place: &InstanceKey) -> bool {
+        self.instances
+            .get(place)
+            .is_some_and(|checked| checked.is_forbidden)
     }
 
     /// Number of persistent instances in the schedule.
@@ -527,7 +549,7 @@ mod tests {
         for (found, reported) in [
             (CONNECT_TIMEOUT_RESULT, (Some(CheckFailure::NoConnection), 1)),
             (CONNECTION_REFUSED_RESULT, (rejected, 2)),
-            (ProbeResult::Forbidden, (rejected, 2)),
+            (ProbeResult::Skipped, (rejected, 2)),
             (ProbeResult::Healthy { took_ms: 1 }, (None, 0)),
             (CONNECTION_REFUSED_RESULT, (rejected, 1)),
         ] {
@@ -537,6 +559,22 @@ mod tests {
         let due_ms = plan.next_due_ms().expect("the next");
         assert_eq!(plan.take_due(due_ms, |_| false), None);
         assert_eq!(last(&plan), None, "another node knows newer ones");
+    }
+
+    #[test]
+    fn result_is_forgotten_when_its_check_no_longer_runs() {
+        let place = (service_key(), Endpoint::new("10.0.0.1", 1, "c"));
+        let mut plan = ProbeSchedule::default();
+        plan.apply_change(0, &instance_change(1, Some(true)));
+        for found in [CONNECTION_REFUSED_RESULT, ProbeResult::Forbidden] {
+            plan.apply_change(0, &cluster_change("{\"type\":\"TCP\"}", None));
+            let _change = next_health_change(&mut plan, found);
+            assert_eq!(plan.is_check_forbidden(&place), found == ProbeResult::Forbidden);
+
+            plan.apply_change(0, &cluster_change("{\"type\":\"NONE\"}", None));
+            assert_eq!(plan.last_check(&place), None);
+            assert!(!plan.is_check_forbidden(&place));
+        }
     }
 
     #[test]

@@ -132,8 +132,11 @@ impl NamingPush {
                     }
                 }
                 RegistryEvent::Appeared(service) => self.fuzzy.on_existence_change(service, true),
-                RegistryEvent::Vanished { service, .. } => self.fuzzy.on_existence_change(service, false),
+                RegistryEvent::Vanished(service) => self.fuzzy.on_existence_change(service, false),
                 RegistryEvent::Changed { .. }
+                | RegistryEvent::Available { .. }
+                | RegistryEvent::Unavailable { .. }
+                | RegistryEvent::Deleted(_)
                 | RegistryEvent::Replaced(_)
                 | RegistryEvent::TimestampRaised(..) => {}
             }

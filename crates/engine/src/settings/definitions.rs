@@ -593,8 +593,8 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_NAMING_KEEP_EMPTY_SERVICES",
         "naming-keep-empty-services",
         "BOOL",
-        "false",
-        "Keep empty services that were created explicitly or have settings. By default, they are deleted with their \
+        "true",
+        "Keep empty services that were created explicitly or have settings. With `false`, they are deleted with their \
          settings after 60 s without an instance, as in Nacos.",
     ),
     define_setting(

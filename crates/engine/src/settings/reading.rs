@@ -431,7 +431,7 @@ fn read_naming_settings(sources: &mut Sources) -> Naming {
         keep_lost: sources
             .read_optional("RNACOS_NAMING_KEEP_LOST", value_parsers::parse_networks)
             .unwrap_or_default(),
-        keep_empty_services: sources.read_or_default(keep, value_parsers::parse_boolean, || false),
+        keep_empty_services: sources.read_or_default(keep, value_parsers::parse_boolean, || true),
         metadata_max: sources.read_or_default("RNACOS_NAMING_METADATA_MAX", metadata, || METADATA_MAX),
     }
 }

@@ -62,6 +62,10 @@ async fn backup_file_reply(services: Arc<Services>, scope: BackupScope) -> Reply
     let headers = reply.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
     headers.insert(MAX_BACKUP_SIZE_HEADER, HeaderValue::from(bytes_max));
+    if !is_current {
+        let text = "the node had no quorum or was not ready when the backup was created; other nodes may have had newer data";
+        reply::add_warning_header(headers, text);
+    }
     if let Ok(name) = HeaderValue::try_from(name) {
         headers.insert(CONTENT_DISPOSITION, name);
     }

@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::response_names::ServiceKeyJson;
 use crate::handler_output::HandlerOutput;
 use crate::routes::{Call, Route, route_table};
 use domain::access::{Action, Resource};
-use domain::model::{Endpoint, NamespaceId, ServiceKey};
+use domain::model::{Endpoint, NamespaceId, ServiceKey, address};
 use engine::clock;
 use engine::error::{Error, Result};
 
@@ -40,6 +41,19 @@ pub(super) struct UpdatedInstancesJson {
     count: usize,
     /// When the instances come online again, as Unix time in milliseconds.
     until_ms: Option<i64>,
+    /// The instances that stay offline after `untilMs`, because they were already offline without a time limit. `count`
+    /// includes them.
+    open_ended: Vec<OpenEndedInstanceJson>,
+}
+
+/// An instance that stays offline until it is brought online.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct OpenEndedInstanceJson {
+    #[serde(flatten)]
+    service: ServiceKeyJson,
+    /// Host and port.
+    address: String,
 }
 
 /// Enables or disables instances. Parameters: `enabled`, `instances` as a JSON list, and optionally `seconds` until the
@@ -86,11 +100,22 @@ fn set_instances_enabled(call: Call<'_>) -> Result<HandlerOutput> {
     let caller = call.caller();
     call.reply_async(async move {
         let until_ms = seconds.map(|seconds| clock::wall_ms() + seconds * 1_000);
-        let count = services
+        let result = services
             .naming
             .registry
             .set_instances_enabled(chosen, enabled, until_ms, &caller)
             .await?;
-        Ok(UpdatedInstancesJson { count, until_ms })
+        let open_ended = result
+            .open_ended
+            .iter()
+            .map(|(service, endpoint)| OpenEndedInstanceJson {
+                service: service.into(),
+                address: address::join_host_port(&endpoint.ip, endpoint.port),
+            });
+        Ok(UpdatedInstancesJson {
+            count: result.count,
+            until_ms,
+            open_ended: open_ended.collect(),
+        })
     })
 }

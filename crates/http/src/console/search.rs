@@ -299,7 +299,7 @@ fn service_hit_json(services: &Services, listed: &ListedService) -> FoundService
         healthy: listed.counts.serving,
         failing: listed.counts.unhealthy_online_count(),
         out: listed.counts.offline,
-        is_protected: listed.is_protect_threshold_reached(),
+        is_protected: listed.is_protected_for_consumers(),
         lacks_dns_name: dns.is_some_and(|dns| dns.has_no_dns_name(&listed.service)),
     }
 }

@@ -103,6 +103,9 @@ pub(crate) struct HealthJson<'a> {
     last_beat_ms: Option<i64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     check: Option<HealthCheckJson<'a>>,
+    /// The instance is not checked, because the server settings do not allow its address, port or check type.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_check_forbidden: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     since_ms: Option<i64>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -129,6 +132,7 @@ impl<'a> HealthJson<'a> {
                 error: check.error.as_deref(),
                 failures: check.failures,
             }),
+            is_check_forbidden: report.is_check_forbidden,
             since_ms: report.health_age_ms.map(at),
             is_kept: report.is_kept,
         }

@@ -10,8 +10,8 @@ use super::{ImportOptions, ImportStep, ItemImportResult, Outcome};
 use crate::naming::lists::{ServiceDescription, default_cluster_metadata};
 use crate::naming::{NewInstance, ServiceName, ServiceRegistry, admin, check_cluster, check_metadata};
 use domain::model::{Endpoint, ServiceKey};
-use domain::naming::{ClusterMetadata, Metadata, ServiceMetadata};
-use engine::error::Result;
+use domain::naming::{ClusterMetadata, InstanceKind, Metadata, ServiceMetadata};
+use engine::error::{Error, Result};
 
 pub(super) fn parse_service_key(name: &ItemName) -> Result<ServiceKey> {
     ServiceName {
@@ -90,7 +90,7 @@ impl ComparedServiceSettings {
 }
 
 impl ServiceRegistry {
-    /// Imports the settings of a service and its clusters. The settings are kept until the
+    /// Imports the settings of a service and its clusters. The cleanup of empty services spares them until the
     /// service's first instance registers.
     pub(super) async fn import_service(
         &self,
@@ -228,7 +228,11 @@ impl ServiceRegistry {
         });
         match options.decide_step(differences) {
             ImportStep::Skip(done) => Ok(done),
+            ImportStep::Write(_) if self.service_kind(&service) == Some(InstanceKind::Ephemeral) => Err(Error::Invalid(
+                "the service has ephemeral instances in this cluster, so it cannot get a persistent instance".to_owned(),
+            )),
             ImportStep::Write(outcome) => {
+                self.check_namespace_writable(&service, &options.caller)?;
                 let write = self.register_persistent(service, endpoint, instance, healthy, &options.caller);
                 options.write_unless_dry_run(outcome, write).await
             }

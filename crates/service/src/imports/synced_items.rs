@@ -149,7 +149,7 @@ impl Importer {
                     .await?,
                 );
                 (local, notes) = self.sync.registry.comparable_service(it)?;
-                // The settings of a service expire when it has had no instance for a minute.
+                // The settings of a service can expire when it has had no instance for a minute.
                 if revision == Some(None) && it.ephemeral {
                     bases = bases.assuming_target_unchanged(None);
                 }

@@ -221,7 +221,11 @@ impl ServiceRegistry {
         {
             return Err(not_empty);
         }
-        if self.service_kind(&service).is_none() {
+        let has_settings = |registry: &Registry, _| {
+            let settings = registry.operator_settings(&service);
+            settings.is_some_and(|settings| settings.service.is_some())
+        };
+        if !self.discovery.with_registry(has_settings) {
             // The service was created implicitly by registrations, so it is not in the log. Create it there first, so
             // that its deletion reaches every node.
             let settings = ServiceMetadata {
@@ -417,7 +421,7 @@ impl ServiceRegistry {
         healthy: bool,
         caller: &Caller,
     ) -> Result<()> {
-        let (place, cluster, unchecked) = self.discovery.with_registry(|registry, _| {
+        let (place, cluster, checker) = self.discovery.with_registry(|registry, _| {
             let place = registry.find_endpoint(&service, &endpoint);
             // As in Nacos, the cluster named in the request determines whether health checks apply, even if
             // the instance is in another cluster.
@@ -429,15 +433,19 @@ impl ServiceRegistry {
             });
             let overlay = registry.operator_settings(&service);
             let set = overlay.and_then(|overlay| overlay.clusters.get(&cluster));
-            let is_none = |set: &ClusterMetadata| matches!(Checker::parse(&set.checker), Ok(Checker::None));
-            (place, cluster, set.is_some_and(is_none))
+            let checker = set.map(|set| Checker::parse(&set.checker).unwrap_or(Checker::None));
+            (place, cluster, checker.unwrap_or_default())
         });
+        let is_checked = match checker {
+            Checker::Tcp => self.health_checks() != HealthChecks::Off,
+            Checker::Http(_) => self.health_checks() == HealthChecks::All,
+            Checker::None | Checker::Mysql => false,
+        };
         let kind = self.service_kind(&service);
         let is_ephemeral = kind == Some(InstanceKind::Ephemeral);
         // Reject manual health updates for instances that are health-checked or send heartbeats. Nacos gives
         // the same response for an unknown service.
-        if !unchecked && (kind != Some(InstanceKind::Persistent) || self.health_checks() != HealthChecks::Off)
-        {
+        if checker != Checker::None && (kind != Some(InstanceKind::Persistent) || is_checked) {
             return Err(naming_rejection_error(
                 NamingRejection::HealthCheckEnabled,
                 format!(
@@ -490,8 +498,7 @@ impl ServiceRegistry {
     ) -> Result<()> {
         // Operator overrides for ephemeral instances that were synced from another site apply only locally.
         if self.service_kind(service) == Some(InstanceKind::Persistent) {
-            self.log
-                .check_namespace_writable(caller, &service.namespace_id())?;
+            self.check_namespace_writable(service, caller)?;
         }
         let command = Command::Naming(NamingCommand::OverridePut {
             service: service.clone(),
@@ -508,6 +515,11 @@ impl ServiceRegistry {
         }
     }
 
+    /// Checks that a service is not a read-only copy of another site's.
+    pub(crate) fn check_namespace_writable(&self, service: &ServiceKey, caller: &Caller) -> Result<()> {
+        self.log.check_namespace_writable(caller, &service.namespace_id())
+    }
+
     /// Returns the endpoint under which the registry stores an instance, whose address may be formatted
     /// differently.
     fn stored_endpoint(&self, service: &ServiceKey, there: &Endpoint) -> Endpoint {
@@ -522,7 +534,7 @@ impl ServiceRegistry {
             .with_registry(|registry, _| registry.last_known_service_kind(service))
     }
 
-    /// Whether a service is ephemeral or persistent; `None` if it has neither instances nor settings.
+    /// Whether a service is ephemeral or persistent; `None` if it accepts either kind.
     pub(crate) fn service_kind(&self, service: &ServiceKey) -> Option<InstanceKind> {
         self.discovery
             .with_registry(|registry, _| registry.service_kind(service))

@@ -33,6 +33,8 @@ pub struct HealthReport {
     pub health_age_ms: Option<u64>,
     /// The last health check.
     pub check: Option<HealthCheckReport>,
+    /// True if the settings of the responsible node do not allow the health check.
+    pub is_check_forbidden: bool,
     /// True if the instance's connection through a proxy has closed, and it is kept registered until its
     /// client reconnects.
     pub is_kept: bool,
@@ -58,6 +60,7 @@ impl HealthReport {
             self.health_age_ms = other.health_age_ms;
         }
         self.is_kept |= other.is_kept;
+        self.is_check_forbidden |= other.is_check_forbidden;
         self.beat_age_ms = self.beat_age_ms.into_iter().chain(other.beat_age_ms).min();
         let checks = self.check.take().into_iter().chain(other.check);
         self.check = checks.min_by_key(|check| check.age_ms);
@@ -147,13 +150,16 @@ impl HealthReports {
                         beat_age_ms: facts.beat_ms.map(age),
                         health_age_ms: facts.since_ms.map(age),
                         check: None,
+                        is_check_forbidden: false,
                         is_kept: registry.is_instance_retained(service, endpoint),
                     })
                 }));
             });
             let checked = reports.len() - some.len();
             let checks = self.probes.last_checks(some);
-            for (report, last) in reports.iter_mut().skip(checked).zip(checks) {
+            let checks = checks.into_iter().zip(self.probes.forbidden_checks(some));
+            for (report, (last, is_forbidden)) in reports.iter_mut().skip(checked).zip(checks) {
+                report.is_check_forbidden = is_forbidden;
                 report.check = last.map(|(age, last)| HealthCheckReport {
                     age_ms: duration_to_ms(age),
                     error: last.failure.map(|failure| failure.to_string()),
@@ -188,6 +194,7 @@ mod tests {
             healthy: true,
             beat_age_ms: Some(5),
             health_age_ms: Some(70),
+            is_check_forbidden: true,
             check: Some(check(4)),
             is_kept: true,
         });
@@ -201,6 +208,7 @@ mod tests {
             healthy: false,
             beat_age_ms: Some(5),
             health_age_ms: Some(80),
+            is_check_forbidden: true,
             check: Some(check(4)),
             is_kept: true,
         };

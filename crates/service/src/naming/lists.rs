@@ -108,10 +108,21 @@ impl ListedService {
         }
     }
 
-    /// True if the protection threshold is reached.
+    /// True if consumers get unhealthy instances too. Their lists omit offline instances, so those do not count.
+    pub fn is_protected_for_consumers(&self) -> bool {
+        let enabled = self.counts.instances - self.counts.offline;
+        let healthy = enabled - self.counts.unhealthy_online_count();
+        self.is_at_threshold(healthy, enabled)
+    }
+
+    /// True if the protection threshold is reached among all instances, as the service lists of Nacos report it.
     pub fn is_protect_threshold_reached(&self) -> bool {
-        let share = self.counts.healthy as f64 / self.counts.instances as f64;
-        self.protect_threshold > 0.0 && self.counts.instances > 0 && share <= self.protect_threshold
+        self.is_at_threshold(self.counts.healthy, self.counts.instances)
+    }
+
+    fn is_at_threshold(&self, healthy: usize, instances: usize) -> bool {
+        let share = healthy as f64 / instances as f64;
+        self.protect_threshold > 0.0 && instances > 0 && share <= self.protect_threshold
     }
 }
 
@@ -291,10 +302,10 @@ impl ServiceRegistry {
                 registry.last_known_service_kind(service) == Some(domain::naming::InstanceKind::Ephemeral);
             Some(ServiceDescription {
                 service: service.clone(),
-                settings: overlay.service.unwrap_or(ServiceMetadata {
+                settings: ServiceMetadata {
                     ephemeral,
-                    ..ServiceMetadata::default()
-                }),
+                    ..overlay.service.unwrap_or_default()
+                },
                 clusters,
             })
         })

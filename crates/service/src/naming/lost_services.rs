@@ -1,5 +1,5 @@
-//! Services whose last instance disappeared without being deregistered: the application has crashed, or cannot reach
-//! the cluster. Such services do not appear in the regular lists.
+//! Services whose last online instance disappeared without being deregistered: the application has crashed, or cannot
+//! reach the cluster. Offline instances do not count: they receive no traffic, and are expected to stop.
 //!
 //! Each node keeps its own list in memory. Deregistrations are replicated, so all nodes know why an instance
 //! disappeared and their lists are similar; nodes that have restarted since have shorter ones. A service that an
@@ -19,7 +19,7 @@ use crate::clients::Clients;
 use crate::peer_queries::{PeerQuery, QueriedService};
 use domain::access::{Resource, VisibilityFilter};
 use domain::model::{ConfigKey, Endpoint, NamespaceId, ServiceKey};
-use domain::naming::RegistryEvent;
+use domain::naming::{RegistryEvent, Timestamp};
 use domain::test_timers;
 use engine::clock;
 
@@ -202,8 +202,9 @@ impl UnavailableServices {
     pub fn on_events(&self, events: &[RegistryEvent]) {
         for event in events {
             match event {
-                RegistryEvent::Vanished {
+                RegistryEvent::Unavailable {
                     service,
+                    saved_at,
                     is_deregistered,
                     last,
                 } => {
@@ -212,14 +213,18 @@ impl UnavailableServices {
                     } else {
                         &self.list
                     };
-                    list.lock().add(service.clone(), last.clone(), clock::wall_ms());
+                    list.lock()
+                        .add(service.clone(), last.clone(), event_time_ms(*saved_at));
                 }
-                RegistryEvent::Appeared(service) => {
+                RegistryEvent::Available { service, saved_at } => {
                     self.deregistered.lock().remove(service);
-                    self.list
-                        .lock()
-                        .resolve_outage(service, clock::wall_ms(), OutageResolution::Recovered);
+                    self.list.lock().resolve_outage(
+                        service,
+                        event_time_ms(*saved_at),
+                        OutageResolution::Recovered,
+                    );
                 }
+                RegistryEvent::Deleted(service) => self.deregistered.lock().remove(service),
                 _ => {}
             }
         }
@@ -326,6 +331,13 @@ impl Subscribers {
     }
 }
 
+/// The time of a registry event, as Unix time in milliseconds. A logical timestamp can be ahead of the wall clock.
+fn event_time_ms(saved_at: Option<Timestamp>) -> i64 {
+    let now_ms = clock::wall_ms();
+    let saved_ms = saved_at.and_then(|stamp| i64::try_from(stamp.0).ok());
+    saved_ms.map_or(now_ms, |saved_ms| saved_ms.min(now_ms))
+}
+
 /// Returns a shown service that has been empty for at least `age`, and whose details have not been collected.
 fn next_outage_without_details(
     list: &Mutex<UnavailableServiceList>,
@@ -391,7 +403,7 @@ mod tests {
             10 + RECONNECT_GRACE_MS,
             OutageResolution::Dismissed,
         );
-        let told = |from_ms, now_ms| -> Vec<_> {
+        let outages = |from_ms, now_ms| -> Vec<_> {
             let all = list.outages_since(from_ms, now_ms).into_iter();
             all.map(|loss| (loss.lost.service.name().to_owned(), loss.end.map(|(_, how)| how)))
                 .collect()
@@ -399,9 +411,9 @@ mod tests {
         let b = ("b".to_owned(), Some(OutageResolution::Dismissed));
         let d = ("d".to_owned(), None);
         let a = ("a".to_owned(), Some(OutageResolution::Recovered));
-        assert_eq!(told(0, 30 + RECONNECT_GRACE_MS), [d.clone(), b.clone(), a]);
-        assert_eq!(told(5, 30 + RECONNECT_GRACE_MS), [d.clone(), b]);
-        assert_eq!(told(0, 20 + RETENTION_MS), [d]);
+        assert_eq!(outages(0, 30 + RECONNECT_GRACE_MS), [d.clone(), b.clone(), a]);
+        assert_eq!(outages(5, 30 + RECONNECT_GRACE_MS), [d.clone(), b]);
+        assert_eq!(outages(0, 20 + RETENTION_MS), [d]);
     }
 
     #[test]
@@ -438,13 +450,21 @@ mod tests {
     #[test]
     fn deregistered_service_is_not_reported_as_outage() {
         let lost = UnavailableServices::default();
-        let vanished = |name: &str, is_deregistered| RegistryEvent::Vanished {
+        let vanished = |name: &str, is_deregistered| RegistryEvent::Unavailable {
             service: service(name),
+            saved_at: None,
             is_deregistered,
             last: last_endpoint(),
         };
         lost.on_events(&[vanished("a", false), vanished("b", true), vanished("c", false)]);
-        lost.on_events(&[RegistryEvent::Appeared(service("a"))]);
+        lost.on_events(&[RegistryEvent::Available {
+            service: service("a"),
+            saved_at: None,
+        }]);
+        lost.on_events(&[
+            vanished("deleted", true),
+            RegistryEvent::Deleted(service("deleted")),
+        ]);
         let left: Vec<_> = lost.list.lock().numbers.keys().cloned().collect();
         assert_eq!(left, [service("c")]);
         let empty = lost.list_visible(&VisibilityFilter::allow_all(), &[NamespaceId::default()], |_| {

@@ -9,9 +9,18 @@ use domain::naming::{EnableIntent, InstanceOverride, OverridePatch};
 use domain::state::NAMING_BATCH_MAX;
 use engine::error::Result;
 
+/// The result of taking instances offline or bringing them online.
+#[derive(Debug, Default)]
+pub struct MaintenanceResult {
+    /// Number of instances that exist, or are absent and still offline.
+    pub count: usize,
+    /// Those of them that got no time limit, because they were already offline without one.
+    pub open_ended: Vec<(ServiceKey, Endpoint)>,
+}
+
 impl ServiceRegistry {
-    /// Enables or disables instances, until `until_ms` (Unix time in milliseconds) if given. Returns how many of them
-    /// exist, or are absent and still offline.
+    /// Enables or disables instances, until `until_ms` (Unix time in milliseconds) if given. A time limit never shortens
+    /// an open-ended maintenance.
     ///
     /// # Errors
     /// The Raft write fails; some instances may have been changed.
@@ -21,7 +30,7 @@ impl ServiceRegistry {
         enabled: bool,
         until_ms: Option<i64>,
         caller: &Caller,
-    ) -> Result<usize> {
+    ) -> Result<MaintenanceResult> {
         let is_unlimited = !enabled && until_ms.is_none();
         let patch = OverridePatch {
             enabled: Some(enabled),
@@ -35,7 +44,7 @@ impl ServiceRegistry {
             ..OverridePatch::default()
         };
 
-        let mut count = 0;
+        let mut result = MaintenanceResult::default();
         let mut services = BTreeMap::<ServiceKey, Vec<Endpoint>>::new();
         self.discovery.with_registry(|registry, _| {
             for (service, named) in chosen {
@@ -50,7 +59,13 @@ impl ServiceRegistry {
                 if !is_retained && registry.instance(&service, &endpoint).is_none() {
                     continue;
                 }
-                count += 1;
+                result.count += 1;
+                if until_ms.is_some()
+                    && current(&endpoint).is_some_and(InstanceOverride::is_offline_indefinitely)
+                {
+                    result.open_ended.push((service, endpoint));
+                    continue;
+                }
                 let is_unchanged =
                     current(&endpoint).is_some_and(|current| current.with_patch(&patch) == *current);
                 if !is_unchanged {
@@ -65,7 +80,7 @@ impl ServiceRegistry {
                     .await?;
             }
         }
-        Ok(count)
+        Ok(result)
     }
 
     /// Times at which these instances are re-enabled automatically, as Unix time in milliseconds.

@@ -1,14 +1,13 @@
 """The scenario of an import: a dry run, and the import itself."""
 
 import re
-from functools import partial
 from typing import Any
 
 from testkit import Output, Skipped, check
 
 from . import encrypted
-from .applications import GrpcApp, HeartbeatApp
-from .scene import Case, Scenario, lines, until
+from .applications import GrpcApp
+from .scene import Case, Scenario, lines
 
 
 def dry_run(scenario: Scenario) -> Output:
@@ -47,14 +46,11 @@ def uncreated_import(scenario: Scenario) -> Case:
 
 
 def settings_wait_for_applications(scenario: Scenario) -> Case:
-    """The sweep of empty services leaves imported settings alone."""
+    """Imported settings apply to an application that registers later."""
     GrpcApp(scenario.there, "order", 1)
     scenario.there.set_settings("order", protectThreshold=0.5, metadata={"team": "shop"})
     yield
     yield
-    HeartbeatApp(scenario.here, "swept", 1).stop()
-    scenario.here.set_settings("swept", protectThreshold=0.5)
-    until("a service that became empty after the import", partial(scenario.here.settings, "swept"), {}, 150)
     GrpcApp(scenario.here, "order", 1)
     found = scenario.here.settings("order")
     check((found["protectThreshold"], found["metadata"]) == (0.5, {"team": "shop"}), f"the settings are {found}")

@@ -160,19 +160,19 @@ impl Registry {
         let service = self.services.get(service)?;
         let ephemeral = match service.is_ephemeral() {
             Some(ephemeral) => ephemeral,
-            None => service.overlay.service.as_ref()?.ephemeral,
+            None if service.is_kind_reserved => service.overlay.service.as_ref()?.ephemeral,
+            None => return None,
         };
-        Some(if ephemeral {
-            InstanceKind::Ephemeral
-        } else {
-            InstanceKind::Persistent
-        })
+        Some(InstanceKind::from_ephemeral(ephemeral))
     }
 
     /// Returns whether a service in the service list is ephemeral or persistent; an empty service has the kind of its
-    /// last instance. Returns `None` for any other service.
+    /// last instance, or else that of its settings. Returns `None` for any other service.
     pub fn last_known_service_kind(&self, service: &ServiceKey) -> Option<InstanceKind> {
+        let known = self.services.get(service)?;
+        let settings = known.overlay.service.as_ref();
         self.service_kind(service)
-            .or_else(|| self.services.get(service).and_then(|service| service.last_kind))
+            .or(known.last_kind)
+            .or(settings.map(|settings| InstanceKind::from_ephemeral(settings.ephemeral)))
     }
 }

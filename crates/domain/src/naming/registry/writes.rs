@@ -132,6 +132,7 @@ impl Registry {
         let listed = &mut self.index;
         self.services.retain_in_bucket(bucket, |service| {
             let idle = service.empty_since.is_some_and(|since| since <= before_ms);
+            service.is_kind_reserved &= !idle;
             if idle && service.last_kind.take().is_some() {
                 listed.set_listed(&service.key, service.is_listed());
             }
@@ -162,6 +163,7 @@ impl ViewUpdater<'_> {
         edit: impl FnOnce(&mut InstanceEntry),
     ) {
         let was_empty = service.empty_since.is_some();
+        let was_available = service.online > 0;
         let instances = service.live;
         let all_bytes = &mut self.index.entry_bytes;
         let edited = service.update_instance_entry(endpoint, now_ms, |entry| {
@@ -173,11 +175,7 @@ impl ViewUpdater<'_> {
         let is_empty = service.empty_since.is_some();
         match (was_empty, is_empty) {
             (true, false) => self.events.push(RegistryEvent::Appeared(service.key.clone())),
-            (false, true) => self.events.push(RegistryEvent::Vanished {
-                service: service.key.clone(),
-                is_deregistered: edited.is_deregistered,
-                last: endpoint.clone(),
-            }),
+            (false, true) => self.events.push(RegistryEvent::Vanished(service.key.clone())),
             _ => {}
         }
         if was_empty != is_empty {
@@ -190,6 +188,19 @@ impl ViewUpdater<'_> {
                 .push(bump_timestamp(self.clocks, now_ms, service, stamp, restamped));
         } else if edited.is_replaced {
             self.events.push(RegistryEvent::Replaced(service.key.clone()));
+        }
+        match (was_available, service.online > 0) {
+            (false, true) => self.events.push(RegistryEvent::Available {
+                service: service.key.clone(),
+                saved_at: None,
+            }),
+            (true, false) if service.live < instances => self.events.push(RegistryEvent::Unavailable {
+                service: service.key.clone(),
+                saved_at: None,
+                is_deregistered: edited.is_deregistered,
+                last: endpoint.clone(),
+            }),
+            _ => {}
         }
     }
 }

@@ -250,8 +250,11 @@ impl State {
         persistent: StoredInstance,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
-        let settings = self.read_service_settings(pending, &service)?;
-        if settings.is_some_and(|(set, _)| set.ephemeral) {
+        // Settings outlive the ephemeral instances of a service. Only the proposer knows whether it still has any.
+        if !Feature::ReusableServices.is_enabled_at_level(self.level)
+            && let Some((settings, _)) = self.read_service_settings(pending, &service)?
+            && settings.ephemeral
+        {
             return Ok(Outcome::NamingRefused(ServiceRejection::WrongKind));
         }
         let before = self.read_persistent_instance(pending, &service, &endpoint)?;
