@@ -13,6 +13,19 @@ const WORDS: [RegExp, string][] = [
   [/^role (?<name>.*) not found/, say('Role “{{name}}” does not exist.')],
   [/^namespaceId \[(?<name>.*)\] already exist/, say('A namespace with the ID “{{name}}” already exists.')],
   [/^specified service (?<name>.*) already exists/, say('Service “{{name}}” already exists.')],
+  [/^no matched ip found/, say('The instance is no longer registered.')],
+  [
+    /^health check is still working.* cluster: (?<name>.*)/,
+    say('The health check of cluster {{name}} decides the health. Set that check to NONE first.'),
+  ],
+  [
+    /is ephemeral service, can't register persistent instance/,
+    say('This service is for ephemeral instances, so it cannot get a persistent instance.'),
+  ],
+  [
+    /^removing node \d+ would leave the cluster without a majority, because node (?<nodes>[\d, ]+) is/,
+    say('The other nodes would have no quorum. Start or remove these nodes first: {{nodes}}'),
+  ],
   [/^the current password is incorrect$/, say('The current password is incorrect.')],
   [/^user not found!$/, say('not logged in')],
   [/^authorization failed!$/, say('no permission')],
@@ -34,7 +47,10 @@ export async function loadChineseMessages(): Promise<void> {
   const [{ server }, { syntax }] = await Promise.all([import('./zh/serverMessages'), import('./zh/syntaxErrors')]);
   const literal = (text: string) => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
   const all = Object.entries({ ...server, ...syntax }).sort(([one], [other]) => other.length - one.length);
-  chinese = all.map(([said, text]) => [new RegExp(`^${said.split('{}').map(literal).join('(.*?)')}$`, 's'), text]);
+  chinese = all.map(([message, text]) => [
+    new RegExp(`^${message.split('{}').map(literal).join('(.*?)')}$`, 's'),
+    text,
+  ]);
 }
 
 let loading: Promise<void> | undefined;
@@ -48,9 +64,9 @@ export async function loadServerMessages(): Promise<void> {
     .catch(() => (loading = undefined)));
 }
 
-function inChinese(said: string): string {
+function inChinese(message: string): string {
   for (const [pattern, text] of chinese) {
-    const found = pattern.exec(said);
+    const found = pattern.exec(message);
     if (!found) continue;
     return text.replace(/( ?){(\d)}( ?)/g, (_, before: string, number: string, after: string) => {
       const value = found[Number(number)] ?? '';
@@ -61,12 +77,12 @@ function inChinese(said: string): string {
         : (/^\p{Script=Han}/u.test(words) ? '' : before) + words + (/\p{Script=Han}$/u.test(words) ? '' : after);
     });
   }
-  return said;
+  return message;
 }
 
 /** Returns the localized message, or the original if there is no translation. */
-export function localizeMessage(said: string): string {
-  const plain = said.replace(/(?:access denied: )?Code: \d+, Message: (.*?)\.?$/s, '$1').trim();
+export function localizeMessage(message: string): string {
+  const plain = message.replace(/(?:access denied: )?Code: \d+, Message: (.*?)\.?$/s, '$1').trim();
   for (const [pattern, text] of WORDS) {
     const found = pattern.exec(plain);
     const values = Object.entries(found?.groups ?? {}).map(([name, value]) => [

@@ -2,7 +2,7 @@ import { useQuery } from '@tanstack/react-query';
 import { Suspense, useMemo, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import type { Member } from '../api/clusterTypes';
-import { get, post, remove } from '../api/requests';
+import { ApiError, get, post, remove } from '../api/requests';
 import type { Schemas } from '../api/schema';
 import { formatBytes, formatCount } from '../lib/common/numberAndTimeFormat';
 import { isFailed, toleratedFailures, votersOf } from '../lib/cluster/nodeHealth';
@@ -12,7 +12,7 @@ import { Columns } from '../ui/tableColumns';
 import { Command } from '../ui/copyButton';
 import { Loaded, Missing } from '../ui/queryStates';
 import { BreakableText } from '../ui/breakableText';
-import { FormDialog } from '../ui/dialogs';
+import { FormDialog, STAY } from '../ui/dialogs';
 import { PageHeader } from '../ui/pageHeader';
 import { useFilters } from '../ui/urlFilters';
 import { useReplicaState, useTolerance, useUnreachableSince } from './cluster/healthTexts';
@@ -143,20 +143,7 @@ export function Cluster() {
           <p className="second">{t('Writes are delayed by a few milliseconds.')}</p>
         </FormDialog>
       )}
-      {removed && (
-        <FormDialog
-          title={t('Remove node {{id}}?', { id: removed.id })}
-          action={t('Remove node {{id}}', { id: removed.id })}
-          danger
-          onClose={() => setRemoved(null)}
-          onDo={async () => {
-            await remove('v3/console/rnacos/members', { node: removed.id });
-            await refresh();
-          }}
-        >
-          <Consequences removed={removed} all={all} />
-        </FormDialog>
-      )}
+      {removed && <RemoveNode removed={removed} all={all} onClose={() => setRemoved(null)} />}
     </>
   );
 }
@@ -218,19 +205,46 @@ function Capacity({ members }: { members: Member[] }) {
   );
 }
 
+/** Only the leader knows whether the other nodes would have a quorum, so the dialog shows its answer. */
+function RemoveNode({ removed, all, onClose }: { removed: Member; all: Member[]; onClose: () => void }) {
+  const { t } = useTranslation();
+  const refresh = useRefresh();
+  const [refusal, setRefusal] = useState('');
+  const removeNode = async (): Promise<unknown> => {
+    try {
+      await remove('v3/console/rnacos/members', { node: removed.id });
+    } catch (error) {
+      if (!(error instanceof ApiError && error.status === 400)) throw error;
+      setRefusal(error.message);
+      return STAY;
+    }
+    return refresh();
+  };
+  return (
+    <FormDialog
+      title={t('Remove node {{id}}?', { id: removed.id })}
+      action={t('Remove node {{id}}', { id: removed.id })}
+      danger
+      isDone={refusal !== ''}
+      onClose={onClose}
+      onDo={removeNode}
+    >
+      {refusal ? (
+        <p className="bad" role="alert">
+          <strong>{t('The node was not removed.')}</strong> {refusal}
+        </p>
+      ) : (
+        <Consequences removed={removed} all={all} />
+      )}
+    </FormDialog>
+  );
+}
+
 function Consequences({ removed, all }: { removed: Member; all: Member[] }) {
   const { t } = useTranslation();
   const session = useSession();
   const voters = votersOf(all);
   const [before, after] = [toleratedFailures(voters), toleratedFailures(voters.filter(one => one.id !== removed.id))];
-  if (after < 0 && voters.some(isFailed))
-    return (
-      <p className="bad">
-        {t(
-          'This node cannot be removed now because the remaining nodes would have no quorum. Start or remove the unreachable nodes first.',
-        )}
-      </p>
-    );
   return (
     <ul className="stack bullets">
       <li>{t('The node stops and cannot rejoin with its data directory.')}</li>
@@ -248,9 +262,11 @@ function Consequences({ removed, all }: { removed: Member; all: Member[] }) {
         <li>{t('{{count}} connected clients will switch to other nodes.', { count: removed.clients })}</li>
       )}
       <li className={after <= 0 ? 'bad' : ''}>
-        {after <= 0
-          ? t('After the removal, one more node failure stops all writes.')
-          : t('Tolerated node failures after the removal: {{after}} (now {{before}}).', { after, before })}
+        {after < 0 && voters.some(isFailed)
+          ? t('Other nodes are unavailable. The server refuses a removal that would leave no quorum.')
+          : after <= 0
+            ? t('After the removal, one more node failure stops all writes.')
+            : t('Tolerated node failures after the removal: {{after}} (now {{before}}).', { after, before })}
       </li>
     </ul>
   );

@@ -5,7 +5,7 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { put } from '../api/requests';
 import { localizeMessage } from '../i18n/serverMessages';
-import { type Status, removalsOf } from '../lib/migration/liveSync';
+import { type Status, type SyncState, removalsOf, syncStateOf } from '../lib/migration/liveSync';
 import { configPath } from '../lib/navigation/paths';
 import { joinList, punct } from '../lib/common/punctuation';
 import { useRefresh } from '../session';
@@ -98,23 +98,18 @@ function Followed({ status }: { status: Status }) {
 function Facts({ status }: { status: Status }) {
   const { t } = useTranslation();
   const nameOf = useNamespaceName();
-  const { phase, lagMs } = status;
-  const state =
-    phase === 'ending'
-      ? t('Finishing: removing synced instances')
-      : phase === 'paused'
-        ? t('Paused: synced data is kept but not updated')
-        : status.error || status.standstillMs || status.haltReason
-          ? t('Interrupted')
-          : lagMs === null
-            ? t('Initial sync in progress')
-            : status.differenceCount || status.undecided?.length
-              ? t('Out of sync')
-              : status.isReadOnly
-                ? t('This cluster is a read-only replica')
-                : t('In sync');
+  const { lagMs } = status;
+  const stateNames: Record<SyncState, string> = {
+    finishing: t('Finishing: removing synced instances'),
+    paused: t('Paused: synced data is kept but not updated'),
+    interrupted: t('Interrupted'),
+    initial: t('Initial sync in progress'),
+    outOfSync: t('Out of sync'),
+    replica: t('This cluster is a read-only replica'),
+    inSync: t('In sync'),
+  };
   const facts: [string, string][] = [
-    [t('Status'), state],
+    [t('Status'), stateNames[syncStateOf(status)]],
     [
       t('Last compared'),
       lagMs === null ? t('not yet') : t('{{seconds}} s ago', { seconds: Math.round(lagMs / 1_000) }),

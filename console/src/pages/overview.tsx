@@ -8,6 +8,7 @@ import { type Page, ApiError, get } from '../api/requests';
 import { useBackups } from '../lib/cluster/backupStatus';
 import { ACTIVITY } from '../lib/audit/activityEvents';
 import { hasProblem } from '../lib/cluster/nodeHealth';
+import { needsAttention } from '../lib/migration/liveSync';
 import { configPath } from '../lib/navigation/paths';
 import { punct } from '../lib/common/punctuation';
 import { useRights, useSession } from '../session';
@@ -18,13 +19,15 @@ import { NamespaceName } from '../ui/namespaceLabels';
 import { PageHeader } from '../ui/pageHeader';
 import { Time } from '../ui/timestamp';
 import { Notices, useMembers } from './cluster/memberQueryAndNotices';
+import { useFollow } from './liveSync/statusQuery';
 import { FirstConnection, useIsUnused } from './overview/firstConnection';
 import { LastHourChart } from './overview/lastHourChart';
-import { type Found, emptiedOf } from './overview/lostServices';
+import { type Found, emptiedOf, withoutDuplicates } from './overview/lostServices';
 import { NodeProblems } from './overview/nodeProblems';
 import { FailedBackup, FailingWebhooks, RunningGrayReleases, WaitingProposals } from './overview/notices';
 import { OfflineInstances } from './overview/offlineInstances';
 import { EmptiedServices, LostServices, UnhealthyServices } from './overview/serviceProblems';
+import { SyncProblem } from './overview/syncProblem';
 import { ClientsTile, ConfigsTile, InstancesTile, NodesTile, ServicesTile } from './overview/tiles';
 import { isFailing, useHooks } from './webhooks/queries';
 
@@ -61,6 +64,7 @@ export function Overview() {
         pageNo: 1,
         pageSize: TROUBLED_MAX,
       }),
+    select: withoutDuplicates,
     refetchInterval: 10_000,
     retry: false,
   });
@@ -84,6 +88,7 @@ export function Overview() {
   const { lost = [], lostCount = lost.length, troubled: troubledCount = 0, out = 0 } = found;
   const troubled = found.pageItems?.slice(0, troubledCount) ?? [];
   const emptied = emptiedOf(found);
+  const withOfflineInstances = services.data?.withOfflineInstances;
   const isEmpty = services.data?.totalCount === 0 && configs.data?.totalCount === 0 && lost.length === 0;
   const [isUnused, hideConnect] = useIsUnused(
     services.data && services.data.totalCount + lostCount,
@@ -92,8 +97,15 @@ export function Overview() {
   const members = useMembers(session.isAdministrator);
   const nodes = (!members.error && members.data) || [];
   const backupFailure = useBackups(session.isAdministrator).data?.last.failure;
+  const sync = useFollow(session.isAdministrator, 10_000);
+  const syncProblem = sync.data && needsAttention(sync.data) ? sync.data : undefined;
   const problems =
-    nodes.filter(hasProblem).length + lostCount + troubledCount + emptied.length + (backupFailure ? 1 : 0);
+    nodes.filter(hasProblem).length +
+    lostCount +
+    troubledCount +
+    emptied.length +
+    (backupFailure ? 1 : 0) +
+    (syncProblem ? 1 : 0);
   const isKnown = (services.data || !seesServices) && isReady && !members.error;
   // Only administrators know more than the state of the services.
   const isRestHealthy =
@@ -136,9 +148,10 @@ export function Overview() {
         </div>
         <div className="problems" aria-live="polite">
           <NodeProblems members={nodes} />
-          <LostServices lost={lost} count={lostCount} />
+          <LostServices lost={lost} count={lostCount} withOfflineInstances={withOfflineInstances} />
           <UnhealthyServices services={troubled} count={troubledCount} />
-          <EmptiedServices services={emptied} />
+          <EmptiedServices services={emptied} withOfflineInstances={withOfflineInstances} />
+          {syncProblem && <SyncProblem status={syncProblem} />}
           {session.isAdministrator && <Missing query={members}>{t('Node status is unavailable.')}</Missing>}
           <Missing query={services}>{t('Service status is unavailable.')}</Missing>
           {session.isAdministrator && (

@@ -1,9 +1,10 @@
-import { useQuery } from '@tanstack/react-query';
+import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { useDeferredValue, useMemo, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useParams } from 'react-router';
 import { type Page, ApiError, get, getAll } from '../api/requests';
 import type { Instance } from '../api/serviceTypes';
+import { joinList } from '../lib/common/punctuation';
 import { withPort } from '../lib/services/addressFormat';
 import {
   type ServiceName,
@@ -14,6 +15,7 @@ import {
   summarizeAddresses,
 } from '../lib/services/instanceOverrides';
 import { useRefresh, useRights } from '../session';
+import { useNotify } from '../ui/actionNotice';
 import { useBackgroundAction } from '../ui/backgroundAction';
 import { Columns } from '../ui/tableColumns';
 import { MaskedValue } from '../ui/maskedText';
@@ -34,6 +36,12 @@ import { FailureCause, failingSince } from './service/failureCause';
 import { Changes } from './service/auditLog';
 import { DnsName } from './service/dns';
 import { WhenLost } from './service/lostService';
+import {
+  AddInstance,
+  type PersistentAction,
+  PersistentInstanceDialog,
+  PersistentInstanceMenu,
+} from './service/persistentInstances';
 import { MetadataField, ServiceSettings, metadataOf } from './service/settings';
 import { servicePath } from './services';
 import { ListLink } from '../ui/listLink';
@@ -42,7 +50,10 @@ const PAGE_SIZE = 200;
 
 const placeOf = (one: Instance): string => `${one.site ?? ''} ${one.clusterName}`;
 
-const receivesTraffic = (one: Instance): boolean => one.healthy && one.enabled && one.weight > 0;
+const isOnline = (one: Instance): boolean => one.enabled && one.weight > 0;
+
+/** At or below the protection threshold, callers get unhealthy instances too. */
+const trafficFilter = (isProtected: boolean) => (one: Instance) => isOnline(one) && (one.healthy || isProtected);
 
 /** In the order of the list. */
 const STATUSES = ['unhealthy', 'offline', 'healthy'] as const;
@@ -59,12 +70,15 @@ const compare = (one: Instance, other: Instance): number =>
 const useCanWrite = ({ namespaceId, groupName, serviceName }: ServiceName): boolean =>
   useRights().one('w', 'naming', namespaceId, groupName, serviceName);
 
-/** The server forgets a service a minute after its last instance. */
+/** The server forgets a service without settings a minute after its last instance. */
 function emptyIfUnknown(error: unknown): Page<Instance> {
   if (error instanceof ApiError && error.status === 404)
     return { totalCount: 0, pageNumber: 1, pagesAvailable: 0, pageItems: [] };
   throw error;
 }
+
+const fetchInstances = (service: ServiceName): Promise<Page<Instance>> =>
+  getAll('v3/console/ns/instance/list', { ...service }).catch(emptyIfUnknown);
 
 export function ServicePage() {
   const { t } = useTranslation();
@@ -73,12 +87,15 @@ export function ServicePage() {
   const path = servicePath(namespaceId, groupName, name);
   const instances = useQuery({
     queryKey: ['instances', service],
-    queryFn: () => getAll('v3/console/ns/instance/list', { ...service }).catch(emptyIfUnknown),
+    queryFn: () => fetchInstances(service),
     refetchInterval: ({ state }) => ((state.data?.totalCount ?? 0) > 1_000 ? 30_000 : 5_000),
   });
   const all = instances.data?.pageItems ?? [];
   const canWrite = useCanWrite(service);
   const sinceMs = failingSince(all);
+  const isProtected = useIsProtected(service, all);
+  const [isAdding, setIsAdding] = useState(false);
+  const canAdd = canWrite && instances.isSuccess && !all.some(one => one.ephemeral);
   return (
     <>
       <PageHeader
@@ -91,11 +108,17 @@ export function ServicePage() {
         about={
           all.length > 0 &&
           t('{{some}} of {{all}} instances receive traffic.', {
-            some: all.filter(receivesTraffic).length,
+            some: all.filter(trafficFilter(isProtected)).length,
             all: all.length,
           })
         }
-      />
+      >
+        {canAdd && (
+          <button type="button" className="button" onClick={() => setIsAdding(true)}>
+            {t('Add instance…')}
+          </button>
+        )}
+      </PageHeader>
       <DnsName service={service} saysOff={tab === 'settings'} />
       <Tabs
         label={t('This service')}
@@ -108,12 +131,17 @@ export function ServicePage() {
         ]}
       />
       <UnknownNamespace id={namespaceId} pathIn={other => servicePath(other, groupName, name)} />
+      {isProtected && (
+        <div className="note warn" role="status">
+          <p>{t('The protection threshold is reached, so callers also get the unhealthy instances.')}</p>
+        </div>
+      )}
       {sinceMs !== undefined && <FailureCause service={service} sinceMs={sinceMs} />}
-      {instances.data?.totalCount === 0 && <WhenLost service={service} />}
+      {instances.data && !all.some(isOnline) && <WhenLost service={service} hasOfflineInstances={all.length > 0} />}
       {tab === 'callers' && <ServiceDependencies service={service} instances={all} />}
       {tab === 'changes' && <Changes service={service} />}
       {tab === 'subscribers' && <Subscribers service={service} />}
-      {tab === 'settings' && <ServiceSettings service={service} isEmpty={all.length === 0} canWrite={canWrite} />}
+      {tab === 'settings' && <ServiceSettings service={service} instances={all} canWrite={canWrite} />}
       {tab === '' && (
         <Loaded
           query={instances}
@@ -123,22 +151,31 @@ export function ServicePage() {
             )
           }
         >
-          {() => <Instances service={service} all={all} />}
+          {() => <Instances service={service} all={all} isProtected={isProtected} />}
         </Loaded>
       )}
+      {isAdding && <AddInstance service={service} instances={all} onClose={() => setIsAdding(false)} />}
     </>
   );
 }
 
-function useIsProtected({ namespaceId, groupName, serviceName }: ServiceName, enabled: boolean): boolean {
+/** Whether callers get unhealthy instances, according to the server. */
+function useIsProtected({ namespaceId, groupName, serviceName }: ServiceName, all: Instance[]): boolean {
+  const statuses = all.map(statusOf);
+  const counts = STATUSES.map(status => statuses.filter(one => one === status).length);
+  const enabled = statuses.includes('unhealthy');
   const params = { namespaceId, name: serviceName };
   const { data } = useQuery({
-    queryKey: ['services', params],
+    queryKey: ['services', params, counts],
     queryFn: () => getAll('v3/console/rnacos/services', params),
     enabled,
+    placeholderData: keepPreviousData,
+    refetchInterval: 10_000,
     retry: false,
   });
-  return !!data?.pageItems.some(one => one.groupName === groupName && one.name === serviceName && one.isProtected);
+  return (
+    enabled && !!data?.pageItems.some(one => one.groupName === groupName && one.name === serviceName && one.isProtected)
+  );
 }
 
 function useMatching(all: Instance[], typed: string): Instance[] {
@@ -160,11 +197,14 @@ function groupsOf(shown: Instance[]): Instance[][] {
   return groups;
 }
 
-function Instances({ service, all }: { service: ServiceName; all: Instance[] }) {
+function Instances({ service, all, isProtected }: { service: ServiceName; all: Instance[]; isProtected: boolean }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const attempt = useBackgroundAction();
+  const notify = useNotify();
+  const receivesTraffic = trafficFilter(isProtected);
   const [typed, setTyped] = useState('');
+  const [managed, setManaged] = useState<{ instance: Instance; action: PersistentAction } | null>(null);
   const [edited, setEdited] = useState<Instance | null>(null);
   const [taking, setTaking] = useState<Instance[] | null>(null);
   const canWrite = useCanWrite(service);
@@ -193,9 +233,8 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
   // Stored as IDs, because the list is refetched while the dialog is open.
   const taken = new Set(taking?.map(id));
   const staying = all.filter(one => receivesTraffic(one) && !taken.has(id(one))).length;
-  // Below the protection threshold, callers get unhealthy instances too.
-  const isProtected = useIsProtected(service, taking !== null);
-  const isIdle = !all.some(one => taken.has(id(one)) && receivesTraffic(isProtected ? { ...one, healthy: true } : one));
+  const isIdle = !all.some(one => taken.has(id(one)) && receivesTraffic(one));
+  const alreadyOffline = all.filter(one => taken.has(id(one)) && !one.enabled).length;
   const selected = matching.filter(one => chosen.has(id(one)));
   const bringSelectedOnline = async (): Promise<void> => {
     await setInstancesEnabled(
@@ -251,13 +290,13 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
           const own = found.filter(one => placeOf(one) === place);
           const some = own.filter(receivesTraffic).length;
           const out = own.filter(one => !one.enabled).length;
-          const told = t('{{some}} of {{all}} receive traffic', { some, all: own.length });
+          const summary = t('{{some}} of {{all}} receive traffic', { some, all: own.length });
           return (
             <tbody key={`${at} ${place}`}>
               <tr className="group">
                 <th colSpan={7} scope="rowgroup">
                   <b>{cluster}</b> {site && <>{t('registered at {{site}}', { site })} </>}
-                  <HealthBar fine={some} bad={own.length - some - out} out={out} label={told} /> {told}
+                  <HealthBar fine={some} bad={own.length - some - out} out={out} label={summary} /> {summary}
                 </th>
               </tr>
               {rows.map(one => (
@@ -305,7 +344,10 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
                           }
                         >
                           {one.enabled ? t('Take offline…') : t('Bring online')}
-                        </button>
+                        </button>{' '}
+                        {!one.ephemeral && (
+                          <PersistentInstanceMenu onSelect={action => setManaged({ instance: one, action })} />
+                        )}
                       </>
                     )}
                   </td>
@@ -342,6 +384,14 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
           onClose={() => setEdited(null)}
         />
       )}
+      {managed && (
+        <PersistentInstanceDialog
+          {...managed}
+          service={service}
+          isLast={!all.some(one => receivesTraffic(one) && id(one) !== id(managed.instance))}
+          onClose={() => setManaged(null)}
+        />
+      )}
       {taking && (
         <FormDialog
           title={t('Take {{count}} instances offline?', { count: taking.length })}
@@ -349,11 +399,17 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
           danger
           onClose={() => setTaking(null)}
           onDo={async form => {
-            await setInstancesEnabled(
+            const openEnded = await setInstancesEnabled(
               taking.map(one => ({ ...one, ...service })),
               false,
               secondsOf(form),
             );
+            if (openEnded.length > 0)
+              notify({
+                text: t('Already offline without a time limit, and left unchanged: {{addresses}}', {
+                  addresses: summarizeAddresses(openEnded),
+                }),
+              });
             setChosen(new Set());
             await refresh();
           }}
@@ -363,6 +419,14 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
             <code>{summarizeAddresses(taking.map(one => withPort(one)))}</code>
           </p>
           <OfflineDurationField />
+          {alreadyOffline > 0 && (
+            <p className="warn">
+              {t(
+                'Already offline: {{number}}. The duration replaces an existing time limit, but never shortens an open-ended maintenance.',
+                { number: alreadyOffline },
+              )}
+            </p>
+          )}
           {isIdle ? (
             <p>{t('These instances currently receive no traffic.', { count: taking.length })}</p>
           ) : (
@@ -402,6 +466,15 @@ function EditInstance({
 }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
+  const notify = useNotify();
+  const reportRegisteredKeys = async (deleted: string[]): Promise<void> => {
+    const { pageItems } = await fetchInstances(service);
+    const saved = pageItems.find(one => idOf(service, one) === idOf(service, instance));
+    const names = deleted.filter(name => saved && Object.hasOwn(saved.metadata, name));
+    if (names.length === 0) return;
+    const warning = t('Not removed, because the instance has registered it: {{names}}', { names: joinList(names) });
+    notify({ text: t('Saved.'), warnings: [warning] });
+  };
   return (
     <FormDialog
       title={withPort(instance)}
@@ -411,6 +484,8 @@ function EditInstance({
         const weight = Number(form.get('weight'));
         const metadata = metadataOf(form, instance.metadata, now.metadata);
         await overrideInstance(service, now, { weight: weight === instance.weight ? undefined : weight, metadata });
+        const deleted = Object.keys(now.metadata).filter(name => !Object.hasOwn(metadata, name));
+        if (deleted.length > 0) await reportRegisteredKeys(deleted);
         await refresh();
       }}
     >

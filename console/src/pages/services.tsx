@@ -57,7 +57,7 @@ export function Services() {
     placeholderData: keepPreviousData,
     refetchInterval: 10_000,
   });
-  const told = useStatusDetails(query.data?.pageItems ?? []);
+  const statusDetails = useStatusDetails(query.data?.pageItems ?? []);
   const isFiltered = troubled || params.name !== '' || params.instance !== '' || params.namespaceId !== '';
   // A lost service has no instance that a search could find.
   const withLost = params.instance === '' && (troubled || !params.withInstances);
@@ -167,10 +167,10 @@ export function Services() {
                         {notes.length > 0 && (
                           <span className="under">
                             {notes.join(punct(', '))}
-                            {one.failing > 0 && told?.[at]?.failingSinceMs && (
+                            {one.failing > 0 && statusDetails?.[at]?.failingSinceMs && (
                               <>
                                 {' '}
-                                {t('since')} <Time ms={told[at].failingSinceMs} />
+                                {t('since')} <Time ms={statusDetails[at].failingSinceMs} />
                               </>
                             )}
                           </span>
@@ -182,7 +182,7 @@ export function Services() {
                         )}
                         {one.lacksDnsName && <span className="tag">{t('not reachable by DNS')}</span>}
                       </td>
-                      <td className="n no-phone second">{told?.[at]?.subscribers}</td>
+                      <td className="n no-phone second">{statusDetails?.[at]?.subscribers}</td>
                     </tr>
                   );
                 })}
@@ -223,7 +223,7 @@ function NewService({ onClose }: { onClose: () => void }) {
     >
       <p className="second">
         {t(
-          'Services appear when their first instance registers. Create one here only for settings or persistent instances.',
+          'Services appear when their first instance registers. Create one here to add persistent instances or settings. It is kept until you delete it.',
         )}
       </p>
       <Field name={t('Namespace')}>

@@ -14,6 +14,7 @@ export function InstanceStatus({ one }: { one: Instance }) {
       {!one.enabled ? t('Offline') : !one.healthy ? t('Unhealthy') : isChecked ? t('Healthy') : t('No health check')}
       {!one.ephemeral && <span className="tag">{t('persistent')}</span>}
       {one.registered === false && <span className="under">{t('not registered; stays offline when it returns')}</span>}
+      {one.isCheckForbidden && <span className="under warn">{t('this server is not allowed to check it')}</span>}
       {one.isKept && <span className="under warn">{t('retained after its proxy connection closed')}</span>}
       {isFailing && one.check?.error && (
         <span className="under">

@@ -1,6 +1,6 @@
 // The title of a page, and its tabs.
 
-import { type ReactNode, useContext, useEffect, useRef } from 'react';
+import { type ReactNode, useContext, useEffect } from 'react';
 import { Link, useLocation } from 'react-router';
 import { SessionContext } from '../session';
 
@@ -44,14 +44,8 @@ export function Tabs({
 }) {
   const here = useLocation().pathname;
   const pathname = chosen ?? here;
-  const list = useRef<HTMLElement>(null);
-  useEffect(() => {
-    // On a phone, the list is wider than the window.
-    const [nav, current] = [list.current!, list.current!.querySelector<HTMLElement>('[aria-current]')];
-    if (current) nav.scrollLeft = current.offsetLeft - nav.offsetLeft - (nav.clientWidth - current.offsetWidth) / 2;
-  }, [pathname]);
   return (
-    <nav className="tabs" aria-label={label} ref={list}>
+    <nav className="tabs" aria-label={label}>
       {tabs.map(({ to, name }) => (
         <Link key={to} to={to} aria-current={decodeURI(pathname) === decodeURI(to.split('?')[0]!) ? 'page' : undefined}>
           {name}

@@ -339,7 +339,7 @@ releasing('an MCP server shows parameters and endpoints without credentials, and
   await until('the version is back', async () => (await served()) === '1.0.0*,1.1.0');
   await button(page, 'Disable…').click();
   await release(page, 'Disable');
-  await page.getByText('This entry is disabled.').waitFor();
+  await page.getByText(/This entry is disabled.*SDKs get it without endpoints/).waitFor();
   await putServer('other', '1.0.0', []);
   await tab(page, 'Activity').click();
   await page
@@ -348,6 +348,18 @@ releasing('an MCP server shows parameters and endpoints without credentials, and
     .waitFor();
   await shoot(page, 'ai-activity');
   assert.doesNotMatch(await all.innerText(), /other|mcp-tools/);
+  assert.deepEqual(wrong, []);
+});
+
+test('a deleted MCP server is no problem on the overview', async () => {
+  for (const version of ['1.0.0', '1.1.0']) await putServer('retired', version, []);
+  const search = () => at.server.ask('GET', '/v3/console/rnacos/services', { name: 'retired' });
+  await until('its services exist', async () => (await search()).instances === 2);
+  await at.server.ask('DELETE', `${AI}/mcp`, { mcpName: 'retired' });
+  await until('its services are deleted', async () => (await search()).totalCount === 0);
+  const { page, wrong } = await visit(at, '');
+  await page.locator('.tile', { hasText: /^Services\s*\d/ }).waitFor();
+  assert.equal(await page.getByRole('article', { name: /retired/ }).count(), 0);
   assert.deepEqual(wrong, []);
 });
 

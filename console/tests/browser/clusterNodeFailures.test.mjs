@@ -73,8 +73,13 @@ test('a peer failure is reported, and the console works while a quorum remains',
     .filter({ hasText: at.nodes[1].address.slice(7) })
     .getByRole('button', { name: 'Remove…' })
     .click();
-  await page.getByRole('dialog').getByText('This node cannot be removed now').waitFor();
-  await page.getByRole('button', { name: 'Cancel' }).click();
+  await lead(1);
+  const removal = page.getByRole('dialog').getByRole('button', { name: 'Remove node 2' });
+  await removal.click();
+  await page.getByRole('dialog').getByText('The node was not removed.').waitFor();
+  assert.equal(await removal.count(), 0);
+  assert.equal((await members()).length, 3);
+  await confirm(page, 'Close');
 
   // The leader was killed; the two others have chosen another one, and take writes.
   await go(page, 'configs');
@@ -135,6 +140,10 @@ test('quorum loss blocks publishing, and the draft is published after recovery',
     .waitFor({ timeout: 30_000 });
   await isAccessible(overview.page);
   await shoot(overview.page, 'no-leader');
+  await go(overview.page, 'backups');
+  await overview.page.getByRole('button', { name: 'Download a backup' }).click();
+  await overview.page.getByText('Completed with a warning.').waitFor();
+  await go(overview.page, '');
   await Promise.all([at.nodes[1].start(), at.nodes[2].start()]);
   await until('writes are taken', () =>
     at.server.publish('other.txt', 'x').then(

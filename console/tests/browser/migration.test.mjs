@@ -1,5 +1,7 @@
 // Moving from another registry, here a second server: the import, and following it.
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
 import { test } from 'node:test';
 import {
   PASSWORD,
@@ -41,6 +43,9 @@ test('all data of a source registry is previewed, then imported', async context 
   }
   const { page, wrong } = await visit(at, '');
   await page.getByRole('link', { name: 'Import from Nacos' }).click();
+  // This service is persistent in the source, and ephemeral here.
+  await other.register('orders', '10.0.0.1');
+  await at.server.register('orders', '10.0.0.2', { ephemeral: true, metadata: 'preserved.ip.delete.timeout=600000' });
   await page.getByRole('heading', { name: 'Migration' }).waitFor();
   const begin = page.getByRole('button', { name: 'Preview', exact: true });
 
@@ -65,6 +70,8 @@ test('all data of a source registry is previewed, then imported', async context 
   await dialog.getByRole('button', { name: 'Log in' }).click();
   await page.getByText('To be created: ').waitFor();
   const promised = (await page.getByText('To be created: ').innerText()).replace('To be created', 'Created');
+  const refused = page.locator('details.outcome', { hasText: /^Cannot be imported/ });
+  assert.match(await refused.textContent(), /orders/);
   assert.equal(await at.server.read('shop.yaml'), undefined);
   await shoot(page, 'import-preview');
 
@@ -82,6 +89,39 @@ test('all data of a source registry is previewed, then imported', async context 
   await page.setViewportSize({ width: 400, height: 800 });
   await fits(page, 'report');
   await shoot(page, 'import-report-phone');
+  await at.server.call('DELETE', '/nacos/v1/ns/instance', { serviceName: 'orders', ip: '10.0.0.2', port: 80 });
+  assert.deepEqual(wrong, []);
+});
+
+test('a broken source is no rejected login, and a canceled preview claims nothing', async context => {
+  let respond;
+  const source = createServer((_, response) => respond(response)).listen(0, '127.0.0.1');
+  context.after(() => source.close().closeAllConnections());
+  await once(source, 'listening');
+  const { page, wrong } = await visit(at, 'migration/import');
+  const preview = async () => {
+    await page.getByLabel('Address').fill(`http://127.0.0.1:${source.address().port}`);
+    await page.getByRole('button', { name: 'Preview', exact: true }).click();
+  };
+  await page.getByLabel('Source password').fill('secret');
+  for (const [status, body, user] of [
+    [500, 'out of memory', 'ann'],
+    [200, '<!doctype html><title>Log in</title><input name="password">', 'bob'],
+  ]) {
+    respond = response => response.writeHead(status).end(body);
+    await page.getByLabel('Source username').fill(user);
+    await preview();
+    await page.getByRole('form', { name: 'Import' }).getByRole('alert').waitFor();
+    assert.notEqual(await page.getByLabel('Source username').getAttribute('aria-invalid'), 'true');
+    assert.equal(await page.getByText('The remote registry rejected the login').count(), 0);
+  }
+
+  respond = () => {};
+  await preview();
+  await page.getByRole('button', { name: 'Cancel preview' }).click();
+  const report = page.getByRole('region', { name: 'Report' });
+  await report.getByText('The preview was canceled').waitFor();
+  assert.doesNotMatch(await report.innerText(), /contains no data|items are kept/);
   assert.deepEqual(wrong, []);
 });
 
@@ -177,7 +217,8 @@ test('sync problems are listed, and finishing requires confirmation', async () =
     const data = route.request().method() === 'DELETE' ? { done: false, remaining: [difference] } : status;
     return route.fulfill({ json: { code: 0, message: 'success', data } });
   });
-  await go(page, 'migration/following');
+  await go(page, '');
+  await page.getByRole('article', { name: 'Live sync is interrupted' }).getByRole('link').click();
   await page.getByText('Sync has stalled for 7 s.').waitFor();
   await page.getByRole('alert').getByText('is served only by the remote registry').waitFor();
   await isAccessible(page);
@@ -210,6 +251,12 @@ test('sync problems are listed, and finishing requires confirmation', async () =
   await dialog.getByText('Local version', { exact: true }).click();
   await dialog.getByText('user: shop').waitFor();
   assert.doesNotMatch(await dialog.innerText(), /hunter2/);
+
+  const failure = { failures: ['config prod/DEFAULT_GROUP/a: too large'], configRemovals: removing, heldDeletions: [] };
+  Object.assign(status, { ...failure, standstillMs: 0, differenceCount: 0, isReadOnly: false });
+  await page.reload();
+  await page.getByText('Out of sync', { exact: true }).waitFor();
+  assert.equal(await page.getByText('instances migrated').count(), 0);
   assert.deepEqual(wrong, []);
 });
 

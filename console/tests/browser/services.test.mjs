@@ -1,9 +1,11 @@
 // Services, their instances, and machines.
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
 import { test } from 'node:test';
-import { confirm, isAccessible, setUp, shoot, visit } from './server.mjs';
+import { PASSWORD, confirm, fits, go, isAccessible, makeNode, setUp, shoot, until, visit } from './server.mjs';
 
-const at = setUp({ settings: { RNACOS_NAMING_KEEP_EMPTY_SERVICES: 'true' } });
+const at = setUp();
 
 const described = serviceName =>
   at.server.ask('GET', '/v3/admin/ns/service', { serviceName, groupName: 'DEFAULT_GROUP', namespaceId: 'public' });
@@ -20,7 +22,40 @@ const instances = async serviceName => {
   return Object.fromEntries(found.pageItems.map(one => [one.ip, one]));
 };
 
-test('a service is created, configured and deleted', async () => {
+const servicePage = name => `service/public/DEFAULT_GROUP/${name}`;
+
+async function selectAction(page, address, name) {
+  await page.getByRole('row').filter({ hasText: address }).getByRole('button', { name: 'More actions' }).click();
+  await page.getByRole('menuitem', { name }).click();
+}
+
+/** Takes an instance offline without a time limit. */
+const takeOffline = (server, serviceName, ip) =>
+  server.ask('PUT', '/v3/console/rnacos/instances', {
+    enabled: false,
+    instances: JSON.stringify([
+      { namespaceId: 'public', groupName: 'DEFAULT_GROUP', serviceName, ip, port: 80, clusterName: 'DEFAULT' },
+    ]),
+  });
+
+let checkingNode;
+
+/** A second server, with short timers. It checks persistent instances, so those must be listeners of these tests. */
+async function startCheckingNode() {
+  const server = await makeNode(at.folder, {
+    RNACOS_INIT_ADMIN_PASSWORD: PASSWORD,
+    RNACOS_NAMING_HEALTH_CHECKS: 'all',
+    RNACOS_NAMING_HEALTH_CHECK_NETWORKS: '127.0.0.1/32',
+    SHORT_TIMERS_FOR_TESTS: '1',
+  });
+  at.nodes.push(server);
+  await server.start();
+  const login = { username: 'nacos', password: PASSWORD };
+  await until('a login', async () => (await server.call('POST', '/nacos/v1/auth/login', login)).status === 200);
+  return { browser: at.browser, server };
+}
+
+test('a service is created, gets a persistent instance, is configured and deleted', async () => {
   const { page, wrong } = await visit(at, 'services');
   const dialog = page.getByRole('dialog');
   await page.getByRole('button', { name: 'New service…' }).click();
@@ -37,12 +72,23 @@ test('a service is created, configured and deleted', async () => {
   const { protectThreshold, metadata } = await described('orders');
   assert.deepEqual([protectThreshold, metadata], [0.5, { team: 'red', url: 'http://x/?a=b' }]);
 
-  await at.server.register('orders', '10.0.0.9');
-  await page.reload();
+  await page.getByLabel('Protection threshold').fill('0.6');
+  await page.getByText('Saved.').waitFor({ state: 'detached' });
+
+  await page.getByRole('button', { name: 'Add instance…' }).click();
+  await dialog.getByLabel('IP address or host name').fill('10.0.0.9');
+  await dialog.getByLabel('Port').fill('80');
+  await dialog.getByLabel('Metadata').fill('zone=a');
+  await isAccessible(page);
+  await confirm(page, 'Add instance');
+  const added = (await instances('orders'))['10.0.0.9'];
+  assert.deepEqual([added.port, added.ephemeral, added.metadata], [80, false, { zone: 'a' }]);
   await page.getByText('Only a service without instances can be deleted.').waitFor();
   await page.getByRole('row').filter({ hasText: 'DEFAULT' }).getByRole('button', { name: 'Edit…' }).click();
   await dialog.getByLabel('Health check for persistent instances').selectOption('HTTP');
   await dialog.getByLabel('Use the instance port').uncheck();
+  await dialog.getByLabel('Custom port').fill('');
+  assert.equal(await dialog.getByLabel('Custom port').evaluate(field => field.validity.valueMissing), true);
   await dialog.getByLabel('Custom port').fill('8081');
   await confirm(page, 'Save');
   const cluster = (await described('orders')).clusterMap.DEFAULT;
@@ -52,13 +98,14 @@ test('a service is created, configured and deleted', async () => {
   );
   await shoot(page, 'service-settings');
 
-  await at.server.call('DELETE', '/nacos/v1/ns/instance', {
-    serviceName: 'orders',
-    ip: '10.0.0.9',
-    port: 80,
-    ephemeral: false,
-  });
-  await page.getByText('Only a service without instances can be deleted.').waitFor({ state: 'detached' });
+  await go(page, servicePage('orders'));
+  await selectAction(page, '10.0.0.9', 'Remove…');
+  await confirm(page, 'Remove instance');
+  await page.getByText('Callers of this service get an empty list.').waitFor();
+  await page.setViewportSize({ width: 320, height: 700 });
+  const tab = await page.locator('.tabs').getByRole('link', { name: 'Settings' }).boundingBox();
+  assert.ok(tab.x + tab.width <= 320, 'the last tab is visible on a phone');
+  await go(page, `${servicePage('orders')}/settings`);
   await page.getByRole('button', { name: 'Delete service…' }).click();
   await confirm(page, 'Delete orders');
   await page.getByRole('heading', { name: 'Services', level: 1 }).waitFor();
@@ -93,6 +140,7 @@ test('instances get weights and metadata, and are taken offline individually or 
   await dialog.getByLabel('Metadata').fill('');
   await confirm(page, 'Save');
   assert.deepEqual((await instances('pay'))['10.1.0.1'].metadata, { zone: 'a' });
+  await page.getByText(/Not removed, because the instance has registered it: zone\.?\s*$/).waitFor();
 
   const out = async () =>
     Object.values(await instances('pay'))
@@ -245,5 +293,120 @@ test('a machine stays online if its service has lost the other instance since th
   await page.getByRole('button', { name: 'Take offline', exact: true }).click();
   await page.getByText('A service has lost its other instances in the meantime.').waitFor();
   await page.getByText('These services would have no instances left:').waitFor();
+  assert.deepEqual(wrong, []);
+});
+
+test('traffic follows the protection threshold, and a time limit spares an open-ended maintenance', async () => {
+  await at.server.register('guarded', '10.8.0.1');
+  await at.server.register('guarded', '10.8.0.2', { healthy: false });
+  await at.server.register('guarded', '10.8.0.3');
+  await takeOffline(at.server, 'guarded', '10.8.0.3');
+  await at.server.call('PUT', '/nacos/v1/ns/service', { serviceName: 'guarded', protectThreshold: 0.6 });
+  const { page, wrong } = await visit(at, servicePage('guarded'));
+  const dialog = page.getByRole('dialog');
+  await page.getByText('The protection threshold is reached').waitFor();
+  await page.getByText('2 of 3 instances receive traffic.').waitFor();
+  assert.equal(await page.getByRole('cell', { name: '50 %' }).count(), 2);
+
+  await page.getByRole('button', { name: 'Add instance…' }).click();
+  await dialog.getByLabel('IP address or host name').fill('10.8.0.2');
+  await dialog.getByLabel('Port').fill('80');
+  await dialog.getByRole('button', { name: 'Add instance' }).click();
+  await dialog.getByText('The service already has an instance at 10.8.0.2:80.').waitFor();
+  await confirm(page, 'Cancel');
+
+  for (const ip of ['10.8.0.2', '10.8.0.3']) await page.getByLabel(`Select ${ip}:80`).check();
+  await page.getByRole('button', { name: 'Take offline…' }).last().click();
+  await dialog.getByText('Already offline: 1.').waitFor();
+  await dialog.getByLabel('Duration').selectOption('1800');
+  await confirm(page, 'Take offline');
+  await page.getByText('left unchanged: 10.8.0.3:80').waitFor();
+  const now = await instances('guarded');
+  assert.ok(now['10.8.0.2'].untilMs);
+  assert.deepEqual([now['10.8.0.3'].enabled, now['10.8.0.3'].untilMs ?? null], [false, null]);
+  await page.setViewportSize({ width: 390, height: 780 });
+  await fits(page, 'the instances');
+  assert.deepEqual(wrong, []);
+});
+
+test('the health of a persistent instance is checked, and can be set once its check is removed', async context => {
+  const checking = await (checkingNode ??= startCheckingNode());
+  const { server } = checking;
+  // The server may check only the first address.
+  for (const ip of ['127.0.0.1', '127.0.0.2']) {
+    const listener = createServer((_, response) => response.writeHead(500).end()).listen(0, ip);
+    context.after(() => listener.close());
+    await once(listener, 'listening');
+    await server.register('database', ip, { port: listener.address().port });
+  }
+  const { page, wrong } = await visit(checking, servicePage('database'));
+  const dialog = page.getByRole('dialog');
+  const row = page.getByRole('row').filter({ hasText: '127.0.0.1' });
+  const setCheck = async kind => {
+    await selectAction(page, '127.0.0.1', 'Edit health check…');
+    await dialog.getByLabel('Health check for persistent instances').selectOption(kind);
+    await confirm(page, 'Save');
+  };
+  await setCheck('HTTP');
+  await row.getByText('500', { exact: false }).and(page.locator('.under')).waitFor({ timeout: 60_000 });
+  await page.getByText('this server is not allowed to check it').waitFor({ timeout: 60_000 });
+  await go(page, `${servicePage('database')}/settings`);
+  await page.getByText('Instances that this server is not allowed to check: 1.').waitFor();
+
+  await go(page, servicePage('database'));
+  await selectAction(page, '127.0.0.1', 'Set health…');
+  await dialog.getByRole('button', { name: 'Set health' }).click();
+  await dialog.getByRole('alert').waitFor();
+  await confirm(page, 'Cancel');
+
+  await setCheck('NONE');
+  await row.getByText('500', { exact: false }).and(page.locator('.under')).waitFor({ state: 'detached' });
+  await selectAction(page, '127.0.0.1', 'Set health…');
+  await dialog.getByLabel('Status').selectOption('Healthy');
+  await confirm(page, 'Set health');
+  await page.getByText('2 of 2 instances receive traffic.').waitFor();
+  assert.deepEqual(wrong, []);
+});
+
+test('only online instances count for an outage, and a restart keeps its start', async () => {
+  const checking = await (checkingNode ??= startCheckingNode());
+  const { server } = checking;
+  const setTimeouts = (method, serviceName, ip, ms) =>
+    server.call(method, '/nacos/v1/ns/instance', {
+      serviceName,
+      ip,
+      port: 80,
+      metadata: `preserved.heart.beat.interval=500,preserved.heart.beat.timeout=${ms},preserved.ip.delete.timeout=${ms}`,
+    });
+  const register = (serviceName, ip) => setTimeouts('POST', serviceName, ip, 600_000);
+  const crash = (serviceName, ip) => setTimeouts('POST', serviceName, ip, 2_000);
+  await register('checkout', '10.6.0.2');
+  for (const service of ['rebooted', 'checkout']) {
+    await register(service, '10.6.0.1');
+    await takeOffline(server, service, '10.6.0.1');
+  }
+  await crash('rebooted', '10.6.0.1');
+  await crash('checkout', '10.6.0.2');
+  const lostServices = () => server.ask('GET', '/v3/console/rnacos/services/lost');
+  const outage = await until('an outage', async () => (await lostServices())[0], 60);
+
+  const { page, wrong } = await visit(checking, '');
+  const card = page.getByRole('article', { name: 'checkout lost all online instances' });
+  await card.getByText('Its last instance was 10.6.0.2:80.').waitFor();
+  assert.equal(await page.getByRole('article', { name: /checkout|rebooted/ }).count(), 1);
+  assert.equal(await page.locator('.tile.is-bad').count(), 2);
+  await go(page, 'activity');
+  await page.getByRole('row', { name: /checkout.*10\.6\.0\.2/ }).waitFor();
+  await go(page, servicePage('checkout'));
+  await page.getByText('Lost all online instances').waitFor();
+
+  await server.end();
+  await server.start();
+  const restored = await until('the outage', async () => (await lostServices())[0], 60);
+  assert.equal(restored.name, 'checkout');
+  assert.ok(Math.abs(restored.atMs - outage.atMs) < 2_500, `${restored.atMs} is not ${outage.atMs}`);
+
+  await page.getByRole('button', { name: 'Bring online' }).click();
+  await until('the recovery', async () => (await lostServices())[0].endMs);
   assert.deepEqual(wrong, []);
 });

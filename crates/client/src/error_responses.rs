@@ -75,9 +75,8 @@ pub(super) fn login_error(name: &str, response: &HttpResponse) -> ClientError {
     let is_web_page = body.trim_start().starts_with('<');
     if !is_denial && is_web_page {
         let status = response.status;
-        return ClientError::Refused(
-            format!("the server answered {status} with a web page: check the address").into(),
-        );
+        let text = format!("the server answered {status} with a web page: check the address");
+        return ClientError::Refused(Message::new(text, Reason::RemoteUnreachable));
     }
     // Some versions of Nacos report wrong credentials with status 500.
     let is_about_credentials = body.contains("user") || body.contains("password");

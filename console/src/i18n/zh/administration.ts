@@ -2,8 +2,11 @@
 export const cluster: Record<string, string> = {
   'A namespace with the ID “{{name}}” already exists.': 'ID 为“{{name}}”的命名空间已存在。',
   'Add a node': '添加节点',
-  'This node cannot be removed now because the remaining nodes would have no quorum. Start or remove the unreachable nodes first.':
-    '现在无法移除此节点：其余节点中有响应的太少。请先启动或移除没有响应的节点。',
+  'The node was not removed.': '该节点未被移除。',
+  'The other nodes would have no quorum. Start or remove these nodes first: {{nodes}}':
+    '其余节点将无法形成多数派。请先启动或移除以下节点：{{nodes}}',
+  'Other nodes are unavailable. The server refuses a removal that would leave no quorum.':
+    '有其他节点不可用。如果移除后无法形成多数派，服务器会拒绝移除。',
   'After the removal, one more node failure stops all writes.':
     '移除后不能再有节点故障：一旦有节点故障，写入会被拒绝。',
   'Tolerated node failures after the removal: {{after}} (now {{before}}).':

@@ -43,7 +43,10 @@ export const ai: Record<string, string> = {
   'Instructions and scripts for coding agents.': '供编程智能体使用的说明和脚本。',
   'This restores all versions that existed when it was deleted.': '将恢复它被删除时的所有版本。',
   'This server has no endpoint. Clients start it locally.': '它没有地址，由客户端自行启动。',
-  'This entry is disabled. Clients do not use it.': '已停用，客户端不会使用它。',
+  'This entry is disabled.': '已停用。',
+  'Clients do not use it.': '客户端不会使用它。',
+  'MCP Registry clients do not find it, and Nacos SDKs get it without endpoints.':
+    'MCP Registry 客户端找不到它，Nacos SDK 获取到的内容不含端点。',
   'The Agent Card lists no skills.': '它的 Agent Card 没有列出技能。',
   'Its content will be published as version {{next}}, which becomes the default version.':
     '其内容将发布为版本 {{next}}，未指定版本的客户端将获取它。',
@@ -213,6 +216,6 @@ export const ai: Record<string, string> = {
   'Enter an http or https URL without a username or password.': '请输入不含用户名和密码的 http 或 https URL。',
   'The MCP server {{name}} already exists.': 'MCP 服务 {{name}} 已存在。',
   'To publish tools or packages too, use “rnacos mcp put”.': '如需同时发布工具或软件包，请使用“rnacos mcp put”。',
-  'MCP Registry clients no longer find it. Nacos SDKs still get its addresses, with enabled=false. To hide it from them, take its versions offline.':
-    'MCP Registry 客户端将无法再找到它。Nacos SDK 仍会获取到它的地址，并带有 enabled=false。如需对 SDK 隐藏，请下线它的各个版本。',
+  'MCP Registry clients no longer find it. Nacos SDKs get it without endpoints, and with enabled=false. To hide it from them, take its versions offline.':
+    'MCP Registry 客户端将无法再找到它。Nacos SDK 获取到的内容不含端点，并带有 enabled=false。如需对 SDK 隐藏，请下线它的各个版本。',
 };

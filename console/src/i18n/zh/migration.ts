@@ -86,6 +86,9 @@ export const migration: Record<string, string> = {
   subscribed: '已订阅',
   'For example, http://10.0.0.1:8848. Separate multiple nodes with commas. They must be reachable from this cluster.':
     '例如 http://10.0.0.1:8848；多个节点用逗号分隔。本集群的节点必须能访问它们。',
+  'Live sync has left differences': '实时同步存在差异',
+  'Live sync is interrupted': '实时同步已中断',
+  'Open live sync': '打开实时同步',
   'Out of sync': '两侧不一致',
   'Paused: the remote site has a different cluster ID, probably after a restore from a backup.':
     '已暂停：对方站点已是另一个集群，很可能是从备份恢复的。',
@@ -155,6 +158,9 @@ export const migration: Record<string, string> = {
   'Connected only, for example to read configs': '仅保持连接，例如用于读取配置',
   'Enter it again. The stored password is never shown.': '请重新输入：已保存的密码不会显示。',
   'Gray versions': '灰度版本',
+  'Cancel preview': '取消预览',
+  'The preview was canceled, so it is incomplete.': '预览已取消，结果不完整。',
+  'The preview was interrupted, so it is incomplete.': '预览已中断，结果不完整。',
   'Cancel import': '取消导入',
   'Configs and persistent instances are not synced.': '配置和持久化实例已停止同步。',
   'Take over…': '接管…',

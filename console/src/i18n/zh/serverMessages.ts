@@ -453,7 +453,8 @@ export const server: Record<string, string> = {
   'the limit of {} namespaces has been reached': '已有 {1} 个命名空间',
   'illegal namespace': '无效的命名空间',
   'the health checker is longer than {} bytes': '健康检查配置超过 {1} 字节',
-  'no matched ip found!': '没有匹配的 IP',
+  'the node had no quorum or was not ready when the backup was created; other nodes may have had newer data':
+    '创建备份时，该节点没有多数派或尚未就绪；其他节点可能有更新的数据',
   'protectThreshold is not a number': '保护阈值不是数字',
   "more than {} instances have '{}' in their address: enter a more specific address":
     '地址包含 {2} 的实例超过 {1} 个：请输入更完整的地址',

@@ -23,6 +23,9 @@ export const registry: Record<string, string> = {
   'the operation was canceled': '已停止',
   'failed to publish the config: {}': '未发布：{1}',
   'the config list from the server exceeds the size limit': '配置列表过长',
+  'the server answered {} with a web page: check the address': '服务器返回了 {1} 和一个网页，请检查地址',
+  'the service has ephemeral instances in this cluster, so it cannot get a persistent instance':
+    '该服务在本集群中有临时实例，因此不能添加持久化实例',
   'failed to log in as {}: {}': '{1} 登录失败：{2}',
   'rnacos cluster {} is already syncing with that registry; use --take-over to sync from this cluster instead':
     'rnacos 集群 {1} 已在同步该注册中心',

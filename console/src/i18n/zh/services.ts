@@ -50,8 +50,8 @@ export const services: Record<string, string> = {
   'Connected applications': '已连接的应用',
   'Connected since': '连接时间',
   'This service no longer exists': '该服务已不存在',
-  'A service and its settings are removed one minute after its last instance.':
-    '最后一个实例离开一分钟后，服务器会删除该服务及其设置。',
+  'A service without settings is removed one minute after its last instance.':
+    '没有设置的服务会在最后一个实例离开一分钟后被删除。',
   Connections: '连接',
   'Delete service…': '删除此服务…',
   'Every service has other instances that will receive the traffic.': '每个服务都有其他实例承接流量。',
@@ -86,6 +86,11 @@ export const services: Record<string, string> = {
   'No instances': '没有实例',
   'No services with unhealthy instances': '没有含不健康实例的服务',
   '{{name}} has no instances': '{{name}} 没有实例',
+  '{{name}} has no online instances': '{{name}} 没有在线实例',
+  '{{name}} lost all online instances': '{{name}} 已失去全部在线实例',
+  'Lost all online instances': '已失去全部在线实例',
+  'At least {{number}} lost': '至少丢失 {{number}} 个',
+  'No online instances since': '没有在线实例，始于',
   'No instances since': '没有实例，始于',
   'The last instance, {{address}}, was deregistered.': '最后一个实例 {{address}} 已注销。',
   'The last instance, {{address}}, disappeared without deregistering. It may still reconnect.':
@@ -103,14 +108,46 @@ export const services: Record<string, string> = {
     '元数据第 {{number}} 行不是 name=value 格式，未保存任何内容。',
   'Metadata registered by the instance can be overridden but not removed. Deleting a line restores the registered value.':
     '实例自己注册的元数据可以修改，但不能删除：删掉的行会恢复为注册时的值。',
+  'Not removed, because the instance has registered it: {{names}}': '以下元数据由实例自己注册，因此未删除：{{names}}',
   'One name=value per line.': '每行一个 name=value。',
   'Only a service without instances can be deleted.': '只有没有实例的服务可以删除。',
   'Only with instances': '仅显示有实例的',
   'Only with problems': '仅显示有异常的',
   'Custom port': '其他端口',
   'Per second': '每秒',
+  'Add instance…': '添加实例…',
+  'Add instance': '添加实例',
+  'Add a persistent instance': '添加持久化实例',
+  'Callers get this address immediately. It stays registered until you remove it, and needs no SDK.':
+    '调用方会立即得到此地址。它无需 SDK，并会一直保持注册，直到你移除它。',
+  'The service already has an instance at {{address}}.': '该服务在 {{address}} 上已有实例。',
+  'This service is for ephemeral instances, so it cannot get a persistent instance.':
+    '此服务用于临时实例，因此不能添加持久化实例。',
+  'IP address or host name': 'IP 地址或主机名',
+  Port: '端口',
+  'The instances of a cluster share one health check.': '同一集群的实例共用一种健康检查。',
+  'Edit health check…': '编辑健康检查…',
+  'Set health…': '设置健康状态…',
+  'Set health': '设置健康状态',
+  'Set the health of {{address}}': '设置 {{address}} 的健康状态',
+  'You can set the health only while the cluster has no health check.':
+    '只有集群没有健康检查时，才能手动设置健康状态。',
+  'The health check of cluster {{name}} decides the health. Set that check to NONE first.':
+    '健康状态由集群 {{name}} 的健康检查决定。请先将该检查设为 NONE。',
+  'Instances keep their current health until you set it.': '实例会保持当前的健康状态，直到你手动设置。',
+  'No other instance receives traffic.': '没有其他实例承接流量。',
+  'Remove {{address}}?': '移除 {{address}}？',
+  'Remove instance': '移除实例',
+  'Callers no longer get this address. For maintenance, take it offline instead.':
+    '调用方将不再得到此地址。如果只是维护，请改为下线。',
+  'A cluster and its health check appear with the first instance.': '有了第一个实例后，这里会显示集群及其健康检查。',
+  'this server is not allowed to check it': '此服务器不允许检查它',
+  'Instances that this server is not allowed to check: {{number}}. See RNACOS_NAMING_HEALTH_CHECKS, RNACOS_NAMING_HEALTH_CHECK_NETWORKS and RNACOS_NAMING_HEALTH_CHECK_PORTS.':
+    '此服务器不允许检查其中 {{number}} 个实例。参见 RNACOS_NAMING_HEALTH_CHECKS、RNACOS_NAMING_HEALTH_CHECK_NETWORKS 和 RNACOS_NAMING_HEALTH_CHECK_PORTS。',
   persistent: '持久化',
   'protection threshold reached: all instances are returned': '已触发保护阈值：返回全部实例',
+  'The protection threshold is reached, so callers also get the unhealthy instances.':
+    '已触发保护阈值，调用方也会得到异常实例。',
   'Protection threshold': '保护阈值',
   'Bring online': '上线',
   'Bring {{count}} online': '上线 {{count}} 个',
@@ -119,12 +156,16 @@ export const services: Record<string, string> = {
   'Saved.': '已保存。',
   'Nacos SDKs 2.0 and later connect over gRPC. Older SDKs are listed under “Top clients”.':
     'Nacos SDK 从 2.0 版本起通过 gRPC 连接。更早的版本请看“请求最多”。',
-  'Services appear when their first instance registers. Create one here only for settings or persistent instances.':
-    '第一个实例注册后，服务会自动出现。只有需要设置或持久化实例时才在这里创建。',
+  'Services appear when their first instance registers. Create one here to add persistent instances or settings. It is kept until you delete it.':
+    '第一个实例注册后，服务会自动出现。如需添加持久化实例或设置，请在这里创建。服务会一直保留，直到你删除它。',
   'Subscribed services': '订阅的服务',
   'Relative share of traffic. 0 means no traffic.': '承接流量的份额。0 表示不承接。',
   since: '始于',
   Subscribers: '订阅者',
+  'Already offline without a time limit, and left unchanged: {{addresses}}':
+    '以下实例此前已无限期下线，保持不变：{{addresses}}',
+  'Already offline: {{number}}. The duration replaces an existing time limit, but never shortens an open-ended maintenance.':
+    '其中 {{number}} 个已下线。所选时长会替换已有的时限，但不会缩短无限期的维护。',
   'Take offline': '下线',
   'Take offline…': '下线…',
   'Take {{count}} instances offline?': '下线 {{count}} 个实例？',

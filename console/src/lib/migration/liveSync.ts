@@ -31,3 +31,23 @@ export const removalsOf = ({ configRemovals, instanceRemovals }: Status): Removi
   waiting: configRemovals.waiting + instanceRemovals.waiting,
   unconfirmed: configRemovals.unconfirmed + instanceRemovals.unconfirmed,
 });
+
+export type SyncState = 'finishing' | 'paused' | 'interrupted' | 'initial' | 'outOfSync' | 'replica' | 'inSync';
+
+export function syncStateOf(status: Status): SyncState {
+  if (status.phase === 'ending') return 'finishing';
+  if (status.phase === 'paused') return 'paused';
+  if (status.error || status.standstillMs || status.haltReason || status.isStale) return 'interrupted';
+  if (status.lagMs === null) return 'initial';
+
+  const hasHeldItems = !!status.undecided?.length || removalsOf(status).unconfirmed > 0;
+  if (status.differenceCount || status.failures.length > 0 || hasHeldItems) return 'outOfSync';
+  return status.isReadOnly ? 'replica' : 'inSync';
+}
+
+/** A pause counts only if the server has caused it. */
+export function needsAttention(status: Status): boolean {
+  const state = syncStateOf(status);
+  if (state === 'paused') return !!status.isRestored || !!status.displacedBy || removalsOf(status).unconfirmed > 0;
+  return state === 'interrupted' || state === 'outOfSync';
+}

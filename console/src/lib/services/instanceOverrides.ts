@@ -45,8 +45,11 @@ export async function overrideInstance(
 /** An instance and its service, in one. */
 export type ServiceInstance = ServiceName & Instance;
 
-/** Brings instances online or takes them offline in one request. `seconds` limits the time offline. */
-export async function setInstancesEnabled(all: ServiceInstance[], enabled: boolean, seconds = 0): Promise<void> {
+/**
+ * Brings instances online or takes them offline in one request. `seconds` limits the time offline. Returns the addresses
+ * that got no limit, because they were already offline without one.
+ */
+export async function setInstancesEnabled(all: ServiceInstance[], enabled: boolean, seconds = 0): Promise<string[]> {
   const instances = all.map(({ namespaceId, groupName, serviceName, ip, port, clusterName }) => ({
     namespaceId,
     groupName,
@@ -55,7 +58,7 @@ export async function setInstancesEnabled(all: ServiceInstance[], enabled: boole
     port,
     clusterName,
   }));
-  const { count } = await put('v3/console/rnacos/instances', {
+  const { count, openEnded } = await put('v3/console/rnacos/instances', {
     enabled,
     instances: JSON.stringify(instances),
     seconds: seconds || undefined,
@@ -67,6 +70,7 @@ export async function setInstancesEnabled(all: ServiceInstance[], enabled: boole
         all: all.length,
       }),
     );
+  return openEnded.map(one => one.address);
 }
 
 /** An instance ID that is unique across services. */

@@ -94,7 +94,7 @@ export function Switch({ name, isOn, onClose }: Props) {
     name.kind === 'skill'
       ? t('Clients stop using it, even if a new version is published. Its versions are kept.')
       : t(
-          'MCP Registry clients no longer find it. Nacos SDKs still get its addresses, with enabled=false. To hide it from them, take its versions offline.',
+          'MCP Registry clients no longer find it. Nacos SDKs get it without endpoints, and with enabled=false. To hide it from them, take its versions offline.',
         );
   return (
     <Change

@@ -83,7 +83,12 @@ function Readable({ name, tab, path }: { name: AiName; tab: string; path: React.
       <OpenProposals name={name} />
       {entry?.isOff && (
         <div className="note warn" role="status">
-          <p>{t('This entry is disabled. Clients do not use it.')}</p>
+          <p>
+            {t('This entry is disabled.')}{' '}
+            {kind === 'mcpServer'
+              ? t('MCP Registry clients do not find it, and Nacos SDKs get it without endpoints.')
+              : t('Clients do not use it.')}
+          </p>
           {canWrite && button('on', t('Enable…'))}
         </div>
       )}

@@ -48,7 +48,7 @@ export function Progress({ job }: { job: Job }) {
       </p>
       <div className="row">
         <button type="button" className="button" onClick={() => void attempt(() => remove(JOB).then(refresh))}>
-          {t('Cancel import')}
+          {job.report.dryRun ? t('Cancel preview') : t('Cancel import')}
         </button>
       </div>
     </section>
@@ -89,6 +89,13 @@ export function Report({ job }: { job: Job }) {
   const otherNotices = notices.filter(notice => notice !== passwords);
   const refusedConfigs = rows('refused').filter(row => row.what.startsWith('config '));
   const isEmpty = done.length + complaints.length === 0;
+  const isCancelled = job.state === 'cancelled';
+  const cancellation = dryRun
+    ? t('The preview was canceled, so it is incomplete.')
+    : t('The import was canceled. Imported items are kept, and a new import continues from there.');
+  const interruption = dryRun
+    ? t('The preview was interrupted, so it is incomplete.')
+    : t('The import was interrupted. A new import continues from there.');
   return (
     <section className="stack" aria-label={t('Report')}>
       <h2>
@@ -109,14 +116,8 @@ export function Report({ job }: { job: Job }) {
           </p>
         </div>
       )}
-      {job.state === 'cancelled' && (
-        <Warning text={t('The import was canceled. Imported items are kept, and a new import continues from there.')} />
-      )}
-      {brokenOff && (
-        <Warning
-          text={`${t('The import was interrupted. A new import continues from there.')} ${localizeMessage(brokenOff)}`}
-        />
-      )}
+      {isCancelled && <Warning text={cancellation} />}
+      {brokenOff && <Warning text={`${interruption} ${localizeMessage(brokenOff)}`} />}
       {items.some(one => one.reason === 'approval-required') && (
         <Warning
           text={t(
@@ -124,7 +125,7 @@ export function Report({ job }: { job: Job }) {
           )}
         />
       )}
-      {isEmpty && !brokenOff && <p>{t('The source contains no data.')}</p>}
+      {isEmpty && !brokenOff && !isCancelled && <p>{t('The source contains no data.')}</p>}
       {otherNotices.length > 0 && <Notices notices={otherNotices} />}
       {complaints.map(list => (
         <List key={list.title} {...list} isOpen />

@@ -18,7 +18,8 @@ const NAMES_MAX = 20;
 
 export function Remaining({ status }: { status: Status }) {
   const { t } = useTranslation();
-  const moved = movedOf(status);
+  // The numbers may omit instances that failed to sync.
+  const moved = status.failures.length === 0 && movedOf(status);
   const isKnown = status.lagMs !== null;
   const query = useQuery({
     queryKey: ['follow', 'remaining'],

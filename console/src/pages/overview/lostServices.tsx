@@ -25,6 +25,29 @@ export const emptiedOf = ({ disconnected = [], deregistered = [] }: Partial<Foun
   ...deregistered.map(one => ({ ...one, isDeregistered: true })),
 ];
 
+/**
+ * A service that has lost its last online instance is also listed for its offline instances. Removes that second entry,
+ * which would describe the outage as maintenance. `withOfflineInstances` has the IDs of such services.
+ */
+export function withoutDuplicates(found: Found): Found & { withOfflineInstances: Set<string> } {
+  const lost = new Set(found.lost?.map(idOf));
+  const reported = new Set([...lost, ...emptiedOf(found).map(idOf)]);
+  const duplicates = found.pageItems
+    .slice(0, found.troubled)
+    .map(idOf)
+    .filter(id => reported.has(id));
+  return {
+    ...found,
+    pageItems: found.pageItems.filter(one => !duplicates.includes(idOf(one))),
+    troubled: found.troubled - duplicates.length,
+    totalCount: found.totalCount - duplicates.filter(id => lost.has(id)).length,
+    withOfflineInstances: new Set(duplicates),
+  };
+}
+
+/** The number of services whose last online instance has disappeared without deregistering. */
+export const outageCount = ({ lostCount = 0, disconnected = [] }: Found): number => lostCount + disconnected.length;
+
 export function EmptiedFacts({ one }: { one: Emptied }) {
   const { t } = useTranslation();
   return (

@@ -46,8 +46,13 @@ function Dismiss({ service }: { service: Lost }) {
   );
 }
 
+/** The IDs of the reported services that still have offline instances. */
+interface OutageProps {
+  withOfflineInstances: Set<string> | undefined;
+}
+
 /** `count`: all lost services, of which the server lists only the latest. */
-export function LostServices({ lost, count }: { lost: Lost[]; count: number }) {
+export function LostServices({ lost, count, withOfflineInstances }: OutageProps & { lost: Lost[]; count: number }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const attempt = useBackgroundAction();
@@ -61,7 +66,11 @@ export function LostServices({ lost, count }: { lost: Lost[]; count: number }) {
       {shown.map((one, at) => (
         <Problem
           key={idOf(one)}
-          title={t('{{name}} lost all instances', { name: one.name })}
+          title={
+            withOfflineInstances?.has(idOf(one))
+              ? t('{{name}} lost all online instances', { name: one.name })
+              : t('{{name}} lost all instances', { name: one.name })
+          }
           facts={<LostFacts one={one} />}
           actions={
             <>
@@ -98,13 +107,17 @@ export function LostServices({ lost, count }: { lost: Lost[]; count: number }) {
   );
 }
 
-export function EmptiedServices({ services }: { services: Emptied[] }) {
+export function EmptiedServices({ services, withOfflineInstances }: OutageProps & { services: Emptied[] }) {
   const { t } = useTranslation();
   return services.slice(0, FEW).map(one => (
     <Problem
       key={idOf(one)}
-      title={t('{{name}} has no instances', { name: one.name })}
-      isWarning
+      title={
+        withOfflineInstances?.has(idOf(one))
+          ? t('{{name}} has no online instances', { name: one.name })
+          : t('{{name}} has no instances', { name: one.name })
+      }
+      isWarning={one.isDeregistered}
       facts={<EmptiedFacts one={one} />}
       actions={
         <>
@@ -149,6 +162,8 @@ export function UnhealthyServices({ services, count }: { services: ServiceHit[];
                 {punct('. ')}
                 {t('{{healthy}} of {{all}} instances available', { healthy: one.healthy, all: one.instances })}
                 {punct('. ')}
+                {one.isProtected &&
+                  `${t('The protection threshold is reached, so callers also get the unhealthy instances.')} `}
                 {!!sinceMs && (
                   <>
                     {t('Unhealthy since')} <Time ms={sinceMs} />

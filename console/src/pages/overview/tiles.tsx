@@ -8,7 +8,7 @@ import type { Page } from '../../api/requests';
 import { formatTime, formatCount } from '../../lib/common/numberAndTimeFormat';
 import { hasProblem, isFailed, toleratedFailures, votersOf } from '../../lib/cluster/nodeHealth';
 import { Icon, type IconName } from '../../ui/icons';
-import { type Found, emptiedOf, isDown } from './lostServices';
+import { type Found, emptiedOf, isDown, outageCount } from './lostServices';
 
 interface Status {
   /** `bad` is an outage, and `warn` a part that is degraded but still works. */
@@ -67,11 +67,12 @@ export function ServicesTile({ found }: { found: Found | undefined }) {
   const lost = found?.lostCount ?? 0;
   const troubled = lost + (found?.troubled ?? 0);
   const statusOf = (known: Found): Status => {
-    const hasOutage = lost > 0 || known.pageItems.some(isDown);
+    const hasOutage = outageCount(known) > 0 || known.pageItems.some(isDown);
     if (troubled > 0)
       return { level: hasOutage ? 'bad' : 'warn', text: t('{{number}} with problems', { number: troubled }) };
     const emptied = emptiedOf(known).length;
-    if (emptied > 0) return { level: 'warn', text: t('{{number}} without instances', { number: emptied }) };
+    if (emptied > 0)
+      return { level: hasOutage ? 'bad' : 'warn', text: t('{{number}} without instances', { number: emptied }) };
     return known.totalCount > 0
       ? { level: 'good', text: t('No failures reported') }
       : { level: 'none', text: t('None yet') };
@@ -90,12 +91,15 @@ export function ServicesTile({ found }: { found: Found | undefined }) {
 export function InstancesTile({ found }: { found: Found | undefined }) {
   const { t } = useTranslation();
   const unhealthy = found?.pageItems.reduce((sum, service) => sum + service.failing, 0) ?? 0;
-  const statusOf = ({ troubled, pageItems, out, instances }: Found): Status => {
-    const level = pageItems.some(isDown) ? 'bad' : 'warn';
+  const statusOf = (known: Found): Status => {
+    const { troubled, pageItems, out, instances } = known;
+    const outages = outageCount(known);
+    const level = outages > 0 || pageItems.some(isDown) ? 'bad' : 'warn';
     // Only the first services with problems are loaded.
     if (unhealthy > 0 && troubled > pageItems.length)
       return { level, text: t('At least {{number}} unhealthy', { number: unhealthy }) };
     if (unhealthy > 0) return { level, text: t('{{count}} unhealthy', { count: unhealthy }) };
+    if (outages > 0) return { level, text: t('At least {{number}} lost', { number: outages }) };
     if (out > 0) return { level: 'warn', text: t('{{count}} offline', { count: out }) };
     return instances > 0 ? { level: 'good', text: t('No failures reported') } : { level: 'none', text: t('None yet') };
   };

@@ -1,4 +1,4 @@
-// Lost services outside the overview. The registry forgets them after a minute, so lists and pages have to name them.
+// Lost services outside the overview. The registry may forget them after a minute, so lists and pages have to name them.
 
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
@@ -27,8 +27,8 @@ export function LostList({ lost, unnamed }: { lost: Lost[]; unnamed: number }) {
   );
 }
 
-/** On the page of a service without instances: when it has lost the last one, and what was changed just before. */
-export function WhenLost({ service }: { service: ServiceName }) {
+/** On the page of a service without online instances: when it has lost the last one, and what was changed just before. */
+export function WhenLost({ service, hasOfflineInstances }: { service: ServiceName; hasOfflineInstances: boolean }) {
   const { t } = useTranslation();
   const query = useQuery({
     queryKey: ['losses'],
@@ -55,9 +55,10 @@ export function WhenLost({ service }: { service: ServiceName }) {
   if (emptied) {
     return (
       <>
-        <div className="note warn" role="status">
+        <div className={emptied.isDeregistered ? 'note warn' : 'note bad'} role="status">
           <p>
-            <strong>{t('No instances since')}</strong> <EmptiedFacts one={emptied} />
+            <strong>{hasOfflineInstances ? t('No online instances since') : t('No instances since')}</strong>{' '}
+            <EmptiedFacts one={emptied} />
           </p>
         </div>
         <FailureCause service={service} sinceMs={emptied.atMs} read={emptied.configs} />
@@ -71,7 +72,7 @@ export function WhenLost({ service }: { service: ServiceName }) {
       <div className="note bad" role="status">
         <p>
           <strong>
-            {t('Lost all instances')}
+            {hasOfflineInstances ? t('Lost all online instances') : t('Lost all instances')}
             {punct(', ')}
             <Time ms={last.atMs} />
             {punct('.')}

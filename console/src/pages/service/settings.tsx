@@ -5,6 +5,7 @@ import { useTranslation } from 'react-i18next';
 import { useNavigate } from 'react-router';
 import { ApiError, get, put, remove } from '../../api/requests';
 import type { Schemas } from '../../api/schema';
+import type { Instance } from '../../api/serviceTypes';
 import { formText } from '../../lib/common/formValues';
 import type { ServiceName } from '../../lib/services/instanceOverrides';
 import * as together from '../../lib/common/concurrentEdits';
@@ -83,13 +84,20 @@ function useCheckText(): (kind: string, ephemeral: boolean) => string {
   };
 }
 
+export const useServiceDetails = (service: ServiceName) =>
+  useQuery({
+    queryKey: ['service', service],
+    queryFn: () => get('v3/console/ns/service', { ...service }),
+    refetchOnMount: 'always',
+  });
+
 export function ServiceSettings({
   service,
-  isEmpty,
+  instances,
   canWrite,
 }: {
   service: ServiceName;
-  isEmpty: boolean;
+  instances: Instance[];
   canWrite: boolean;
 }) {
   const { t } = useTranslation();
@@ -99,15 +107,15 @@ export function ServiceSettings({
   const withSelection = useWithSelection();
   const [deleting, setDeleting] = useState(false);
   const [cluster, setCluster] = useState<string | null>(null);
-  const query = useQuery({
-    queryKey: ['service', service],
-    queryFn: () => get('v3/console/ns/service', { ...service }),
-  });
+  const query = useServiceDetails(service);
+  const isEmpty = instances.length === 0;
+  const forbiddenChecks = (name: string): number =>
+    instances.filter(one => one.clusterName === name && one.isCheckForbidden).length;
   if (query.error instanceof ApiError && query.error.status === 404) {
     return (
       <Empty
         title={t('This service no longer exists')}
-        about={t('A service and its settings are removed one minute after its last instance.')}
+        about={t('A service without settings is removed one minute after its last instance.')}
       />
     );
   }
@@ -117,12 +125,25 @@ export function ServiceSettings({
         <div className="pad stack" style={{ maxWidth: 560 }}>
           <Values service={service} found={found} canWrite={canWrite} />
           <h2>{t('Clusters')}</h2>
+          {Object.keys(found.clusterMap).length === 0 && (
+            <p className="second">{t('A cluster and its health check appear with the first instance.')}</p>
+          )}
           <table>
             <tbody>
               {Object.entries(found.clusterMap).map(([name, set]) => (
                 <tr key={name}>
                   <th scope="row">{name}</th>
-                  <td className="second">{checkText(set.healthChecker.type, found.ephemeral)}</td>
+                  <td className="second">
+                    {checkText(set.healthChecker.type, found.ephemeral)}
+                    {forbiddenChecks(name) > 0 && (
+                      <span className="under warn lines">
+                        {t(
+                          'Instances that this server is not allowed to check: {{number}}. See RNACOS_NAMING_HEALTH_CHECKS, RNACOS_NAMING_HEALTH_CHECK_NETWORKS and RNACOS_NAMING_HEALTH_CHECK_PORTS.',
+                          { number: forbiddenChecks(name) },
+                        )}
+                      </span>
+                    )}
+                  </td>
                   <td className="n nowrap">
                     {canWrite && (
                       <button type="button" className="button" onClick={() => setCluster(name)}>
@@ -178,7 +199,7 @@ export function ServiceSettings({
   );
 }
 
-function EditCluster({
+export function EditCluster({
   service,
   name,
   set,
@@ -193,6 +214,7 @@ function EditCluster({
   const refresh = useRefresh();
   const checkText = useCheckText();
   const [kind, setKind] = useState(set.healthChecker.type);
+  const [usesInstancePort, setUsesInstancePort] = useState(set.useInstancePortForCheck);
   const kinds = new Set([set.healthChecker.type, 'TCP', 'HTTP', 'NONE']);
   return (
     <FormDialog
@@ -211,8 +233,8 @@ function EditCluster({
           ...service,
           clusterName: name,
           healthChecker: JSON.stringify(healthChecker),
-          checkPort: form.get('port') as string,
-          useInstancePort4Check: form.get('own') === 'on',
+          checkPort: usesInstancePort ? set.healthyCheckPort : formText(form, 'port'),
+          useInstancePort4Check: usesInstancePort,
           metadata: JSON.stringify(set.metadata),
         });
         await refresh();
@@ -226,6 +248,7 @@ function EditCluster({
           ))}
         </select>
       </Field>
+      {kind === 'NONE' && <p className="second">{t('Instances keep their current health until you set it.')}</p>}
       {kind === 'HTTP' && (
         <>
           <Field name={t('Path')}>
@@ -242,11 +265,23 @@ function EditCluster({
         </>
       )}
       <label className="pick">
-        <input name="own" type="checkbox" defaultChecked={set.useInstancePortForCheck} />
+        <input
+          type="checkbox"
+          checked={usesInstancePort}
+          onChange={event => setUsesInstancePort(event.target.checked)}
+        />
         {t('Use the instance port')}
       </label>
       <Field name={t('Custom port')}>
-        <input name="port" type="number" min={0} max={65535} defaultValue={set.healthyCheckPort} />
+        <input
+          name="port"
+          type="number"
+          min={1}
+          max={65535}
+          required
+          disabled={usesInstancePort}
+          defaultValue={set.healthyCheckPort}
+        />
       </Field>
     </FormDialog>
   );
@@ -257,7 +292,7 @@ function Values({ service, found, canWrite }: { service: ServiceName; found: Des
   const refresh = useRefresh();
   /** Initial form values, for merging concurrent changes. */
   const [{ shown, count }, show] = useState({ shown: found, count: 0 });
-  const [told, setTold] = useState('');
+  const [result, setResult] = useState('');
   const save = async (form: FormData): Promise<void> => {
     const now = await get('v3/console/ns/service', { ...service });
     const protectThreshold = together.mergeField(
@@ -276,12 +311,12 @@ function Values({ service, found, canWrite }: { service: ServiceName; found: Des
   const submit = (event: FormEvent<HTMLFormElement>): void => {
     event.preventDefault();
     save(new FormData(event.currentTarget)).then(
-      () => setTold(t('Saved.')),
-      (error: Error) => setTold(error.message),
+      () => setResult(t('Saved.')),
+      (error: Error) => setResult(error.message),
     );
   };
   return (
-    <form key={count} onSubmit={submit}>
+    <form key={count} onSubmit={submit} onInput={() => setResult('')}>
       <fieldset className="stack" disabled={!canWrite}>
         <Field
           name={t('Protection threshold')}
@@ -297,7 +332,7 @@ function Values({ service, found, canWrite }: { service: ServiceName; found: Des
             <button type="submit" className="button main">
               {t('Save')}
             </button>
-            <span role="status">{told}</span>
+            <span role="status">{result}</span>
           </div>
         )}
       </fieldset>
