@@ -3,6 +3,7 @@
 mod activity;
 mod ai;
 mod dry_runs;
+mod edit_bases;
 mod namespaces;
 mod undo;
 

@@ -22,6 +22,7 @@ mod index;
 pub mod label_expression;
 mod md5_snapshot;
 pub mod percent_rule;
+pub(crate) mod published_version;
 pub mod rollback;
 mod rotation;
 mod search;

@@ -22,9 +22,10 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::config::published_version::PublishedVersion;
 pub use approval::{ApprovalContext, Approvals, EXTERNAL_ROLES_TTL_MS};
 pub use attributes::{AttributeChange, ProposedAttributes};
-pub use changes::{ProposedChange, PublishedVersion};
+pub use changes::ProposedChange;
 pub use index::{
     FINISHED_PROPOSALS_MAX, OPEN_PROPOSALS_MAX, OPEN_PROPOSALS_PER_AUTHOR_MAX, ProposalIndex,
     RETAINED_BYTES_MAX, RETAINED_BYTES_PER_AUTHOR_MAX,

@@ -1012,6 +1012,9 @@ pub struct ConfigStep {
     /// The MD5 that the stable version must have; that of empty content if it must not exist. From feature level 7 on.
     #[prost(bytes = "bytes", optional, tag = "4")]
     pub expected_stable: ::core::option::Option<::prost::bytes::Bytes>,
+    /// The digest that the attributes and the gray rule of the version must have (16 bytes). From feature level 9 on.
+    #[prost(bytes = "bytes", optional, tag = "5")]
+    pub expected_attributes: ::core::option::Option<::prost::bytes::Bytes>,
     /// Exactly one is set. A node stops applying entries if the kind is unknown.
     #[prost(oneof = "config_step::Change", tags = "1, 2")]
     pub change: ::core::option::Option<config_step::Change>,

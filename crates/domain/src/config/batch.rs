@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::change::{self, ConfigAndHistoryIds, PublishRejection, VersionsAfterChange, VersionsBeforeChange};
 use super::gray_base::{self, BaseUpdate};
+use super::published_version::PublishedVersion;
 use super::{
     Authorship, ConfigChangeResult, Entry, GrayError, GrayVersions, Publish, Removal, SelectedVersion,
     VersionSelector,
@@ -24,6 +25,8 @@ pub struct BatchStep {
     pub expected: BatchStepPrecondition,
     /// For a gray step: the required [`StoredConfigVersions::stable_md5`].
     pub expected_stable: Option<Md5>,
+    /// The required [`PublishedVersion::attributes_digest`] of the version that the step changes.
+    pub expected_attributes: Option<Md5>,
 }
 
 /// The operation that a batch step performs on a config version.
@@ -152,6 +155,7 @@ impl BatchStep {
             change: BatchStepOperation::Publish(Box::new(publish)),
             expected,
             expected_stable: None,
+            expected_attributes: None,
         }
     }
 
@@ -197,6 +201,7 @@ impl BatchStep {
             change: BatchStepOperation::Remove(removal),
             expected,
             expected_stable: None,
+            expected_attributes: None,
         }
     }
 
@@ -253,6 +258,13 @@ impl BatchStep {
     fn meets_precondition(&self, stored: &StoredConfigVersions) -> bool {
         if self.expected_stable.is_some_and(|md5| md5 != stored.stable_md5()) {
             return false;
+        }
+        if let Some(expected) = self.expected_attributes {
+            let version =
+                PublishedVersion::from_stored_versions(stored, self.gray_name().unwrap_or_default());
+            if version.is_none_or(|version| version.attributes_digest() != expected) {
+                return false;
+            }
         }
         let found = self.current_md5(stored);
         match self.expected {

@@ -1,5 +1,7 @@
 //! A step of a gray release as the command line and the console request it, and the server's plan for it.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 /// What a step does.
@@ -43,6 +45,9 @@ pub struct GrayStep {
     pub r#type: Option<String>,
     /// The expected MD5 of the gray content or, for a start, of the stable content. A stop ignores it.
     pub md5: Option<String>,
+    /// For `start` and `put`: the expected attributes of the version that `md5` refers to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub base_attributes: Option<BTreeMap<String, String>>,
     /// The MD5 of the stable content whose changes `content` includes. It must be the current one.
     pub base_md5: Option<String>,
     /// The history entry, for `restore`.

@@ -2,13 +2,9 @@
 
 use serde::Serialize;
 
-use super::PublishedVersion;
+use crate::config::published_version::{PublishedVersion, attribute_values};
 use crate::config::{GrayRule, Publish, VersionSelector};
-use crate::model::Attributes;
 use crate::secret::{PinRequest, PinnedVersion};
-
-/// The attributes of a config and the rule of a gray version, keyed by publish parameter name.
-pub(super) type AttributeValues = [(&'static str, String); 11];
 
 /// The attributes that a proposal sets on a config, named like the publish parameters. An omitted application name or
 /// omitted tags are unchanged. Other omitted attributes are removed.
@@ -108,36 +104,4 @@ fn gray_rule(publish: &Publish) -> Option<&GrayRule> {
         VersionSelector::Stable => None,
         VersionSelector::Gray { rule, .. } => Some(rule),
     }
-}
-
-pub(super) fn attribute_values(attributes: &Attributes, rule: Option<&GrayRule>) -> AttributeValues {
-    // Destructure without `..`, so that adding an attribute causes a compile error here.
-    let Attributes {
-        kind,
-        app_name,
-        tags: _,
-        description,
-        purpose,
-        effect,
-        schema,
-        encrypted_data_key,
-        // Secret versions are selected when the proposal is published, so a password rotation does not make a proposal
-        // outdated.
-        secret_versions: _,
-    } = attributes;
-    let text_or_empty = |text: &Option<Box<str>>| text.as_deref().unwrap_or_default().to_owned();
-    let rule_field = |read_field: fn(&GrayRule) -> String| rule.map(read_field).unwrap_or_default();
-    [
-        ("type", kind.as_str().to_owned()),
-        ("appName", app_name.to_string()),
-        ("configTags", attributes.tag_list()),
-        ("desc", text_or_empty(description)),
-        ("use", text_or_empty(purpose)),
-        ("effect", text_or_empty(effect)),
-        ("schema", text_or_empty(schema)),
-        ("encryptedDataKey", encrypted_data_key.to_string()),
-        ("grayType", rule_field(|rule| rule.kind.as_str().to_owned())),
-        ("grayRuleExp", rule_field(|rule| rule.expression.to_string())),
-        ("grayPriority", rule_field(|rule| rule.priority.to_string())),
-    ]
 }

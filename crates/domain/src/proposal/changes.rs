@@ -1,14 +1,13 @@
 //! The changes in a proposal, and the base version of each.
 
-use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::attributes::{self, AttributeValues};
 use super::{Proposal, Rules, is_default};
 use crate::access::Resource;
 use crate::ai::prompts_and_skills::{AiResourceWrite, Key, Kind};
-use crate::config::batch::{BatchStep, BatchStepOperation, BatchStepPrecondition, StoredConfigVersions};
-use crate::model::{Attributes, ConfigKey, Md5, NamespaceId, SecretPins};
+use crate::config::batch::{BatchStep, BatchStepOperation, BatchStepPrecondition};
+use crate::config::published_version::PublishedVersion;
+use crate::model::{ConfigKey, Md5, NamespaceId, SecretPins};
 use crate::secret::{PinRequest, SecretId};
 
 /// A proposed change of a config, prompt or skill.
@@ -49,51 +48,6 @@ pub struct ProposedChange {
     /// Whether the proposed gray version has a base. False if it was proposed below feature level 7.
     #[serde(skip_serializing_if = "is_default")]
     pub has_gray_base: bool,
-}
-
-/// A currently published version of a config.
-#[derive(Clone, Debug)]
-pub struct PublishedVersion {
-    /// MD5 of the content.
-    pub md5: Md5,
-    /// The published config content.
-    pub content: Bytes,
-    /// Attributes of the version.
-    pub attributes: Attributes,
-    /// The attributes and the gray rule as strings, keyed by publish parameter name.
-    pub(super) values: AttributeValues,
-}
-
-impl PublishedVersion {
-    /// The gray version with this name, or the stable version for an empty name.
-    pub fn from_stored_versions(stored: &StoredConfigVersions, gray_name: &str) -> Option<PublishedVersion> {
-        let new_version = |md5, content: &Bytes, stored_attributes: &Attributes, rule| PublishedVersion {
-            md5,
-            content: content.clone(),
-            attributes: stored_attributes.clone(),
-            values: attributes::attribute_values(stored_attributes, rule),
-        };
-        if gray_name.is_empty() {
-            let entry = stored.stable.as_ref()?;
-            return Some(new_version(entry.md5, &entry.content, &entry.attributes, None));
-        }
-        let gray = stored.grays.by_name(gray_name)?;
-        Some(new_version(
-            gray.md5,
-            &gray.content,
-            &gray.attributes,
-            Some(&gray.rule),
-        ))
-    }
-
-    /// MD5 of the attributes. It is stored with proposals, so its definition is part of the Raft log format.
-    pub fn attributes_md5(&self) -> String {
-        let fields = self
-            .values
-            .iter()
-            .map(|(_, value)| format!("{}:{value}", value.len()));
-        Md5::of(fields.collect::<String>().as_bytes()).to_string()
-    }
 }
 
 impl ProposedChange {

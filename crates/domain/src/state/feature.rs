@@ -64,6 +64,7 @@ features! {
     FinalSyncPhases = 8, "A sync that is finishing cannot be paused or resumed";
     ImportedAccounts = 9, "A repeated import can replace a password that an earlier import has set";
     RepeatedPublishes = 9, "Publishes that change nothing do not push versions out of the history";
+    AttributePreconditions = 9, "A change checks the attributes that it is based on atomically, like the content";
     DefaultHealthChecks = 9, "A cluster that is created at this level checks the health of persistent instances by default";
     BindingSwitch = 9, "The authentication switch applies to every node, whatever its settings";
     UniformMaintenance = 9, "Maintenance ends in the same way for persistent and ephemeral instances";

@@ -9,9 +9,10 @@ use serde::de::IgnoredAny;
 use domain::config::batch::BatchStepPrecondition;
 use domain::config::{VersionSelector, label_expression};
 use domain::model::{ConfigKey, Md5, SecretPins};
+use domain::proposal::PublishedVersion;
 use engine::error::{Error, Result};
 use rnacos_service::Caller;
-use rnacos_service::config::{Configs, NewGrayVersion, PublishRequest, RawConfigName};
+use rnacos_service::config::{Configs, EditBase, NewGrayVersion, PublishRequest, RawConfigName};
 use rnacos_service::release::Release;
 
 /// One config change in an atomic batch, with the same field names as a publish request.
@@ -41,6 +42,12 @@ pub(super) struct ChangeJson {
     /// The expected MD5 of the current content; empty if the config must not exist. If absent, there is no
     /// precondition.
     md5: Option<String>,
+    /// The attributes that the version must currently have, by field name; an empty value stands for none. With this
+    /// field, omitted attributes keep their values, and an empty value removes an attribute.
+    base_attributes: Option<BTreeMap<String, String>>,
+    /// Whether the attributes are copied from a config, so that they may exceed the limits of a publish. The default
+    /// is true.
+    copy: Option<bool>,
     #[serde(flatten)]
     #[schemars(skip)]
     pub(super) unknown: BTreeMap<String, IgnoredAny>,
@@ -93,6 +100,25 @@ impl ChangeJson {
         }))
     }
 
+    /// The version that the change is based on, if it has `baseAttributes` and the version exists.
+    fn check_base(
+        &self,
+        configs: &Configs,
+        namespace: Option<&str>,
+        caller: &Caller,
+    ) -> Result<Option<PublishedVersion>> {
+        let Some(attributes) = &self.base_attributes else {
+            return Ok(None);
+        };
+        let base = EditBase {
+            key: &self.key(namespace)?,
+            gray_name: self.gray_name.as_deref().unwrap_or_default(),
+            content: self.md5_precondition()?,
+            attributes,
+        };
+        configs.check_edit_base(caller, base)
+    }
+
     /// Adds the change to a release.
     pub(super) fn add_to_release(
         &self,
@@ -103,6 +129,7 @@ impl ChangeJson {
     ) -> Result<()> {
         let expected = self.md5_precondition()?;
         let gray = self.gray_version()?;
+        let base = self.check_base(configs, namespace, caller)?;
         let Some(content) = &self.content else {
             if let Some(name) = self.unknown.keys().find(|name| is_misspelled_content_field(name)) {
                 return Err(Error::Invalid(format!(
@@ -113,6 +140,7 @@ impl ChangeJson {
             let mut removal = configs.removal_step(self.key(namespace)?, &VersionSelector::Stable, caller);
             removal.gray_name = gray_name;
             release.remove(removal, expected);
+            configs.expect_attributes(release, base.as_ref());
             return Ok(());
         };
         let expected = match gray {
@@ -121,7 +149,7 @@ impl ChangeJson {
             }
             None => expected,
         };
-        let new = PublishRequest {
+        let mut new = PublishRequest {
             name: self.name(namespace),
             content: Some(Cow::Borrowed(content)),
             gray,
@@ -133,11 +161,15 @@ impl ChangeJson {
             kind: self.r#type.as_deref(),
             schema: self.schema.as_deref(),
             encrypted_data_key: self.encrypted_data_key.as_deref(),
-            is_copy: true,
+            is_copy: self.copy.unwrap_or(true),
             requires_secrets: !self.secret_versions.is_empty(),
             ..PublishRequest::default()
         };
+        if let Some(base) = &base {
+            new = new.inherit_attributes(&base.attributes)?;
+        }
         release.publish(configs.prepare_publish(new, caller)?, expected);
+        configs.expect_attributes(release, base.as_ref());
         Ok(())
     }
 }

@@ -120,9 +120,11 @@ fn parse_import_target(call: &Call<'_>, namespace: NamespaceId) -> Result<Import
             text: name.to_owned(),
         })?,
     };
+    let excluded = call.params.joined_values(&["exclude"]).unwrap_or_default();
     Ok(ImportTarget {
         namespace,
         policy,
+        excluded: excluded.split(',').map(str::to_owned).collect(),
         caller,
         source_user: call
             .params

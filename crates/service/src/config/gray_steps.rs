@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::{Configs, NewGrayVersion, PublishRequest, RawConfigName};
+use super::{Configs, EditBase, NewGrayVersion, PublishRequest, RawConfigName};
 use crate::base::caller::Caller;
 use crate::release::{Release, ReleaseResult, config_display_name};
 use domain::access::{Action, Resource};
@@ -17,6 +17,7 @@ use domain::config::gray_base::BaseUpdate;
 use domain::config::{GrayVersion, Removal, SelectedVersion};
 use domain::model::gray_step::{GrayAction, GrayClients, GrayStep, GrayStepPlan};
 use domain::model::{Attributes, ConfigKey, Md5};
+use domain::proposal::PublishedVersion;
 use engine::error::{Error, Result};
 
 /// The result of a step of a gray release.
@@ -86,6 +87,7 @@ fn check_fields(step: &GrayStep) -> Result<()> {
         ("clients", has_valid_clients),
         ("content", step.content.is_some() == takes_content),
         ("type", step.r#type.is_none() || takes_content),
+        ("baseAttributes", step.base_attributes.is_none() || takes_content),
         ("baseMd5", step.base_md5.is_none() || takes_content),
         (
             "historyId",
@@ -149,6 +151,20 @@ impl StepPlanner<'_> {
         }
     }
 
+    /// Returns `source` if the step has expected attributes, and it has them.
+    fn check_base_attributes(&self, source: &SelectedVersion) -> Result<Option<PublishedVersion>> {
+        let Some(attributes) = &self.step.base_attributes else {
+            return Ok(None);
+        };
+        let base = EditBase {
+            key: &self.key,
+            gray_name: source.gray_name(),
+            content: BatchStepPrecondition::Content(source.md5()),
+            attributes,
+        };
+        self.configs.check_edit_base(self.caller, base)
+    }
+
     fn stable_content(&self) -> String {
         self.stored
             .stable
@@ -185,6 +201,7 @@ impl StepPlanner<'_> {
             }
         };
         self.check_expected_md5(source_version.md5())?;
+        let checked_base = self.check_base_attributes(&source_version)?;
 
         let content = step
             .content
@@ -222,6 +239,10 @@ impl StepPlanner<'_> {
             publication,
             configs.gray_expansion_precondition(key, gray, expected, caller)?,
         );
+        // A start overwrites no attributes.
+        if running.is_some() {
+            configs.expect_attributes(release, checked_base.as_ref());
+        }
 
         Ok(GrayStepPlan {
             action: if running.is_some() {
@@ -266,6 +287,8 @@ impl StepPlanner<'_> {
             BatchStepPrecondition::Content(stable.md5)
         });
         release.publish(self.configs.prepare_publish(request, self.caller)?, expected);
+        let replaced = PublishedVersion::from_stored_versions(&self.stored, "");
+        self.configs.expect_attributes(release, replaced.as_ref());
         release.remove(self.removal(gray), BatchStepPrecondition::Content(gray.md5));
         Ok(self.plan_for_promote_or_stop(gray, self.stable_content(), content))
     }

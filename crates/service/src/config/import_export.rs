@@ -58,6 +58,8 @@ pub struct ImportTarget {
     pub namespace: NamespaceId,
     /// How existing configs are treated.
     pub policy: ImportConflictPolicy,
+    /// Configs that are skipped regardless of the policy, each as `GROUP/DATA_ID`.
+    pub excluded: HashSet<String>,
     /// The caller, including its release options.
     pub caller: Caller,
     /// The author to record if the caller is not authenticated.
@@ -65,6 +67,11 @@ pub struct ImportTarget {
 }
 
 impl ImportTarget {
+    fn excludes(&self, config: &ConfigDescriptor) -> bool {
+        self.excluded
+            .contains(&format!("{}/{}", config.group, config.data_id))
+    }
+
     /// ID of the release, once a config has been written.
     pub async fn release_id(&self) -> Option<u64> {
         self.caller.release_options.multi_part.as_ref()?.id().await
@@ -295,7 +302,9 @@ impl Configs {
         target: &ImportTarget,
         result: &mut TransferResult,
     ) -> usize {
-        let exists = |about: &&ConfigDescriptor| self.state.get(&target_key(about, target)).is_some();
+        let exists = |config: &&ConfigDescriptor| {
+            !target.excludes(config) && self.state.get(&target_key(config, target)).is_some()
+        };
         if target.policy != ImportConflictPolicy::Abort {
             return names.len();
         }
@@ -362,7 +371,7 @@ impl Configs {
         target: &ImportTarget,
     ) -> ItemOutcome {
         let old = self.state.get(&target_key(&about, target));
-        if target.policy != ImportConflictPolicy::Overwrite && old.is_some() {
+        if target.excludes(&about) || target.policy != ImportConflictPolicy::Overwrite && old.is_some() {
             return ItemOutcome::Exists;
         }
         let content =

@@ -138,6 +138,31 @@ impl<'a> PublishRequest<'a> {
         }
     }
 
+    /// Takes the omitted attributes from the version that the request replaces. An empty value removes an attribute.
+    ///
+    /// # Errors
+    /// An attribute of the request is invalid. The inherited ones may exceed the limits for user input.
+    pub fn inherit_attributes(self, published: &'a Attributes) -> Result<PublishRequest<'a>> {
+        self.check_attributes()?;
+        let inherit = |requested: Option<&'a str>, stored: &'a Option<Box<str>>| match requested {
+            None => stored.as_deref(),
+            Some("") => None,
+            Some(_) => requested,
+        };
+        Ok(PublishRequest {
+            app_name: self.app_name.or(Some(&published.app_name)),
+            config_tags: self.config_tags.or_else(|| Some(published.tag_list().into())),
+            description: inherit(self.description, &published.description),
+            purpose: inherit(self.purpose, &published.purpose),
+            effect: inherit(self.effect, &published.effect),
+            kind: self.kind.or(Some(published.kind.as_str())),
+            schema: inherit(self.schema, &published.schema),
+            encrypted_data_key: self.encrypted_data_key.or(Some(&published.encrypted_data_key)),
+            is_copy: true,
+            ..self
+        })
+    }
+
     pub(super) fn check_attributes(&self) -> Result<()> {
         let attributes = validate::Attributes {
             config_tags: self.config_tags.as_deref().unwrap_or_default(),

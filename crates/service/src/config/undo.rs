@@ -27,6 +27,7 @@ use domain::config::{
 };
 use domain::kinds::StoredKind;
 use domain::model::{Attributes, ConfigKey, Md5, NamespaceId, PageRequest, SecretPins, ServiceKey};
+use domain::proposal::PublishedVersion;
 use domain::secret::{PinRequest, PinnedVersion};
 use engine::error::{Error, Result};
 
@@ -530,14 +531,14 @@ impl Configs {
         release: &mut Release,
     ) -> Result<UndoEffect> {
         let key = &change.key;
-        let current_md5 = match &change.version {
-            VersionSelector::Stable => self.state.get(key).map(|entry| entry.md5),
-            VersionSelector::Gray { name, .. } => self.state.gray_version(key, name).map(|gray| gray.md5),
-        };
+        let stored = self.state.all_versions(key);
+        let current = PublishedVersion::from_stored_versions(&stored, change.version.gray_name());
+        let current_md5 = current.as_ref().map(|version| version.md5);
         let expected = current_md5.map_or(BatchStepPrecondition::Absent, BatchStepPrecondition::Content);
         if change.operation == Operation::Insert {
             let removal = self.removal_step(key.clone(), &change.version, caller);
             release.remove(removal, expected);
+            self.expect_attributes(release, current.as_ref());
             return Ok(UndoEffect::Remove);
         }
         let mut publication = self.build_restore_publish(caller, change);
@@ -546,6 +547,7 @@ impl Configs {
             publication.publish.gray_base = BaseUpdate::Set(base);
         }
         release.publish(publication, expected);
+        self.expect_attributes(release, current.as_ref());
         Ok(if current_md5.is_some() {
             UndoEffect::Change
         } else {

@@ -137,6 +137,7 @@ impl Release {
                 change,
                 expected: BatchStepPrecondition::Any,
                 expected_stable: None,
+                expected_attributes: None,
             }],
             entry_kind: ReleaseEntryKind::Single,
             ..Release::default()
@@ -180,6 +181,13 @@ impl Release {
     /// `expected` requires it.
     pub fn remove(&mut self, removal: Removal, expected: BatchStepPrecondition) {
         self.steps.push(BatchStep::remove(removal, expected));
+    }
+
+    /// See [`BatchStep::expected_attributes`].
+    pub(crate) fn expect_attributes_in_last_step(&mut self, digest: Md5) {
+        if let Some(step) = self.steps.last_mut() {
+            step.expected_attributes = Some(digest);
+        }
     }
 
     /// Republishes a gray version unchanged, so that it is not deleted together with its stable version.

@@ -159,10 +159,16 @@ impl State {
         }
         let ProposalEdit {
             edit,
-            steps,
+            mut steps,
             resource,
             rotation,
         } = edit;
+        // The proposal takes over this precondition, because an earlier scheduled proposal can change its base.
+        for (change, step) in configs.iter_mut().zip(&mut steps) {
+            if let Some(digest) = step.expected_attributes.take() {
+                change.old_attributes = digest.to_string();
+            }
+        }
         let contents = rows::encode_contents(&steps, resource.as_deref());
         let Edit::Open {
             reason, rules, time, ..

@@ -16,6 +16,7 @@ pub(in crate::state) fn to_wire(steps: &[BatchStep]) -> wire::ConfigBatch {
             BatchStepOperation::Remove(removal) => Wire::Remove(Box::new(removal_to_wire(removal))),
         }),
         expected_stable: step.expected_stable.map(|md5| md5.to_bytes()),
+        expected_attributes: step.expected_attributes.map(|md5| md5.to_bytes()),
         expected: match step.expected {
             BatchStepPrecondition::Any => None,
             BatchStepPrecondition::Absent => Some(Bytes::new()),
@@ -53,9 +54,15 @@ fn step_from_wire(step: wire::ConfigStep) -> Result<BatchStep, CommandError> {
         Some(md5) => BatchStepPrecondition::Content(md5_from_wire(md5)?),
     };
     let expected_stable = step.expected_stable.as_deref().map(md5_from_wire).transpose()?;
+    let expected_attributes = step
+        .expected_attributes
+        .as_deref()
+        .map(md5_from_wire)
+        .transpose()?;
     Ok(BatchStep {
         change,
         expected,
         expected_stable,
+        expected_attributes,
     })
 }

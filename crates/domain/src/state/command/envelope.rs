@@ -7,6 +7,7 @@ use raft::{Boot, Incarnation, NodeId};
 
 use super::{Author, AuthorType, Command, CommandError, sync_base};
 use crate::access::DirectoryEdit;
+use crate::config::batch::BatchStep;
 use crate::config::{RuleKind, VersionSelector};
 use crate::model::OperationId;
 use crate::state::{FEATURE_LEVEL_FLOOR, FEATURE_LEVEL_MIN, Feature};
@@ -98,7 +99,13 @@ impl Command {
     }
 
     fn level_9_feature(&self) -> Option<Feature> {
+        let checks_attributes =
+            |steps: &[BatchStep]| steps.iter().any(|step| step.expected_attributes.is_some());
         match self {
+            Command::ConfigBatch(steps) if checks_attributes(steps) => Some(Feature::AttributePreconditions),
+            Command::Proposal(edit) if checks_attributes(&edit.steps) => {
+                Some(Feature::AttributePreconditions)
+            }
             Command::Access(edit) if matches!(**edit, DirectoryEdit::LogOut { .. }) => Some(Feature::Logouts),
             Command::Access(edit) if matches!(**edit, DirectoryEdit::LoginDisabled(_)) => {
                 Some(Feature::DisabledLogins)

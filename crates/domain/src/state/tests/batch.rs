@@ -7,6 +7,7 @@ use super::{page, run_command};
 use crate::config::batch::{BatchStep, BatchStepError, BatchStepOperation, BatchStepPrecondition};
 use crate::config::{GrayError, Publish, PublishPrecondition, Removal, VersionSelector};
 use crate::model::{ConfigKey, Md5};
+use crate::proposal::PublishedVersion;
 use crate::state::{BATCH_STEPS_MAX, Command, Event, FEATURE_LEVEL_MAX, InvalidCommand, Outcome};
 
 /// Returns a node at the feature level that supports batches.
@@ -36,6 +37,30 @@ fn remove(data_id: &str, expected: BatchStepPrecondition) -> BatchStep {
 fn config_content(node: &Node, key: &ConfigKey) -> Option<String> {
     let entry = node.reader().get(key)?;
     Some(String::from_utf8(entry.content.to_vec()).expect("a text"))
+}
+
+#[test]
+fn step_is_rejected_if_only_the_attributes_have_changed() {
+    let (mut node, mut log) = node();
+    let describe = |description: &str, expected_attributes| {
+        let publish = Publish {
+            description: Some(description.to_owned()),
+            ..Publish::new(key("a"), "same".to_owned(), authorship(1))
+        };
+        Command::ConfigBatch(vec![BatchStep {
+            expected_attributes,
+            ..BatchStep::publish(publish, BatchStepPrecondition::Any)
+        }])
+    };
+    run_command(&mut node, &mut log, describe("first", None));
+    let published = PublishedVersion::from_stored_versions(&node.reader().all_versions(&key("a")), "");
+    let base = published.map(|version| version.attributes_digest());
+
+    let accepted = run_command(&mut node, &mut log, describe("second", base));
+    assert_eq!(accepted, Outcome::ConfigsChanged(1));
+    let rejected = run_command(&mut node, &mut log, describe("third", base));
+    let reason = BatchStepError::PreconditionFailed;
+    assert_eq!(rejected, Outcome::BatchRefused { position: 0, reason });
 }
 
 #[test]
