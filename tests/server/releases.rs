@@ -260,3 +260,30 @@ async fn read_only_user_cannot_invalidate_others_scheduled_proposal() {
     );
     site.server.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn overwriting_clone_skips_excluded_configs() {
+    let site = ReleaseFixture::open().await;
+    let mut ids = Vec::new();
+    for name in ["a", "b"] {
+        let changes = [
+            config_change("test", name, Some("new")),
+            config_change("prod", name, Some("old")),
+        ];
+        site.release(json!({"changes": changes})).await;
+        let query = format!("namespaceId=test&groupName=g&dataId={name}");
+        let source = site
+            .send_admin_request("GET", "/v3/admin/cs/config", &query)
+            .await;
+        ids.push(json!({"configId": source["id"]}));
+    }
+
+    let clone = "/v3/console/cs/config/clone?targetNamespaceId=prod&policy=OVERWRITE&exclude=g/a";
+    let (_, result) = site
+        .send(&site.admin, "POST", clone, &json!(ids).to_string())
+        .await;
+    assert_eq!(result["skipData"][0]["dataId"], "a", "{result}");
+    assert_eq!(site.config("prod", "a").await[0][0], "old");
+    assert_eq!(site.config("prod", "b").await[0][0], "new");
+    site.server.close().await;
+}

@@ -32,6 +32,7 @@ const WORDS: [RegExp, string][] = [
   [/^token (expired|invalid)!$/, say('login expired')],
   [/^too many failed logins/, say('Too many failed logins. Try again in a minute.')],
   [/^the setup code .*is missing or wrong/, say('The setup code is incorrect. Copy it from the log of any node.')],
+  [/^too much config_tags, over (?<most>\d+)/, say('A config can have at most {{most}} tags.')],
   [/^Failed to parse data/, say('This file is not a valid zip file. Choose an export from Nacos, r-nacos or rnacos.')],
   [
     /^Imported file data is empty/,

@@ -5,8 +5,9 @@ import { useTranslation } from 'react-i18next';
 import { Link, useNavigate, useParams } from 'react-router';
 import type { Config, ConfigName, GrayVersion } from '../api/configTypes';
 import { configPath, inNamespace } from '../lib/navigation/paths';
-import type { ConfigRights } from '../lib/configs/publishedVersions';
+import { type ConfigRights, grayVersionsOf } from '../lib/configs/publishedVersions';
 import { changeOf } from '../lib/configs/releases';
+import { useRefresh } from '../session';
 import { ConnectionExamples } from '../ui/connectionExamples';
 import { Empty, Loaded } from '../ui/queryStates';
 import { NamespaceName, UnknownNamespace, useNamespaceName } from '../ui/namespaceLabels';
@@ -95,6 +96,18 @@ function Delete({
   const facts = { name: name.dataId, place: useNamespaceName()(name.namespaceId) };
   // Its gray versions are deleted too, because they could not be found later.
   const changes = [config, ...grayVersions].filter(one => one !== null).map(one => changeOf(name, one, null));
+  const refresh = useRefresh();
+  const [reviewedGrays, setReviewedGrays] = useState(grayVersions);
+  const [hasNewGray, setHasNewGray] = useState(false);
+  /** The server also deletes the gray versions that a release does not name. */
+  const hasOnlyReviewedGrays = async (): Promise<boolean> => {
+    const running = await grayVersionsOf(name);
+    if (running.every(gray => reviewedGrays.some(one => one.grayName === gray.grayName))) return true;
+    await refresh();
+    setReviewedGrays(running);
+    setHasNewGray(true);
+    return false;
+  };
   return (
     <Release
       title={t('Delete {{name}} in {{place}}?', facts)}
@@ -102,6 +115,7 @@ function Delete({
       danger
       changes={changes}
       isReady={changes.length > 0}
+      isValid={hasOnlyReviewedGrays}
       allowed={rights}
       reason={t('Delete {{name}}', facts)}
       done={t('Deleted {{name}} in {{place}}.', facts)}
@@ -109,6 +123,11 @@ function Delete({
       onClose={onClose}
     >
       <p className="second">{t('Clients can no longer fetch this config. You can restore it from its history.')}</p>
+      {hasNewGray && (
+        <p className="warn" role="alert">
+          {t('Nothing was deleted because a gray release has started in the meantime. Deleting the config ends it.')}
+        </p>
+      )}
     </Release>
   );
 }

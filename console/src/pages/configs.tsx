@@ -7,27 +7,24 @@ import { Link, useNavigate } from 'react-router';
 import type { ConfigHit } from '../api/configTypes';
 import { get } from '../api/requests';
 import { AI_GROUPS } from '../lib/ai/entries';
-import { TYPES } from '../lib/syntax/workerClient';
 import { configPath, inNamespace } from '../lib/navigation/paths';
 import { punct } from '../lib/common/punctuation';
 import { maskedLine } from '../lib/secrets/passwordMasking';
 import { useReadable, useRights, useSession } from '../session';
 import { useBackgroundAction } from '../ui/backgroundAction';
 import { Empty, Loaded } from '../ui/queryStates';
-import { FormDialog } from '../ui/dialogs';
-import { Field } from '../ui/formField';
 import { PageHeader } from '../ui/pageHeader';
 import { Pager } from '../ui/pager';
 import { Time } from '../ui/timestamp';
 import { useFilters } from '../ui/urlFilters';
-import { Release } from '../ui/release';
-import { formText } from '../lib/common/formValues';
 import { NamespaceName, useNamespaceName } from '../ui/namespaceLabels';
-import { allFound, deleteConfigs } from './config/bulkActions';
+import { allFound } from './config/bulkActions';
+import { DeleteSelected } from './configs/deleteSelected';
+import { NewConfig } from './configs/newConfig';
 import { useExport } from './configs/export';
 import { MoreActions } from './configs/moreActionsMenu';
 import { ConfigFilters } from './configs/filters';
-import { Copy, Import, NamespaceField } from './configs/importAndClone';
+import { Copy, Import } from './configs/importAndClone';
 import { FROM_FILE, FromNacos } from './import/importLink';
 import { SearchAllNamespaces } from '../ui/namespaceSelector';
 
@@ -81,6 +78,12 @@ export function Configs() {
   const chosen = choice.search === search ? choice.hits : new Map<string, ConfigHit>();
   const selected = [...chosen.values()];
   const choose = (hits: ConfigHit[]): void => setChoice({ search, hits: new Map(hits.map(hit => [hit.id, hit])) });
+  // Of a search with one page, all matches are known. Otherwise the dialog that deletes them checks the selection.
+  const matches = query.isPlaceholderData ? undefined : query.data;
+  if (matches && matches.pageItems.length === matches.totalCount) {
+    const remaining = matches.pageItems.filter(hit => chosen.has(hit.id));
+    if (remaining.length < chosen.size) choose(remaining);
+  }
   const toggle = (hit: ConfigHit): void =>
     choose(chosen.has(hit.id) ? selected.filter(one => one.id !== hit.id) : [...selected, hit]);
   const canDelete = selected.every(hit => rights.one('w', 'config', hit.namespaceId, hit.groupName, hit.dataId));
@@ -288,7 +291,9 @@ export function Configs() {
       {asked === 'new' && <NewConfig onClose={() => setAsked(null)} />}
       {asked === 'import' && <Import onClose={() => setAsked(null)} />}
       {asked === 'copy' && <Copy chosen={selected} onClose={() => setAsked(null)} />}
-      {asked === 'delete' && <Delete chosen={selected} onClose={() => setAsked(null)} onDone={() => choose([])} />}
+      {asked === 'delete' && (
+        <DeleteSelected selected={selected} search={params} onClose={() => setAsked(null)} onDone={() => choose([])} />
+      )}
     </>
   );
 }
@@ -305,100 +310,5 @@ function Marked({ text, part }: { text: string; part: string }) {
       <mark>{text.slice(at, at + part.length)}</mark>
       {text.slice(at + part.length)}
     </>
-  );
-}
-
-function NewConfig({ onClose }: { onClose: () => void }) {
-  const { t } = useTranslation();
-  const go = useNavigate();
-  const [dataId, setDataId] = useState('');
-  /** Until the user selects a type, it follows the extension of the Data ID. */
-  const [selected, setSelected] = useState<string | null>(null);
-  const byExtension = TYPES.find(type =>
-    dataId
-      .toLowerCase()
-      .replace(/\.txt$/, '.text')
-      .endsWith(`.${type}`),
-  );
-  return (
-    <FormDialog
-      title={t('New config')}
-      action={t('Continue')}
-      onClose={onClose}
-      onDo={async form => {
-        const name = {
-          namespaceId: formText(form, 'namespaceId'),
-          groupName: formText(form, 'group'),
-          dataId: formText(form, 'dataId'),
-        };
-        await go(`${configPath(name)}?type=${formText(form, 'type')}`);
-      }}
-    >
-      <NamespaceField label={t('Namespace')} />
-      <Field name={t('Group')}>
-        <input
-          name="group"
-          required
-          defaultValue="DEFAULT_GROUP"
-          pattern="[\w.:\-]+"
-          title={t('Letters, digits and . : _ - without spaces')}
-        />
-      </Field>
-      <Field name={t('Data ID')} help={t('The name that applications request, such as shop.yaml.')}>
-        <input
-          name="dataId"
-          required
-          autoFocus
-          onChange={event => setDataId(event.target.value)}
-          pattern="[\w.:\-]+"
-          title={t('Letters, digits and . : _ - without spaces')}
-        />
-      </Field>
-      <Field name={t('Type')}>
-        <select
-          name="type"
-          value={selected ?? byExtension ?? 'yaml'}
-          onChange={event => setSelected(event.target.value)}
-        >
-          {TYPES.map(type => (
-            <option key={type}>{type}</option>
-          ))}
-        </select>
-      </Field>
-    </FormDialog>
-  );
-}
-
-function Delete({ chosen, onClose, onDone }: { chosen: ConfigHit[]; onClose: () => void; onDone: () => void }) {
-  const { t } = useTranslation();
-  const place = useNamespaceName();
-  // The selection ends before the dialog does.
-  const [all] = useState(chosen);
-  const count = all.length;
-  return (
-    <Release
-      title={t('Delete {{count}} configs?', { count })}
-      action={t('Delete {{count}} configs', { count })}
-      danger
-      namespaces={all.map(one => one.namespaceId)}
-      send={route => deleteConfigs(all, route)}
-      reason={t('Delete {{count}} configs', { count })}
-      done={t('Deleted {{count}} configs. You can restore them under “Deleted configs”.', { count })}
-      onDone={onDone}
-      onClose={onClose}
-    >
-      <p className="second">
-        {t('Clients can no longer fetch these configs. You can restore each one from its history.')}{' '}
-        {t('Their gray releases are also stopped.')}
-      </p>
-      <ul className="mono">
-        {all.slice(0, 20).map(hit => (
-          <li key={hit.id}>
-            {place(hit.namespaceId)} / {hit.groupName} / {hit.dataId}
-          </li>
-        ))}
-        {count > 20 && <li>{t('and {{count}} more', { count: count - 20 })}</li>}
-      </ul>
-    </Release>
   );
 }

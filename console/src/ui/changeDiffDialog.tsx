@@ -13,7 +13,7 @@ import { PAGE_SIZE, initialVersionOf, fetchVersion } from '../lib/configs/histor
 import { lazyComponent } from '../lib/browser/lazyImport';
 import { reasonInWords } from '../lib/audit/changeReasons';
 import { changedPins } from '../lib/secrets/references';
-import type { AttributeChange } from '../lib/configs/releases';
+import { type AttributeChange, changedHistoricalAttributes } from '../lib/configs/releases';
 import { RollBackDialog } from './rollbackDialog';
 import { useCanRollBack } from './lazyChangeDialogs';
 import { Empty, Loaded } from './queryStates';
@@ -31,7 +31,7 @@ interface Change {
   before: string;
   after: string;
   type: string;
-  pins: AttributeChange[];
+  attributes: AttributeChange[];
   reason: string;
   /** Shows this change in the history. */
   search: string;
@@ -65,11 +65,15 @@ async function changeAt(name: ConfigName, atMs: number): Promise<Change | null> 
     fetchVersion(name, found.id),
   ]);
   const operation = row.opType.trim();
+  const changed = [
+    ...changedHistoricalAttributes(row.attributes, published.attributes),
+    ...changedPins(row.attributes, published.attributes),
+  ];
   return {
     before: operation === 'I' ? '' : (row.content ?? ''),
     after: operation === 'D' ? '' : (published.content ?? ''),
     type: typeof published.attributes?.['type'] === 'string' ? published.attributes['type'] : 'text',
-    pins: operation === 'U' ? changedPins(row.attributes, published.attributes) : [],
+    attributes: operation === 'U' ? changed : [],
     reason: found.changeMessage ?? '',
     search: searchFor(pageItems, at),
   };
@@ -105,7 +109,7 @@ export function ChangeDialog({ row, onClose }: { row: AuditRow; onClose: () => v
           found && (
             <>
               {found.reason && <p>{reasonInWords(found.reason)}</p>}
-              <Attributes changed={found.pins} />
+              <Attributes changed={found.attributes} />
               <Suspense fallback={<div className="editor" />}>
                 <Diff before={found.before} after={found.after} type={found.type} labels={[t('Before'), t('After')]} />
               </Suspense>

@@ -1,3 +1,4 @@
+import { useEffect } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useFilters } from './urlFilters';
 
@@ -7,6 +8,10 @@ export function Pager({ total, size, what }: { total: number; size: number; what
   const page = Math.max(1, Number(filter('page')) || 1);
   const pages = Math.max(1, Math.ceil(total / size));
   const go = (to: number): void => setFilters({ page: to === 1 ? '' : String(to) });
+  // The last pages disappear when their rows are deleted.
+  useEffect(() => {
+    if (page > pages) go(pages);
+  });
   return (
     <div className="foot">
       <span>{what}</span>

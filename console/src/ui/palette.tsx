@@ -11,7 +11,7 @@ import { useRefresh } from '../session';
 import { RollBackDialog } from './rollbackDialog';
 import type { BufferedKeys } from './palette/bufferedKeys';
 import { useSearchResults } from './palette/serverSearches';
-import { type Act, type Item, useGroups } from './palette/items';
+import { type Act, type Item, useCommandActions, useGroups } from './palette/items';
 import { Dialog } from './dialogs';
 import { TakeOffline } from './takeOfflineDialog';
 import { useNotify } from './actionNotice';
@@ -71,11 +71,16 @@ function Find({ early, onClose, onAct }: { early: BufferedKeys; onClose: () => v
   const [chosen, setChosen] = useState({ at: 0, typed: '' });
   /** The query for which Enter was pressed before the results arrived. */
   const [hurried, setHurried] = useState(early.isEntered ? early.text : null);
-  const wanted = parseQuery(typed);
-  const asked = useLater(wanted.text, PAUSE_MS);
-  const finds = useSearchResults(asked, useLater(wanted.text, LONG_PAUSE_MS) === asked);
-  const isDone = finds.isDone && asked === wanted.text;
-  const groups = useGroups({ ...wanted, text: asked, finds, here: pathname }).filter(group => group.items.length > 0);
+  const asked = useLater(typed, PAUSE_MS);
+  const command = parseQuery(asked);
+  const text = asked.trim();
+  const finds = useSearchResults(text, useLater(typed, LONG_PAUSE_MS) === asked);
+  // A text such as “undo log” is both a command and a search.
+  const targets = useSearchResults(command.verb ? command.text : '', false);
+  const actions = useCommandActions(command, targets);
+  const results = useGroups({ text, finds, here: pathname });
+  const isDone = asked === typed && targets.areNamesDone && (actions.items.length > 0 || finds.isDone);
+  const groups = [actions, ...results].filter(group => group.items.length > 0);
   const items = groups.flatMap(group => group.items);
   const at = Math.min(chosen.typed === typed ? chosen.at : 0, items.length - 1);
   const take = (item: Item | undefined): void => {
@@ -120,9 +125,9 @@ function Find({ early, onClose, onAct }: { early: BufferedKeys; onClose: () => v
         onKeyDown={onKey}
       />
       <div className="hits" role="listbox" id={id} aria-label={t('Results')} aria-busy={!isDone}>
-        {groups.map(group => (
-          <div role="group" key={group.name} aria-labelledby={`${id} ${group.name}`.replaceAll(' ', '-')}>
-            <p id={`${id} ${group.name}`.replaceAll(' ', '-')} className="quiet">
+        {groups.map((group, position) => (
+          <div role="group" key={position} aria-labelledby={`${id}-group-${position}`}>
+            <p id={`${id}-group-${position}`} className="quiet">
               {group.name}
             </p>
             {group.items.map(item => {

@@ -1,5 +1,5 @@
 // The dialog for every release: diff, syntax check, allowed modes (publish, propose, emergency), gray release and schedule.
-// Delivery status and Undo are in release/after.tsx.
+// Delivery status and Undo are in release/deliveryAndUndo.tsx.
 
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { type ReactNode, useEffect, useEffectEvent, useId, useRef, useState } from 'react';
@@ -22,6 +22,7 @@ import {
   inBatches,
   isConflict,
   isContentSelfContained,
+  isUnconfirmed,
   needsApproval,
   releasedIn,
   sendChanges,
@@ -35,6 +36,7 @@ import { Preview, syntaxIssuesOf } from './release/preview';
 import { TimeField, type When, atMsOf, isSet } from './release/scheduleField';
 import { FIRST_PERCENT, useFirstStep } from './release/firstGrayStep';
 import { GrayReach } from './release/grayReach';
+import { useReviewedBases } from './release/reviewedBases';
 import { WriteTarget } from './namespaceLabels';
 import { useNotify } from './actionNotice';
 
@@ -42,7 +44,7 @@ import { useNotify } from './actionNotice';
 export type Choice = 'usual' | 'propose' | 'emergency';
 
 /** The dialog's input. */
-export interface Typed {
+export interface ReleaseInput {
   why: string;
   emergency: string;
   when: When;
@@ -89,7 +91,7 @@ export interface ReleaseProps<Answer> {
   /** The initial reason for the change. */
   reason?: string;
   /** The dialog's initial state. */
-  begin?: Partial<Omit<Typed, 'why'>> & { choice?: Choice; startsGray?: boolean };
+  begin?: Partial<Omit<ReleaseInput, 'why'>> & { choice?: Choice; startsGray?: boolean };
   /** Skips confirmation: the dialog appears only if the release cannot be published directly. */
   atOnce?: boolean;
   /** The notice after publishing, which also shows the updated clients and Undo. */
@@ -100,7 +102,7 @@ export interface ReleaseProps<Answer> {
   onNext?: () => void;
   onDone?: (outcome: Outcome<Answer>) => unknown;
   /** Handles a conflict. By default all queries are refetched, which updates `changes`. */
-  onConflict?: (typed: Typed) => unknown;
+  onConflict?: (input: ReleaseInput) => unknown;
   onClose: () => void;
 }
 
@@ -134,12 +136,12 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
   } = props;
   const { t } = useTranslation();
   const [choice, setChoice] = useState<Choice>(begin?.choice ?? 'usual');
-  const [given, setGiven] = useState<Partial<Typed>>({});
-  const typed: Typed = {
+  const [entered, setEntered] = useState<Partial<ReleaseInput>>({});
+  const input: ReleaseInput = {
     why: props.reason ?? '',
     emergency: begin?.emergency ?? '',
     when: begin?.when ?? partsOf(undefined),
-    ...given,
+    ...entered,
   };
   const [isTouched, setIsTouched] = useState(false);
   const [leaves, setLeaves] = useState(false);
@@ -159,28 +161,34 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
     lookAgain,
     freeze,
   } = usePlan(props);
-  const { make, busy, error, hasFailed } = useMaking(props, { changes, startsGray, send, lookAgain, freeze });
+  const { make, busy, error, hasFailed, isOutdated } = useMaking(props, {
+    changes,
+    startsGray,
+    send,
+    lookAgain,
+    freeze,
+  });
 
   const needsOthers = !onNext && (isRevision || !rights.write || rights.approvals > 0);
   const canSkipApproval = !isRevision && rights.write && rights.approvals > 0 && rights.emergency;
-  const way = onNext
+  const mode = onNext
     ? 'now'
     : choice === 'emergency' && canSkipApproval
       ? 'emergency'
       : choice === 'propose' || needsOthers
         ? 'propose'
         : 'now';
-  const hasTime = way === 'propose' && rights.write;
+  const hasTime = mode === 'propose' && rights.write;
   const hasSyntaxError = mistakes.some(Boolean);
   const routeOf = (): ReleaseOptions => {
-    const reason = typed.why.trim();
-    if (way === 'emergency') return { reason, emergencyReason: typed.emergency.trim() };
-    return way === 'now' ? { reason } : { reason, propose: true, atMs: hasTime ? atMsOf(typed.when) : undefined };
+    const reason = input.why.trim();
+    if (mode === 'emergency') return { reason, emergencyReason: input.emergency.trim() };
+    return mode === 'now' ? { reason } : { reason, propose: true, atMs: hasTime ? atMsOf(input.when) : undefined };
   };
 
   const [isQuiet] = useState(Boolean(props.atOnce) && !needsOthers);
   const hasBegun = useRef(false);
-  const makeAtOnce = useEffectEvent(() => void make(routeOf, typed));
+  const makeAtOnce = useEffectEvent(() => void make(routeOf, input));
   useEffect(() => {
     if (isQuiet && !hasBegun.current) makeAtOnce();
     hasBegun.current = true;
@@ -188,11 +196,11 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
   if (isQuiet && !hasFailed) return null;
 
   // With an approval rule, the error applies to the proposal.
-  const blocked = obstacle && !isConflict(obstacle) && way !== 'emergency' ? messageOf(obstacle) : '';
+  const blocked = obstacle && !isConflict(obstacle) && mode !== 'emergency' ? messageOf(obstacle) : '';
   const labels = {
     now: startsGray ? t('Start gray release') : hasSyntaxError && !blocked ? t('Publish anyway') : action,
     propose:
-      hasTime && isSet(typed.when) && !needsOthers
+      hasTime && isSet(input.when) && !needsOthers
         ? t('Schedule')
         : hasSyntaxError && !blocked
           ? t('Propose anyway')
@@ -215,11 +223,16 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
           event.preventDefault();
           event.stopPropagation();
           if (onNext) onNext();
-          else if (!isBarred && !blocked) void make(routeOf, typed);
+          else if (!isBarred && !blocked) void make(routeOf, input);
         }}
       >
         <WriteTarget ids={props.namespaces ?? changes.map(one => one.namespaceId)} />
         {children}
+        {isOutdated && !busy && (
+          <p className="warn" role="alert">
+            {t('Another user changed this after you opened this dialog. The diff now shows that change.')}
+          </p>
+        )}
         <Preview changes={changes} mistakes={mistakes} />
         {dry !== undefined && preview?.(dry)}
         {!hasSyntaxError &&
@@ -230,7 +243,7 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
           ))}
         {parts > 1 && (
           <p className="warn">
-            {way === 'propose'
+            {mode === 'propose'
               ? t('This release is large and is submitted as {{parts}} separate proposals.', { parts })
               : t('This release is large and is published in {{parts}} batches.', { parts })}
           </p>
@@ -245,18 +258,18 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
         {!onNext && (
           <Field
             name={t('Reason for change')}
-            help={way === 'propose' ? t('Shown to reviewers.') : t('Shown in the history.')}
+            help={mode === 'propose' ? t('Shown to reviewers.') : t('Shown in the history.')}
           >
             <input
               maxLength={512}
               ref={focusIfFirst}
-              value={typed.why}
-              onChange={event => setGiven({ ...given, why: event.target.value })}
+              value={input.why}
+              onChange={event => setEntered({ ...entered, why: event.target.value })}
             />
           </Field>
         )}
-        {hasTime && <TimeField when={typed.when} onChange={when => setGiven({ ...given, when })} />}
-        {way === 'emergency' && (
+        {hasTime && <TimeField when={input.when} onChange={when => setEntered({ ...entered, when })} />}
+        {mode === 'emergency' && (
           <Field
             name={t('Reason for skipping approval')}
             help={t('Shown in the history and the audit log, and sent to webhooks.')}
@@ -266,8 +279,8 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
               required
               pattern=".*\S.*"
               autoFocus
-              value={typed.emergency}
-              onChange={event => setGiven({ ...given, emergency: event.target.value })}
+              value={input.emergency}
+              onChange={event => setEntered({ ...entered, emergency: event.target.value })}
             />
           </Field>
         )}
@@ -294,7 +307,7 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
             )}
             {needsOthers && !isRevision && (
               <p className={`whole ${hasFailed ? 'warn' : 'second'}`} role="status">
-                {way === 'emergency'
+                {mode === 'emergency'
                   ? t('This is published immediately, without approval.')
                   : rights.write
                     ? t('This change requires approval and is submitted as a proposal.')
@@ -310,17 +323,17 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
             <button type="button" className="button" onClick={onClose}>
               {t('Cancel')}
             </button>
-            {way === 'now' && !blocked && !onNext && other('propose', t('Propose or schedule…'))}
-            {way === 'propose' && !needsOthers && other('usual', t('Publish now instead'))}
-            {way === 'propose' && canSkipApproval && other('emergency', t('Emergency publish…'), 'danger')}
-            {way === 'emergency' && other('usual', t('Propose instead'))}
+            {mode === 'now' && !blocked && !onNext && other('propose', t('Propose or schedule…'))}
+            {mode === 'propose' && !needsOthers && other('usual', t('Publish now instead'))}
+            {mode === 'propose' && canSkipApproval && other('emergency', t('Emergency publish…'), 'danger')}
+            {mode === 'emergency' && other('usual', t('Propose instead'))}
             <button
               key="send"
               type="submit"
-              className={`button ${way === 'emergency' || hasSyntaxError || (danger && way === 'now') ? 'final' : 'main'}`}
+              className={`button ${mode === 'emergency' || hasSyntaxError || (danger && mode === 'now') ? 'final' : 'main'}`}
               disabled={isBarred || blocked !== ''}
             >
-              {labels[way]}
+              {labels[mode]}
             </button>
           </div>
         )}
@@ -417,7 +430,7 @@ type Plan<Answer> = Pick<
 
 /** Sends the release, then opens the proposal or the gray release, or shows a notice. */
 function useMaking<Answer>(
-  { isValid, atOnce, done, back, onDone, onConflict, onClose }: ReleaseProps<Answer>,
+  { changes: wanted = [], send: own, isValid, atOnce, done, back, onDone, onConflict, onClose }: ReleaseProps<Answer>,
   { changes, startsGray, send, lookAgain, freeze }: Plan<Answer>,
 ) {
   const { t } = useTranslation();
@@ -425,6 +438,10 @@ function useMaking<Answer>(
   const refresh = useRefresh();
   const notify = useNotify();
   const [state, setState] = useState({ busy: false, error: '', hasFailed: false });
+  const { isOutdated, announceUpdate } = useReviewedBases(own ? [] : wanted);
+  const conflictMessage = t(
+    'Nothing was published because another user changed this in the meantime. Review the diff again.',
+  );
 
   const leadOn = async (answer: Answer): Promise<void> => {
     const { release, proposal, warnings } = releasedIn(answer);
@@ -440,32 +457,38 @@ function useMaking<Answer>(
   };
 
   /** Returns the error message for a rejected release. */
-  const explain = async (error: unknown, typed: Typed): Promise<string> => {
+  const explain = async (error: unknown, input: ReleaseInput): Promise<string> => {
+    if (error instanceof PartialReleaseError || isConflict(error)) announceUpdate();
     if (error instanceof PartialReleaseError) {
       await refresh();
       lookAgain();
       return error.message;
     }
     const isAboutRights = needsApproval(error) || (error instanceof ApiError && error.isForbidden);
-    if (isConflict(error)) await (onConflict ? onConflict(typed) : refresh());
+    if (isConflict(error)) await (onConflict ? onConflict(input) : refresh());
     if (isAboutRights || isConflict(error) || deniesListeners(error)) lookAgain();
-    if (isConflict(error))
-      return t('Nothing was published because another user changed this in the meantime. Review the diff again.');
+    if (isConflict(error)) return conflictMessage;
+    if (error instanceof ApiError && isUnconfirmed(error))
+      return `${sentence(error.message)} ${t('The change may have taken effect.')}`;
     // The approval rule notice already explains this.
     return needsApproval(error) ? '' : messageOf(error);
   };
 
-  const make = async (routeOf: () => ReleaseOptions, typed: Typed): Promise<void> => {
+  const make = async (routeOf: () => ReleaseOptions, input: ReleaseInput): Promise<void> => {
+    if (isOutdated) {
+      announceUpdate();
+      return setState({ busy: false, error: conflictMessage, hasFailed: true });
+    }
     setState({ ...state, busy: true, error: '' });
     try {
       if (isValid && !(await isValid())) return setState({ ...state, busy: false, error: '' });
       freeze(changes);
       await leadOn(await send(routeOf()));
     } catch (error) {
-      const said = await explain(error, typed).catch(messageOf);
+      const message = await explain(error, input).catch(messageOf);
       freeze(null);
-      setState({ busy: false, error: said, hasFailed: true });
+      setState({ busy: false, error: message, hasFailed: true });
     }
   };
-  return { ...state, make };
+  return { ...state, isOutdated, make };
 }

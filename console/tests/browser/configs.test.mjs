@@ -15,6 +15,7 @@ import {
   selectImportFile,
   setUp,
   shoot,
+  typeAtEnd,
   until,
   visit,
 } from './server.mjs';
@@ -113,7 +114,20 @@ releasing('concurrent edits of a config lose no changes', async () => {
   assert.deepEqual(wrong, []);
 });
 
-test('a publish with a lost response is not reported as a conflict', async () => {
+test('a line of equals signs is no conflict marker', async () => {
+  await at.server.publish('ruled.txt', 'Title\n=======\ntext');
+  const { page, context, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/ruled.txt');
+  await typeAtEnd(page, 'ruled.txt', ' and mine');
+  await at.server.publish('ruled.txt', 'Theirs\n=======\ntext');
+  await goOn(page);
+  await page.getByText('The changes were merged.').waitFor();
+  await published(page);
+  assert.equal(await at.server.read('ruled.txt'), 'Theirs\n=======\ntext and mine');
+  assert.deepEqual(wrong, []);
+  await context.close();
+});
+
+test('a publish with a lost response is reported as published', async () => {
   await at.server.publish('lost.txt', 'before');
   const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/lost.txt');
   await page.getByLabel('Content of lost.txt').click();
@@ -124,11 +138,9 @@ test('a publish with a lost response is not reported as a conflict', async () =>
     await route.fetch();
     await route.abort('connectionreset');
   });
-  await goOn(page);
-  await page.getByText('Your draft is kept.').waitFor();
+  await published(page);
   assert.equal(await at.server.read('lost.txt'), 'before and after');
   await page.unroute(path);
-  await published(page);
   await page.getByRole('button', { name: 'Undo' }).click();
   await page.getByText('Reverted to the previous version.').waitFor();
   assert.equal(await at.server.read('lost.txt'), 'before');
@@ -195,6 +207,7 @@ releasing('many configs are exported, imported with each policy, copied and dele
   };
   await choice('ABORT');
   await dialog.getByText('Will be rejected: 1').waitFor();
+  await dialog.getByText(/many-a: It already exists/).waitFor();
   // Another policy gets another preview.
   await dialog.getByLabel('If a config exists').selectOption('SKIP');
   await dialog.getByText('To be written: 1').waitFor();
@@ -206,6 +219,11 @@ releasing('many configs are exported, imported with each policy, copied and dele
   await server.publish('many-a', 'many-a: new', { namespaceId: 'imports', desc: 'only here' });
   await choice('OVERWRITE');
   await dialog.getByText('To be written: 2').waitFor();
+  const entry = dialog.getByRole('listitem').filter({ hasText: 'many-a' });
+  await entry.getByRole('button', { name: 'Skip' }).click();
+  await dialog.getByText('To be written: 1').waitFor();
+  await shoot(page, 'import-excluded');
+  await entry.getByRole('button', { name: 'Overwrite' }).click();
   await dialog.getByRole('listitem').filter({ hasText: 'many-a' }).getByRole('button', { name: 'Show diff' }).click();
   await dialog.getByLabel('Current version').getByText('new').waitFor();
   await dialog.getByLabel('After').getByText('old').waitFor();
@@ -247,7 +265,8 @@ releasing('many configs are exported, imported with each policy, copied and dele
   await copy('OVERWRITE');
   await dialog.getByRole('button', { name: 'Continue' }).click();
   await dialog.getByLabel('Current version').getByText('new').waitFor();
-  await release(page, 'Publish to copies');
+  await dialog.getByRole('heading', { name: 'Clone 1 config' }).waitFor();
+  if (await release(page, 'Publish to copies')) await page.getByText('Cloned 1 config to copies.').waitFor();
   assert.deepEqual(await texts('copies'), ['many-a: old', 'many-b: old']);
 
   await choose(page, 'many-a', 'many-b');
@@ -294,6 +313,27 @@ releasing('a selection spans all result pages and resets on a new search', async
     [undefined, 'seen 20', 'stays'],
   );
   assert.deepEqual(wrong, []);
+});
+
+test('a bulk delete skips configs that no longer match, and leaves a page that no longer exists', async () => {
+  const names = Array.from({ length: 53 }, (_, number) => `bulk-${10 + number}`);
+  await Promise.all(names.map(name => at.server.publish(name, 'obsolete')));
+  const { page, context, wrong } = await visit(at, 'configs?content=obsolete&order=name&page=2');
+  await page.getByLabel('Select this page').check();
+  await at.server.publish('bulk-60', 'needed');
+  await at.server.delete('bulk-61');
+  await page.getByRole('button', { name: 'Delete…' }).click();
+  await page.getByText('2 selected configs no longer match the search').waitFor();
+  await shoot(page, 'bulk-delete');
+  await confirm(page, 'Delete 1 config');
+  assert.deepEqual([await at.server.read('bulk-60'), await at.server.read('bulk-62')], ['needed', undefined]);
+
+  await choose(page, 'bulk-10', 'bulk-11');
+  await at.server.publish('bulk-10', 'needed');
+  await page.getByRole('button', { name: 'Last modified' }).click();
+  await page.getByText('1 selected', { exact: true }).waitFor();
+  assert.deepEqual(wrong, []);
+  await context.close();
 });
 
 releasing('a restored config has its type, application, tags and description again', async () => {
@@ -403,7 +443,7 @@ test('the list remembers its namespace, and a name that was used as an ID is mar
   assert.deepEqual(wrong, []);
 });
 
-test('the type of a new config follows its Data ID until the user selects one', async () => {
+test('the type of a new config follows its Data ID, and an invalid or used name is a field error', async () => {
   const { page, wrong } = await visit(at, 'configs');
   await page.getByRole('button', { name: 'New config' }).first().click();
   const [dataId, type] = ['Data ID', 'Type'].map(label => page.getByRole('dialog').getByLabel(label));
@@ -419,6 +459,16 @@ test('the type of a new config follows its Data ID until the user selects one', 
   await type.selectOption('xml');
   await dataId.fill('a.json');
   assert.equal(await type.inputValue(), 'xml');
+
+  await at.server.publish('taken.json', '{}');
+  for (const name of ['..', 'a'.repeat(300), 'taken.json']) {
+    await dataId.fill(name);
+    await page.getByRole('button', { name: 'Continue' }).click();
+    await dataId.and(page.locator('[aria-invalid=true]')).waitFor();
+  }
+  await shoot(page, 'new-config');
+  await page.getByRole('link', { name: 'Open existing config' }).click();
+  await page.getByLabel('Content of taken.json').waitFor();
   assert.deepEqual(wrong, []);
 });
 
@@ -447,14 +497,19 @@ releasing('a new gray release starts with the draft', async () => {
   await page.getByLabel('Content of drafted.txt').click();
   await page.keyboard.press('Control+End');
   await page.keyboard.type(' and draft');
+  await page.getByLabel('Type').selectOption('properties');
   await page.getByRole('button', { name: 'New gray release…' }).click();
   assert.ok(await page.getByLabel('Use my draft as the gray version').isChecked());
-  await page.getByLabel('Gray rule').fill('127.0.0.1');
+  await page.getByLabel('Gray rule').fill('10.0.0.1，127.0.0.1');
   await release(page, 'Start gray release');
   await until(
     'the gray client reads the draft',
     async () => (await at.server.read('drafted.txt')) === 'stable and draft',
   );
+  await page.getByRole('radio', { name: /^Gray version/ }).check();
+  assert.equal(await page.getByLabel('Type').inputValue(), 'properties');
+  await page.getByRole('radio', { name: /^Stable version/ }).check();
+  await page.getByText('No changes.').waitFor();
   assert.deepEqual(wrong, []);
 });
 
@@ -506,9 +561,12 @@ test('Format uses the Data ID of a config without a type, and reports JSON with 
   assert.deepEqual(wrong, []);
 });
 
-test('a full-width comma separates tags', async () => {
+test('a full-width comma separates tags, and six are rejected', async () => {
   await at.server.publish('tagged.txt', 'text');
   const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/tagged.txt');
+  await page.getByLabel('Tags').fill('1,2,3,4,5,6');
+  await goOn(page);
+  await page.getByText('Not published:').waitFor();
   await page.getByLabel('Tags').fill('核心，支付');
   await published(page);
   const { configTags } = await at.server.ask('GET', '/v3/admin/cs/config', {

@@ -4,12 +4,16 @@ import { test } from 'node:test';
 import {
   PASSWORD,
   configPage,
+  confirm,
   go,
+  goOn,
   login,
   openPage,
   published as publish,
+  review,
   releasing,
   setUp,
+  shoot,
   typeAtEnd,
   until,
   visit,
@@ -166,4 +170,115 @@ test('the editor shows other publishes after its own', async () => {
   await publish(page);
   await at.server.publish('later.txt', 'three');
   await page.getByLabel('Content of later.txt').getByText('three').waitFor();
+});
+
+test('fields that two users have changed are conflicts, and their tags can be merged', async () => {
+  const name = 'fields.txt';
+  await at.server.publish(name, 'a\nb\n', { configTags: 'old' });
+  const { page, context, wrong } = await visit(at, configPage(name));
+  await page.getByLabel('Tags').fill('old, bob');
+  await page.getByLabel('Config description').fill('by bob');
+  await typeAtEnd(page, name, 'mine');
+  await review(page);
+  await at.server.publish(name, 'theirs\nb\n', { configTags: 'old,pci', desc: 'by ann' });
+  await page.keyboard.press('Control+Enter');
+  const conflict = field => page.getByRole('alert').filter({ hasText: `${field}: another value` });
+  await conflict('Description').getByText('by ann').waitFor();
+  await shoot(page, 'field-conflicts');
+
+  await page.reload();
+  await page.getByText('Resolve all conflicts first.').waitFor();
+  await conflict('Tags').getByRole('button', { name: 'Keep both changes' }).click();
+  await conflict('Description').getByRole('button', { name: 'Use published value' }).click();
+  await until('both changes are published', async () => {
+    await page.keyboard.press('Control+Enter');
+    return (await at.server.read(name)) === 'theirs\nb\nmine';
+  });
+  const { configTags, desc } = await at.server.config(name);
+  assert.deepEqual([configTags, desc], ['old,pci,bob', 'by ann']);
+  assert.deepEqual(wrong, []);
+  await context.close();
+});
+
+test('a publish keeps concurrent changes of the fields that the user has not edited', async () => {
+  const name = 'untouched.txt';
+  await at.server.publish(name, 'text', { desc: 'old' });
+  const { page, context, wrong } = await visit(at, configPage(name));
+  await typeAtEnd(page, name, ' one');
+  await review(page);
+  // The other publish arrives just before that of the page.
+  const interfere = desc =>
+    page.route(
+      '**/rnacos/releases*',
+      async route => {
+        await at.server.publish(name, await at.server.read(name), { desc });
+        await route.continue();
+      },
+      { times: 1 },
+    );
+  await interfere('newer');
+  await goOn(page);
+  await page.getByText('The changes were merged.').waitFor();
+  await publish(page);
+  assert.equal((await at.server.config(name)).desc, 'newer');
+
+  await typeAtEnd(page, name, ' two');
+  await page.getByRole('button', { name: 'Propose or schedule…' }).click();
+  await page.getByRole('dialog').waitFor();
+  await interfere('newest');
+  await confirm(page, 'Propose');
+  await page.getByText('The changes were merged.').waitFor();
+  assert.equal(await page.getByLabel('Config description').inputValue(), 'newest');
+  assert.deepEqual(wrong, []);
+  await context.close();
+});
+
+test('a gray draft survives the end of its gray release, and can be moved to the stable version', async () => {
+  const name = 'promoted.txt';
+  await at.server.publish(name, 'stable\nb\n');
+  await at.server.publish(name, 'gray\nb\n', { tag: 'blue' });
+  const { page, context, wrong } = await visit(at, configPage(name));
+  await page.getByText('Gray version for Tag blue').click();
+  await page.getByLabel(`Content of ${name}`).getByText('gray').waitFor();
+  await typeAtEnd(page, name, 'draft');
+  await fetch(`${at.server.address}/v3/console/rnacos/releases`, {
+    method: 'POST',
+    headers: { accessToken: at.server.token, 'Content-Type': 'application/json' },
+    body: JSON.stringify({ gray: { action: 'promote', groupName: 'DEFAULT_GROUP', dataId: name } }),
+  });
+  const move = page.getByRole('button', { name: 'Move my changes to the stable version' });
+  await move.waitFor();
+  await shoot(page, 'ended-gray-draft');
+  await page.reload();
+  await page.getByLabel(`Content of ${name}`).getByText('draft').waitFor();
+  assert.ok(await page.locator('.aside [type=submit]').isDisabled());
+  await move.click();
+  await page.getByText('the editor now shows the stable version').waitFor();
+  await publish(page);
+  assert.equal(await at.server.read(name), 'gray\nb\ndraft');
+  assert.deepEqual(wrong, []);
+  await context.close();
+});
+
+test('a draft survives the deletion of its config, with the type and the other fields', async () => {
+  const name = 'deleted';
+  await at.server.publish(name, 'a: 1', { type: 'yaml', configTags: 'red' });
+  const { page, context, wrong } = await visit(at, configPage(name));
+  await typeAtEnd(page, name, '0');
+  await at.server.delete(name);
+  const notice = page.getByText('Publishing it creates the config again.');
+  await notice.waitFor();
+  await shoot(page, 'deleted-draft');
+  await page.reload();
+  await notice.waitFor();
+  await goOn(page);
+  await confirm(page, 'Publish to public');
+  const { content, type, configTags } = await at.server.config(name);
+  assert.deepEqual([content, type, configTags], ['a: 10', 'yaml', 'red']);
+
+  await page.getByText('Published to public.').waitFor();
+  await at.server.delete(name);
+  await page.getByRole('link', { name: 'Restore…' }).waitFor();
+  assert.deepEqual(wrong, []);
+  await context.close();
 });

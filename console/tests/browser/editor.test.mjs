@@ -245,6 +245,8 @@ releasing('a reverted change is kept as a draft', async () => {
   await at.server.publish('undo.txt', 'first', { type: 'text', appName: 'shop', desc: 'about', configTags: 'red' });
   const { page, wrong } = await visit(at, configPage('undo.txt'));
   await typeAtEnd(page, 'undo.txt', ' and second');
+  await page.getByLabel('Config description').fill('typed');
+  await page.getByLabel('Tags').fill('red,blue');
   await published(page, 'Published to public.', { isOwn: true });
   await shoot(page, 'published');
   await releaseAtOnce(page, 'Undo', { isOwn: true });
@@ -256,6 +258,9 @@ releasing('a reverted change is kept as a draft', async () => {
   });
   assert.deepEqual([found.content, found.appName, found.desc, found.configTags], ['first', 'shop', 'about', 'red']);
   assert.equal(await page.getByLabel('Content of undo.txt').innerText(), 'first and second');
+  assert.equal(await page.getByLabel('Config description').inputValue(), 'typed');
+  assert.equal(await page.getByLabel('Tags').inputValue(), 'red,blue');
+  assert.equal(await page.getByRole('alert').count(), 0);
   assert.deepEqual(wrong, []);
 });
 

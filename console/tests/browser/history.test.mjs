@@ -1,7 +1,7 @@
 // Versions of a config: which text each of them shows, and going back to it.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { release, releaseAtOnce, releasing, setUp, shoot, visit } from './server.mjs';
+import { configPage, confirm, release, releaseAtOnce, releasing, setUp, shoot, visit } from './server.mjs';
 
 const at = setUp();
 
@@ -164,4 +164,43 @@ test('an open page updates when other users publish', async () => {
   await publish('followed.yaml', 4);
   await page.getByLabel('Content of followed.yaml').getByText('size: 4').waitFor({ timeout: 20_000 });
   assert.deepEqual(wrong, []);
+});
+
+test('a change of attributes is reviewed, shown in the history, and rolled back', async () => {
+  await at.server.publish('typed', 'a: 1', { type: 'yaml', configTags: 'pci' });
+  const { page, context, wrong } = await visit(at, configPage('typed'));
+  const changes = page.locator('.changed-attributes');
+  await page.getByLabel('Type').selectOption('text');
+  await page.getByLabel('Tags').fill('');
+  await page.keyboard.press('Control+Enter');
+  await changes.getByText('yaml → text').waitFor();
+  await shoot(page, 'attribute-review');
+  await page.keyboard.press('Control+Enter');
+  await page.getByText('Published to public.').waitFor();
+
+  await page.getByRole('link', { name: 'History' }).click();
+  await changes.getByText('pci → (none)').waitFor();
+  await shoot(page, 'attribute-history');
+  await rollBack(page);
+  const { type, configTags } = await at.server.config('typed');
+  assert.deepEqual([type, configTags], ['yaml', 'pci']);
+  assert.deepEqual(wrong, []);
+  await context.close();
+});
+
+test('an open rollback dialog does not revert a newer publish without a second confirmation', async () => {
+  await publish('hotfix.yaml', 1, 2);
+  const { page, context, wrong } = await visit(at, path('hotfix.yaml'));
+  await page.getByRole('button', { name: /^Roll back to / }).click();
+  const dialog = page.getByRole('dialog');
+  await publish('hotfix.yaml', 3);
+  await dialog.getByText('Another user changed this after you opened this dialog.').waitFor();
+  await shoot(page, 'outdated-dialog');
+  await dialog.getByRole('button', { name: /^Roll back to / }).click();
+  await dialog.getByText('Nothing was published').waitFor();
+  assert.equal(await at.server.read('hotfix.yaml'), 'size: 3');
+  await confirm(page, /^Roll back to /);
+  assert.equal(await at.server.read('hotfix.yaml'), 'size: 1');
+  assert.deepEqual(wrong, []);
+  await context.close();
 });

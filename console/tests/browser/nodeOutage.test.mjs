@@ -26,7 +26,7 @@ releasing('a config is written and published across an outage', async () => {
   await page.getByLabel('Reason for change').fill('while it was away');
   await isSilent(page);
   await goOn(page);
-  await page.getByText('Not published:').waitFor({ timeout: 30_000 });
+  await page.getByText('Publish not confirmed:').waitFor({ timeout: 30_000 });
   await shoot(page, 'outage');
   // What the page has asked for in vain is no mistake in the text.
   assert.equal(await page.getByRole('button', { name: 'Publish anyway…' }).count(), 0);

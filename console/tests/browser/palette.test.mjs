@@ -182,3 +182,17 @@ test('a config reader gets no actions or service lists', async () => {
   assert.equal(await option(page, /^(Services with|Machines with)/).count(), 0);
   assert.deepEqual(wrong, []);
 });
+
+test('content is searched for a short Chinese word, and for a text that begins like a command', async () => {
+  await at.server.publish('seata.txt', '# 超时\n# undo log');
+  const { page, context, wrong } = await visit(at, 'settings');
+  await open(page);
+  await page.keyboard.type('undo log');
+  await page.getByRole('group', { name: 'Config content' }).getByRole('option', { name: 'seata.txt' }).waitFor();
+  await shoot(page, 'palette-command-and-search');
+  await page.getByRole('combobox', { name: 'Search everything' }).fill('超时');
+  await page.keyboard.press('Enter');
+  await page.getByRole('heading', { name: 'seata.txt', level: 1 }).waitFor();
+  assert.deepEqual(wrong, []);
+  await context.close();
+});

@@ -157,6 +157,15 @@ class Node {
     });
   }
 
+  /** A config in `public` with its attributes; `null`: none. */
+  config(dataId) {
+    return this.ask('GET', '/v3/console/cs/config', { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId });
+  }
+
+  delete(dataId) {
+    return this.ask('DELETE', '/v3/admin/cs/config', { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId });
+  }
+
   /** The text that applications get; `undefined`: none. */
   async read(dataId, groupName = 'DEFAULT_GROUP', namespaceId = 'public') {
     const found = await this.call('GET', '/nacos/v1/cs/configs', {

@@ -5,6 +5,8 @@ export const configs: Record<string, string> = {
   'Delete {{count}} configs?': 'Delete 1 config?',
   'Imported {{count}} configs into {{place}}.': 'Imported 1 config into {{place}}.',
   'Exported {{count}} configs from {{place}}.': 'Exported 1 config from {{place}}.',
+  '{{count}} selected configs no longer match the search, and are skipped.':
+    '1 selected config no longer matches the search, and is skipped.',
   'Wrote {{count}} configs.': 'Wrote 1 config.',
   '{{count}} versions': '1 version',
   '{{count}} configs were changed later and were not reverted.': '1 config was changed later and was not reverted.',

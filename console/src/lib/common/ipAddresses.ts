@@ -9,9 +9,9 @@ export function isAddress(text: string): boolean {
   return address.includes(':') && URL.canParse(`http://[${address}]/`);
 }
 
-/** The parts of a list with commas. */
+/** The parts of a list with commas, including full-width ones. */
 export const partsOf = (text: string): string[] =>
   text
-    .split(',')
+    .split(/[,，]/)
     .map(one => one.trim())
     .filter(Boolean);

@@ -42,7 +42,7 @@ test('a rollback sends the secrets of the earlier version, but does not list the
     changeOf(config, current, 'earlier', historicalAttributes({ attributes } as HistoryRow, current));
   expect(stepOf(rollBack({ secretVersions: { mail: 1 } }))['secretVersions']).toEqual({ mail: 1 });
   expect(changedAttributes(rollBack({ secretVersions: { db: 1 } }))).toEqual([]);
-  expect(stepOf(rollBack({}))).not.toHaveProperty('secretVersions');
+  expect(stepOf(rollBack({}))['secretVersions']).toBeUndefined();
 });
 
 test('attributes missing from an old history entry are unchanged', () => {

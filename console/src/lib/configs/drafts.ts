@@ -34,6 +34,8 @@ export interface Draft extends Partial<Fields> {
   md5: string;
   /** The base content. */
   base: string;
+  /** The published values that its fields began from. Drafts of version 0.8 do not have them. */
+  baseFields?: Fields;
   text: string;
   at: number;
 }
@@ -174,17 +176,16 @@ export const FLUSH_DRAFTS = 'keepdrafts';
 /** The event on which the open editor of a draft returns to the published content. */
 export const discardEventOf = (name: DraftName): string => `discard:${key(name)}`;
 
-/** Discards the content of a draft, whether or not its editor is open. Description, tags and application remain. */
+/** Discards the content and the type of a draft, whether or not its editor is open. Description, tags and application remain. */
 export function discardDraftContent(name: DraftName): void {
   const draft = loadDraft(name);
   const hasFields = draft !== null && [draft.description, draft.tags, draft.application].some(one => one !== undefined);
-  saveDraft(name, hasFields ? { ...draft, text: normalizeLineEndings(draft.base) } : null);
+  saveDraft(name, hasFields ? { ...draft, type: undefined, text: normalizeLineEndings(draft.base) } : null);
   dispatchEvent(new Event(discardEventOf(name)));
 }
 
-/** The configs of which this user has a draft in this browser, also one that was begun just now. */
-export function draftsOf(user: string | null): DraftName[] {
-  dispatchEvent(new Event(FLUSH_DRAFTS));
+/** The names of all drafts of this user in this browser. A name can occur several times. */
+function storedNames(user: string | null): DraftName[] {
   dropOutlived(user);
   const keys =
     attempt(() =>
@@ -192,24 +193,24 @@ export function draftsOf(user: string | null): DraftName[] {
         ofUser(storage, user).filter(one => storage.getItem(one) !== 'null'),
       ),
     ) ?? [];
-  const names = keys.map(
-    one =>
-      JSON.parse(one.slice('draft:'.length, one.lastIndexOf(']') + 1)) as [
-        string | null,
-        string,
-        string,
-        string,
-        string,
-      ],
-  );
-  return [
-    ...new Map(
-      names.map(([, namespaceId, groupName, dataId, gray]) => [
-        JSON.stringify([namespaceId, groupName, dataId]),
-        { user, namespaceId, groupName, dataId, gray },
-      ]),
-    ).values(),
-  ];
+  return keys.map(one => {
+    const parts = one.slice('draft:'.length, one.lastIndexOf(']') + 1);
+    const [, namespaceId, groupName, dataId, gray] = JSON.parse(parts) as [unknown, string, string, string, string];
+    return { user, namespaceId, groupName, dataId, gray };
+  });
+}
+
+/** The configs of which this user has a draft in this browser, also one that was begun just now. */
+export function draftsOf(user: string | null): DraftName[] {
+  dispatchEvent(new Event(FLUSH_DRAFTS));
+  return [...new Map(storedNames(user).map(name => [key({ ...name, gray: '' }), name])).values()];
+}
+
+/** The gray versions of a config, other than the `running` ones, for which this tab has a draft. */
+export function endedGrayDrafts(stable: DraftName, running: string[]): string[] {
+  const ofConfig = storedNames(stable.user).filter(name => key({ ...name, gray: '' }) === key(stable));
+  const grayNames = [...new Set(ofConfig.map(name => name.gray))];
+  return grayNames.filter(gray => gray !== '' && !running.includes(gray) && loadDraft({ ...stable, gray }) !== null);
 }
 
 /** In `localStorage`: when a user has last logged out. In `sessionStorage`: the last logout that this tab has followed. */

@@ -26,19 +26,21 @@ const config: Config = {
   modifyTime: 2,
 };
 
-test('a change keeps the attributes, and has only fields that the server knows', () => {
+const unset = { use: '', effect: '', schema: '', encryptedDataKey: '' };
+const baseAttributes = { type: 'yaml', appName: 'shop', configTags: '', desc: 'about', ...unset };
+
+test('a change sends the attributes that it changes, and expects all that it has seen', () => {
   const change = changeOf(config, config, 'a: 2', { desc: undefined, copy: true });
   expect(stepOf(change)).toEqual({
     ...name,
     md5: 'aa',
     encryptedDataKey: '',
     content: 'a: 2',
-    type: 'yaml',
-    appName: 'shop',
-    configTags: '',
+    desc: '',
+    baseAttributes,
   });
   expect(changedAttributes(change)).toEqual([{ name: 'desc', live: 'about', proposed: '' }]);
-  expect(stepOf(changeOf(name, config, null))).toEqual({ ...name, md5: 'aa' });
+  expect(stepOf(changeOf(name, config, null))).toEqual({ ...name, md5: 'aa', baseAttributes });
 });
 
 test('a gray release creates a gray version, and its inverse stops it', () => {
@@ -53,7 +55,12 @@ test('a gray release creates a gray version, and its inverse stops it', () => {
   });
   expect(inverse([grayRelease])[0]!.after).toBeNull();
   const variant: GrayVersion = { ...config, ...beta };
-  expect(stepOf(changeOf(name, variant, null))).toEqual({ ...name, grayName: 'beta', md5: 'aa' });
+  expect(stepOf(changeOf(name, variant, null))).toMatchObject({
+    grayName: 'beta',
+    md5: 'aa',
+    content: undefined,
+    baseAttributes: { grayRuleExp: '10.0.0.1' },
+  });
 });
 
 test('a large release is split by config count and content size', () => {

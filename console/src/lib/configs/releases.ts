@@ -42,6 +42,8 @@ export interface GrayStep {
   type?: string;
   /** The gray content that the user has seen or, for a start, the stable content that the draft is based on. */
   md5?: string;
+  /** The attributes of the version that `md5` refers to. */
+  baseAttributes?: Record<string, string>;
   baseMd5?: string;
   historyId?: number;
   allowSharedAddresses?: boolean;
@@ -57,6 +59,8 @@ export interface Change extends ConfigName {
   after: Version | null;
   /** Sent instead of the changes, which then only serve as the preview. */
   step?: GrayStep;
+  /** The changed attributes were entered by the user, so the server applies the limits of a publish. */
+  isEdit?: boolean;
 }
 
 /** Attributes that a publish accepts. The server rejects other fields. */
@@ -80,10 +84,10 @@ export const ATTRIBUTES = [
  */
 const SENT_ATTRIBUTES = [...ATTRIBUTES, 'secretVersions'];
 
-function versionOf(content: string, given: Attributes, gray: GrayKey | undefined): Version {
+function versionOf(content: string, attributes: Attributes, gray: GrayKey | undefined): Version {
   const rule = gray && ruleOf(gray);
   const all: Attributes = {
-    ...given,
+    ...attributes,
     ...(rule && { grayType: rule.type, grayRuleExp: rule.expr, grayPriority: Number(rule.priority) }),
   };
   return {
@@ -146,8 +150,9 @@ export function asGray(change: Change, gray: GrayKey, allowSharedAddresses = fal
     grayName: gray.grayName,
     clients,
     content,
-    type: attributes['type'] as string | undefined,
+    type: changedAttributes(change).find(one => one.name === 'type')?.proposed,
     md5: change.md5,
+    baseAttributes: baseAttributesOf(change),
     allowSharedAddresses,
   };
   return {
@@ -167,14 +172,43 @@ export const inverse = (changes: readonly Change[]): Change[] =>
 
 export type AttributeChange = Schemas['AttributeChange'];
 
-export function changedAttributes({ before, after }: Pick<Change, 'before' | 'after'>): AttributeChange[] {
-  if (!after) return [];
-  const valueOf = (version: Version | null, name: string): string =>
-    String((version?.attributes[name] as Params[string]) ?? '');
-  return ATTRIBUTES.map(name => ({ name, live: valueOf(before, name), proposed: valueOf(after, name) })).filter(
-    one => one.live !== one.proposed,
-  );
+const valueOf = (attributes: Attributes | undefined, name: string): string =>
+  String((attributes?.[name] as Params[string]) ?? '');
+
+const differences = (names: string[], before: Attributes | undefined, after: Attributes): AttributeChange[] =>
+  names
+    .map(name => ({ name, live: valueOf(before, name), proposed: valueOf(after, name) }))
+    .filter(one => one.live !== one.proposed);
+
+export const changedAttributes = ({ before, after }: Pick<Change, 'before' | 'after'>): AttributeChange[] =>
+  after ? differences(ATTRIBUTES, before?.attributes, after.attributes) : [];
+
+/** The attributes in which two versions of the history differ. Old rows have only some; the others are unknown. */
+export function changedHistoricalAttributes(older: Attributes = {}, newer: Attributes = {}): AttributeChange[] {
+  const isComplete = [older, newer].every(attributes => 'configTags' in attributes);
+  return differences(isComplete ? ATTRIBUTES : ATTRIBUTES.filter(name => name in older && name in newer), older, newer);
 }
+
+/** Attributes that a version omits only if it does not have them. */
+const OPTIONAL_ATTRIBUTES = ['desc', 'use', 'effect', 'schema', 'encryptedDataKey'];
+
+/** The attributes that the replaced version must still have. The server rejects the change otherwise. */
+export function baseAttributesOf({ grayName, before }: Change): Record<string, string> {
+  if (!before) return {};
+  const names = ATTRIBUTES.filter(name => name in before.attributes || OPTIONAL_ATTRIBUTES.includes(name));
+  const applicable = names.filter(name => grayName || !name.startsWith('gray'));
+  return Object.fromEntries(applicable.map(name => [name, valueOf(before.attributes, name)]));
+}
+
+/** Whether this version is exactly what a change publishes. */
+export function isResultOf({ after, ...change }: Change, version: Config | GrayVersion | null): boolean {
+  const { before } = changeOf(change, version, null);
+  return before?.content === after?.content && changedAttributes({ before, after }).length === 0;
+}
+
+/** Whether a failed request may have taken effect: its response is missing, or the server could not finish it. */
+export const isUnconfirmed = (error: unknown): boolean =>
+  !(error instanceof ApiError) || error.status === 0 || error.status >= 500;
 
 export const needsApproval = (error: unknown): boolean => reasonOf(error) === 'approval-required';
 
@@ -195,14 +229,25 @@ export const conflictError = (): ApiError =>
   new ApiError({ status: 409, code: CHANGED_MEANWHILE, message: 'somebody has changed it meanwhile' });
 
 /** A change in the API's format. */
-export type Step = Attributes & ConfigName & { content?: string };
+export type Step = ConfigName & { content?: string; [field: string]: unknown };
+
+/** The attributes that a change sends: those that it changes, and those that the server cannot take from its base. */
+function sentAttributes({ md5, before, after }: Change): Attributes {
+  if (md5 === '' || !before || !after) return after?.attributes ?? {};
+  const changed = changedAttributes({ before, after }).map(one => [one.name, one.proposed] as const);
+  const { grayType, grayRuleExp, grayPriority, secretVersions } = after.attributes;
+  return { ...Object.fromEntries(changed), grayType, grayRuleExp, grayPriority, secretVersions };
+}
 
 export const stepOf = (change: Change): Step => ({
-  ...change.after?.attributes,
+  ...sentAttributes(change),
   ...nameOf(change),
   grayName: change.grayName,
   content: change.after?.content,
   md5: change.md5,
+  // A version that does not exist yet has no attributes, although the preview compares it with the stable one.
+  baseAttributes: change.md5 === '' ? {} : baseAttributesOf(change),
+  copy: change.isEdit ? false : undefined,
 });
 
 /** Maximum number of configs in one atomic release. */
@@ -255,21 +300,9 @@ export async function sendSteps(steps: readonly Step[], route: ReleaseOptions): 
   return all;
 }
 
-/** Maximum number of changes that are compared with the published version before they are proposed. */
-const COMPARED_MAX = 20;
-
 export async function sendChanges(changes: readonly Change[], route: ReleaseOptions): Promise<Released> {
   const named = changes.find(change => change.step);
   if (named) return sendRelease({ ...route, gray: { ...nameOf(named), ...named.step } });
-  if (route.propose && !route.dryRun) {
-    // The server would open a proposal that is outdated from the start.
-    const isOld = await Promise.all(
-      changes
-        .slice(0, COMPARED_MAX)
-        .map(async one => ((await fetchNewestVersion(nameOf(one), one.grayName))?.md5 ?? '') !== one.md5),
-    );
-    if (isOld.includes(true)) throw conflictError();
-  }
   return sendSteps(changes.map(stepOf), route);
 }
 
@@ -325,7 +358,7 @@ async function publishEarlier(changes: readonly Change[], route: ReleaseOptions)
   const listed: Undone['changes'] = [];
   for (const one of inverse(changes)) {
     const now = await fetchNewestVersion(nameOf(one), one.grayName);
-    const isUntouched = now?.content === one.before?.content;
+    const isUntouched = isResultOf({ ...one, after: one.before }, now);
     if (isUntouched) back.push({ ...one, md5: now?.md5 ?? '' });
     listed.push({
       ...nameOf(one),

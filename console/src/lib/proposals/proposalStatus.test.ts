@@ -80,14 +80,18 @@ test('an outdated proposal is rebased on the published version', () => {
   expect(rebasedContent({ ...text, isOutdated: false }, names)).toBe('a\nB\nc\n');
   const config = { namespaceId: 'public', groupName: 'g', dataId: 'a', grayName: '', oldMd5: '4', newMd5: '6' };
   const name = { namespaceId: 'public', groupName: 'g', dataId: 'a', md5: '5' };
-  expect(changesOf([config], [text], ['a\nB\nc\nd\n']).map(stepOf)).toEqual([
-    { ...name, type: 'text', content: 'a\r\nB\r\nc\r\nd\r\n', desc: 'x', encryptedDataKey: '', grayPriority: 0 },
+  expect(changesOf([config], [text], ['a\nB\nc\nd\n']).map(stepOf)).toMatchObject([
+    { ...name, content: 'a\r\nB\r\nc\r\nd\r\n', baseAttributes: { type: 'text', desc: 'x' } },
   ]);
-  expect(changesOf([config], [{ ...text, content: null }], ['']).map(stepOf)).toEqual([name]);
+  expect(changesOf([config], [{ ...text, content: null }], ['']).map(stepOf)).toMatchObject([
+    { ...name, content: undefined },
+  ]);
   expect(changesOf([config], [{ ...text, content: null, live: null }], [''])).toEqual([]);
 
-  const stepFor = (proposed: ProposedText, edited: string, keepsPublished = false) =>
-    changesOf([config], [proposed], [edited], keepsPublished).map(stepOf)[0];
+  const stepFor = (proposed: ProposedText, edited: string, keepsPublished = false) => {
+    const { after } = changesOf([config], [proposed], [edited], keepsPublished)[0]!;
+    return { ...after?.attributes, content: after?.content };
+  };
   expect(stepFor({ ...text, content: 'unix\n' }, 'unix\n')).toMatchObject({ content: 'unix\n' });
   const described = { ...text, changedAttributes: [{ name: 'desc', live: 'theirs', proposed: 'x' }] };
   expect(stepFor(described, 'a', true)).toMatchObject({ desc: 'theirs' });

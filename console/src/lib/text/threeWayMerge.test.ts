@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { resolveConflicts, hasConflictMarkers, merge } from './threeWayMerge';
+import { addedConflictMarkers, resolveConflicts, hasConflictMarkers, merge } from './threeWayMerge';
 
 const names = { mine: 'yours', theirs: 'theirs' };
 
@@ -14,6 +14,19 @@ test('a conflict shows both changes', () => {
   expect(merged.text).toContain('<<<<<<< theirs\ntheirs\n=======\nmine\n>>>>>>> yours');
   expect(hasConflictMarkers(merged.text)).toBe(true);
   expect(hasConflictMarkers('title\n===\n')).toBe(false);
+});
+
+test('content that looks like conflict markers is not mistaken for them', () => {
+  for (const line of ['=======', '========', '>>>>>>> quoted', '<<<<<<< a\n=======\n>>>>>>> b']) {
+    const base = `first\n${line}\nlast`;
+    const clean = merge(`mine\n${line}\nlast`, base, `first\n${line}\ntheirs`, names);
+    expect(addedConflictMarkers(clean.text, base)).toEqual([]);
+
+    const [mine, theirs] = [`${base}\nmine`, `${base}\n${line}\ntheirs`];
+    const { text } = merge(mine, base, theirs, names);
+    expect(addedConflictMarkers(text, theirs)).toHaveLength(2);
+    expect([resolveConflicts(text, 'mine'), resolveConflicts(text, 'theirs')]).toEqual([mine, theirs]);
+  }
 });
 
 test('changes to adjacent lines are merged', () => {

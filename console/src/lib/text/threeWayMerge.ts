@@ -18,10 +18,28 @@ type Conflict = Required<Part>['conflict'] & { o: string[] };
 export function merge(mine: string, base: string, theirs: string, names: { mine: string; theirs: string }): Merged {
   const lines = (text: string): string[] => text.split('\n');
   const parts = regionsOf(lines(mine), lines(base), lines(theirs));
+  const size = markerSizeFor([...lines(mine), ...lines(theirs)]);
+  const start = `${'<'.repeat(size)} ${names.theirs}`;
+  const end = `${'>'.repeat(size)} ${names.mine}`;
   const out = parts.flatMap(({ ok = [], conflict }) =>
-    conflict ? [`<<<<<<< ${names.theirs}`, ...conflict.b, '=======', ...conflict.a, `>>>>>>> ${names.mine}`] : ok,
+    conflict ? [start, ...conflict.b, '='.repeat(size), ...conflict.a, end] : ok,
   );
   return { text: out.join('\n'), conflicts: parts.filter(part => part.conflict).length };
+}
+
+const MARKER_SIZE_MIN = 7;
+
+/** The first or last line of a conflict. A line of equals signs alone is ordinary content, such as a heading rule. */
+const MARKER = /^(<{7,}|>{7,}) /;
+
+const longestMarkerIn = (lines: string[]): number =>
+  lines.reduce((longest, line) => Math.max(longest, MARKER.exec(line)?.[1]?.length ?? 0), 0);
+
+/** The length of conflict markers that cannot be mistaken for any of these lines. */
+function markerSizeFor(lines: string[]): number {
+  let size = Math.max(MARKER_SIZE_MIN, longestMarkerIn(lines) + 1);
+  while (lines.includes('='.repeat(size))) size += 1;
+  return size;
 }
 
 /** Changes of the two sides conflict if they overlap or touch, unless they are equal. */
@@ -98,15 +116,23 @@ function changesOf(before: string[], after: string[], isMine: boolean): Change[]
   }));
 }
 
-export const hasConflictMarkers = (text: string): boolean => /^(<{7} |={7}$|>{7} )/m.test(text);
+const markersIn = (text: string): string[] => text.match(/^(?:<{7,}|>{7,}) .*/gm) ?? [];
+
+export const hasConflictMarkers = (text: string): boolean => markersIn(text).length > 0;
+
+/** The conflict markers of a draft, except lines that the published content has too. */
+export function addedConflictMarkers(text: string, published: string): string[] {
+  const markers = markersIn(text);
+  const known = new Set(markers.length > 0 ? markersIn(published) : []);
+  return markers.filter(line => !known.has(line));
+}
 
 /** Resolves all conflicts in favour of one side. */
 export function resolveConflicts(text: string, whose: 'mine' | 'theirs'): string {
-  return text.replace(
-    /^<{7} [^\n]*\n([^]*?)^={7}\n([^]*?)^>{7} [^\n]*(\n|$)/gm,
-    (_, theirs: string, mine: string, end: string) => {
-      const chosen = whose === 'mine' ? mine : theirs;
-      return end === '' ? chosen.replace(/\n$/, '') : chosen;
-    },
-  );
+  const size = Math.max(MARKER_SIZE_MIN, longestMarkerIn(markersIn(text)));
+  const conflict = new RegExp(`^<{${size}} [^\\n]*\\n([^]*?)^={${size}}\\n([^]*?)^>{${size}} [^\\n]*(\\n|$)`, 'gm');
+  return text.replace(conflict, (_, theirs: string, mine: string, end: string) => {
+    const chosen = whose === 'mine' ? mine : theirs;
+    return end === '' ? chosen.replace(/\n$/, '') : chosen;
+  });
 }

@@ -35,12 +35,8 @@ export function useDraftName({ namespaceId, name }: AiName): DraftName {
 export function useDraft(name: AiName, published: Published) {
   const ofTemplate = useDraftName(name);
   const ofVariables = { ...ofTemplate, gray: 'variables' };
-  const writing = useDraftState(ofTemplate, baseOf(published), {
-    type: 'text',
-    why: '',
-    application: '',
-    ...aboutOf(published.entry),
-  });
+  const fields = { type: 'text', why: '', application: '', ...aboutOf(published.entry) };
+  const writing = useDraftState(ofTemplate, baseOf(published), fields, fields);
   const [edits, showEdits] = useState(
     () => new Map(JSON.parse(loadDraft(ofVariables)?.text ?? '[]') as [string, Edit][]),
   );
@@ -92,7 +88,7 @@ export function useDraft(name: AiName, published: Published) {
       return { description: pick('description'), tags: pick('tags') };
     },
     published: (base: Base): void => {
-      writing.published(base);
+      writing.published(base, writing.edits);
       setEdits(new Map());
     },
     discard: (): void => {

@@ -4,7 +4,7 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { post } from '../../api/requests';
 import type { AiName } from '../../lib/ai/entries';
-import type { Typed } from '../../ui/release';
+import type { ReleaseInput } from '../../ui/release';
 import { Change, ReplacesDraft, asVersion, useNamed } from './changeFlow';
 import { Delete } from './delete';
 import { Diffs } from './diffs';
@@ -21,7 +21,7 @@ interface Props {
   about: About;
   reason: string;
   /** Another user has published first. */
-  onConflict: (typed: Typed) => Promise<void>;
+  onConflict: (typed: ReleaseInput) => Promise<void>;
   onPublished: (version: string) => void;
   onClose: () => void;
 }

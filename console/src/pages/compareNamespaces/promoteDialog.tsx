@@ -97,11 +97,13 @@ interface Props {
   to: string;
   /** Skip configs that exist in the target. */
   onlyNew?: boolean;
+  /** The user has asked for a clone, so the texts use that term. */
+  isClone?: boolean;
   onDone?: () => unknown;
   onClose: () => void;
 }
 
-export function Promote({ names, to, onlyNew = false, onDone, onClose }: Props) {
+export function Promote({ names, to, onlyNew = false, isClone = false, onDone, onClose }: Props) {
   const { t } = useTranslation();
   const place = useNamespaceName();
   const id = useId();
@@ -135,10 +137,15 @@ export function Promote({ names, to, onlyNew = false, onDone, onClose }: Props) 
     name: (changes[0] ?? names[0])?.dataId,
     count: changes.length || names.length,
   };
-  const title =
+  const promotionTitle =
     facts.count === 1
       ? t('Promote {{name}} from {{from}} to {{to}}?', facts)
       : t('Promote {{count}} configs from {{from}} to {{to}}?', facts);
+  const promotionNotice =
+    changes.length === 1
+      ? t('Promoted {{name}} to {{to}}.', facts)
+      : t('Promoted {{count}} configs to {{place}}.', facts);
+  const title = isClone ? t('Clone {{count}} configs', facts) : promotionTitle;
   const stuck = plans?.filter(one => one.text === null) ?? [];
   const same = (plans?.length ?? 0) - changes.length - (isForced ? 0 : stuck.length);
   const overwrites = changes.some(one => one.before && one.before.content !== one.after?.content);
@@ -270,12 +277,8 @@ export function Promote({ names, to, onlyNew = false, onDone, onClose }: Props) 
       action={t('Publish to {{place}}', facts)}
       changes={changes}
       asked={withAttributes}
-      reason={t('Promoted from {{from}}', facts)}
-      done={
-        changes.length === 1
-          ? t('Promoted {{name}} to {{to}}.', facts)
-          : t('Promoted {{count}} configs to {{place}}.', facts)
-      }
+      reason={isClone ? t('Cloned from {{from}}', facts) : t('Promoted from {{from}}', facts)}
+      done={isClone ? t('Cloned {{count}} configs to {{place}}.', facts) : promotionNotice}
       onDone={onDone}
       onConflict={() => query.refetch()}
       onClose={onClose}

@@ -39,16 +39,15 @@ const AT_ONCE = 50;
 
 /**
  * Deletes configs with their gray versions, which could not be found later. Those have the approval rules of their config, so a dry
- * run skips them.
+ * run skips them. The server rejects the release if the content of a config is not that of its hit.
  */
 export async function deleteConfigs(all: ConfigHit[], route: ReleaseOptions): Promise<Released> {
   const steps: Step[] = [];
   for (let at = 0; at < all.length; at += AT_ONCE) {
-    const some = all.slice(at, at + AT_ONCE).map(nameOf);
-    const found = await Promise.all(some.map(name => (route.dryRun ? Promise.resolve([]) : grayVersionsOf(name))));
-    steps.push(
-      ...some.flatMap((name, place) => [{ ...name }, ...found[place]!.map(({ grayName }) => ({ ...name, grayName }))]),
-    );
+    const hits = all.slice(at, at + AT_ONCE);
+    const grayVersions = route.dryRun ? [] : await Promise.all(hits.map(hit => grayVersionsOf(nameOf(hit))));
+    steps.push(...hits.map(hit => ({ ...nameOf(hit), md5: hit.md5 })));
+    steps.push(...grayVersions.flat().map(gray => ({ ...nameOf(gray), grayName: gray.grayName })));
   }
   return sendSteps(steps, route);
 }

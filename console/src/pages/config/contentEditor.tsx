@@ -1,15 +1,21 @@
 // The content of a config: reading and writing it, the review of its changes, and publishing.
 
 import { useQuery } from '@tanstack/react-query';
-import { Suspense, useEffect, useRef, useState } from 'react';
+import { Suspense, useEffect, useEffectEvent, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useLocation, useSearchParams } from 'react-router';
 import type { ConfigName, GrayVersion } from '../../api/configTypes';
 import { AI_GROUPS } from '../../lib/ai/entries';
 import { Superseded, TYPES, canCheck, canFormat, format } from '../../lib/syntax/workerClient';
-import { type DraftName, FLUSH_DRAFTS, discardDraftContent, loadDraft } from '../../lib/configs/drafts';
+import {
+  type DraftName,
+  FLUSH_DRAFTS,
+  discardDraftContent,
+  endedGrayDrafts,
+  loadDraft,
+} from '../../lib/configs/drafts';
 import { normalizeLineEndings } from '../../lib/text/lineEndings';
-import { resolveConflicts, hasConflictMarkers } from '../../lib/text/threeWayMerge';
+import { resolveConflicts } from '../../lib/text/threeWayMerge';
 import { FOUND, configPath } from '../../lib/navigation/paths';
 import { lazyComponent } from '../../lib/browser/lazyImport';
 import { audienceOf, listenersOf } from '../../lib/configs/publishedVersions';
@@ -20,10 +26,11 @@ import { useBackgroundAction } from '../../ui/backgroundAction';
 import { useNamespaceColour, useNamespaceName } from '../../ui/namespaceLabels';
 import { Field } from '../../ui/formField';
 import { Release } from '../../ui/release';
-import { SyntaxIssueText } from '../../ui/release/preview';
+import { Attributes, SyntaxIssueText } from '../../ui/release/preview';
 import { FIRST_PERCENT, useFirstStep } from '../../ui/release/firstGrayStep';
 import { useGrayScope } from '../../ui/grayAudience';
 import type { Published } from '../config';
+import { DeletedConfigNotice, EndedGrayNotice, FieldConflicts } from './draftNotices';
 import { MissingConfig } from './missingConfig';
 import { PublishedNotice } from './deliveryStatus';
 import { type Checked, useChecked } from './syntaxCheck';
@@ -42,17 +49,47 @@ export function Content({ name, published }: { name: ConfigName; published: Publ
   const { t } = useTranslation();
   const { user } = useSession();
   const [params] = useSearchParams();
-  const [gray, setGray] = useState(STABLE);
-  const [adding, setAdding] = useState(false);
-  /** A user with read-only access can propose a change. */
-  const [proposes, setProposes] = useState(() => loadDraft({ ...name, user, gray: STABLE }) !== null);
-  const [isNew, setIsNew] = useState(() => params.has('type') || loadDraft({ ...name, user, gray: STABLE }) !== null);
   const { config, grayVersions, canWrite } = published;
-  const shown = grayVersions.find(one => one.grayName === gray);
-  if (!config && grayVersions.length === 0 && !(isNew && canWrite))
-    return <MissingConfig name={name} canWrite={canWrite} onWrite={() => setIsNew(true)} />;
-  const choice = grayVersions.length > 0 && (
-    <VersionChoice name={name} grayVersions={grayVersions} chosen={shown?.grayName ?? STABLE} onChoose={setGray} />
+  const stableName: DraftName = { ...name, user, gray: STABLE };
+  const running = grayVersions.map(one => one.grayName);
+  const endedDrafts = endedGrayDrafts(stableName, running);
+  /** The version in the editor. It stays selected when its gray release ends, until it has no draft. */
+  const [selected, setSelected] = useState(endedDrafts[0] ?? STABLE);
+  /** A gray release that this page has started, and selects as soon as it is loaded. */
+  const [started, setStarted] = useState<string | null>(null);
+  const [hasLeftGray, setHasLeftGray] = useState(false);
+  const [adding, setAdding] = useState(false);
+  const [hadDraft] = useState(() => loadDraft(stableName) !== null || selected !== STABLE);
+  /** A user with read-only access can propose a change. */
+  const [proposes, setProposes] = useState(hadDraft);
+  /** Whether the editor is shown even without a config: for a new one, or for the draft of a deleted one. */
+  const [isOpen, setIsOpen] = useState(params.has('type') || hadDraft);
+  /** Incremented to empty the editor. */
+  const [generation, setGeneration] = useState(0);
+  const exists = config !== null || running.length > 0;
+  const canEdit = canWrite || proposes;
+  const select = (grayName: string): void => {
+    setSelected(grayName);
+    setHasLeftGray(false);
+  };
+  if (exists && !isOpen) setIsOpen(true);
+  if (started !== null && running.includes(started)) {
+    select(started);
+    setStarted(null);
+  }
+  if (!exists && !(isOpen && canEdit))
+    return <MissingConfig name={name} canWrite={canWrite} onWrite={() => setIsOpen(true)} />;
+
+  const leaveRemovedVersion = (): void => {
+    setHasLeftGray(selected !== STABLE);
+    setSelected(STABLE);
+    setIsOpen(loadDraft(stableName) !== null);
+    setGeneration(generation + 1);
+  };
+  const shown = grayVersions.find(one => one.grayName === selected);
+  const ended = selected === STABLE || shown || !canEdit ? endedDrafts : [...new Set([...endedDrafts, selected])];
+  const choice = running.length + ended.length > 0 && (
+    <VersionChoice name={name} grayVersions={grayVersions} ended={ended} chosen={selected} onChoose={select} />
   );
   const addGrayRelease = (): void => {
     // The dialog offers the draft, which must include the last keystrokes.
@@ -72,13 +109,19 @@ export function Content({ name, published }: { name: ConfigName; published: Publ
           {addition}
         </div>
       )}
-      {canWrite || proposes ? (
+      {hasLeftGray && (
+        <div className="note" role="status">
+          <p>{t('The gray release has ended, so the editor now shows the stable version.')}</p>
+        </div>
+      )}
+      {canEdit ? (
         <Draft
-          key={shown?.grayName ?? STABLE}
+          key={`${generation} ${selected}`}
           name={name}
           published={published}
-          gray={shown}
+          grayName={selected}
           addition={!choice && addition}
+          onRemoved={leaveRemovedVersion}
         />
       ) : (
         <ReadOnly name={name} version={shown ?? config} onPropose={() => setProposes(true)} />
@@ -88,8 +131,8 @@ export function Content({ name, published }: { name: ConfigName; published: Publ
           name={name}
           published={published}
           onClose={() => setAdding(false)}
-          onDone={setGray}
-          onDraftUsed={() => discardDraftContent({ ...name, user, gray: STABLE })}
+          onDone={setStarted}
+          onDraftUsed={() => discardDraftContent(stableName)}
         />
       )}
     </>
@@ -100,11 +143,14 @@ export function Content({ name, published }: { name: ConfigName; published: Publ
 function VersionChoice({
   name,
   grayVersions,
+  ended,
   chosen,
   onChoose,
 }: {
   name: ConfigName;
   grayVersions: GrayVersion[];
+  /** Names of gray releases that have ended, but have a draft. */
+  ended: string[];
   chosen: string;
   onChoose: (grayName: string) => void;
 }) {
@@ -130,10 +176,18 @@ function VersionChoice({
             </label>
           );
         })}
+        {ended.map(grayName => (
+          <label key={grayName}>
+            <input type="radio" name="variant" checked={chosen === grayName} onChange={() => onChoose(grayName)} />
+            {t('Draft for {{name}} (ended)', { name: grayName })}
+          </label>
+        ))}
       </fieldset>
-      <Link className="button" to={`${configPath(name)}/readers`}>
-        {t('View gray release')}
-      </Link>
+      {grayVersions.length > 0 && (
+        <Link className="button" to={`${configPath(name)}/readers`}>
+          {t('View gray release')}
+        </Link>
+      )}
     </span>
   );
 }
@@ -171,36 +225,48 @@ function ReadOnly({
 interface DraftProps {
   name: ConfigName;
   published: Published;
-  gray?: GrayVersion;
+  grayName: string;
   addition: React.ReactNode;
+  /** The version no longer exists, and has no draft. */
+  onRemoved: () => void;
 }
 
-function Draft({ name, published, gray, addition }: DraftProps) {
+function Draft({ name, published, grayName, addition, onRemoved }: DraftProps) {
   const { t } = useTranslation();
   const [params] = useSearchParams();
   const { user } = useSession();
   const { state: opened } = useLocation() as { state: unknown };
   const { config } = published;
-  const source = gray ?? config;
-  const draftName: DraftName = { ...name, user, gray: gray?.grayName ?? STABLE };
+  const gray = published.grayVersions.find(one => one.grayName === grayName);
+  const isGrayEnded = grayName !== STABLE && !gray;
+  const source = isGrayEnded ? null : (gray ?? config);
+  const draftName: DraftName = { ...name, user, gray: grayName };
+  const defaults = { type: params.get('type') ?? 'text', why: '', description: '', tags: '', application: '' };
   const writing = useDraftState(
     draftName,
     { text: source?.content ?? '', md5: source?.md5 ?? '' },
-    {
-      type: source?.type ?? params.get('type') ?? 'text',
+    source && {
+      type: source.type ?? defaults.type,
       why: '',
       description: config?.desc ?? '',
       tags: config?.configTags ?? '',
       application: config?.appName ?? '',
     },
+    defaults,
   );
   const { text, original, fields, edition } = writing;
   const [review, setReview] = useState(false);
   const place = useNamespaceName()(name.namespaceId);
   /** The change must be submitted as a proposal. */
   const needsOthers = !published.canWrite || published.rights.approvals > 0;
-  const publishing = usePublishing({ name, source, gray, writing, isReviewing: review, onReview: setReview });
-  const { theirs, newer, isMarked, dialog } = publishing;
+  const publishing = usePublishing({ name, source, grayName, writing, isReviewing: review, onReview: setReview });
+  const { theirs, newer, isMarked, isSourceGone, dialog } = publishing;
+  const isAbandoned = (isSourceGone || isGrayEnded) && !writing.isChanged && !publishing.busy;
+  // The last keystrokes may not have been read yet.
+  const leaveUnlessEdited = useEffectEvent(() => writing.now() === original && onRemoved());
+  useEffect(() => {
+    if (isAbandoned) leaveUnlessEdited();
+  }, [isAbandoned]);
   const checked = useChecked(publishing.syntax, text);
   const formatting = useFormat(publishing.syntax, writing);
   const attempt = useBackgroundAction();
@@ -217,12 +283,13 @@ function Draft({ name, published, gray, addition }: DraftProps) {
     writing.now();
     setConvertedLine(line);
   };
-  const canReview = text !== original || theirs !== null;
+  const canReview = writing.isChanged || theirs !== null;
   const shows = review && canReview;
   const isNew = writing.base.md5 === '';
   /** The button and Ctrl+Enter: a change is always reviewed before it is published. */
   const goOn = (): void => {
-    if (!shows && !isNew && writing.now() !== original) setReview(true);
+    const isChanged = writing.now() !== original || writing.isChanged;
+    if (!shows && !isNew && isChanged) setReview(true);
     else if (needsOthers) void publishing.ask();
     else void publishing.publish();
   };
@@ -248,7 +315,7 @@ function Draft({ name, published, gray, addition }: DraftProps) {
 
   return (
     <>
-      {theirs && (
+      {theirs && (isMarked || (source && writing.conflicts.length === 0)) && (
         <div className="note warn" role="alert" key={theirs.md5} ref={scrollIntoViewRef}>
           <p>
             <strong>{t('{{user}} published a new version while you were editing.', { user: theirs.user })}</strong>{' '}
@@ -293,6 +360,11 @@ function Draft({ name, published, gray, addition }: DraftProps) {
           </button>
         </div>
       )}
+      {!publishing.busy && <FieldConflicts writing={writing} />}
+      {isSourceGone && !isGrayEnded && writing.isChanged && <DeletedConfigNotice name={name} />}
+      {isGrayEnded && writing.isChanged && (
+        <EndedGrayNotice stableName={{ ...draftName, gray: STABLE }} config={config} writing={writing} />
+      )}
       {/* A draft outlives a stopped gray release, so it can reappear in the next one. */}
       {gray && writing.isRestored && !theirs && !newer && (
         <div className="note" role="status">
@@ -300,10 +372,10 @@ function Draft({ name, published, gray, addition }: DraftProps) {
         </div>
       )}
       {canUseSecrets && source && <LiteralReferences name={name} source={source} />}
-      {publishing.sent && (
+      {publishing.sent && source && (
         <PublishedNotice sent={publishing.sent} hasDraft={writing.isChanged} onUndone={publishing.onUndone} />
       )}
-      {publishing.isUndone && (
+      {publishing.isUndone && source && (
         <div className="note good" role="status" ref={scrollIntoViewRef}>
           <p>{t('Reverted to the previous version. Your changes are kept as a draft.')}</p>
         </div>
@@ -367,6 +439,11 @@ function Draft({ name, published, gray, addition }: DraftProps) {
               </fieldset>
             </span>
           </div>
+          {shows && source && publishing.changedAttributes.length > 0 && (
+            <div className="bar">
+              <Attributes changed={publishing.changedAttributes} />
+            </div>
+          )}
           <Suspense fallback={<div className="editor" />}>
             {shows ? (
               <Diff
@@ -376,7 +453,7 @@ function Draft({ name, published, gray, addition }: DraftProps) {
                 after={text}
                 edition={edition}
                 type={fields.type}
-                labels={[t('Published'), t('Your draft (editable)')]}
+                labels={[isSourceGone ? t('Last published') : t('Published'), t('Your draft (editable)')]}
                 onChange={writing.typed}
               />
             ) : (
@@ -398,6 +475,7 @@ function Draft({ name, published, gray, addition }: DraftProps) {
           name={name}
           published={published}
           gray={gray}
+          isGrayEnded={isGrayEnded}
           writing={writing}
           publishing={publishing}
           checked={checked}
@@ -420,7 +498,9 @@ function Draft({ name, published, gray, addition }: DraftProps) {
           }
           action={t('Publish to {{place}}', { place })}
           allowed={published.rights}
-        />
+        >
+          {isSourceGone && <p className="warn">{t('This config was deleted after you started your draft.')}</p>}
+        </Release>
       )}
     </>
   );
@@ -455,6 +535,7 @@ interface SideProps {
   name: ConfigName;
   published: Published;
   gray?: GrayVersion;
+  isGrayEnded: boolean;
   writing: DraftState;
   publishing: ReturnType<typeof usePublishing>;
   checked: Checked;
@@ -471,6 +552,7 @@ function Side({
   name,
   published,
   gray,
+  isGrayEnded,
   writing,
   publishing,
   checked,
@@ -484,7 +566,8 @@ function Side({
   const who = useGrayScope();
   const colour = useNamespaceColour(name.namespaceId);
   const { fields, setField, text } = writing;
-  const { busy, error, theirs } = publishing;
+  const { busy, error } = publishing;
+  const isStable = !gray && !isGrayEnded;
   const isNew = writing.base.md5 === '';
   const isEmpty = text.trim() === '';
   // Conflict markers are not reported as syntax errors.
@@ -492,10 +575,11 @@ function Side({
   const isChecked = !isEmpty && !publishing.isMarked;
   const reasons: [boolean, string][] = [
     [isEmpty, t('A config cannot be empty.')],
-    [theirs !== null && hasConflictMarkers(text), t('Resolve all conflicts first.')],
+    [isGrayEnded, t('This gray release has ended.')],
+    [publishing.isMarked || writing.conflicts.length > 0, t('Resolve all conflicts first.')],
     [!writing.isChanged && !isNew, t('No changes.')],
   ];
-  const reason = reasons.find(([holds]) => holds)?.[1] ?? '';
+  const reason = reasons.find(([applies]) => applies)?.[1] ?? '';
   const isBarred = busy || isFormatting || reason !== '';
   const isRisky = issue !== null && isReviewed;
   return (
@@ -514,7 +598,7 @@ function Side({
           <p className="second">{t('Needs {{count}} approvals', { count: published.rights.approvals })}</p>
         )}
         {gray && <p className="second">{t('Gray version for {{who}}', { who: who(gray) })}</p>}
-        {!gray && published.grayVersions.length > 0 && (
+        {isStable && published.grayVersions.length > 0 && (
           <p className="warn">
             {t('These clients stay on their gray version: {{who}}', {
               who: published.grayVersions.map(who).join(punct('; ')),
@@ -529,12 +613,12 @@ function Side({
             onChange={event => setField('why', event.target.value)}
           />
         </Field>
-        {!gray && (
+        {isStable && (
           <>
             <Field name={t('Config description')}>
               <input
                 value={fields.description}
-                maxLength={256}
+                maxLength={128}
                 onChange={event => setField('description', event.target.value)}
               />
             </Field>
@@ -615,10 +699,12 @@ function Side({
         )}
         {error && (
           <p className="bad" role="alert">
-            {t('Not published:')} {error} {t('Your draft is kept.')}
+            {publishing.isUnconfirmed ? t('Publish not confirmed:') : t('Not published:')} {error}{' '}
+            {publishing.isUnconfirmed && <>{t('The change may have taken effect.')} </>}
+            {t('Your draft is kept.')}
           </p>
         )}
-        {!gray && published.config && published.grayVersions.length === 0 && writing.isChanged && (
+        {isStable && published.config && published.grayVersions.length === 0 && writing.isChanged && (
           <StartGrayRelease
             name={name}
             isDisabled={isBarred || text === writing.original}

@@ -3,6 +3,7 @@
 import { useTranslation } from 'react-i18next';
 import { localizeMessage } from '../../i18n/serverMessages';
 import { sentence } from '../../lib/common/numberAndTimeFormat';
+import type { FieldEdits } from '../../lib/configs/draftFields';
 import { type Change, type Released, grayKeyOf } from '../../lib/configs/releases';
 import { scrollIntoViewRef } from '../../lib/browser/scrollIntoView';
 import { useNamespaceName } from '../../ui/namespaceLabels';
@@ -11,6 +12,8 @@ import { useGrayScope } from '../../ui/grayAudience';
 
 export interface Sent extends Released {
   change: Change;
+  /** The fields of the draft, which an undo restores. */
+  edits: FieldEdits;
 }
 
 /** `hasDraft`: the user has edited the config again. */

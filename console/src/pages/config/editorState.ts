@@ -10,6 +10,17 @@ import {
   saveDraft,
   loadDraft,
 } from '../../lib/configs/drafts';
+import {
+  type AttributeField,
+  type FieldConflict,
+  type FieldEdits,
+  afterPublish,
+  afterUndo,
+  changedFields,
+  conflictsOf,
+  followPublished,
+  withoutFields,
+} from '../../lib/configs/draftFields';
 import { normalizeLineEndings } from '../../lib/text/lineEndings';
 import type { Read } from '../../ui/editor';
 
@@ -42,6 +53,9 @@ export interface DraftState {
   original: string;
   text: string;
   fields: Fields;
+  edits: FieldEdits;
+  /** The draft cannot be published until these are resolved. */
+  conflicts: FieldConflict[];
   /** Whether content or fields differ from what is published. */
   isChanged: boolean;
   /** Whether the editor opened with a saved draft that has not been published or discarded since. */
@@ -56,25 +70,25 @@ export interface DraftState {
   now: () => string;
   write: (text: string) => void;
   setField: (name: keyof Fields, value: string) => void;
+  resolveConflict: (field: AttributeField, value: string) => void;
   /** Updates the base version and keeps the draft. */
   rebase: (base: Base) => void;
   /** Marks the draft as published. */
-  published: (base: Base) => void;
+  published: (base: Base, sent: FieldEdits) => void;
+  /** Turns a publish that was reverted into a draft again. */
+  undone: (base: Base, sent: FieldEdits) => void;
+  /** Discards the content and the type. The other fields belong to the config, not to one of its versions. */
+  discardContent: () => void;
   discard: () => void;
 }
 
-/** A reason alone changes nothing. */
-const differ = (given: Partial<Fields>, published: Fields): boolean =>
-  (Object.keys(published) as (keyof Fields)[]).some(
-    one => one !== 'why' && (given[one] ?? published[one]) !== published[one],
-  );
-
-/** `published`: fields of the published version, or of a new config. */
-export function useDraftState(name: DraftName, source: Base, published: Fields): DraftState {
+/** `published`: the fields of the published version, if there is one. `defaults`: those of a new config. */
+export function useDraftState(name: DraftName, source: Base, published: Fields | null, defaults: Fields): DraftState {
   const [begun] = useState(() => {
     const draft = loadDraft(name);
     // Another tab may have published this very content.
-    const isOld = draft !== null && draft.text === normalizeLineEndings(source.text) && !differ(draft, published);
+    const isOld =
+      draft?.text === normalizeLineEndings(source.text) && changedFields(draft, published ?? defaults).length === 0;
     return isOld ? null : draft;
   });
   const [base, setBase] = useState<Base>(begun ? { text: begun.base, md5: begun.md5 } : source);
@@ -85,18 +99,23 @@ export function useDraftState(name: DraftName, source: Base, published: Fields):
     last.current = text;
     show(text);
   };
-  const [given, setGiven] = useState<Partial<Fields>>(() => {
+  const [storedEdits, setEdits] = useState<FieldEdits>(() => {
     const { type, why, description, tags, application } = begun ?? {};
-    return Object.fromEntries(
-      Object.entries({ type, why, description, tags, application }).filter(([, value]) => value !== undefined),
-    );
+    const entered = Object.entries({ type, why, description, tags, application });
+    return {
+      values: Object.fromEntries(entered.filter(([, value]) => value !== undefined)),
+      bases: begun?.baseFields ?? published ?? defaults,
+    };
   });
+  const edits = published ? followPublished(storedEdits, published) : storedEdits;
+  if (edits !== storedEdits) setEdits(edits);
+  const { values, bases } = edits;
   const [edition, setEdition] = useState(0);
   const [round, setRound] = useState(0);
   const unread = useRef<{ read: Read; timer: number; sinceMs: number } | null>(null);
   const original = useMemo(() => normalizeLineEndings(base.text), [base]);
-  const fields = { ...published, ...given };
-  const hasOtherFields = differ(given, published);
+  const fields = { ...bases, ...values };
+  const hasOtherFields = changedFields(values, published ?? bases).length > 0;
   const isChanged = text !== original || hasOtherFields;
 
   const now = (): string => {
@@ -134,15 +153,16 @@ export function useDraftState(name: DraftName, source: Base, published: Fields):
     const isSame =
       before?.text === text &&
       before.md5 === base.md5 &&
-      (Object.keys(given) as (keyof Fields)[]).every(one => given[one] === before[one]);
-    const draft: Draft = { ...given, md5: base.md5, base: base.text, text, at: isSame ? before.at : Date.now() };
+      (Object.keys(values) as (keyof Fields)[]).every(one => values[one] === before[one]);
+    const at = isSame ? before.at : Date.now();
+    const draft: Draft = { ...values, md5: base.md5, base: base.text, baseFields: bases, text, at };
     saved.current = draft;
     saveDraft(name, isChanged ? draft : null);
   });
   useEffect(() => {
     const later = setTimeout(() => save(), isChanged ? KEEP_MS : 0);
     return () => clearTimeout(later);
-  }, [text, given, base, isChanged]);
+  }, [text, edits, base, isChanged]);
   useEffect(() => {
     const leave = (): void => save();
     addEventListener('pagehide', leave);
@@ -161,10 +181,15 @@ export function useDraftState(name: DraftName, source: Base, published: Fields):
     setText(text);
     setEdition(before => before + 1);
   };
-  const discardContent = useEffectEvent(() => write(original));
+  const discardContent = (): void => {
+    write(original);
+    setRound(before => before + 1);
+    setEdits(before => ({ ...before, values: withoutFields(before.values, ['type', 'why']) }));
+  };
+  const onDiscardEvent = useEffectEvent(discardContent);
   const discardEvent = discardEventOf(name);
   useEffect(() => {
-    const listener = (): void => discardContent();
+    const listener = (): void => onDiscardEvent();
     addEventListener(discardEvent, listener);
     return () => removeEventListener(discardEvent, listener);
   }, [discardEvent]);
@@ -173,6 +198,8 @@ export function useDraftState(name: DraftName, source: Base, published: Fields):
     original,
     text,
     fields,
+    edits,
+    conflicts: published ? conflictsOf(edits, published) : [],
     isChanged,
     isRestored: begun !== null && round === 0 && isChanged,
     edition,
@@ -183,18 +210,31 @@ export function useDraftState(name: DraftName, source: Base, published: Fields):
     setField: (name, value) => {
       // The button must not offer to publish the field alone while typed content still has to be reviewed.
       now();
-      setGiven(before => ({ ...before, [name]: value }));
+      setEdits(before => ({
+        values: { ...before.values, [name]: value },
+        // An edit of a field that shows the published value begins from that value.
+        bases: published?.[name] === fields[name] ? { ...before.bases, [name]: fields[name] } : before.bases,
+      }));
     },
+    resolveConflict: (field, value) =>
+      setEdits(before => ({
+        values: { ...before.values, [field]: value },
+        bases: { ...before.bases, [field]: (published ?? before.bases)[field] },
+      })),
     rebase: setBase,
-    published: base => {
+    published: (base, sent) => {
       setBase(base);
       setRound(before => before + 1);
-      setGiven({});
+      setEdits(before => afterPublish(before, sent));
     },
+    undone: (base, sent) => {
+      setBase(base);
+      setEdits(before => afterUndo(before, sent));
+    },
+    discardContent,
     discard: () => {
-      write(original);
-      setRound(before => before + 1);
-      setGiven({});
+      discardContent();
+      setEdits(before => ({ ...before, values: {} }));
     },
   };
 }

@@ -7,18 +7,11 @@ import type { ConfigName, GrayVersion } from '../../api/configTypes';
 import { isAddress, partsOf } from '../../lib/common/ipAddresses';
 import { loadDraft } from '../../lib/configs/drafts';
 import { normalizeLineEndings, restoreLineEndings } from '../../lib/text/lineEndings';
-import { hasConflictMarkers, merge } from '../../lib/text/threeWayMerge';
-import {
-  addressesOf,
-  listenersOf,
-  fetchNewestVersion,
-  fetchGrayReach,
-  ruleOf,
-  grayKeyFor,
-} from '../../lib/configs/publishedVersions';
+import { addedConflictMarkers, merge } from '../../lib/text/threeWayMerge';
+import { addressesOf, listenersOf, fetchGrayReach, ruleOf, grayKeyFor } from '../../lib/configs/publishedVersions';
 import { joinList } from '../../lib/common/punctuation';
 import { type Change, asGray, changeOf } from '../../lib/configs/releases';
-import { useRefresh, useSession } from '../../session';
+import { useSession } from '../../session';
 import { Field } from '../../ui/formField';
 import { Release } from '../../ui/release';
 import { FIRST_PERCENT } from '../../ui/release/firstGrayStep';
@@ -36,6 +29,10 @@ const withAddresses = (name: ConfigName, gray: GrayVersion, addresses: string[])
     {},
     { grayName: gray.grayName, grayRule: JSON.stringify({ ...ruleOf(gray), expr: [...new Set(addresses)].join(',') }) },
   );
+
+/** The entered rule as the server takes it. Addresses and labels are lists. */
+const ruleExpression = (kind: string, entered: string): string =>
+  kind === 'beta' || kind === 'label' ? partsOf(entered).join(',') : entered.trim();
 
 /** Validates a gray rule, for the error beside its field. */
 function useRuleCheck(name: ConfigName, kind: string, expression: string) {
@@ -109,7 +106,6 @@ export function NewGrayRelease({ name, published, onClose, onDone, onDraftUsed }
   const { user } = useSession();
   const [draft] = useState(() => loadDraft({ ...name, user, gray: '' }));
   const [usesDraft, setUsesDraft] = useState(true);
-  const refresh = useRefresh();
   // As for any publish, the draft takes in what was published after it began.
   const merged = useMemo(
     () =>
@@ -123,15 +119,8 @@ export function NewGrayRelease({ name, published, onClose, onDone, onDraftUsed }
   );
   const content = merged && usesDraft && config ? restoreLineEndings(config.content, merged.text) : undefined;
   const hasConflicts =
-    content !== undefined &&
-    (merged!.conflicts > 0 || (hasConflictMarkers(content) && !hasConflictMarkers(draft!.base)));
-  const [wasOutdated, setWasOutdated] = useState(false);
-  const isCurrent = async (): Promise<boolean> => {
-    if ((await fetchNewestVersion(name))?.md5 === config?.md5) return true;
-    setWasOutdated(true);
-    await refresh();
-    return false;
-  };
+    content !== undefined && (merged!.conflicts > 0 || addedConflictMarkers(content, config!.content).length > 0);
+  const draftType = usesDraft && draft?.type ? { type: draft.type } : {};
   const rule = useRuleCheck(name, kind, expression);
   const help: Record<string, string> = {
     beta: t('Client IP addresses, separated by commas.'),
@@ -139,25 +128,26 @@ export function NewGrayRelease({ name, published, onClose, onDone, onDraftUsed }
     label: t('Labels of gRPC clients, such as env=blue. All labels must match.'),
   };
   const share = usePercentField(name, FIRST_PERCENT, { enabled: kind === 'percent' });
-  const given = kind === 'percent' ? share.expression : expression.trim();
-  const wanted = grayKeyFor(kind, kind === 'beta' ? partsOf(given).join(',') : given);
+  const entered = kind === 'percent' ? share.expression : expression.trim();
+  const wanted = grayKeyFor(kind, ruleExpression(kind, entered));
   const known = grayVersions.find(one => one.grayName === wanted.grayName);
   const ofAddresses = kind === 'beta' ? known : undefined;
   const isTaken = known !== undefined && !ofAddresses;
   const change = ofAddresses
-    ? withAddresses(name, ofAddresses, [...addressesOf(ofAddresses), ...partsOf(given)])
-    : config && asGray(changeOf(name, config, content ?? config.content), wanted, share.allowSharedAddresses);
-  const changes = change && given !== '' && !isTaken && (ofAddresses || !hasConflicts) ? [change] : [];
+    ? withAddresses(name, ofAddresses, [...addressesOf(ofAddresses), ...partsOf(entered)])
+    : config &&
+      asGray(changeOf(name, config, content ?? config.content, draftType), wanted, share.allowSharedAddresses);
+  const changes = change && entered !== '' && !isTaken && (ofAddresses || !hasConflicts) ? [change] : [];
   const error = isTaken ? t('A gray release for these clients already exists.') : rule.error;
   return (
     <Release
       title={t('New gray release')}
       action={ofAddresses ? t('Add addresses') : t('Start gray release')}
       changes={changes}
-      asked={given}
+      asked={entered}
       allowed={rights}
       isReady={changes.length > 0}
-      isValid={async () => (await rule.isFine()) && (ofAddresses !== undefined || isCurrent())}
+      isValid={rule.isFine}
       onDone={({ isProposed }) => {
         if (!ofAddresses && content !== undefined) onDraftUsed();
         if (!isProposed) onDone(wanted.grayName);
@@ -189,7 +179,7 @@ export function NewGrayRelease({ name, published, onClose, onDone, onDraftUsed }
               onChange={event => setExpression(event.target.value)}
             />
           </Field>
-          <Reach name={name} kind={kind} expression={expression.trim()} />
+          <Reach name={name} kind={kind} expression={ruleExpression(kind, expression)} />
         </>
       )}
       {ofAddresses && (
@@ -205,7 +195,7 @@ export function NewGrayRelease({ name, published, onClose, onDone, onDraftUsed }
           {t('Use my draft as the gray version')}
         </label>
       )}
-      {!ofAddresses && (hasConflicts || wasOutdated || (content !== undefined && draft?.md5 !== config?.md5)) && (
+      {!ofAddresses && (hasConflicts || (content !== undefined && draft?.md5 !== config?.md5)) && (
         <p className="warn" role="alert">
           {t('Your draft is based on an outdated version.')}{' '}
           {hasConflicts
@@ -288,7 +278,7 @@ function ChangeAddresses({
           onChange={event => setExpression(event.target.value)}
         />
       </Field>
-      <Reach name={name} kind="beta" expression={expression.trim()} />
+      <Reach name={name} kind="beta" expression={ruleExpression('beta', expression)} />
     </Release>
   );
 }

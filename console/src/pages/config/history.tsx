@@ -15,7 +15,7 @@ import { lazyComponent } from '../../lib/browser/lazyImport';
 import type { GrayKey } from '../../lib/configs/publishedVersions';
 import { reasonInWords } from '../../lib/audit/changeReasons';
 import { changedPins } from '../../lib/secrets/references';
-import { changeOf } from '../../lib/configs/releases';
+import { changeOf, changedHistoricalAttributes } from '../../lib/configs/releases';
 import { Empty, Loaded } from '../../ui/queryStates';
 import { useNamespaceName } from '../../ui/namespaceLabels';
 import { useFilters } from '../../ui/urlFilters';
@@ -219,13 +219,15 @@ function Compared({
   };
   const typeOf = (row: HistoryRow): string => String(row.attributes?.['type'] ?? published.config?.type ?? 'text');
   const isEqual = before.data !== undefined && before.data.content === second;
-  const pins =
-    before.data && second !== undefined
-      ? changedPins(before.data.attributes, newer === NOW ? attributesOf(published.config) : after.data?.attributes)
-      : [];
+  const olderAttributes = before.data?.attributes;
+  const newerAttributes = newer === NOW ? attributesOf(published.config) : after.data?.attributes;
+  const isLoaded = before.data !== undefined && second !== undefined;
+  const restorable = isLoaded ? changedHistoricalAttributes(olderAttributes, newerAttributes) : [];
+  // A rollback keeps the current versions of secrets.
+  const changed = isLoaded ? [...restorable, ...changedPins(olderAttributes, newerAttributes)] : [];
   // Each version that is not the published one can be published again.
   const versions =
-    isEqual && newer === NOW
+    isEqual && restorable.length === 0 && newer === NOW
       ? []
       : [before.data, newer === NOW ? undefined : after.data].filter(one => one !== undefined);
   const isAfterGray = plan.outcome === 'gray' && !before.data?.grayName;
@@ -247,7 +249,7 @@ function Compared({
             ? isOnly
               ? t('This is the only version.')
               : isOnlyStable && t('This is the only stable version.')
-            : isEqual && (pins.length > 0 ? t('The content is unchanged.') : t('The versions are identical.'))}{' '}
+            : isEqual && (changed.length > 0 ? t('The content is unchanged.') : t('The versions are identical.'))}{' '}
           {isOfMistake && t('The older version was rolled back.')}{' '}
           {isAfterGray &&
             versions.length > 0 &&
@@ -283,9 +285,9 @@ function Compared({
           </span>
         )}
       </div>
-      {pins.length > 0 && (
+      {changed.length > 0 && (
         <div className="bar">
-          <Attributes changed={pins} />
+          <Attributes changed={changed} />
         </div>
       )}
       <Loaded query={before}>

@@ -7,20 +7,24 @@ import { ApiError } from '../../api/requests';
 import { Superseded, check, syntaxOf } from '../../lib/syntax/workerClient';
 import { normalizeLineEndings, restoreLineEndings } from '../../lib/text/lineEndings';
 import { messageOf } from '../../lib/common/numberAndTimeFormat';
-import { hasConflictMarkers, merge } from '../../lib/text/threeWayMerge';
+import { addedConflictMarkers, merge } from '../../lib/text/threeWayMerge';
+import { attributesIn, changedFields } from '../../lib/configs/draftFields';
 import { fetchNewestVersion } from '../../lib/configs/publishedVersions';
 import {
   type Change,
   type Released,
   changeOf,
+  changedAttributes,
   deniesListeners,
   isConflict,
+  isResultOf,
+  isUnconfirmed,
   needsApproval,
   sendChanges,
 } from '../../lib/configs/releases';
 import { useRefresh } from '../../session';
 import { useNotify } from '../../ui/actionNotice';
-import type { Outcome, ReleaseProps, Typed } from '../../ui/release';
+import type { Outcome, ReleaseInput, ReleaseProps } from '../../ui/release';
 import type { Sent } from './deliveryStatus';
 import type { DraftState } from './editorState';
 
@@ -34,50 +38,63 @@ interface Theirs {
 interface State {
   busy: boolean;
   error: string;
+  /** The failed request may have taken effect. */
+  isUnconfirmed: boolean;
   /** After publishing. */
   sent: Sent | null;
   isUndone: boolean;
 }
 
-const IDLE: State = { busy: false, error: '', sent: null, isUndone: false };
+const IDLE: State = { busy: false, error: '', isUnconfirmed: false, sent: null, isUndone: false };
 
 /** For this long, a different published version can be the page's own undo, or a response from before its merge, ms. */
 const REPLACED_MS = 5_000;
 
+/** The MD5 of a base that is not the published version. It matches no content, so the next publish is merged. */
+const OUTDATED_MD5 = '0'.repeat(32);
+
 type Begin = NonNullable<ReleaseProps<Released>['begin']>;
 
-interface Work {
+interface Options {
   name: ConfigName;
   source: Config | GrayVersion | null;
-  gray?: GrayVersion;
+  /** The gray version that is edited; empty for the stable version. */
+  grayName: string;
   writing: DraftState;
   isReviewing: boolean;
   onReview: (shows: boolean) => void;
 }
 
-export function usePublishing({ name, source, gray, writing, isReviewing, onReview }: Work) {
+export function usePublishing({ name, source, grayName, writing, isReviewing, onReview }: Options) {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const notify = useNotify();
   // A restored draft can have unresolved conflicts.
   const [theirs, setTheirs] = useState<Theirs | null>(() => {
-    const user = hasConflictMarkers(writing.original) ? undefined : /^<{7} (.*)/m.exec(writing.text)?.[1];
-    return user === undefined ? null : { ...writing.base, user };
+    const [marker] = addedConflictMarkers(writing.text, writing.original);
+    return marker === undefined ? null : { ...writing.base, user: marker.replace(/^\S+ /, '') };
   });
   const [state, setState] = useState(IDLE);
   /** The state of the open release dialog. */
   const [asked, setAsked] = useState<{ change: Change; begin: Begin } | null>(null);
   /** The dialog's input from before the conflict. */
-  const [typed, setTyped] = useState<Begin>({});
-  const { base, original, fields } = writing;
+  const [dialogInput, setDialogInput] = useState<Begin>({});
+  const { base, original, fields, edits } = writing;
   const syntax = syntaxOf(fields.type, name.dataId, Boolean(source?.encryptedDataKey));
-  const published = () => fetchNewestVersion(name, gray?.grayName);
+  const published = () => fetchNewestVersion(name, grayName);
+  const hasMarkers = (text: string): boolean => theirs !== null && addedConflictMarkers(text, original).length > 0;
+  const isMarked = hasMarkers(writing.text);
+  /** The config was deleted after the draft began, or the gray release has ended. */
+  const isSourceGone = source === null && base.md5 !== '';
 
   /** A version published after the draft began, unless this page published or merged it. */
   const newer = source && source.md5 !== base.md5 && !theirs && !state.busy && !state.sent ? source : null;
-  const isUntouched = writing.text === original;
+  /** Whether taking the newer version loses nothing. It can be the draft itself, after a lost response. */
+  const isReplaceable = (text: string): boolean =>
+    text === original || (newer !== null && text === normalizeLineEndings(newer.content));
+  const isUntouched = isReplaceable(writing.text);
   const takeNewer = useEffectEvent(({ content, md5 }: Config | GrayVersion) => {
-    if (writing.now() !== original) return;
+    if (!isReplaceable(writing.now())) return;
     writing.rebase({ text: content, md5 });
     writing.write(normalizeLineEndings(content));
   });
@@ -91,7 +108,7 @@ export function usePublishing({ name, source, gray, writing, isReviewing, onRevi
     source !== null &&
     source.md5 !== base.md5 &&
     !state.busy &&
-    (state.sent !== null || (theirs !== null && !hasConflictMarkers(writing.text)));
+    (state.sent !== null || (theirs !== null && !isMarked));
   useEffect(() => {
     if (!isReplaced) return;
     const later = setTimeout(() => {
@@ -101,9 +118,13 @@ export function usePublishing({ name, source, gray, writing, isReviewing, onRevi
     return () => clearTimeout(later);
   }, [isReplaced]);
 
+  /** Whether the page has seen this version, and the draft is based on it. */
+  const isBase = (now: Config | GrayVersion | null): boolean =>
+    now ? now.md5 === base.md5 && isResultOf(changeOf(name, source, base.text), now) : source === null;
+
   const readPublished = useEffectEvent(published);
   const warnIfOutdated = useEffectEvent((now: Config | GrayVersion | null) => {
-    if (!isReviewing || state.busy || !now || now.md5 === base.md5) return;
+    if (!isReviewing || state.busy || isBase(now)) return;
     setState({ ...state, sent: null });
     void refresh();
   });
@@ -117,76 +138,83 @@ export function usePublishing({ name, source, gray, writing, isReviewing, onRevi
   }, [isReviewing]);
 
   /** Merges both changes for review. */
-  const mergeDraft = (text: string, now: Config | GrayVersion | null): void => {
-    const user = (now && 'createUser' in now && now.createUser) || t('another user');
-    const other: Theirs = { text: now?.content ?? '', md5: now?.md5 ?? '', user };
-    setTheirs(other);
-    writing.rebase({ text: other.text, md5: other.md5 });
-    writing.write(
-      merge(text, normalizeLineEndings(base.text), normalizeLineEndings(other.text), {
-        mine: t('your draft'),
-        theirs: user,
-      }).text,
-    );
-    onReview(true);
+  const mergeDraft = async (now: Config | GrayVersion | null): Promise<void> => {
+    if (now) {
+      const user = ('createUser' in now && now.createUser) || t('another user');
+      const labels = { mine: t('your draft'), theirs: user };
+      const merged = merge(writing.now(), original, normalizeLineEndings(now.content), labels);
+      setTheirs({ text: now.content, md5: now.md5, user });
+      writing.rebase({ text: now.content, md5: now.md5 });
+      writing.write(merged.text);
+      onReview(true);
+    }
+    // The fields follow the page's copy of the published version, and so does the notice about a deletion.
+    setState({ ...IDLE, busy: true });
+    await refresh();
     setState(IDLE);
-    // Tags and description that only the others have changed are theirs from now on.
-    void refresh();
   };
 
   /** Whether the draft is based on the published version. If not, both changes are merged. */
   const isCurrent = async (): Promise<boolean> => {
     const now = await published();
-    if ((now?.md5 ?? '') === base.md5) return true;
-    mergeDraft(writing.now(), now);
+    if (isBase(now)) return true;
+    await mergeDraft(now);
     return false;
   };
 
-  const drafted = (): Change => {
-    const own = gray
-      ? {}
-      : { appName: fields.application, configTags: fields.tags, desc: fields.description || undefined };
-    const change = changeOf(name, source, restoreLineEndings(base.text, writing.now()), { ...own, type: fields.type });
-    return { ...change, md5: base.md5, before: change.before && { ...change.before, content: base.text } };
+  const changeWith = (content: string): Change => {
+    const attributes = attributesIn(fields, source ? changedFields(edits.values, edits.bases) : undefined);
+    const change = changeOf(name, source, content, attributes);
+    const before = change.before && { ...change.before, content: base.text };
+    return { ...change, md5: source ? base.md5 : '', before, isEdit: true };
   };
 
-  const finish = async (sent: Sent): Promise<void> => {
+  const drafted = (): Change => changeWith(restoreLineEndings(base.text, writing.now()));
+
+  const finish = async (change: Change, released: Released = {}): Promise<void> => {
     setState({ ...IDLE, busy: true });
     await refresh();
     // If the request fails, the next edit is merged with the published version.
     const now = await published().catch(() => null);
     setTheirs(null);
-    setTyped({});
+    setDialogInput({});
     onReview(false);
-    const text = sent.change.after!.content;
-    writing.published({ text, md5: now?.content === text ? now.md5 : sent.change.md5 || '-' });
+    const text = change.after!.content;
+    writing.published({ text, md5: now?.content === text ? now.md5 : OUTDATED_MD5 }, edits);
     // The page has its own Undo for this publish. An older notice would show a second one.
     notify(null);
-    setState({ ...IDLE, sent });
+    setState({ ...IDLE, sent: { ...released, change, edits } });
+  };
+
+  /** After a conflict. It can stem from an earlier attempt that succeeded, but whose response was lost. */
+  const finishOrMerge = async (change: Change): Promise<void> => {
+    const now = await published();
+    return isResultOf(change, now) ? finish(change) : mergeDraft(now);
   };
 
   /** Opens the release dialog, unless the content has to be looked at again. */
   const ask = async (begin: Begin = {}): Promise<void> => {
     if (!(await isCurrent())) return;
-    setAsked({ change: drafted(), begin: { ...typed, ...begin } });
+    setAsked({ change: drafted(), begin: { ...dialogInput, ...begin } });
     setState(IDLE);
   };
 
   const send = async (): Promise<void> => {
-    const [change, route] = [drafted(), { reason: fields.why }];
+    const change = drafted();
     try {
-      await finish({ ...(await sendChanges([change], route)), change });
+      await finish(change, await sendChanges([change], { reason: fields.why }));
     } catch (error) {
       // The rules have changed since the page was opened.
       if (needsApproval(error) || (error instanceof ApiError && error.isForbidden)) return refresh().then(() => ask());
       // The dialog offers to force the release.
       if (deniesListeners(error)) return ask();
-      if (!isConflict(error)) throw error;
-      const now = await published();
-      if (!now || now.content !== change.after!.content) return mergeDraft(writing.now(), now);
-      // An earlier attempt succeeded, but its response was lost. Reverting this release ID would have no effect.
-      await sendChanges([{ ...change, md5: now.md5 }], route);
-      await finish({ change });
+      if (isConflict(error)) return finishOrMerge(change);
+      if (!isUnconfirmed(error)) throw error;
+
+      // If this read fails too, the outcome stays unknown, and the page says so.
+      const now = await published().catch(() => null);
+      if (isResultOf(change, now)) return finish(change);
+      setState({ ...IDLE, error: messageOf(error), isUnconfirmed: true });
     }
   };
 
@@ -198,7 +226,9 @@ export function usePublishing({ name, source, gray, writing, isReviewing, onRevi
       state.busy ||
       asked ||
       text.trim() === '' ||
-      (theirs && hasConflictMarkers(text)) ||
+      hasMarkers(text) ||
+      writing.conflicts.length > 0 ||
+      (grayName !== '' && source === null) ||
       !(writing.isChanged || text !== original || isNew)
     )
       return;
@@ -213,29 +243,28 @@ export function usePublishing({ name, source, gray, writing, isReviewing, onRevi
 
   /** The release dialog has done its work. */
   const onDone = async ({ answer, isProposed, startsGray, changes }: Outcome<Released>): Promise<void> => {
-    if (!isProposed && !startsGray) return finish({ ...answer, change: changes[0]! });
-    writing.discard();
-    // These fields belong to the config, not to a gray release, so they remain in the draft.
-    const before = changes[0]!.before?.attributes;
-    if (startsGray && fields.description !== (before?.['desc'] ?? ''))
-      writing.setField('description', fields.description);
-    if (startsGray && fields.application !== (before?.['appName'] ?? ''))
-      writing.setField('application', fields.application);
-    if (startsGray && fields.tags !== (before?.['configTags'] ?? '')) writing.setField('tags', fields.tags);
+    if (startsGray) writing.discardContent();
+    else if (isProposed) writing.discard();
+    else await finish(changes[0]!, answer);
   };
 
   /** Close the dialog to show the merged content. Its input is restored when it reopens. */
-  const onConflict = async ({ why, ...rest }: Typed): Promise<void> => {
-    writing.setField('why', why);
-    setTyped(rest);
-    mergeDraft(writing.now(), await published());
+  const onConflict = async (change: Change, { why, ...rest }: ReleaseInput): Promise<void> => {
+    if (why !== fields.why) writing.setField('why', why);
+    setDialogInput(rest);
+    await finishOrMerge(change);
     setAsked(null);
   };
 
+  /** The draft returns to its state before the publish. A version that was published after the undo is merged as usual. */
   const onUndone = async (): Promise<void> => {
+    const { change, edits } = state.sent!;
+    setState({ ...state, busy: true });
     await refresh();
-    const now = await published();
-    writing.rebase({ text: now?.content ?? '', md5: now?.md5 ?? '' });
+    const text = change.before?.content ?? '';
+    // The editor may have followed the undo already.
+    if (writing.now() === normalizeLineEndings(text)) writing.write(normalizeLineEndings(change.after!.content));
+    writing.undone({ text, md5: change.md5 }, edits);
     setState({ ...IDLE, isUndone: true });
   };
 
@@ -245,16 +274,18 @@ export function usePublishing({ name, source, gray, writing, isReviewing, onRevi
     theirs,
     newer: isUntouched ? null : newer,
     isCurrent,
-    isMarked: theirs !== null && hasConflictMarkers(writing.text),
-    /** Publishes now. A syntax error leads to the dialog. */
-    publish: () => withDraft(async text => ((await check(syntax, text)) ? ask() : send())),
+    isMarked,
+    isSourceGone,
+    changedAttributes: changedAttributes(changeWith('')),
+    /** Publishes now. A syntax error leads to the dialog, and so does creating a deleted config again. */
+    publish: () => withDraft(async text => (isSourceGone || (await check(syntax, text)) ? ask() : send())),
     ask: (begin?: Begin) => withDraft(() => ask(begin)),
     dialog: asked && {
       changes: [asked.change],
       begin: asked.begin,
       reason: fields.why,
       onDone,
-      onConflict,
+      onConflict: (input: ReleaseInput) => onConflict(asked.change, input),
       onClose: () => setAsked(null),
     },
     onUndone,

@@ -58,10 +58,10 @@ type Item = Schemas['TransferredConfig'];
 type Transferred = Schemas['TransferResult'];
 
 /** The server rejects configs individually. If an approval rule is the cause, the whole release needs another mode. */
-function unlessRuled(told: Transferred): Transferred {
-  const ruled = told.failData?.find(one => one.reason === 'approval-required');
+function unlessRuled(result: Transferred): Transferred {
+  const ruled = result.failData?.find(one => one.reason === 'approval-required');
   if (ruled) throw new ApiError({ status: 403, reason: ruled.reason, message: ruled.message ?? '' });
-  return told;
+  return result;
 }
 
 interface Goal {
@@ -123,6 +123,27 @@ interface Incoming {
   reviewed?: ReviewedOverwrites;
 }
 
+/** The existing configs that the user does not want to overwrite, each as `GROUP/DATA_ID`. */
+interface Exclusions {
+  names: string[];
+  onChange: (names: string[]) => void;
+}
+
+function ExclusionButton({ item, exclusions: { names, onChange } }: { item: Item; exclusions: Exclusions }) {
+  const { t } = useTranslation();
+  const name = `${item.group}/${item.dataId}`;
+  const isExcluded = names.includes(name);
+  const toggle = (): void => onChange(isExcluded ? names.filter(one => one !== name) : [...names, name]);
+  return (
+    <>
+      {' '}
+      <button type="button" className="button plain" onClick={toggle}>
+        {isExcluded ? t('Overwrite instead') : t('Skip instead')}
+      </button>
+    </>
+  );
+}
+
 /** Reads both versions only when the user asks for the diff. */
 function Overwritten({ item, incoming: { namespaceId, read, reviewed } }: { item: Item; incoming: Incoming }) {
   const { t } = useTranslation();
@@ -153,7 +174,14 @@ function Overwritten({ item, incoming: { namespaceId, read, reviewed } }: { item
   );
 }
 
-function Outcome({ done, planned, incoming }: { done: Transferred; planned: boolean; incoming?: Incoming }) {
+interface OutcomeProps {
+  done: Transferred;
+  planned: boolean;
+  incoming?: Incoming;
+  exclusions?: Exclusions;
+}
+
+function Outcome({ done, planned, incoming, exclusions }: OutcomeProps) {
   const { t } = useTranslation();
   const [most, setMost] = useState(LISTED_MAX);
   const actions: Partial<Record<string, string>> = {
@@ -168,15 +196,25 @@ function Outcome({ done, planned, incoming }: { done: Transferred; planned: bool
   const diffAt = (at: number): ReactNode => {
     const item = done.plannedData![at]!;
     // The dry run of a proposal does not say which configs exist.
+    if (!incoming || (item.message !== 'overwrite' && item.message !== 'propose')) return null;
     return (
-      incoming &&
-      (item.message === 'overwrite' || item.message === 'propose') && <Overwritten item={item} incoming={incoming} />
+      <>
+        <Overwritten item={item} incoming={incoming} />
+        {exclusions && <ExclusionButton item={item} exclusions={exclusions} />}
+      </>
     );
   };
+  const inclusionAt = (at: number): ReactNode =>
+    exclusions && <ExclusionButton item={done.skipData![at]!} exclusions={exclusions} />;
+  // As in Nacos, the config at which the policy ABORT stops has no message.
+  const aborted = t('It already exists, so “Abort” stops here and skips the remaining configs.');
+  const failures = named(done.failData).map((line, at) =>
+    done.failData![at]!.message ? line : line + punct(': ') + aborted,
+  );
   const lists = [
     { title: t('With syntax errors'), items: named(done.warnData) },
-    { title: t('Skipped'), items: named(done.skipData) },
-    { title: planned ? t('Will be rejected') : t('Failed'), items: named(done.failData) },
+    { title: t('Skipped'), items: named(done.skipData), after: inclusionAt },
+    { title: planned ? t('Will be rejected') : t('Failed'), items: failures },
     { title: t('Unrecognized entries'), items: (done.unrecognizedData ?? []).map(one => one.itemName) },
     { title: t('To be written'), items: named(done.plannedData, action => actions[action]), after: diffAt },
   ];
@@ -194,7 +232,7 @@ function Outcome({ done, planned, incoming }: { done: Transferred; planned: bool
             </summary>
             <ul>
               {list.items.slice(0, most).map((item, at) => (
-                <li key={at}>
+                <li key={`${at} ${item}`}>
                   <span className="mono">{item}</span>
                   {list.after?.(at)}
                 </li>
@@ -216,12 +254,13 @@ function Outcome({ done, planned, incoming }: { done: Transferred; planned: bool
 interface TransferProps extends ReleaseProps<Transferred> {
   send: NonNullable<ReleaseProps<Transferred>['send']>;
   incoming?: Incoming;
+  exclusions?: Exclusions;
   /** The page that opens after the configs are written. */
   nextPath?: string;
 }
 
 /** The release dialog for an import or clone. Failed configs are listed afterwards. */
-function Transfer({ send, incoming, nextPath, onClose, ...rest }: TransferProps) {
+function Transfer({ send, incoming, exclusions, nextPath, onClose, ...rest }: TransferProps) {
   const { t } = useTranslation();
   const [left, setLeft] = useState<Transferred | null>(null);
   const failed = useRef<Transferred | null>(null);
@@ -260,7 +299,15 @@ function Transfer({ send, incoming, nextPath, onClose, ...rest }: TransferProps)
       {...rest}
       send={route => sendIfCurrent(route).then(unlessRuled)}
       onConflict={() => setConflicts(conflicts + 1)}
-      preview={dry => <Outcome key={conflicts} done={dry} planned incoming={incoming && { ...incoming, reviewed }} />}
+      preview={dry => (
+        <Outcome
+          key={conflicts}
+          done={dry}
+          planned
+          incoming={incoming && { ...incoming, reviewed }}
+          exclusions={exclusions}
+        />
+      )}
       hasDeniedListeners={dry => Boolean(dry.failData?.some(one => one.reason === 'listeners-denied'))}
       onDone={async ({ answer, isProposed }) => {
         if (isProposed) return;
@@ -310,6 +357,9 @@ export function Import({ zip, preset, onClose }: { zip?: File; preset?: Goal; on
   const goal = chosen ?? { namespaceId: presetNamespace ?? (unknownId ? '' : first), policy: preset?.policy ?? 'SKIP' };
   const place = useNamespaceName();
   const { mayDiffer } = useNamespaceSettings()(goal.namespaceId);
+  const [excluded, setExcluded] = useState<string[]>([]);
+  const exclusions = goal.policy === 'OVERWRITE' ? { names: excluded, onChange: setExcluded } : undefined;
+  const exclude = exclusions?.names.join(',') || undefined;
   if (creates)
     return (
       <NewNamespace
@@ -322,9 +372,10 @@ export function Import({ zip, preset, onClose }: { zip?: File; preset?: Goal; on
     <Transfer
       title={t('Import configs')}
       action={t('Import')}
-      send={route => upload('v3/console/cs/config/import', { ...goal, ...route, withRelease: true }, file!)}
+      send={route => upload('v3/console/cs/config/import', { ...goal, ...route, exclude, withRelease: true }, file!)}
       namespaces={[goal.namespaceId]}
-      asked={[turn, goal]}
+      asked={[turn, goal, exclude]}
+      exclusions={exclusions}
       incoming={
         goal.policy === 'OVERWRITE'
           ? { namespaceId: goal.namespaceId, read: ({ group, dataId }) => configIn(file!, group, dataId) }
@@ -436,7 +487,7 @@ export function Copy({ chosen, onClose }: { chosen: ConfigHit[]; onClose: () => 
   if (brings) {
     return (
       <Suspense>
-        <Promote names={chosen} to={goal.namespaceId} onlyNew={goal.policy !== 'OVERWRITE'} onClose={onClose} />
+        <Promote names={chosen} to={goal.namespaceId} isClone onlyNew={goal.policy !== 'OVERWRITE'} onClose={onClose} />
       </Suspense>
     );
   }

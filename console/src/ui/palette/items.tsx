@@ -42,7 +42,6 @@ const ACTIONS = 2;
 const ACTIONS_ASKED = 8;
 
 interface Wanted {
-  verb: Verb;
   text: string;
   finds: SearchResults;
   /** The path of the page behind the palette. */
@@ -121,7 +120,22 @@ function useFoundProposals(text: string): Item[] {
     }));
 }
 
-export function useGroups({ verb, text, finds, here }: Wanted): Group[] {
+/** The actions for a text that begins with a verb. `targets` are the search results for the rest of the text. */
+export function useCommandActions({ verb, text }: { verb: Verb; text: string }, targets: SearchResults): Group {
+  const { t } = useTranslation();
+  const { user } = useSession();
+  const actions = useActions();
+  const itemsOfVerb = (): Item[] => {
+    if (verb === null) return [];
+    if (verb === 'out') return actions.out(targets.machines);
+    if (text !== '') return targets.configs.flatMap(actions.back);
+    const opened = recentItems(user).flatMap(path => placeOf(path) ?? []);
+    return opened.filter(one => one.kind === 'config').flatMap(one => actions.back({ ...one, dataId: one.name }));
+  };
+  return { name: t('Actions'), items: itemsOfVerb().slice(0, ACTIONS_ASKED) };
+}
+
+export function useGroups({ text, finds, here }: Wanted): Group[] {
   const { t } = useTranslation();
   const { user } = useSession();
   const place = useNamespaceName();
@@ -146,12 +160,6 @@ export function useGroups({ verb, text, finds, here }: Wanted): Group[] {
   const open = placeOf(here);
   const openConfig = open?.kind === 'config' ? [{ ...open, dataId: open.name }] : [];
   const opened = recentItems(user).flatMap(path => placeOf(path) ?? []);
-  const lastConfigs = opened.filter(one => one.kind === 'config').map(one => ({ ...one, dataId: one.name }));
-  if (verb === 'back') {
-    const names = text === '' ? lastConfigs : finds.configs;
-    return [{ name: t('Actions'), items: names.flatMap(actions.back).slice(0, ACTIONS_ASKED) }];
-  }
-  if (verb === 'out') return [{ name: t('Actions'), items: actions.out(finds.machines).slice(0, ACTIONS_ASKED) }];
   if (text === '') {
     return [
       {

@@ -13,8 +13,8 @@ import { useNamespaceName } from '../namespaceLabels';
 /** Maximum number of results fetched per kind; the best are shown. */
 const ASKED = 30;
 const CONTENTS = 4;
-/** A shorter text is in nearly every config. */
-const CONTENT_CHARACTERS_MIN = 3;
+/** A shorter text is in nearly every config. A Chinese word often has only two characters, and is rare enough. */
+const isSearchedInContent = (text: string): boolean => text.length >= (/\P{ASCII}/u.test(text) ? 2 : 3);
 
 type NamedService = Pick<ServiceHit, 'namespaceId' | 'groupName' | 'name'>;
 
@@ -27,6 +27,8 @@ export interface SearchResults {
   machines: MachineInstance[];
   users: string[];
   /** Whether all names that were found belong to the text. */
+  areNamesDone: boolean;
+  /** Whether the first result is final. Matches in content count only if no name matches. */
   isDone: boolean;
 }
 
@@ -71,7 +73,7 @@ export function useSearchResults(text: string, isRested: boolean): SearchResults
   const found = useQueries({
     queries: [
       search('configs', configs, () => byWords(findConfigs, one => [one.dataId, one.groupName])),
-      search('contents', configs && isRested && text.length >= CONTENT_CHARACTERS_MIN, () =>
+      search('contents', configs && isRested && isSearchedInContent(text), () =>
         findConfigs({ content: text, withText: true, pageNo: 1, pageSize: CONTENTS }),
       ),
       search('services', services, () => byWords(findServices, one => [one.name, one.groupName])),
@@ -86,14 +88,28 @@ export function useSearchResults(text: string, isRested: boolean): SearchResults
     ],
   });
   const [named, holding, offered, ai, machines, users] = found;
-  if (text === '') return { configs: [], contents: [], services: [], ai: [], machines: [], users: [], isDone: true };
+  if (text === '')
+    return {
+      configs: [],
+      contents: [],
+      services: [],
+      ai: [],
+      machines: [],
+      users: [],
+      areNamesDone: true,
+      isDone: true,
+    };
+  const areNamesDone = found.every(one => one === holding || !one.isFetching);
+  const hasNamedResult = [named, offered, ai].some(one => one.data?.length);
+  const isContentPending = configs && isSearchedInContent(text) && (!isRested || holding.isFetching);
   return {
     configs: named.data ?? [],
-    contents: text.length < CONTENT_CHARACTERS_MIN ? [] : (holding.data ?? []),
+    contents: isSearchedInContent(text) ? (holding.data ?? []) : [],
     services: offered.data ?? [],
     ai: ai.data ?? [],
     machines: isLikeAddress(text) ? (machines.data ?? []) : [],
     users: users.data ?? [],
-    isDone: found.every(one => one === holding || !one.isFetching),
+    areNamesDone,
+    isDone: areNamesDone && (hasNamedResult || !isContentPending),
   };
 }

@@ -48,8 +48,8 @@ export function SyntaxIssueText({ issue }: { issue: SyntaxIssue }) {
   return issue.line ? t('Line {{line}}: {{message}}', { line: issue.line, message }) : message;
 }
 
-/** Hidden characters in a value are revealed. An encrypted data key is only reported as changed. */
-export function Attributes({ changed: all }: { changed: readonly AttributeChange[] }) {
+/** Returns the label of an attribute, given its name in the API. */
+export function useAttributeLabel(): (name: string) => string {
   const { t } = useTranslation();
   const names: Partial<Record<string, string>> = {
     type: t('Type'),
@@ -62,6 +62,13 @@ export function Attributes({ changed: all }: { changed: readonly AttributeChange
     grayRuleExp: t('Gray rule'),
     grayPriority: t('Priority'),
   };
+  return name => names[name] ?? formatMessage(name);
+}
+
+/** Hidden characters in a value are revealed. An encrypted data key is only reported as changed. */
+export function Attributes({ changed: all }: { changed: readonly AttributeChange[] }) {
+  const { t } = useTranslation();
+  const labelOf = useAttributeLabel();
   const shown = (name: string, value: string): string =>
     value === ''
       ? t('(none)')
@@ -77,7 +84,7 @@ export function Attributes({ changed: all }: { changed: readonly AttributeChange
     <dl className="changed-attributes">
       {changed.map(({ name, live, proposed }) => (
         <div key={name}>
-          <dt>{names[name] ?? formatMessage(name)}</dt>
+          <dt>{labelOf(name)}</dt>
           <dd>
             {live !== proposed && live !== '' && (
               <>
