@@ -1,7 +1,6 @@
 //! Publishes, reads and removes configs.
 
 pub mod delivery_status;
-mod edit_base;
 pub mod environments;
 pub mod find;
 pub mod gray_releases;
@@ -25,7 +24,6 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-pub use self::edit_base::EditBase;
 pub use self::history::ConfigHistoryReader;
 pub use self::listeners::ConfigListenerReports;
 use self::publish_request::to_request_error;

@@ -12,6 +12,7 @@
 //!
 //! A dry run takes the same path, but instead of committing it asks the state machine what the outcome would be.
 
+mod edit_base;
 pub mod gray_base;
 mod gray_checks;
 mod model;
@@ -24,6 +25,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
+pub use self::edit_base::EditBase;
 pub(crate) use self::model::References;
 use self::model::ReleaseEntryKind;
 pub use self::model::{Release, ValidatedPublish};

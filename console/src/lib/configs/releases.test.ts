@@ -34,7 +34,6 @@ test('a change sends the attributes that it changes, and expects all that it has
   expect(stepOf(change)).toEqual({
     ...name,
     md5: 'aa',
-    encryptedDataKey: '',
     content: 'a: 2',
     desc: '',
     baseAttributes,

@@ -12,8 +12,8 @@ use domain::model::{ConfigKey, Md5, SecretPins};
 use domain::proposal::PublishedVersion;
 use engine::error::{Error, Result};
 use rnacos_service::Caller;
-use rnacos_service::config::{Configs, EditBase, NewGrayVersion, PublishRequest, RawConfigName};
-use rnacos_service::release::Release;
+use rnacos_service::config::{Configs, NewGrayVersion, PublishRequest, RawConfigName};
+use rnacos_service::release::{EditBase, Release};
 
 /// One config change in an atomic batch, with the same field names as a publish request.
 #[derive(Debug, Default, Deserialize, schemars::JsonSchema)]
@@ -116,7 +116,7 @@ impl ChangeJson {
             content: self.md5_precondition()?,
             attributes,
         };
-        configs.check_edit_base(caller, base)
+        configs.releases.check_edit_base(caller, base)
     }
 
     /// Adds the change to a release.
@@ -140,7 +140,7 @@ impl ChangeJson {
             let mut removal = configs.removal_step(self.key(namespace)?, &VersionSelector::Stable, caller);
             removal.gray_name = gray_name;
             release.remove(removal, expected);
-            configs.expect_attributes(release, base.as_ref());
+            configs.releases.expect_attributes(release, base.as_ref());
             return Ok(());
         };
         let expected = match gray {
@@ -169,7 +169,7 @@ impl ChangeJson {
             new = new.inherit_attributes(&base.attributes)?;
         }
         release.publish(configs.prepare_publish(new, caller)?, expected);
-        configs.expect_attributes(release, base.as_ref());
+        configs.releases.expect_attributes(release, base.as_ref());
         Ok(())
     }
 }

@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::{Configs, EditBase, NewGrayVersion, PublishRequest, RawConfigName};
+use super::{Configs, NewGrayVersion, PublishRequest, RawConfigName};
 use crate::base::caller::Caller;
-use crate::release::{Release, ReleaseResult, config_display_name};
+use crate::release::{EditBase, Release, ReleaseResult, config_display_name};
 use domain::access::{Action, Resource};
 use domain::config::batch::{BatchStepPrecondition, StoredConfigVersions};
 use domain::config::gray_base::BaseUpdate;
@@ -162,7 +162,7 @@ impl StepPlanner<'_> {
             content: BatchStepPrecondition::Content(source.md5()),
             attributes,
         };
-        self.configs.check_edit_base(self.caller, base)
+        self.configs.releases.check_edit_base(self.caller, base)
     }
 
     fn stable_content(&self) -> String {
@@ -241,7 +241,7 @@ impl StepPlanner<'_> {
         );
         // A start overwrites no attributes.
         if running.is_some() {
-            configs.expect_attributes(release, checked_base.as_ref());
+            configs.releases.expect_attributes(release, checked_base.as_ref());
         }
 
         Ok(GrayStepPlan {
@@ -288,7 +288,9 @@ impl StepPlanner<'_> {
         });
         release.publish(self.configs.prepare_publish(request, self.caller)?, expected);
         let replaced = PublishedVersion::from_stored_versions(&self.stored, "");
-        self.configs.expect_attributes(release, replaced.as_ref());
+        self.configs
+            .releases
+            .expect_attributes(release, replaced.as_ref());
         release.remove(self.removal(gray), BatchStepPrecondition::Content(gray.md5));
         Ok(self.plan_for_promote_or_stop(gray, self.stable_content(), content))
     }

@@ -538,7 +538,7 @@ impl Configs {
         if change.operation == Operation::Insert {
             let removal = self.removal_step(key.clone(), &change.version, caller);
             release.remove(removal, expected);
-            self.expect_attributes(release, current.as_ref());
+            self.releases.expect_attributes(release, current.as_ref());
             return Ok(UndoEffect::Remove);
         }
         let mut publication = self.build_restore_publish(caller, change);
@@ -547,7 +547,7 @@ impl Configs {
             publication.publish.gray_base = BaseUpdate::Set(base);
         }
         release.publish(publication, expected);
-        self.expect_attributes(release, current.as_ref());
+        self.releases.expect_attributes(release, current.as_ref());
         Ok(if current_md5.is_some() {
             UndoEffect::Change
         } else {

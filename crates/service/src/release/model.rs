@@ -184,7 +184,7 @@ impl Release {
     }
 
     /// See [`BatchStep::expected_attributes`].
-    pub(crate) fn expect_attributes_in_last_step(&mut self, digest: Md5) {
+    pub(super) fn expect_attributes_in_last_step(&mut self, digest: Md5) {
         if let Some(step) = self.steps.last_mut() {
             step.expected_attributes = Some(digest);
         }

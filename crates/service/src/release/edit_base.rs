@@ -5,9 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use super::Configs;
+use super::{Release, Releases, config_display_name};
 use crate::base::caller::Caller;
-use crate::release::{Release, config_display_name};
 use domain::access::{Action, Resource};
 use domain::config::batch::{BatchStepError, BatchStepPrecondition};
 use domain::model::{Attributes, ConfigKey};
@@ -28,15 +27,14 @@ pub struct EditBase<'a> {
     pub attributes: &'a BTreeMap<String, String>,
 }
 
-impl Configs {
+impl Releases {
     /// Returns the published version, if there is one, after checking that it is the base of an edit.
     ///
     /// # Errors
     /// The version has changed, an attribute is unknown, or the caller may not read the config.
     pub fn check_edit_base(&self, caller: &Caller, base: EditBase<'_>) -> Result<Option<PublishedVersion>> {
         // The comparison would otherwise reveal the attributes.
-        self.releases
-            .check_permission(caller, Resource::config(base.key), Action::Read)?;
+        self.check_permission(caller, Resource::config(base.key), Action::Read)?;
 
         let stored = self.state.all_versions(base.key);
         let published = PublishedVersion::from_stored_versions(&stored, base.gray_name);
