@@ -25,6 +25,8 @@ enum ReceiverBehavior {
     Busy,
     /// Responds with 410 Gone, which asks the sender to stop.
     Gone,
+    /// Responds with 400 to a text that contains `unsafe`, as a chat does.
+    FiltersText,
 }
 
 /// A webhook request that the mock receiver got.
@@ -38,6 +40,10 @@ struct ReceivedMessage {
 impl ReceivedMessage {
     fn header(&self, name: &str) -> &str {
         find_header(&self.head, name).unwrap_or_default()
+    }
+
+    fn text(&self) -> &str {
+        self.body["text"].as_str().unwrap_or_default()
     }
 
     fn change_targets(&self) -> Vec<&str> {
@@ -92,10 +98,14 @@ impl MockWebhookReceiver {
                 let behavior = *here.behavior.lock().expect("the receiver behavior");
                 let received = ReceivedMessage { head, body, behavior };
                 let is_too_large = received.is_too_large();
+                let is_unsafe = received.text().contains("unsafe");
                 here.received.lock().expect("the messages").push(received);
                 let (status, length) = match behavior {
                     ReceiverBehavior::SizeLimited(_) if is_too_large => ("413 Content Too Large", 2),
-                    ReceiverBehavior::Accepts | ReceiverBehavior::SizeLimited(_) => ("200 OK", 2),
+                    ReceiverBehavior::FiltersText if is_unsafe => ("400 Bad Request", 2),
+                    ReceiverBehavior::Accepts
+                    | ReceiverBehavior::SizeLimited(_)
+                    | ReceiverBehavior::FiltersText => ("200 OK", 2),
                     ReceiverBehavior::Refuses => ("500 Internal Server Error", 2),
                     ReceiverBehavior::Busy => ("429 Too Many Requests\r\nretry-after: 7", 2),
                     ReceiverBehavior::Gone => ("410 Gone", 2),
@@ -206,7 +216,7 @@ async fn changes_are_delivered_in_order_regardless_of_responses() {
         first.head
     );
 
-    // Rejected changes are resent, together with the changes since then.
+    // A rejected message is resent unchanged, and the changes since then follow it.
     *receiver.behavior.lock().expect("the receiver behavior") = ReceiverBehavior::Refuses;
     publish(&server, "a2", "1").await;
     receiver
@@ -217,10 +227,10 @@ async fn changes_are_delivered_in_order_regardless_of_responses() {
     let again = receiver
         .wait_for_message(|one| one.behavior == ReceiverBehavior::LargeResponse)
         .await;
-    assert_eq!(
-        again.change_targets(),
-        ["public:g:config/a2", "public:g:config/a3"]
-    );
+    assert_eq!(again.change_targets(), ["public:g:config/a2"]);
+    receiver
+        .wait_for_message(|one| one.change_targets() == ["public:g:config/a3"])
+        .await;
     *receiver.behavior.lock().expect("the receiver behavior") = ReceiverBehavior::Accepts;
     publish(&server, "a4", "1").await;
     let last = receiver
@@ -237,11 +247,11 @@ async fn changes_are_delivered_in_order_regardless_of_responses() {
             .get("/nacos/v3/console/rnacos/webhooks/deliveries?number=1")
             .await;
         let attempts = response.json()["data"].take();
-        attempts.as_array().filter(|all| all.len() == 4).cloned()
+        attempts.as_array().filter(|all| all.len() == 5).cloned()
     })
     .await;
     let accepted: Vec<_> = attempts.iter().map(|one| one["isAccepted"] == true).collect();
-    assert_eq!(accepted, [true, true, false, true], "{attempts:?}");
+    assert_eq!(accepted, [true, true, true, false, true], "{attempts:?}");
     let activity = server
         .get("/nacos/v3/console/rnacos/activity?kind=webhook")
         .await
@@ -427,5 +437,80 @@ async fn receiver_gets_credentials_and_can_pause_or_stop_delivery() {
         listed.contains("410 Gone") && !listed.contains("hidden"),
         "{listed}"
     );
+    server.close().await;
+}
+
+async fn update_webhook(server: &TestServer, change: &str) {
+    let target = format!("/nacos/v3/console/rnacos/webhooks?number=1&{change}");
+    server.put(&target).await.assert_ok();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pending_message_keeps_its_id_while_the_webhook_is_edited_and_disabled() {
+    let server = TestServer::start_ready(&SETTINGS).await;
+    server
+        .wait_for_feature_level(&domain::state::FEATURE_LEVEL_MAX.to_string())
+        .await;
+    let receiver = MockWebhookReceiver::open().await;
+    add_webhook(&server, &receiver.url, "").await;
+    let has = |one: &ReceivedMessage, name: &str| {
+        one.change_targets()
+            .contains(&&*format!("public:g:config/{name}"))
+    };
+    publish(&server, "delivered", "1").await;
+    receiver.wait_for_message(|one| has(one, "delivered")).await;
+
+    *receiver.behavior.lock().expect("the receiver behavior") = ReceiverBehavior::Refuses;
+    publish(&server, "pending", "1").await;
+    let failed = receiver.wait_for_message(|one| has(one, "pending")).await;
+    update_webhook(&server, "name=renamed").await;
+    publish(&server, "queued", "1").await;
+    update_webhook(&server, "on=false").await;
+    publish(&server, "unwanted", "1").await;
+    *receiver.behavior.lock().expect("the receiver behavior") = ReceiverBehavior::Accepts;
+    update_webhook(&server, "on=true").await;
+    publish(&server, "later", "1").await;
+    receiver.wait_for_message(|one| has(one, "later")).await;
+
+    let received = receiver.received.lock().expect("the messages").clone();
+    let accepted = |name| {
+        let messages = received
+            .iter()
+            .filter(|one| one.behavior == ReceiverBehavior::Accepts);
+        Vec::from_iter(messages.filter(|one| has(one, name)))
+    };
+    let counts = ["delivered", "pending", "queued", "unwanted"].map(|name| accepted(name).len());
+    assert_eq!(counts, [1, 1, 1, 0], "{received:?}");
+    assert_eq!(
+        accepted("pending")[0].header("webhook-id"),
+        failed.header("webhook-id")
+    );
+    server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn text_that_a_chat_rejects_is_shortened_and_blocks_nothing() {
+    let server = TestServer::start_ready(&SETTINGS).await;
+    let receiver = MockWebhookReceiver::open().await;
+    *receiver.behavior.lock().expect("the receiver behavior") = ReceiverBehavior::FiltersText;
+    let created = add_webhook(&server, &receiver.url, "&form=slack").await;
+    let repeated = add_webhook(&server, &receiver.url, "&form=slack").await;
+    assert_eq!(created, repeated);
+    let unsigned = server.put("/nacos/v3/console/rnacos/webhooks?number=1&form=plain");
+    assert_eq!(unsigned.await.status, 400);
+
+    publish(&server, "unsafe", "1").await;
+    receiver
+        .wait_for_message(|one| one.text().contains("unsafe"))
+        .await;
+    publish(&server, "harmless", "1").await;
+    let next = receiver
+        .wait_for_message(|one| one.text().contains("harmless"))
+        .await;
+    assert!(!next.text().contains("unsafe"), "{next:?}");
+    assert!(next.text().contains("Reason: why"), "{next:?}");
+    receiver
+        .wait_for_message(|one| one.text().contains("More changes in the audit log"))
+        .await;
     server.close().await;
 }

@@ -3,7 +3,7 @@
 //! ```text
 //!  audit rows ──▶ Delivery (one per webhook, on the leader): filters and batches the rows ──▶ one signed message at a time
 //!                    │                                                                                │
-//!                    └── position, at most every 10 s ◀── acknowledged ───────────────────────────────┘
+//!                    └── position, after each message ◀── acknowledged ───────────────────────────────┘
 //! ```
 //!
 //! Each state change has a numbered row in the audit log, so a webhook only needs the number of the next row to send.
@@ -16,6 +16,7 @@
 mod alerts;
 mod attempts;
 mod delivery;
+mod disabled_periods;
 mod filter;
 mod format;
 mod localization;
@@ -57,7 +58,7 @@ use crate::base::blocking::read_storage;
 use domain::kinds::StoredKind;
 use domain::kinds::document::DocumentSnapshot;
 pub use domain::kinds::document::WEBHOOKS_MAX as HOOKS_MAX;
-use domain::state::{Event, Reader};
+use domain::state::{Event, Feature, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::metrics::{MetricsWriter, names};
@@ -195,7 +196,7 @@ impl Webhooks {
                 failing_since_ms: progress.failing_since_ms,
                 error: progress.error,
                 is_stopped: progress.is_stopped,
-                behind: end.saturating_sub(progress.next),
+                behind: hook.disabled_periods.count_outside(progress.next..end),
             })
         })
     }
@@ -237,7 +238,7 @@ impl Webhooks {
     }
 
     /// Adds a webhook, which is notified of changes from now on. Returns its ID and its secret, which is
-    /// shown only once.
+    /// shown only once. A repeated request with the same settings and secret returns the existing webhook.
     ///
     /// # Errors
     /// There are too many webhooks, a value is invalid, or the Raft write fails.
@@ -252,13 +253,16 @@ impl Webhooks {
             ..Webhook::default()
         };
         let mut hook = self.apply_change(new, &change)?;
-        if hook.form == Format::Plain && hook.secret.is_empty() {
+        if hook.is_missing_secret() {
             hook.secret = sender::new_secret(rand::rng().random());
         }
         for _ in 0..ATTEMPTS_MAX {
             // Read the audit log position before claiming the webhook ID. Then, even if a concurrent request claims the
             // ID first, the stored position skips no change that its webhook must receive.
             let end = self.next_audit_row_id().await?;
+            if let Some(existing) = self.find_with_same_settings(&hook) {
+                return Ok((existing, hook.secret));
+            }
             let (number, position, free) = self.find_free_webhook_id()?;
             let mut start = DeliveryCursor::restart_from_row(end, &position);
             // Any alerts are those of a deleted webhook with this ID.
@@ -270,6 +274,12 @@ impl Webhooks {
             }
         }
         Err(documents::contention_error())
+    }
+
+    fn find_with_same_settings(&self, hook: &Webhook) -> Option<u32> {
+        (1..=HOOKS_MAX).find(
+            |number| matches!(self.find_webhook(*number), Ok(Some(stored)) if stored.has_same_settings(hook)),
+        )
     }
 
     /// Returns the lowest unused webhook ID, with the settings documents that will store the delivery
@@ -301,26 +311,63 @@ impl Webhooks {
         Ok(end.next)
     }
 
-    /// Changes a webhook.
+    /// Changes a webhook. When it is enabled again, it sends the changes that were pending when it was disabled.
     ///
     /// # Errors
     /// There is no webhook with this ID, a value is invalid, or the Raft write fails.
     pub async fn update(&self, number: u32, change: WebhookUpdate, caller: &Caller) -> Result<()> {
         let before = self.require_webhook(number)?;
-        let was_on = before.is_on;
-        if self.apply_change(before, &change)?.is_on && !was_on {
-            // Changes that were made while the webhook was disabled are not sent.
-            let end = self.next_audit_row_id().await?;
-            let start = |seen: &DocumentSnapshot| Ok(Some(DeliveryCursor::restart_from_row(end, seen)));
-            self.documents
-                .update::<DeliveryCursor>(caller, &number, start)
-                .await?;
+        let after = self.apply_change(before.clone(), &change)?;
+        if after.is_missing_secret() && (change.format.is_some() || change.secret.is_some()) {
+            return Err(Error::Invalid(
+                "JSON messages are signed, and this webhook has no secret: set one that is whsec_ followed by 24 to 64 \
+                 bytes in base64"
+                    .to_owned(),
+            ));
         }
+
+        let end = self.next_audit_row_id().await?;
+        if after.is_on && !before.is_on {
+            self.restart_delivery(number, &before, end, caller).await?;
+        }
+
+        // An unreadable position must not prevent disabling the webhook. All periods are then kept.
+        let next_to_send = self.delivery_cursor(number).map_or(0, |cursor| cursor.next);
+        let records_periods = self.state.has_feature(Feature::DisabledWebhookPeriods);
         let changed = |seen: &DocumentSnapshot| {
-            let hook = documents::parse_document(seen)?.ok_or_else(|| webhook_not_found(number))?;
-            self.apply_change(hook, &change).map(Some)
+            let stored: Webhook =
+                documents::parse_document(seen)?.ok_or_else(|| webhook_not_found(number))?;
+            let was_on = stored.is_on;
+            let mut hook = self.apply_change(stored, &change)?;
+            if hook.is_on {
+                hook.disabled_periods.end(end);
+            } else if was_on && records_periods {
+                hook.disabled_periods.begin(end, next_to_send);
+            }
+            Ok(Some(hook))
         };
         self.documents.update::<Webhook>(caller, &number, changed).await
+    }
+
+    /// Clears the errors of a disabled webhook that is about to be enabled, and selects where its delivery continues.
+    async fn restart_delivery(&self, number: u32, hook: &Webhook, end: u64, caller: &Caller) -> Result<()> {
+        // Without a recorded period, it is unknown which changes were pending. A failing webhook had some, so it gets
+        // all changes since then.
+        let has_pending =
+            |cursor: &DeliveryCursor| hook.disabled_periods.is_open() || !cursor.error.is_empty();
+        let restarted = |seen: &DocumentSnapshot| {
+            let cursor = match documents::parse_document::<DeliveryCursor>(seen) {
+                Ok(Some(before)) if has_pending(&before) => DeliveryCursor {
+                    missed: before.missed,
+                    ..DeliveryCursor::restart_from_row(before.next, seen)
+                },
+                Ok(_) | Err(_) => DeliveryCursor::restart_from_row(end, seen),
+            };
+            Ok(Some(cursor))
+        };
+        self.documents
+            .update::<DeliveryCursor>(caller, &number, restarted)
+            .await
     }
 
     /// Removes a webhook, even one that cannot be read.
@@ -336,18 +383,17 @@ impl Webhooks {
         self.documents.update::<Webhook>(caller, &number, removed).await
     }
 
-    /// Resumes webhook delivery after the server has stopped retrying. With `skips`, the pending changes are
-    /// skipped, and the next message reports how many there were. Skipping also replaces a delivery position
-    /// that cannot be read.
+    /// Retries a failing or stopped webhook immediately. With `skips`, the pending changes are skipped, and the next
+    /// message reports how many there were. Skipping also replaces a delivery position that cannot be read.
     ///
     /// # Errors
     /// There is no webhook with this ID, or the Raft write fails.
     pub async fn resume(&self, number: u32, skips: bool, caller: &Caller) -> Result<()> {
-        self.require_webhook(number)?;
+        let periods = self.require_webhook(number)?.disabled_periods;
         let end = self.next_audit_row_id().await?;
         let resumed = |seen: &DocumentSnapshot| {
             let (next, missed) = match (documents::parse_document::<DeliveryCursor>(seen), skips) {
-                (Ok(Some(before)), true) => (end, before.missed + end.saturating_sub(before.next)),
+                (Ok(Some(before)), true) => (end, before.missed + periods.count_outside(before.next..end)),
                 (Ok(Some(before)), false) => (before.next, before.missed),
                 (Err(error), false) => return Err(error),
                 (Ok(None) | Err(_), _) => (end, 0),

@@ -45,7 +45,7 @@ pub(crate) enum WebhookCommand {
         #[command(flatten)]
         server: ConnectionArgs,
     },
-    /// Resume delivery after the server has stopped retrying.
+    /// Retry a failing or stopped webhook immediately.
     Resume {
         /// ID of the webhook, from `rnacos webhook ls`.
         number: u32,

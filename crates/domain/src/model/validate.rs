@@ -277,6 +277,17 @@ pub fn key(data_id: &str, group: &str) -> Result<(), ValidationError> {
     Ok(())
 }
 
+/// Whether a pattern with `*` as its wildcard can match the Data ID or the group of a config. A blank one matches all.
+pub fn is_config_name_pattern(text: &str) -> bool {
+    let is_allowed = |character| is_name_character(character) || character == '*';
+    text.trim().is_empty() || text.chars().all(is_allowed)
+}
+
+/// Whether a text that must be one name or pattern looks like a list of them.
+pub fn is_list(text: &str) -> bool {
+    text.contains([',', ';', '，', '；', '、', '\n'])
+}
+
 /// Checks the tag of a gray version; a blank one means no tag.
 ///
 /// # Errors

@@ -66,6 +66,8 @@ features! {
     RepeatedPublishes = 9, "Publishes that change nothing do not push versions out of the history";
     AttributePreconditions = 9, "A change checks the attributes that it is based on atomically, like the content";
     DefaultHealthChecks = 9, "A cluster that is created at this level checks the health of persistent instances by default";
+    ProposalWarnings = 9, "A proposal stores the warnings that its author got, for its approvers";
+    DisabledWebhookPeriods = 9, "A webhook that is enabled again sends exactly the changes that were pending";
     BindingSwitch = 9, "The authentication switch applies to every node, whatever its settings";
     UniformMaintenance = 9, "Maintenance ends in the same way for persistent and ephemeral instances";
     ReusableServices = 9, "An empty service that had ephemeral instances and has settings accepts persistent instances";

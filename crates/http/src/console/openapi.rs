@@ -352,7 +352,7 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
     /// Lists webhooks.
     Get "/v3/console/rnacos/webhooks" listWebhooks => v3_json::<Vec<HookStatus>>();
 
-    /// Adds a webhook.
+    /// Adds a webhook. A repeated request with the same settings and secret returns the existing one.
     Post "/v3/console/rnacos/webhooks" createWebhook [WEBHOOK_OPTIONS] {
         Required "url": String, "The URL that receives the webhook requests.";
         Optional "name": String, "The name of the webhook.";
@@ -370,7 +370,7 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
     /// Lists the recent delivery attempts of a webhook.
     Get "/v3/console/rnacos/webhooks/deliveries" listWebhookDeliveries [WEBHOOK_PARAMETERS] => v3_json::<Vec<DeliveryAttempt>>();
 
-    /// Resumes webhook deliveries after the server has stopped retrying.
+    /// Retries a failing or stopped webhook immediately.
     Post "/v3/console/rnacos/webhooks/resume" resumeWebhook [WEBHOOK_PARAMETERS] {
         Optional "skip": bool, "Skips the webhook events that have not been delivered yet.";
     } => v3_json::<bool>();

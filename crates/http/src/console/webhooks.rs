@@ -106,8 +106,7 @@ fn remove(call: Call<'_>) -> Result<HandlerOutput> {
     )
 }
 
-/// Resumes webhook delivery after the server has stopped retrying. With `skip=true`, pending changes are
-/// skipped.
+/// Retries a failing or stopped webhook immediately. With `skip=true`, pending changes are skipped.
 fn resume(call: Call<'_>) -> Result<HandlerOutput> {
     let number = webhook_id_param(&call.params)?;
     let skips = call.params.flag("skip")?.unwrap_or(false);

@@ -13,7 +13,8 @@ use super::Webhooks;
 use super::alerts::{AlertCheckResult, WebhookAlerts};
 use super::attempts::DeliveryAttempt;
 use super::filter::WebhookFilter;
-use super::message::{self, CHANGES_PER_MESSAGE_MAX};
+use super::format::Format;
+use super::message::{self, CHANGES_PER_MESSAGE_MAX, TextDetail};
 use super::sender::{ReceiverResponse, WebhookSender};
 use super::stored_webhook::{DeliveryCursor, Webhook};
 use crate::base::blocking::run_blocking;
@@ -40,7 +41,7 @@ const RETRY_DELAYS: [Duration; 3] = [
 ];
 /// Time of continuous delivery failures after which the server stops retrying a webhook, in milliseconds.
 const RETRY_DURATION_MAX_MS: i64 = 86_400_000;
-/// Minimum interval between writes of the delivery position to the Raft log.
+/// Minimum interval between writes of the delivery position to the Raft log, unless a message was sent.
 const CURSOR_CHECKPOINT_INTERVAL: Duration = Duration::from_secs(10);
 /// Interval at which a webhook's delivery position is stored even if nothing was sent.
 const IDLE_CURSOR_CHECKPOINT_INTERVAL: Duration = Duration::from_mins(10);
@@ -50,6 +51,8 @@ const RETRY_AFTER_MAX: Duration = Duration::from_hours(1);
 const STATUS_GONE: u16 = 410;
 /// HTTP status with which a webhook receiver rejects a message as too large.
 const STATUS_PAYLOAD_TOO_LARGE: u16 = 413;
+/// HTTP status with which Slack and some proxies reject the text of a message.
+const STATUS_BAD_REQUEST: u16 = 400;
 /// Number of audit log rows that are read at a time.
 const READ_BATCH_SIZE: usize = 2_000;
 /// A cluster that was restored from a backup reuses audit log row IDs that webhook receivers may have seen.
@@ -132,6 +135,17 @@ struct WebhookDeliveryState {
     due: Instant,
     /// Time of the last attempt.
     sent_at: Option<Instant>,
+    /// The size of the message whose last attempt failed. A retry adds nothing to it, so that it keeps its ID.
+    failed_message: Option<MessageSize>,
+    /// How much the next attempt shows in a chat.
+    detail: TextDetail,
+}
+
+/// How many of the pending changes and alerts a message contains.
+#[derive(Clone, Copy, Debug)]
+struct MessageSize {
+    changes: usize,
+    alerts: usize,
 }
 
 /// The changes and alerts collected for the next webhook message.
@@ -149,7 +163,7 @@ struct PendingBatch {
 
 impl WebhookDeliveryState {
     /// Returns the delivery state to use: `before`, or a new state if the webhook was changed or resumed.
-    /// `None` if the webhook is disabled or this node is not the leader.
+    /// `None` if the webhook does not exist or this node is not the leader.
     fn reuse_or_create(
         webhooks: &Webhooks,
         number: u32,
@@ -158,13 +172,39 @@ impl WebhookDeliveryState {
         if !webhooks.log.consensus().status().leads() {
             return Ok(None);
         }
-        let Some(hook) = webhooks.find_webhook(number)?.filter(|hook| hook.is_on) else {
+        let Some(hook) = webhooks.find_webhook(number)? else {
             return Ok(None);
         };
         let progress = webhooks.delivery_cursor(number)?;
-        let before =
-            before.filter(|before| before.hook == hook && before.progress.resumed == progress.resumed);
-        Ok(before.or_else(|| Some(WebhookDeliveryState::new(webhooks, number, hook, progress))))
+        match before {
+            Some(before) if before.hook == hook && before.progress.resumed == progress.resumed => {
+                Ok(Some(before))
+            }
+            before => {
+                let mut delivery = WebhookDeliveryState::new(webhooks, number, hook, progress);
+                if let Some(before) = before.filter(|before| before.hook.id == delivery.hook.id) {
+                    delivery.continue_from(before);
+                }
+                Ok(Some(delivery))
+            }
+        }
+    }
+
+    /// Keeps what the earlier state of this webhook has not stored: its position, its pending alerts, and the message
+    /// that it was retrying.
+    fn continue_from(&mut self, before: WebhookDeliveryState) {
+        self.progress.next = self.progress.next.max(before.progress.next);
+        self.read = self.progress.next;
+
+        // The stored alerts differ if another leader has sent some in the meantime.
+        if before.hook.filter != self.hook.filter || before.stored.alerts != self.stored.alerts {
+            return;
+        }
+        self.batch.alerts = before.batch.alerts;
+        self.sender.keep_message_id(&before.sender);
+        if before.progress.next == self.progress.next {
+            self.failed_message = before.failed_message;
+        }
     }
 
     fn new(
@@ -193,11 +233,13 @@ impl WebhookDeliveryState {
             attempts: 0,
             due: now,
             sent_at: None,
+            failed_message: None,
+            detail: TextDetail::Full,
         }
     }
 
     async fn poll_and_send(&mut self, webhooks: &Webhooks, registry: &Discovery) -> Result<()> {
-        if self.progress.is_stopped {
+        if self.progress.is_stopped || !self.hook.is_on {
             return self.checkpoint_cursor_if_due(webhooks).await;
         }
         self.queue_alerts(webhooks, registry);
@@ -215,10 +257,14 @@ impl WebhookDeliveryState {
             self.progress.failing_since_ms = None;
             self.progress.error.clear();
             self.attempts = 0;
-        } else if (is_quiet || is_late || has_alerts) && webhooks.rate_limiter.try_acquire(&self.hook, now) {
+            self.failed_message = None;
+        } else if (is_quiet || is_late || has_alerts || self.failed_message.is_some())
+            && webhooks.rate_limiter.try_acquire(&self.hook, now)
+        {
             self.send(webhooks).await;
-            if self.update_stored_alerts() || self.progress.is_stopped {
-                // Store the delivery position immediately, so that a new leader rarely repeats a message.
+            self.update_stored_alerts();
+            if self.progress != self.stored {
+                // Store the result immediately, so that operators see it, and a new leader rarely repeats a message.
                 return self.checkpoint_cursor(webhooks).await;
             }
         }
@@ -247,15 +293,11 @@ impl WebhookDeliveryState {
         self.update_stored_alerts();
     }
 
-    /// Records the alerts that the receiver has accepted in the delivery position. Returns true if they
-    /// changed.
-    fn update_stored_alerts(&mut self) -> bool {
-        let known = self.batch.alerts.alerts_to_persist();
-        let Some(known) = known.filter(|known| *known != self.progress.alerts) else {
-            return false;
-        };
-        self.progress.alerts = known;
-        true
+    /// Records the alerts that the receiver has accepted in the delivery position.
+    fn update_stored_alerts(&mut self) {
+        if let Some(known) = self.batch.alerts.alerts_to_persist() {
+            self.progress.alerts = known;
+        }
     }
 
     /// Reads the next audit log rows into the pending batch. Returns true if none of them matches the webhook's filter.
@@ -265,9 +307,11 @@ impl WebhookDeliveryState {
             let state = Arc::clone(&webhooks.state);
             let from = self.read;
             let filter = self.hook.filter.clone();
+            let disabled_periods = self.hook.disabled_periods.clone();
             let read = move || -> std::result::Result<(AuditRows, u64, u64), ReadError> {
                 let mut rows = state.audit_rows_from_id(from, READ_BATCH_SIZE)?;
                 let count = rows.rows.len() as u64;
+                rows.rows.retain(|(id, _)| !disabled_periods.contains(*id));
                 rows.rows = matching_audit_rows(&state, &filter, rows.rows)?;
                 Ok((rows, count, state.restore_time_ms()?))
             };
@@ -275,7 +319,7 @@ impl WebhookDeliveryState {
             let (rows, count, restored_ms) = rows.map_err(table_read_error)?;
             self.batch.offset = restored_ms * RESTORE_ID_OFFSET_PER_MS;
             // These audit log rows were removed by retention before they were read.
-            self.progress.missed += rows.oldest.saturating_sub(self.read);
+            self.progress.missed += self.hook.disabled_periods.count_outside(self.read..rows.oldest);
             self.read = self.read.max(rows.oldest);
             if count == 0 {
                 break;
@@ -291,9 +335,13 @@ impl WebhookDeliveryState {
 
     async fn send(&mut self, webhooks: &Webhooks) {
         let now_ms = clock::wall_ms();
-        let count = self.batch.changes.len().min(self.changes_max);
-        let notices = self.batch.alerts.waiting.len().min(self.changes_max);
-        let message = message::changes_message(
+        let size_max = self.failed_message.take().unwrap_or(MessageSize {
+            changes: self.changes_max,
+            alerts: self.changes_max,
+        });
+        let count = self.batch.changes.len().min(size_max.changes);
+        let notices = self.batch.alerts.waiting.len().min(size_max.alerts);
+        let mut message = message::changes_message(
             &webhooks.node,
             &self.batch.changes[..count],
             self.batch.offset,
@@ -301,19 +349,20 @@ impl WebhookDeliveryState {
             self.progress.missed,
             now_ms,
         );
-        let answered = self.sender.send(&message).await;
+        message.detail = std::mem::replace(&mut self.detail, TextDetail::Full);
+        let response = self.sender.send(&message).await;
         self.sent_at = Some(clock::now());
         let attempt = DeliveryAttempt {
             at_ms: now_ms,
             took_ms: clock::wall_ms() - now_ms,
             changes: count,
             alerts: notices,
-            is_accepted: answered.is_accepted,
-            status: answered.status,
-            error: answered.error.clone(),
+            is_accepted: response.is_accepted,
+            status: response.status,
+            error: response.error.clone(),
         };
         webhooks.attempts.record(self.number, &self.hook.id, attempt);
-        if answered.is_accepted {
+        if response.is_accepted {
             self.batch.changes.drain(..count);
             self.progress = DeliveryCursor {
                 next: self
@@ -329,17 +378,34 @@ impl WebhookDeliveryState {
             self.attempts = 0;
             return;
         }
-        if answered.status == Some(STATUS_PAYLOAD_TOO_LARGE) && count.max(notices) > 1 {
+        if response.status == Some(STATUS_PAYLOAD_TOO_LARGE) && count.max(notices) > 1 {
             self.changes_max = count.max(notices) / 2;
             return;
         }
-        self.record_failure(webhooks, answered, now_ms);
+
+        self.failed_message = Some(MessageSize {
+            changes: count,
+            alerts: notices,
+        });
+        match message.detail.reduced() {
+            Some(detail) if self.may_reject_text(&response) => self.detail = detail,
+            _ => self.record_failure(webhooks, response, now_ms),
+        }
+    }
+
+    /// Whether a chat may have rejected a message for its text. The codes differ between chats, so every error code
+    /// counts, except at the first attempt, where it is often temporary. If the shortest text fails too, the cause is
+    /// another one, and the next retry has the full text again.
+    fn may_reject_text(&self, response: &ReceiverResponse) -> bool {
+        let is_rejection = matches!(response.status, Some(200..300 | STATUS_BAD_REQUEST));
+        let is_retry = self.progress.failing_since_ms.is_some();
+        self.hook.form != Format::Plain && is_rejection && is_retry && response.retry_after.is_none()
     }
 
     /// Records a failed delivery, and decides whether and when to retry.
-    fn record_failure(&mut self, webhooks: &Webhooks, answered: ReceiverResponse, now_ms: i64) {
+    fn record_failure(&mut self, webhooks: &Webhooks, response: ReceiverResponse, now_ms: i64) {
         let now = clock::now();
-        if let Some(asked) = answered.retry_after {
+        if let Some(asked) = response.retry_after {
             let pause = asked.clamp(RETRY_DELAYS[0], RETRY_AFTER_MAX);
             webhooks.rate_limiter.pause(&self.hook, now, pause);
             self.due = now + pause;
@@ -350,11 +416,11 @@ impl WebhookDeliveryState {
         }
         let since_ms = *self.progress.failing_since_ms.get_or_insert(now_ms);
         self.progress.is_stopped =
-            answered.status == Some(STATUS_GONE) || now_ms - since_ms >= RETRY_DURATION_MAX_MS;
+            response.status == Some(STATUS_GONE) || now_ms - since_ms >= RETRY_DURATION_MAX_MS;
         let webhook = self.number;
         let host = self.hook.host();
-        tracing::warn!(webhook, host, error = answered.error, "webhook delivery failed");
-        self.progress.error = answered.error;
+        tracing::warn!(webhook, host, error = response.error, "webhook delivery failed");
+        self.progress.error = response.error;
     }
 
     /// Writes the webhook's delivery position to the Raft log if a checkpoint is due.

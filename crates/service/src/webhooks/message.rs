@@ -37,6 +37,35 @@ pub(super) struct Message {
     /// Alerts that were raised or resolved since the last message.
     #[serde(rename = "troubles", skip_serializing_if = "Vec::is_empty")]
     alerts: Vec<AlertNotification>,
+    /// How much the text for a chat contains.
+    #[serde(skip)]
+    pub(super) detail: TextDetail,
+}
+
+/// How much the text of a chat message contains. Chats reject some links and words, and any user can put those into a
+/// reason or a name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum TextDetail {
+    /// Everything.
+    Full,
+    /// No reasons of changes, and no link.
+    WithoutReasons,
+    /// The alerts, and the number of changes.
+    AlertsOnly,
+    /// Only the numbers of alerts and changes.
+    CountsOnly,
+}
+
+impl TextDetail {
+    /// The next lower level of detail, if there is one.
+    pub(super) fn reduced(self) -> Option<TextDetail> {
+        match self {
+            TextDetail::Full => Some(TextDetail::WithoutReasons),
+            TextDetail::WithoutReasons => Some(TextDetail::AlertsOnly),
+            TextDetail::AlertsOnly => Some(TextDetail::CountsOnly),
+            TextDetail::CountsOnly => None,
+        }
+    }
 }
 
 /// A change as reported to a webhook. It never includes config content.
@@ -98,6 +127,7 @@ pub(super) fn changes_message(
         sent_ms: now_ms,
         missed,
         alerts: problems.to_vec(),
+        detail: TextDetail::Full,
         changes: records
             .iter()
             .map(|(number, record)| ReportedChange {
@@ -144,7 +174,19 @@ impl Message {
         let mut lines = vec![language.render(head, &[&self.cluster, &self.changes.len().to_string()])];
         let counted =
             |wording, count: u64| (count > 0).then(|| language.render(wording, &[&count.to_string()]));
-        let beyond = |count: usize| count.saturating_sub(TEXT_LINES_MAX) as u64;
+        let is_full = self.detail == TextDetail::Full;
+        if !is_full {
+            let wording = [
+                "The chat rejected the full text, so details are omitted.",
+                "群聊拒绝了完整内容，因此省略了详情。",
+            ];
+            lines.push(language.render(wording, &[]));
+        }
+        let (alerts_max, changes_max) = match self.detail {
+            TextDetail::Full | TextDetail::WithoutReasons => (TEXT_LINES_MAX, TEXT_LINES_MAX),
+            TextDetail::AlertsOnly => (TEXT_LINES_MAX, 0),
+            TextDetail::CountsOnly => (0, 0),
+        };
         lines.extend(counted(
             ["Earlier changes skipped: {0}.", "此前的 {0} 项已被略过。"],
             self.missed,
@@ -152,27 +194,29 @@ impl Message {
         lines.extend(
             self.alerts
                 .iter()
-                .take(TEXT_LINES_MAX)
+                .take(alerts_max)
                 .map(|notice| language.render_alert(notice)),
         );
         lines.extend(counted(
             ["More alerts not shown: {0}.", "另有 {0} 条此类通知。"],
-            beyond(self.alerts.len()),
+            self.alerts.len().saturating_sub(alerts_max) as u64,
         ));
-        lines.extend(self.changes.iter().take(TEXT_LINES_MAX).map(|change| {
+        lines.extend(self.changes.iter().take(changes_max).map(|change| {
             let who = if change.user.is_empty() {
                 &change.address
             } else {
                 &change.user
             };
-            language.render_change(who, &change.action, &change.target, &change.reason)
+            let reason = if is_full { change.reason.as_str() } else { "" };
+            language.render_change(who, &change.action, &change.target, reason)
         }));
         lines.extend(counted(
             ["More changes in the audit log: {0}.", "另有 {0} 项，见审计日志。"],
-            beyond(self.changes.len()),
+            self.changes.len().saturating_sub(changes_max) as u64,
         ));
         if let [only] = &self.changes[..]
             && only.is_link_public
+            && is_full
         {
             lines.extend(only.link.clone());
         }
@@ -224,6 +268,24 @@ mod tests {
             missed: 0,
             changes: numbers.iter().map(change).collect(),
             alerts: nodes.iter().map(notice).collect(),
+            detail: TextDetail::Full,
+        }
+    }
+
+    #[test]
+    fn reduced_texts_omit_reasons_then_names_then_alerts() {
+        let mut message = message(&[1], &["10.0.0.2"], 0);
+        message.changes[0].target = "app.yaml".to_owned();
+        message.changes[0].reason = "ticket".to_owned();
+        let mut words = vec!["10.0.0.2", "app.yaml", "ticket"];
+        for detail in std::iter::successors(Some(TextDetail::Full), |detail| detail.reduced()) {
+            message.detail = detail;
+            let text = message.render_text(Language::English);
+            let found = ["10.0.0.2", "app.yaml", "ticket"]
+                .into_iter()
+                .filter(|word| text.contains(word));
+            assert_eq!(Vec::from_iter(found), words, "{text}");
+            words.pop();
         }
     }
 

@@ -85,6 +85,11 @@ impl WebhookSender {
         }
     }
 
+    /// Makes a retry keep the message ID that the earlier sender of this webhook has used.
+    pub(super) fn keep_message_id(&mut self, earlier: &WebhookSender) {
+        self.round = earlier.round;
+    }
+
     pub(super) async fn send(&mut self, message: &Message) -> ReceiverResponse {
         let sent = tokio::time::timeout(REQUEST_TIMEOUT, self.send_request(message)).await;
         let late = || {

@@ -7,10 +7,12 @@ use http::Uri;
 use serde::{Deserialize, Serialize};
 
 use super::alerts::Alert;
+use super::disabled_periods::DisabledPeriods;
 use super::filter::WebhookFilter;
 use super::format::Format;
 use super::localization::Language;
 use domain::kinds::document::{Document, DocumentSnapshot, WEBHOOK_PREFIX};
+use domain::model::validate;
 use engine::error::{Error, Result};
 use engine::probe::AddressGuard;
 
@@ -40,6 +42,9 @@ pub struct Webhook {
     pub filter: WebhookFilter,
     /// Whether the webhook is enabled.
     pub is_on: bool,
+    /// Recorded from feature level 9. A restore disables a webhook without recording a period.
+    #[serde(skip_serializing_if = "DisabledPeriods::is_empty")]
+    pub(super) disabled_periods: DisabledPeriods,
 }
 
 impl Document for Webhook {
@@ -85,6 +90,21 @@ impl Webhook {
         host.to_owned()
     }
 
+    /// Whether both webhooks were created from the same settings, including the secret.
+    pub(super) fn has_same_settings(&self, other: &Webhook) -> bool {
+        let with_same_id = Webhook {
+            id: self.id.clone(),
+            disabled_periods: self.disabled_periods.clone(),
+            ..other.clone()
+        };
+        *self == with_same_id
+    }
+
+    /// Whether the messages need a signature, but there is no secret for it.
+    pub(super) fn is_missing_secret(&self) -> bool {
+        self.form == Format::Plain && self.secret.is_empty()
+    }
+
     /// IP address and port, if the URL contains an IP address instead of a host name. Names are resolved when a message
     /// is sent.
     fn address(&self) -> Option<(IpAddr, u16)> {
@@ -111,6 +131,22 @@ impl Webhook {
             ))),
             _ => Ok(()),
         }
+    }
+
+    /// Rejects a list in place of a pattern, because the webhook would silently get no events.
+    fn check_new_patterns(&self, filter: &WebhookFilter) -> Result<()> {
+        for (stored, pattern) in [
+            (&self.filter.namespace_id, &filter.namespace_id),
+            (&self.filter.group_name, &filter.group_name),
+            (&self.filter.data_id, &filter.data_id),
+        ] {
+            if pattern != stored && validate::is_list(pattern) {
+                return Err(Error::Invalid(format!(
+                    "the filter '{pattern}' is a list: use one pattern with *, or a separate webhook for each name"
+                )));
+            }
+        }
+        Ok(())
     }
 
     /// Updates the webhook with the fields that are set in the change.
@@ -141,6 +177,7 @@ impl Webhook {
         self.language = language.unwrap_or(self.language);
         self.is_on = is_enabled.unwrap_or(self.is_on);
         if let Some(filter) = filter {
+            self.check_new_patterns(&filter)?;
             self.filter = filter;
         }
         let WebhookFilter {
