@@ -93,6 +93,10 @@ async fn setting_approval_rule_reports_its_effects() {
     );
     assert_eq!(meant["warnings"].as_array().map(Vec::len), Some(2), "{meant}");
     assert!(meant["leftOpen"].to_string().contains("\"prompt\""), "{meant}");
+    let mistyped =
+        format!("{APPROVAL_RULES_PATH}?rules=%5B%7B%22approvals%22:1,%22dataId%22:%22a.yml%22%7D%5D");
+    let preview = admin.send_ok("GET", &mistyped).await;
+    assert_eq!(preview["unmatchedRules"][0]["dataId"], "a.yml");
     admin.send_ok("PUT", &rule).await;
     let created = admin.propose("a: 1", None).await.expect("a proposal");
     assert!(
@@ -215,7 +219,11 @@ async fn approval_is_invalidated_only_if_account_is_deleted() {
             .await;
         assert_eq!(response.status, 403, "{response:?}");
     }
-    admin.wait_for_proposal(&id, |one| one["given"] == 2).await;
+    admin
+        .wait_for_proposal(&id, |one| {
+            one["given"] == 2 && one["lapsedApprovals"] == json!(["cat"])
+        })
+        .await;
     assert_rejection_contains(
         approvers[2].apply_proposal_action("approve", &id).await,
         "token expired",

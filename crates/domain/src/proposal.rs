@@ -148,6 +148,11 @@ pub struct Proposal {
     /// it is published.
     #[serde(skip_serializing_if = "is_default")]
     pub rotation: Option<crate::config::Rotation>,
+    /// The warnings that the last editor got about the content. They depend on that user's permissions and on the
+    /// values of secrets, so they cannot be computed again for an approver. Responses list them in `warnings`.
+    #[serde(skip_serializing_if = "is_default")]
+    #[schemars(skip)]
+    pub author_warnings: Vec<String>,
 }
 
 /// The approval rules that a proposal would set. Relaxing rules requires the approvals that the existing rules demand.
@@ -175,6 +180,9 @@ pub enum Edit {
         /// The MCP server or agent whose configs the proposal changes.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         subject: Option<String>,
+        /// The warnings that the author got about the content. Feature level 9.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        warnings: Vec<String>,
     },
     /// Replaces the content and the scheduled time.
     Revise {
@@ -187,6 +195,9 @@ pub enum Edit {
         /// The scheduled publishing time. Any previous schedule is cancelled, because the user who set it has not seen
         /// this content.
         time: Option<ScheduledTime>,
+        /// The warnings that the author got about the content. Feature level 9.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        warnings: Vec<String>,
     },
     /// Schedules the proposal, or cancels its schedule if `time` is `None`.
     Schedule {
@@ -272,6 +283,11 @@ pub enum Edit {
 }
 
 impl Edit {
+    /// Whether the edit stores warnings for the approvers.
+    pub fn has_warnings(&self) -> bool {
+        matches!(self, Edit::Open { warnings, .. } | Edit::Revise { warnings, .. } if !warnings.is_empty())
+    }
+
     /// ID of the affected proposal, and the expected revision if the edit has one.
     pub fn target_id_and_revision(&self) -> (Option<u64>, Option<u64>) {
         match *self {

@@ -19,13 +19,13 @@ use super::base::dependencies::SharedDependencies;
 use super::base::error_mapping::unexpected_outcome_error;
 use super::base::replicated_log::ReplicatedLog;
 use super::secret_resolver::SecretResolver;
-use super::syntax::SyntaxChecker;
+use super::syntax::{SyntaxChecker, impossible_pattern_error};
 use crate::base::blocking::read_storage;
 use domain::access::Action;
 use domain::config::batch::{BatchStepError, BatchStepOperation, BatchStepPrecondition};
 use domain::model::NamespaceId;
 use domain::proposal::{
-    Edit, Proposal, ProposalError, ProposedChange, ProposedRules, RULES_MAX, ScheduledTime,
+    Edit, Proposal, ProposalError, ProposedChange, ProposedRules, RULES_MAX, Rule, ScheduledTime,
 };
 use domain::secret::{PinnedVersion, SecretId};
 use domain::state::{BATCH_STEPS_MAX, Command, Outcome, ProposalEdit, Reader};
@@ -489,7 +489,20 @@ self.check_predecessors_approved(existing.clone()).await?;
                 "the group or Data ID pattern exceeds the maximum length of {PATTERN_BYTES_MAX} bytes"
             )));
         }
-        Ok(())
+
+        // A stored rule must stay valid, because removing it needs approvals.
+        let all_rules = self.state.approval_rules();
+        let stored = all_rules.for_namespace(&namespace);
+        let is_stored = |rule: &Rule| {
+            stored
+                .iter()
+                .any(|other| other.group_name == rule.group_name && other.data_id == rule.data_id)
+        };
+        let mut new_rules = rules.iter().filter(|rule| !is_stored(rule));
+        match new_rules.find_map(Rule::impossible_pattern) {
+            Some(pattern) => Err(impossible_pattern_error(pattern)),
+            None => Ok(()),
+        }
     }
 
     async fn commit(&self, caller: &Caller, edit: ProposalEdit) -> Result<u64> {

@@ -44,7 +44,7 @@ use domain::config::GrayError;
 use domain::config::batch::{BatchStepError, BatchStepOperation};
 use domain::model::ConfigKey;
 use domain::proposal::{Edit, ProposedChange, ScheduledTime};
-use domain::state::{BATCH_STEPS_MAX, Command, Outcome, ProposalEdit, Reader};
+use domain::state::{BATCH_STEPS_MAX, Command, Feature, Outcome, ProposalEdit, Reader};
 use engine::error::{Error, Result};
 
 /// Maximum length of the change message that the config history stores with each change, in characters.
@@ -52,6 +52,10 @@ const REASON_LENGTH_MAX: usize = 1_024;
 /// Maximum number of audit rows that are searched for the author of a release, when a request adds changes to it with
 /// `partOf`.
 const SCANNED_AUDIT_ROWS_MAX: usize = 100_000;
+/// Maximum number of warnings that a proposal stores. Additional ones are only counted.
+const STORED_WARNINGS_MAX: usize = 20;
+/// Length to which a proposal truncates a stored warning, in bytes.
+const STORED_WARNING_BYTES_MAX: usize = 1_024;
 
 /// Validates, authorizes and commits releases (atomic sets of config or AI registry changes).
 #[derive(Debug)]
@@ -149,6 +153,8 @@ impl Releases {
             self.pin_secrets(caller, &mut release, &mut result.warnings)
                 .await?;
         }
+        // Syntax errors are not stored, because the review of a proposal finds them itself.
+        let author_warnings = result.warnings.clone();
         self.validate_release(caller, &mut release, &mut result.warnings)
             .await?;
         match caller.release_options.proposal {
@@ -161,7 +167,8 @@ impl Releases {
                 }
             },
             Some(proposal_options) => {
-                let edit = to_proposal_edit(proposal_options, reason, release);
+                let warnings = self.warnings_to_store(caller, author_warnings);
+                let edit = to_proposal_edit(proposal_options, reason, warnings, release);
                 // Boxed, so that this rare path does not enlarge the future of every ordinary publish.
                 Box::pin(self.propose(caller, edit, &mut result)).await?;
             }
@@ -396,6 +403,27 @@ impl Releases {
         }
     }
 
+    /// The warnings that a proposal stores for its approvers: those of the planning, and then `warnings`.
+    fn warnings_to_store(&self, caller: &Caller, warnings: Vec<String>) -> Vec<String> {
+        if !self.state.has_feature(Feature::ProposalWarnings) {
+            return Vec::new();
+        }
+
+        let mut stored = caller.release_options.planning_warnings.clone();
+        stored.extend(warnings);
+        for warning in &mut stored {
+            warning.truncate(warning.floor_char_boundary(STORED_WARNING_BYTES_MAX));
+        }
+
+        let omitted = stored.len().saturating_sub(STORED_WARNINGS_MAX);
+        if omitted > 0 {
+            stored.truncate(STORED_WARNINGS_MAX);
+            let text = format!("more warnings for the author, which are not shown: {omitted}");
+            stored.push(text);
+        }
+        stored
+    }
+
     async fn propose(&self, caller: &Caller, edit: ProposalEdit, result: &mut ReleaseResult) -> Result<()> {
         if caller.release_options.is_dry_run {
             result
@@ -414,7 +442,12 @@ impl Releases {
 }
 
 /// Converts a release into a proposal edit.
-fn to_proposal_edit(proposal_options: ProposalOptions, reason: String, release: Release) -> ProposalEdit {
+fn to_proposal_edit(
+    proposal_options: ProposalOptions,
+    reason: String,
+    warnings: Vec<String>,
+    release: Release,
+) -> ProposalEdit {
     let time = proposal_options.at_ms.map(|at_ms| ScheduledTime {
         at_ms,
         ..ScheduledTime::default()
@@ -425,12 +458,14 @@ fn to_proposal_edit(proposal_options: ProposalOptions, reason: String, release: 
             rules: None,
             time,
             subject: release.subject.map(|(_, name)| name),
+            warnings,
         },
         Some(revised) => Edit::Revise {
             id: revised.id,
             revision: revised.revision,
             reason,
             time,
+            warnings,
         },
     };
     ProposalEdit {

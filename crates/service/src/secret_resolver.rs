@@ -153,7 +153,7 @@ impl SecretResolver {
                 Some(stored) if keys.contains(stored.value.key) => Ok((id, stored.value.clone())),
                 Some(stored) => Err(undecryptable_error(&id, &stored.value)),
                 None => Err(Error::Unavailable(format!(
-                    "version {number} of secret {id} does not exist: set the value again with `rnacos secret set`"
+                    "version {number} of secret {id} does not exist: set the value again under Secrets in the console, or with `rnacos secret set`"
                 ))),
             }
         };

@@ -21,6 +21,13 @@ use engine::error::{Error, Result};
 /// Limits concurrent syntax checks in this process. Each uses several times the content size in memory.
 static CHECK_PERMITS: Semaphore = Semaphore::const_new(2);
 
+/// The error for a rule whose group or Data ID pattern can match no config.
+pub(crate) fn impossible_pattern_error(pattern: &str) -> Error {
+    Error::Invalid(format!(
+        "the pattern '{pattern}' can match no config: use only letters, digits and _ - . : *, and a separate rule for each name"
+    ))
+}
+
 /// The syntax rules of the namespaces, and the validation of content against them.
 #[derive(Clone, Debug)]
 pub struct SyntaxChecker {
@@ -58,6 +65,10 @@ impl SyntaxChecker {
             return Err(Error::Invalid(format!(
                 "at most {PATTERNS_MAX} syntax check patterns can be set per request"
             )));
+        }
+        let mut patterns = rules.patterns.iter().map(|rule| &rule.data_id);
+        if let Some(pattern) = patterns.find(|pattern| !validate::is_config_name_pattern(pattern)) {
+            return Err(impossible_pattern_error(pattern));
         }
         self.documents
             .update::<Rules>(caller, namespace, |_| Ok(Some(rules.clone())))

@@ -78,17 +78,17 @@ impl Services {
         }
         result.entries = release_parts.len() + rotations.len();
         let authorship = self.configs.authorship(&caller);
+        let mut rotation_warnings = Vec::new();
         for rotation in &rotations {
             Box::pin(releases.rotate(&caller.with_dry_run(), rotation, authorship.clone())).await?;
-            result
-                .released
-                .warnings
-                .extend(releases.check_restored_secret_value(&caller, rotation).await?);
+            rotation_warnings.push(releases.check_restored_secret_value(&caller, rotation).await?);
         }
         result
             .released
             .merge(releases.execute_parts(&caller, release_parts).await?);
-        for rotation in &rotations {
+        for (rotation, warnings) in rotations.iter().zip(rotation_warnings) {
+            result.released.warnings.extend_from_slice(&warnings);
+            caller.release_options.planning_warnings = warnings;
             result
                 .released
                 .merge(Box::pin(releases.rotate(&caller, rotation, authorship.clone())).await?);

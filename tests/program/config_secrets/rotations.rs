@@ -105,6 +105,26 @@ fn retired_key_is_listed_until_a_new_value_is_released() {
 }
 
 #[test]
+fn approvers_get_the_warnings_of_the_author() {
+    let site = Site::start("");
+    let approver = site.create_user("approver", &["prod:*:* rw"]);
+    let reader = site.create_user("reader", &["prod:*:* r"]);
+    let rotation = site.json("secret set db -n prod --propose", "#Zq81")["proposal"].take();
+    let removal = site.json("config put app.yaml -n prod --propose", "a: 1")["proposal"].take();
+
+    for (id, warning) in [
+        (rotation, "would change the value"),
+        (removal, "no longer refers to secret db"),
+    ] {
+        let target = format!("/v3/console/rnacos/proposals?id={id}");
+        let shown = site.send(&approver, "GET", &target).body;
+        assert!(shown.contains(warning) && !shown.contains("Zq81"), "{shown}");
+        let shown = site.send(&reader, "GET", &target).body;
+        assert!(shown.contains("app.yaml") && !shown.contains(warning), "{shown}");
+    }
+}
+
+#[test]
 fn value_arrives_exactly_or_its_owner_is_warned() {
     let site = Site::start("");
     let (app, editor) = (

@@ -320,6 +320,7 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
         case("namespaceId=t@t&colour=red", 400, "illegal characters"),
         case("namespaceId=nosuch&colour=red", 404, "not exist"),
         case("colour=pink", 400, "expected red, orange"),
+        case("allow=%5B%22a,b%22%5D", 400, "is a list"),
         case("allow=x", 400, "allow must be a JSON array"),
         case("allow=%5B%22%22%5D", 400, "config key must be 1 to"),
     ];
@@ -333,6 +334,11 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
         missing_param_case("mode"),
         case("mode=x", 400, "expected off, warn or refuse"),
         case("mode=off&patterns=x", 400, "patterns must be a JSON array"),
+        case(
+            "mode=off&patterns=%5B%7B%22dataId%22:%22a,b%22,%22mode%22:%22warn%22%7D%5D",
+            400,
+            "can match no config",
+        ),
         case("namespaceId=nosuch&mode=off", 404, "not exist"),
     ];
     row("PUT", syntax, modes);
@@ -393,6 +399,16 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
     let rules = vec![
         illegal(),
         missing_param_case("rules"),
+        case(
+            "rules=%5B%7B%22dataId%22:%22a,b%22%7D%5D",
+            400,
+            "can match no config",
+        ),
+        case(
+            "rules=%5B%7B%22groupName%22:%22a%20b%22%7D%5D",
+            400,
+            "can match no config",
+        ),
         case("rules=x", 400, "rules must be a JSON array"),
     ];
     row("PUT", "/v3/console/rnacos/approvals", rules);
@@ -411,6 +427,11 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
         case("url=http%3A%2F%2Fa&secret=x", 400, "24 to 64 bytes in base64"),
         case("url=http%3A%2F%2Fa&form=x", 400, "expected plain, dingtalk"),
         case("url=http%3A%2F%2Fa&language=x", 400, "expected en or zh"),
+        case(
+            "url=http%3A%2F%2Fa&filter=%7B%22dataId%22:%22a,b%22%7D",
+            400,
+            "is a list",
+        ),
         case("url=http%3A%2F%2Fa&filter=x", 400, "filter must be a JSON object"),
         unparsable_value_case("url=http%3A%2F%2Fa&on=perhaps", "boolean"),
     ];

@@ -71,16 +71,21 @@ impl Proposal {
                 needed.max().unwrap_or_default()
             }
         };
-        // Only accounts that are older than the proposal can approve it.
-        let is_valid_approver = |user: &&String| {
-            context.is_same_account(user, None, self.id) && self.user_may_still_publish(user, context, false)
-        };
-        let given = self.approvals.iter().filter(is_valid_approver).count();
+        let given = self.approvals.len() - self.lapsed_approvals(context).count();
         Approvals {
             needed: required_by_rules
                 + u32::from(required_by_rules > 0 && !self.is_edited_only_by_users(context)),
             given: u32::try_from(given).unwrap_or(u32::MAX),
         }
+    }
+
+    /// The users whose approvals do not count, because they may no longer publish the proposal.
+    pub fn lapsed_approvals(&self, context: ApprovalContext<'_>) -> impl Iterator<Item = &String> {
+        // Only accounts that are older than the proposal can approve it.
+        let is_valid_approver = move |user: &str| {
+            context.is_same_account(user, None, self.id) && self.user_may_still_publish(user, context, false)
+        };
+        self.approvals.iter().filter(move |user| !is_valid_approver(user))
     }
 
     /// Whether the proposal has enough approvals for its own configs, but too few for at least one of `changes`.

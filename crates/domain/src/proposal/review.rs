@@ -19,6 +19,9 @@ pub struct ProposalView {
     pub needed: u32,
     /// Number of valid approvals. An approval by a user who is no longer allowed to publish the proposal does not count.
     pub given: u32,
+    /// The users in `approvals` whose approvals do not count. Empty for a finished proposal.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub lapsed_approvals: Vec<String>,
     /// Whether the proposal has the required number of approvals.
     pub is_approved: bool,
     /// Whether a config has changed since the proposal was created. It must then be revised before it can be published.

@@ -8,7 +8,7 @@ use super::is_default;
 use crate::access::{self, ADMINISTRATOR_ROLE, Action, Directory, Resource};
 use crate::ai::prompts_and_skills::{Key, Kind};
 use crate::config::Pattern;
-use crate::model::{ConfigKey, NamespaceId};
+use crate::model::{ConfigKey, NamespaceId, validate};
 
 /// Maximum number of approval rules of a namespace.
 pub const RULES_MAX: usize = 100;
@@ -157,7 +157,30 @@ impl Rule {
         }
     }
 
-    fn matches_config(&self, key: &ConfigKey) -> bool {
+    /// The pattern that prevents the rule from ever applying, if there is one.
+    pub fn impossible_pattern(&self) -> Option<&str> {
+        if !validate::is_config_name_pattern(&self.group_name) {
+            return Some(&self.group_name);
+        }
+
+        let is_possible = if Kind::parse(&self.group_name) == Some(Kind::Prompt) {
+            !validate::is_list(&self.data_id)
+        } else {
+            validate::is_config_name_pattern(&self.data_id)
+        };
+        (!is_possible).then_some(self.data_id.as_str())
+    }
+
+    /// Whether the rule selects configs by their names. It does not if it covers all configs or the AI registry.
+    pub fn selects_configs(&self) -> bool {
+        let covers_all = [&self.group_name, &self.data_id]
+            .iter()
+            .all(|text| matches!(Pattern::blur(text), Pattern::Any));
+        !covers_all && !AI_GROUPS.contains(&self.group_name.as_str())
+    }
+
+    /// Whether the rule applies to a config of its namespace.
+    pub fn matches_config(&self, key: &ConfigKey) -> bool {
         let may_cover_group =
             self.group_name == key.group() || !APPLICATION_WRITTEN_GROUPS.contains(&key.group());
         may_cover_group

@@ -109,6 +109,7 @@ fn save_proposal(call: Call<'_>) -> Result<HandlerOutput> {
             rules,
             time,
             subject: None,
+            warnings: Vec::new(),
         }
         .into();
         return call.reply_async(async move {

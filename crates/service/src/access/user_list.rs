@@ -66,7 +66,8 @@ impl Access {
             return None;
         }
         let company = directory.user(name).and_then(|user| user.external.as_ref());
-        let administrators = directory.users().map(|(name, _)| name);
+        let active_users = directory.users().filter(|(_, user)| user.is_active());
+        let administrators = active_users.map(|(name, _)| name);
         let administrators = administrators.filter(|name| directory.is_administrator(name));
         Some(NoRoleNotice {
             administrators: administrators

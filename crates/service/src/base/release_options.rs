@@ -21,6 +21,8 @@ pub struct ReleaseOptions {
     pub is_forced: bool,
     /// Set if the caller needs the ID of its release, or if the release spans several log entries.
     pub multi_part: Option<MultiPartRelease>,
+    /// Warnings from planning the release. A proposal stores them for its approvers.
+    pub planning_warnings: Vec<String>,
 }
 
 impl ReleaseOptions {

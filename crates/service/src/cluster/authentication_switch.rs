@@ -77,7 +77,7 @@ impl Cluster {
             {
                 return Err(Error::Invalid(format!(
                     "node {node} cannot tell which clients would be rejected: create an administrator, and set \
-                     RNACOS_ENABLE_OPEN_API_AUTH=observe instead of false; or set force=true"
+                     RNACOS_ENABLE_OPEN_API_AUTH=observe instead of false; or force the change (force=true)"
                 )));
             }
         }
@@ -118,7 +118,7 @@ impl Cluster {
         if let Some(node) = observed.silent.first() {
             return Err(Error::Invalid(format!(
                 "the list of clients that would be rejected is incomplete, because node {node} did not respond; try \
-                 again, or set force=true"
+                 again, or force the change (force=true)"
             )));
         }
 
@@ -130,13 +130,13 @@ impl Cluster {
         if rejected >= LISTED_REQUESTS_MAX {
             return Err(Error::Invalid(format!(
                 "the list of clients that would be rejected is incomplete: it has only the latest {rejected} entries; \
-                 update these clients, or set force=true"
+                 update these clients, or force the change (force=true)"
             )));
         }
         if rejected > 0 {
             return Err(Error::Invalid(format!(
-                "requests from the last 6 hours would have been rejected (distinct kinds: {rejected}); see \
-                 /v3/console/rnacos/access/observed, or set force=true"
+                "requests from the last 6 hours would have been rejected (distinct kinds: {rejected}); update \
+                 the clients that the console lists under Client authentication, or force the change (force=true)"
             )));
         }
         Ok(())
@@ -164,6 +164,6 @@ fn required_message(node: u64) -> String {
 
 fn silent_node_message(node: u64) -> String {
     format!(
-        "node {node} did not respond: if the switch is turned off with force=true, that node stops unless it has RNACOS_ENABLE_OPEN_API_AUTH"
+        "node {node} did not respond: if you force the switch off (force=true), that node stops unless it has RNACOS_ENABLE_OPEN_API_AUTH"
     )
 }

@@ -114,7 +114,9 @@ impl SecretStore<'_> {
         if users.is_empty() {
             warnings.extend(self.unused_secret_warnings(caller, id).await?);
         }
+        warnings.dedup();
         let mut caller = caller.clone();
+        caller.release_options.planning_warnings.clone_from(&warnings);
         if caller.release_options.reason.is_empty() {
             caller.release_options.reason = format!("set secret {}", id.name);
         }
@@ -136,7 +138,6 @@ impl SecretStore<'_> {
             (result.version, result.released) =
                 (Some(number), self.release_version(&caller, id, number).await?);
         }
-        warnings.dedup();
         result.released.warnings.extend(warnings);
         Ok(result)
     }
@@ -238,7 +239,7 @@ impl SecretStore<'_> {
             .await
             .map_err(|error| Error::Internal(error.to_string()))?;
         let literal = literal.into_iter().map(|name| {
-            format!("{name} contains the reference as literal text, because it is older than the secret; publish it again with `rnacos config put` to resolve the reference")
+            format!("{name} contains the reference as literal text, because it is older than the secret; choose Resolve references on its page in the console, or publish it again with `rnacos config put`")
         });
         let not_proposed = caller.release_options.proposal.map(|_| {
             format!(

@@ -9,7 +9,7 @@ use crate::base::caller::Caller;
 use crate::base::documents::{self, SettingsDocumentStore};
 use crate::service_layer::Services;
 use domain::access::{Action, Kind, Resource};
-use domain::model::NamespaceId;
+use domain::model::{NamespaceId, validate};
 use domain::namespace::{Colour, ENVIRONMENT_SPECIFIC_KEYS_MAX, Settings};
 use domain::proposal::Rule;
 use domain::syntax;
@@ -98,6 +98,11 @@ impl Services {
         {
             return Err(Error::Invalid(format!(
                 "an environment-specific config key must be 1 to {KEY_BYTES_MAX} bytes long"
+            )));
+        }
+        if let Some(key) = change.allowed.iter().find(|key| validate::is_list(key)) {
+            return Err(Error::Invalid(format!(
+                "'{key}' is a list: add each environment-specific key separately"
             )));
         }
         let documents = self.settings_documents();

@@ -13,7 +13,7 @@ use crate::base::caller::Caller;
 use domain::access::Action;
 use domain::model::{ConfigKey, NamespaceId};
 use domain::proposal::review::{ProposalView, ProposedContent};
-use domain::proposal::{EMERGENCY_ROLE, Proposal, ProposedRules, Rule, RulesPreview};
+use domain::proposal::{EMERGENCY_ROLE, Proposal, ProposalStatus, ProposedRules, Rule, RulesPreview};
 use domain::state::{ReadError, Reader, Record};
 use engine::clock;
 use engine::error::Result;
@@ -36,7 +36,8 @@ pub struct ListedProposal {
     /// Whether another user has changed the proposal since it was opened. Only set when a single proposal is requested.
     #[serde(skip_serializing_if = "Option::is_none")]
     is_changed_by_others: Option<bool>,
-    /// Problems that would block publishing. Only set when a single proposal is requested.
+    /// Problems that would block publishing. The author and the approvers also get the warnings that the author got
+    /// about the content. Only set when a single proposal is requested.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<String>,
     /// Why the scheduled publish will fail, if a user or API token has lost a permission or will lose it by then.
@@ -49,6 +50,9 @@ pub struct ListedProposal {
 pub struct ApprovalRulesView {
     rules: Vec<Rule>,
     programs: BTreeMap<String, u64>,
+    /// The rules that match no existing config, which may be a typing error.
+    #[serde(rename = "unmatchedRules", skip_serializing_if = "Vec::is_empty")]
+    unmatched_rules: Vec<Rule>,
     #[serde(flatten)]
     outlook: Option<RulesPreview>,
 }
@@ -72,14 +76,21 @@ impl Proposals {
             let now_ms = clock::wall_ms();
             let directory = state.access_directory();
             let views = state.proposal_views(proposals, now_ms)?.into_iter().rev();
-            let listed = views.map(|view| {
+            let listed = views.map(|mut view| {
+                let author_warnings = std::mem::take(&mut view.proposal.author_warnings);
                 let is_changed = id.map(|_| is_changed_by_others(state, &view.proposal, caller.user()));
-                let warnings = id.map(|_| state.proposal_warnings(&view, now_ms));
+                let mut warnings = Vec::new();
+                if id.is_some() {
+                    warnings = state.proposal_warnings(&view, now_ms)?;
+                    if may_see_author_warnings(state, &access, &caller, &view.proposal) {
+                        warnings.extend(author_warnings);
+                    }
+                }
                 let schedule_warning = state.schedule_permission_warning(&view.proposal, &directory, now_ms);
                 Ok(ListedProposal {
                     schedule_warning: schedule_warning.map(|warning| warning.to_string()),
                     is_changed_by_others: is_changed.transpose()?,
-                    warnings: warnings.transpose()?.unwrap_or_default(),
+                    warnings,
                     can_publish: check_proposal_permission(
                         state,
                         &access,
@@ -164,6 +175,7 @@ impl Proposals {
             Ok(ApprovalRulesView {
                 rules,
                 programs: automated_writers(state, &namespace)?,
+                unmatched_rules: unmatched_rules(state, &namespace, &previewed_rules),
                 outlook: Some(RulesPreview::for_namespace(
                     &namespace,
                     &previewed_rules,
@@ -183,6 +195,31 @@ impl Proposals {
     pub fn can_bypass_approval(&self, identity: &Identity) -> bool {
         matches!(identity, Identity::User(name) if self.state.access_directory().has_role(name, EMERGENCY_ROLE))
     }
+}
+
+/// Whether the caller is the author or a possible approver of an open proposal. Other readers do not get the author's
+/// warnings, which can name configs and describe the form of a secret's value.
+fn may_see_author_warnings(state: &Reader, access: &Access, caller: &Caller, proposal: &Proposal) -> bool {
+    if proposal.phase != ProposalStatus::Open {
+        return false;
+    }
+
+    let directory = state.access_directory();
+    let context = state.approval_context(&directory, clock::wall_ms());
+    proposal.is_author(caller.user(), context)
+        || check_change_permissions(access, caller, &proposal.configs, Action::Write).is_ok()
+}
+
+/// The rules that select configs by name, and match none of the current ones.
+fn unmatched_rules(state: &Reader, namespace: &NamespaceId, rules: &[Rule]) -> Vec<Rule> {
+    let mut keys = Vec::new();
+    state.for_each_key(namespace, |key| keys.push(key.clone()));
+
+    let selecting = rules
+        .iter()
+        .filter(|rule| rule.approvals > 0 && rule.selects_configs());
+    let unmatched = selecting.filter(|rule| !keys.iter().any(|key| rule.matches_config(key)));
+    unmatched.cloned().collect()
 }
 
 /// For a proposed rotation, lists only the affected configs that the caller may read. Returns other proposals

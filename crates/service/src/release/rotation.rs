@@ -41,9 +41,10 @@ impl Releases {
             ..ReleaseResult::default()
         };
         if let Some(proposal_options) = options.proposal {
+            let warnings = self.warnings_to_store(caller, Vec::new());
             let edit = ProposalEdit {
                 rotation: Some(rotation.clone()),
-                ..to_proposal_edit(proposal_options, reason, Release::default())
+                ..to_proposal_edit(proposal_options, reason, warnings, Release::default())
             };
             self.propose(caller, edit, &mut result).await?;
         } else if options.is_dry_run {

@@ -224,7 +224,7 @@ impl Releases {
             }
             if secrets.get(&secret_id).is_none() {
                 return Err(Error::Invalid(format!(
-                    "secret {} does not exist in namespace {namespace}; create it with `rnacos secret set`",
+                    "secret {} does not exist in namespace {namespace}; create it under Secrets in the console, or with `rnacos secret set`",
                     secret_id.name
                 )));
             }

@@ -171,7 +171,11 @@ impl State {
         }
         let contents = rows::encode_contents(&steps, resource.as_deref());
         let Edit::Open {
-            reason, rules, time, ..
+            reason,
+            rules,
+            time,
+            warnings,
+            ..
         } = edit
         else {
             return match edit {
@@ -200,6 +204,7 @@ impl State {
             proposal.old_rules = current_rules.to_vec();
         }
         proposal.rules = rules;
+        proposal.author_warnings = warnings;
         proposal.rotation = rotation;
         proposal.revise(index.0, time, actor);
         pending.write(rows::PROPOSAL_CONTENTS, rows::key(proposal.id), Some(contents))?;
@@ -269,9 +274,11 @@ impl State {
                 revision,
                 reason,
                 time,
+                warnings,
                 ..
             } => proposal.ensure_open_at_revision(Some(revision)).map(|()| {
                 proposal.reason = reason;
+                proposal.author_warnings = warnings;
                 proposal.configs = configs;
                 proposal.rotation = rotation;
                 proposal.add_editor(actor);

@@ -110,6 +110,7 @@ impl Command {
             Command::Access(edit) if matches!(**edit, DirectoryEdit::LoginDisabled(_)) => {
                 Some(Feature::DisabledLogins)
             }
+            Command::Proposal(proposal) if proposal.edit.has_warnings() => Some(Feature::ProposalWarnings),
             _ => None,
         }
     }

@@ -210,6 +210,7 @@ fn level_6_commands(key: &ConfigKey) -> Vec<(&'static str, Command)> {
         rules: None,
         time: None,
         subject: None,
+        warnings: Vec::new(),
     };
     let proposal = ProposalEdit {
         rotation: Some(rotation.clone()),

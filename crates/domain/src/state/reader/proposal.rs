@@ -86,14 +86,18 @@ impl Reader {
         let to_view = |proposal: Proposal| -> Result<ProposalView, ReadError> {
             // A finished proposal shows its recorded approvals, because rules and permissions may have changed since.
             let mut approvals = Approvals::for_finished_proposal(&proposal);
+            let mut lapsed_approvals = Vec::new();
             let mut is_outdated = false;
             if proposal.phase == ProposalStatus::Open {
-                approvals = proposal.current_approvals(&rules, self.approval_context(&directory, now_ms));
+                let context = self.approval_context(&directory, now_ms);
+                approvals = proposal.current_approvals(&rules, context);
+                lapsed_approvals.extend(proposal.lapsed_approvals(context).cloned());
                 is_outdated = self.is_outdated(&proposal, &scheduled, now_ms)?;
             }
             Ok(ProposalView {
                 needed: approvals.needed,
                 given: approvals.given,
+                lapsed_approvals,
                 is_approved: approvals.meets_required_count(),
                 is_outdated,
                 proposal,

@@ -217,6 +217,7 @@ pub(super) fn open_proposal(node: &mut Node, log: &mut Log, author: &str, conten
         reason: "why".to_owned(),
         rules: None,
         time: None,
+        warnings: Vec::new(),
     };
     match run_proposal_edit(node, log, &user_author(author), open, vec![step]) {
         Outcome::ProposalDone(id) => id,
@@ -319,6 +320,7 @@ fn revision_resets_approvals_and_outdated_proposal_stays_open() {
         revision: second,
         reason: "again".to_owned(),
         time: None,
+        warnings: Vec::new(),
     };
     assert_eq!(
         run_proposal_edit(one, two, &user_author("ann"), revise, vec![step]),
@@ -451,6 +453,7 @@ fn approved_proposal_relaxes_rule() {
         reason: "enough".to_owned(),
         rules: Some(rules(0)),
         time: None,
+        warnings: Vec::new(),
     };
     let Outcome::ProposalDone(id) = run_proposal_edit(one, two, &user_author("ann"), open, vec![]) else {
         panic!("not opened");
@@ -505,6 +508,7 @@ fn displayed_approvals_match_publish_requirements() {
         reason: "more".to_owned(),
         rules: Some(rules(2)),
         time: None,
+        warnings: Vec::new(),
     };
     let Outcome::ProposalDone(stricter) = run_proposal_edit(one, two, &user_author("ann"), open, vec![])
     else {

@@ -103,6 +103,7 @@ fn open_proposal_edit(at_ms: Option<i64>) -> Edit {
             at_ms,
             is_guarded: true,
         }),
+        warnings: Vec::new(),
     }
 }
 
