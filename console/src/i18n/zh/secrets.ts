@@ -47,8 +47,10 @@ export const secrets: Record<string, string> = {
   'Password to convert': '要转换的密码',
   '{{key}} in lines {{lines}}': '{{key}}（第 {{lines}} 行）',
   'The draft contains no password.': '草稿中没有密码。',
-  'A reference replaces the password in your draft. Applications get the same content as before, but need a login with read permission for the config and the secret.':
-    '草稿中的密码将替换为引用。应用获取到的内容不变，但必须登录，并拥有该配置和凭据的读权限。',
+  'The reference cannot be escaped in this place, so a later value with special characters may break the config.':
+    '此处的引用无法转义，以后的值如果含有特殊字符，可能会破坏配置。',
+  'A reference replaces the password in your draft. Applications read the same value as before, but need a login with read permission for the config and the secret.':
+    '草稿中的密码将被替换为引用。应用读到的值与之前相同，但需要登录，并拥有该配置和凭据的读权限。',
   'The history of this config still contains the password. Change the password afterwards, and set the new value under Secrets.':
     '此配置的历史版本中仍有该密码。请随后修改密码，并在“凭据”页面设置新值。',
   'Created secret {{name}}. Publish the draft to use it.': '已创建凭据 {{name}}，发布草稿后生效。',

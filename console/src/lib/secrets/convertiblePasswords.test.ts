@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { normalizeLineEndings, restoreLineEndings } from '../text/lineEndings';
 import { referenceTo } from './references';
 import { masked, withMasks } from './passwordMasking';
-import { passwordsIn, suggestName, unescaped } from './convertiblePasswords';
+import { passwordsIn, suggestName } from './convertiblePasswords';
 
 const REFERENCE = referenceTo('db-password');
 
@@ -23,19 +23,16 @@ const CASES: [type: string, content: string, value: string][] = [
   ['text', '-----BEGIN PRIVATE KEY-----\nhush\n-----END PRIVATE KEY-----\n', 'hush'],
 ];
 
-test.each(CASES)(
-  'conversion keeps the resolved content, and the reference is not masked: %s %j',
-  (type, content, value) => {
-    const passwords = passwordsIn(content, type);
-    expect(passwords.map(one => one.value)).toEqual([value]);
-    const published = restoreLineEndings(
-      content,
-      normalizeLineEndings(withMasks(content, passwords[0]!.spans, REFERENCE)),
-    );
-    expect(published.replace(REFERENCE, () => value)).toBe(content);
-    expect(masked(published, type)).toBe(published);
-  },
-);
+test.each(CASES)('a password is found, and a reference in its place is not masked: %s %j', (type, content, value) => {
+  const passwords = passwordsIn(content, type);
+  expect(passwords.map(one => one.value)).toEqual([value]);
+  const published = restoreLineEndings(
+    content,
+    normalizeLineEndings(withMasks(content, passwords[0]!.spans, REFERENCE)),
+  );
+  expect(published.replace(REFERENCE, () => value)).toBe(content);
+  expect(masked(published, type)).toBe(published);
+});
 
 test('a reference is never a part of a password', () => {
   expect(passwordsIn(`password: hush${REFERENCE}`, 'yaml').map(one => one.value)).toEqual(['hush']);
@@ -54,15 +51,4 @@ test('equal passwords are converted together, and no key reveals a password', ()
 test('the suggested name is valid and unused', () => {
   expect(suggestName('shop:a.yaml', 'db.password', [])).toBe('shop-a-db.password');
   expect(suggestName('shop.yaml', 'token', ['shop-token', 'shop-token-2'])).toBe('shop-token-3');
-});
-
-test('a password with escapes is stored as applications read it', () => {
-  const found = CASES.map(([type, content]) => unescaped(content, type, passwordsIn(content, type)[0]!));
-  expect(found.flatMap(one => (one ? [`${one.escape} ${one.value}`] : []))).toEqual([
-    'json hu"sh\n',
-    'json hush$&',
-    'properties hu:sh',
-    'xml hu&sh',
-  ]);
-  expect(passwordsIn(`password: "${referenceTo('db', 'json')}"`, 'yaml')).toEqual([]);
 });

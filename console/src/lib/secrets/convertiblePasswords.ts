@@ -1,6 +1,5 @@
 // Selects the passwords of a config that can become secrets.
 
-import { unescapeProperty } from '../environments/keyValueParsing';
 import { type Span, secretsIn } from './passwordMasking';
 
 export interface Password {
@@ -34,47 +33,6 @@ export function passwordsIn(content: string, type: string): Password[] {
     previous = span;
   }
   return [...byValue.values()];
-}
-
-const ENTITIES: Partial<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };
-
-/** For a password with escapes: what applications read, and the escape with which the reference writes it. */
-export function unescaped(
-  content: string,
-  type: string,
-  { value, spans }: Password,
-): { value: string; escape: string } | null {
-  const before = spans.map(({ from }) => content.slice(0, from));
-  const result = (escape: string, plain: string) => (plain === value ? null : { value: plain, escape });
-  if (type === 'properties') return result(type, unescapeProperty(value));
-  if (
-    type === 'xml' &&
-    /^([^&\n\t]|&(amp|lt|gt|quot|apos);)*$/.test(value) &&
-    before.every(text => text.lastIndexOf('<![CDATA[') <= text.lastIndexOf(']]>'))
-  ) {
-    return result(
-      type,
-      value.replace(/&(\w+);/g, (_, name: string) => ENTITIES[name]!),
-    );
-  }
-  const isQuoted = before.every(text => /(^|[:=,[-])\s*"([^"\\]|\\.)*$/.test(text.slice(text.lastIndexOf('\n') + 1)));
-  const isJson = /^([^"\\\p{Cc}]|\\["\\/bfnrt]|\\u[\da-fA-F]{4})*$/u.test(value);
-  return ['json', 'yaml', 'toml'].includes(type) && isQuoted && isJson
-    ? result('json', JSON.parse(`"${value}"`) as string)
-    : null;
-}
-
-/** For each escape, the texts that the server writes. It spells other texts differently. */
-const CANONICAL: Record<string, RegExp> = {
-  json: /^([^"\\\p{C}\p{Zl}\p{Zp}]|\\["\\nrt])*$/u,
-  properties: /^((?![\\=:#!])[!-~]|\\[\\ =:#!nrt]|\\u(?!00[0-7]|d[89a-f])[\da-f]{4})*$/,
-  xml: /^[^<>"'\p{C}\p{Zl}\p{Zp}]*$/u,
-};
-
-/** Like `unescaped`, but only if applications then receive the same bytes as before. */
-export function losslesslyUnescaped(content: string, type: string, password: Password): ReturnType<typeof unescaped> {
-  const plain = unescaped(content, type, password);
-  return plain && CANONICAL[plain.escape]!.test(password.value) ? plain : null;
 }
 
 /** An unused secret name, such as `shop-password` for the key `password` in `shop.yaml`. */

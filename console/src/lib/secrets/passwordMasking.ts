@@ -42,7 +42,9 @@ export function secretsIn(text: string, type = 'text'): Span[] {
   return mergedSpans(filled, type).flatMap(span => {
     const value = filled.slice(span.from, span.to);
     if (!value.includes('\uE000')) return [span];
-    const rest = [...value.matchAll(/[^\uE000]+/g)].filter(([part]) => /[\p{L}\p{N}]/u.test(part));
+    // An escaped line break beside a reference is no password.
+    const hasText = (part: string): boolean => /[\p{L}\p{N}]/u.test(part.replaceAll('\\n', ''));
+    const rest = [...value.matchAll(/[^\uE000]+/g)].filter(([part]) => hasText(part));
     return rest.map(({ 0: part, index }) => ({ from: span.from + index, to: span.from + index + part.length }));
   });
 }

@@ -5,10 +5,10 @@ import { useTranslation } from 'react-i18next';
 import type { Config, ConfigName, GrayVersion } from '../../api/configTypes';
 import { normalizeLineEndings, restoreLineEndings } from '../../lib/text/lineEndings';
 import { joinList } from '../../lib/common/punctuation';
-import { referenceTo, referencedNames } from '../../lib/secrets/references';
+import { referencedNames } from '../../lib/secrets/references';
 import { changeOf, deniesListeners } from '../../lib/configs/releases';
-import { withMasks } from '../../lib/secrets/passwordMasking';
-import { losslesslyUnescaped, passwordsIn, suggestName } from '../../lib/secrets/convertiblePasswords';
+import { conversionOf } from '../../lib/secrets/passwordConversion';
+import { passwordsIn, suggestName } from '../../lib/secrets/convertiblePasswords';
 import { useRefresh, useRights } from '../../session';
 import { WriteTarget, useNamespaceName } from '../../ui/namespaceLabels';
 import { useNotify } from '../../ui/actionNotice';
@@ -47,17 +47,20 @@ export function ConvertToSecret({
   const listed = useSecrets(namespaceId).data;
   const existing = listed?.secrets.map(one => one.name) ?? [];
   const password = passwords[selected];
+  const conversion = useMemo(
+    () => password && conversionOf(content, writing.fields.type, dataId, password),
+    [content, writing.fields.type, dataId, password],
+  );
   const convert = async (form: FormData): Promise<void> => {
     const secret = form.get('name') as string;
-    const plain = losslesslyUnescaped(content, writing.fields.type, password!);
     const { warnings } = await createSecret(
-      { namespaceId, name: secret, value: (plain ?? password!).value, convert: { groupName, dataId } },
+      { namespaceId, name: secret, value: conversion!.value, convert: { groupName, dataId } },
       force ?? false,
     ).catch((error: unknown) => {
       if (deniesListeners(error)) setForce(false);
       throw error;
     });
-    writing.write(normalizeLineEndings(withMasks(content, password!.spans, referenceTo(secret, plain?.escape))));
+    writing.write(normalizeLineEndings(conversion!.contentWith(secret)));
     notify({ text: t('Created secret {{name}}. Publish the draft to use it.', { name: secret }), warnings });
     void refresh();
   };
@@ -85,9 +88,16 @@ export function ConvertToSecret({
           <NameField suggestion={suggestName(dataId, password.key, existing)} />
           <p>
             {t(
-              'A reference replaces the password in your draft. Applications get the same content as before, but need a login with read permission for the config and the secret.',
+              'A reference replaces the password in your draft. Applications read the same value as before, but need a login with read permission for the config and the secret.',
             )}
           </p>
+          {!conversion?.isEscaped && (
+            <p className="warn">
+              {t(
+                'The reference cannot be escaped in this place, so a later value with special characters may break the config.',
+              )}
+            </p>
+          )}
           <p className="warn">
             {t(
               'The history of this config still contains the password. Change the password afterwards, and set the new value under Secrets.',
