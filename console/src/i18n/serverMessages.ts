@@ -12,6 +12,12 @@ const WORDS: [RegExp, string][] = [
   [/^user '(?<name>.*)' not found/, say('User “{{name}}” does not exist.')],
   [/^role (?<name>.*) not found/, say('Role “{{name}}” does not exist.')],
   [/^namespaceId \[(?<name>.*)\] already exist/, say('A namespace with the ID “{{name}}” already exists.')],
+  [
+    /^Param 'namespaceShowName' is illegal, illegal char|^namespaceName \[.*\] contains illegal char/,
+    say('The name of a namespace cannot be blank or contain @ # $ % ^ & *'),
+  ],
+  [/^Param 'namespaceShowName' is illegal.* (?<max>\d+)/, say('The name can have at most {{max}} characters.')],
+  [/^Param 'namespaceId\/tenant' is illegal.* (?<max>\d+)/, say('The ID can have at most {{max}} characters.')],
   [/^specified service (?<name>.*) already exists/, say('Service “{{name}}” already exists.')],
   [/^no matched ip found/, say('The instance is no longer registered.')],
   [

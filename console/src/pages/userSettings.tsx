@@ -6,6 +6,7 @@ import { login, put } from '../api/requests';
 import { type Language, setLanguage } from '../i18n';
 import { setAppearance, isCompact } from '../lib/browser/themeAndDensity';
 import { useRefresh, useSession } from '../session';
+import { useNotify } from '../ui/actionNotice';
 import { FormDialog } from '../ui/dialogs';
 import { Field } from '../ui/formField';
 import { PageHeader } from '../ui/pageHeader';
@@ -16,11 +17,12 @@ export function Settings() {
   const { t, i18n } = useTranslation();
   const session = useSession();
   const refresh = useRefresh();
+  const notify = useNotify();
   const [compact, setCompact] = useState(isCompact());
   // The palette leads straight to the dialog.
   const [filter, setFilters] = useFilters();
-  const asks = filter('change') === 'password' && session.user !== null;
-  const setAsks = (isOpen: boolean): void => setFilters({ change: isOpen ? 'password' : '' });
+  const isChangingPassword = filter('change') === 'password' && session.user !== null;
+  const setIsChangingPassword = (isOpen: boolean): void => setFilters({ change: isOpen ? 'password' : '' });
   return (
     <>
       <PageHeader title={t('Settings')} about={t('Language and row spacing are stored in this browser.')} />
@@ -44,23 +46,24 @@ export function Settings() {
         </label>
         {session.user !== null && (
           <div>
-            <button type="button" className="button" onClick={() => setAsks(true)}>
+            <button type="button" className="button" onClick={() => setIsChangingPassword(true)}>
               {t('Change your password…')}
             </button>
           </div>
         )}
       </div>
-      {asks && (
+      {isChangingPassword && (
         <FormDialog
           title={t('Change your password')}
           action={t('Change password')}
-          onClose={() => setAsks(false)}
+          onClose={() => setIsChangingPassword(false)}
           onDo={async form => {
             const user = session.user ?? '';
             const changed = passwordFrom(user, form);
             await put('v3/auth/user', changed);
             await login(user, changed.newPassword);
             await refresh();
+            notify({ text: t('Changed your password.') });
           }}
         >
           <PasswordFields isOwn />

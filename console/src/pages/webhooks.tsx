@@ -3,15 +3,14 @@
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { post, remove } from '../api/requests';
-import type { Schemas } from '../api/schema';
 import { localizeMessage } from '../i18n/serverMessages';
 import { punct } from '../lib/common/punctuation';
 import { useRefresh, useSession } from '../session';
+import { useNotify } from '../ui/actionNotice';
 import { Listed } from '../ui/auditCells';
 import { useBackgroundAction } from '../ui/backgroundAction';
 import { Columns } from '../ui/tableColumns';
 import { CopyButton } from '../ui/copyButton';
-import { MaskedText } from '../ui/maskedText';
 import { Empty, Loaded } from '../ui/queryStates';
 import { NamespaceName } from '../ui/namespaceLabels';
 import { Dialog, FormDialog } from '../ui/dialogs';
@@ -20,22 +19,18 @@ import { Time } from '../ui/timestamp';
 import { Deliveries } from './webhooks/deliveries';
 import { HookForm } from './webhooks/form';
 import { HOOKS, type Hook, useFormNames, useHooks, useKindNames } from './webhooks/queries';
-
-type Answered = Schemas['ReceiverResponse'];
+import { TestButton } from './webhooks/testMessage';
 
 export function Webhooks() {
   const { t } = useTranslation();
   const { isAdministrator } = useSession();
   const formNames = useFormNames();
   const refresh = useRefresh();
-  const attempt = useBackgroundAction();
   const [edited, setEdited] = useState<Hook | 'new' | null>(null);
   const [removed, setRemoved] = useState<Hook | null>(null);
   const [secret, setSecret] = useState('');
-  const [answered, setAnswered] = useState<Answered | null>(null);
   const [listed, setListed] = useState<Hook | null>(null);
-  const query = useHooks(10_000);
-  const change = (work: Promise<unknown>): Promise<unknown> => work.then(refresh);
+  const query = useHooks(3_000);
   return (
     <>
       <PageHeader
@@ -57,7 +52,7 @@ export function Webhooks() {
                 <tr key={hook.number}>
                   <th scope="row">
                     {hook.name}
-                    <Notice hook={hook} />
+                    <FilterSummary hook={hook} />
                   </th>
                   <td className="no-phone second">
                     {hook.host}
@@ -82,38 +77,10 @@ export function Webhooks() {
                         )}
                       </>
                     )}
-                    {hook.isOn && hook.isStopped && (
-                      <>
-                        {' '}
-                        <button
-                          type="button"
-                          className="button"
-                          onClick={() => void attempt(() => change(post(`${HOOKS}/resume`, { number: hook.number })))}
-                        >
-                          {t('Retry now')}
-                        </button>{' '}
-                        <button
-                          type="button"
-                          className="button"
-                          onClick={() =>
-                            void attempt(() => change(post(`${HOOKS}/resume`, { number: hook.number, skip: true })))
-                          }
-                        >
-                          {t('Skip pending events')}
-                        </button>
-                      </>
-                    )}
+                    {hook.isOn && (hook.error || hook.isStopped) && <RetryButtons hook={hook} />}
                   </td>
                   <td className="n nowrap">
-                    <button
-                      type="button"
-                      className="button"
-                      onClick={() =>
-                        void attempt(() => post(`${HOOKS}/test`, { number: hook.number }).then(setAnswered))
-                      }
-                    >
-                      {t('Send test')}
-                    </button>{' '}
+                    <TestButton hook={hook} />{' '}
                     <button type="button" className="button" onClick={() => setListed(hook)}>
                       {t('Deliveries')}
                     </button>{' '}
@@ -140,7 +107,7 @@ export function Webhooks() {
           action={t('Delete {{name}}', { name: removed.name })}
           danger
           onClose={() => setRemoved(null)}
-          onDo={() => change(remove(HOOKS, { number: removed.number }))}
+          onDo={() => remove(HOOKS, { number: removed.number }).then(refresh)}
         >
           <p className="second">{t('{{host}} will no longer be notified.', { host: removed.host })}</p>
         </FormDialog>
@@ -156,25 +123,39 @@ export function Webhooks() {
           </button>
         </div>
       </Dialog>
-      <Dialog
-        title={answered?.isAccepted ? t('Test message delivered') : t('Test message failed')}
-        open={answered !== null}
-        onClose={() => setAnswered(null)}
-      >
-        {answered?.error && <p className="bad">{localizeMessage(answered.error)}</p>}
-        {answered?.answer && <MaskedText text={answered.answer} />}
-        <div className="row end">
-          <button type="button" className="button main" onClick={() => setAnswered(null)}>
-            {t('Close')}
-          </button>
-        </div>
-      </Dialog>
     </>
   );
 }
 
+/** The actions for a webhook that is failing or has stopped. */
+function RetryButtons({ hook: { number, name } }: { hook: Hook }) {
+  const { t } = useTranslation();
+  const refresh = useRefresh();
+  const attempt = useBackgroundAction();
+  const notify = useNotify();
+  const resume = async (skip: boolean): Promise<void> => {
+    await post(`${HOOKS}/resume`, { number, skip });
+    notify({
+      text: skip
+        ? t('Skipped the pending events of {{name}}.', { name })
+        : t('Sending the pending events of {{name}} again.', { name }),
+    });
+    await refresh();
+  };
+  return (
+    <div className="row">
+      <button type="button" className="button" onClick={() => void attempt(() => resume(false))}>
+        {t('Retry now')}
+      </button>
+      <button type="button" className="button" onClick={() => void attempt(() => resume(true))}>
+        {t('Skip pending events')}
+      </button>
+    </div>
+  );
+}
+
 /** The events that a webhook receives. */
-function Notice({ hook: { kinds, namespaceId, groupName, dataId } }: { hook: Hook }) {
+function FilterSummary({ hook: { kinds, namespaceId, groupName, dataId } }: { hook: Hook }) {
   const names = useKindNames();
   const filters = [
     ...kinds.map(kind => names[kind] ?? kind),

@@ -4,6 +4,7 @@ import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link, useParams } from 'react-router';
 import type { Namespace } from '../api/configTypes';
+import { displayNames } from '../lib/namespaces/displayNames';
 import { useNamespaceSettings } from '../lib/namespaces/settings';
 import { useNamespaces } from '../session';
 import '../styles/namespaces.css';
@@ -18,9 +19,7 @@ export function useNamespaceName(): (id: string) => string {
   const { t } = useTranslation();
   const { data } = useNamespaces();
   return id =>
-    isUnknownIn(data, id)
-      ? t('{{id}} (unknown namespace)', { id })
-      : data?.find(one => one.namespace === id)?.namespaceShowName || id;
+    isUnknownIn(data, id) ? t('{{id}} (unknown namespace)', { id }) : ((data && displayNames(data).get(id)) ?? id);
 }
 
 /** Reloads the cached list once, because the namespace may have just been created. Returns whether that is done. */
@@ -34,7 +33,7 @@ const PRODUCTION = /^(prod|prd|production)$|^(生产|线上|正式)/i;
 
 /** A namespace that is named like production is purple until it gets a color. Red would look like a fault. */
 export function useNamespaceColour(id: string): string | undefined {
-  const name = useNamespaceName()(id);
+  const name = useNamespaces().data?.find(one => one.namespace === id)?.namespaceShowName ?? '';
   return useNamespaceSettings()(id).colour || (PRODUCTION.test(name) || PRODUCTION.test(id) ? 'purple' : undefined);
 }
 
@@ -111,12 +110,14 @@ function UnknownNote({
 }
 
 /** Options of a select, one for each namespace. */
-export const NamespaceOptions = ({ of }: { of: Pick<Namespace, 'namespace' | 'namespaceShowName'>[] | undefined }) =>
-  of?.map(one => (
+export function NamespaceOptions({ of }: { of: Pick<Namespace, 'namespace' | 'namespaceShowName'>[] | undefined }) {
+  const { data } = useNamespaces();
+  return of?.map(one => (
     <option key={one.namespace} value={one.namespace}>
-      {one.namespaceShowName}
+      {(data && displayNames(data).get(one.namespace)) ?? one.namespaceShowName}
     </option>
   ));
+}
 
 /** The resource of a permission, and what its namespace is called. */
 export function Resource({ text }: { text: string }) {

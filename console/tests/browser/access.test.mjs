@@ -1,7 +1,19 @@
 // Users, what they may do, tokens, and whether applications need a login.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PASSWORD, confirm, go, isAccessible, login, openPage, setUp, shoot, visit } from './server.mjs';
+import {
+  PASSWORD,
+  confirm,
+  go,
+  isAccessible,
+  login,
+  makeNode,
+  openPage,
+  setUp,
+  shoot,
+  until,
+  visit,
+} from './server.mjs';
 
 const at = setUp();
 
@@ -128,6 +140,7 @@ test('people change their own password, and stay logged in', async () => {
   await page.getByRole('dialog').getByRole('alert').waitFor();
   await page.getByLabel('Current password').fill(PASSWORD);
   await confirm(page, 'Change password');
+  await page.getByText('Changed your password.').waitFor();
   await page.reload();
   await page.getByRole('heading', { name: 'Settings' }).waitFor();
   assert.equal(await canLogIn('eve', 'battery staple'), true);
@@ -191,6 +204,29 @@ test('client authentication is enabled and disabled', async () => {
   assert.deepEqual(wrong, []);
 });
 
+test('client authentication is enabled again, although its only listed client was rejected before', async () => {
+  const node = await makeNode(at.folder, { RNACOS_INIT_ADMIN_PASSWORD: PASSWORD });
+  at.nodes.push(node);
+  await node.start();
+  await until('the administrator can log in', async () => {
+    const { status } = await node.call('POST', '/nacos/v1/auth/login', { username: 'nacos', password: PASSWORD });
+    return status === 200;
+  });
+  await node.ask('PUT', '/v3/console/rnacos/access/required', { required: true });
+  await node.read('closed.txt');
+  await node.ask('PUT', '/v3/console/rnacos/access/required', { required: false });
+
+  const { page, wrong } = await visit({ ...at, server: node }, 'access/refused');
+  await page.getByRole('rowheader', { name: '127.0.0.1' }).waitFor();
+  await page.getByRole('button', { name: 'Enable authentication…' }).click();
+  await page.getByLabel('Also reject the clients on this list').check();
+  await confirm(page, 'Enable authentication');
+  await page.getByText('Client authentication is enabled.').waitFor();
+  assert.deepEqual(wrong, []);
+  await page.context().close();
+  await node.end('SIGKILL');
+});
+
 test('assigning a role to several users reports each result', async () => {
   await at.server.ask('POST', '/v3/auth/user', { username: 'carol', password: PASSWORD });
   const { page, wrong } = await visit(at, 'access/roles');
@@ -245,6 +281,7 @@ test('a colleague gets read access to one namespace in one dialog', async () => 
   await dialog.getByRole('textbox', { name: 'Password' }).fill(PASSWORD);
   await dialog.getByLabel(/^Namespace/).selectOption({ label: 'Production' });
   await isAccessible(page);
+  await dialog.getByText(/^Client authentication is disabled/).waitFor();
   await shoot(page, 'new-user');
   await confirm(page, 'Create');
   await page.getByText('Granted fay read access to Production.').waitFor();
@@ -259,6 +296,32 @@ test('a colleague gets read access to one namespace in one dialog', async () => 
   assert.deepEqual(
     (await listed('permission', 'role', 'resource', 'action')).filter(one => one.startsWith('prod-read-2')),
     ['prod-read-2 prod:*:* r'],
+  );
+  assert.deepEqual(wrong, []);
+});
+
+test('a grant revives no token, and says if the user can still write', async () => {
+  await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'test', namespaceName: 'test' });
+  await at.server.addUser('hal', 'test:*:*');
+  // A token whose role has neither users nor permissions.
+  await at.server.ask('POST', '/v3/auth/role', { role: 'test-read', username: 'hal' });
+  await at.server.ask('POST', '/v3/auth/permission', { role: 'test-read', resource: 'test:*:*', action: 'r' });
+  await at.server.ask('POST', '/v3/console/rnacos/access/tokens', { name: 'old', role: 'test-read', days: 1 });
+  await at.server.ask('DELETE', '/v3/auth/role', { role: 'test-read', username: 'hal' });
+  await at.server.ask('DELETE', '/v3/auth/permission', { role: 'test-read', resource: 'test:*:*', action: 'r' });
+
+  const { page, wrong } = await visit(at, 'access?username=hal');
+  await page.getByRole('button', { name: 'Grant access…' }).click();
+  await page
+    .getByRole('dialog')
+    .getByLabel(/^Namespace/)
+    .selectOption('test');
+  await confirm(page, 'Grant access');
+  await page.getByText(/hal can still write there.*role-hal/).waitFor();
+  const roles = await listed('permission', 'role');
+  assert.deepEqual(
+    roles.filter(role => role.startsWith('test-read')),
+    ['test-read-2'],
   );
   assert.deepEqual(wrong, []);
 });
@@ -286,4 +349,18 @@ test('a second administrator can be created', async () => {
   await confirm(page, 'Assign');
   await page.getByRole('link', { name: 'deputy' }).waitFor();
   assert.deepEqual(wrong, []);
+});
+
+test('a locked administrator is not offered for deletion, or as a contact', async () => {
+  for (const username of ['retired', 'newcomer'])
+    await at.server.ask('POST', '/v3/auth/user', { username, password: PASSWORD });
+  await at.server.ask('POST', '/v3/console/rnacos/access/administrators', { username: 'retired' });
+  await at.server.ask('PUT', '/v3/console/rnacos/access/users/lock', { username: 'retired', locked: true });
+
+  const { page, wrong } = await visit(at, 'access?username=retired');
+  await page.getByRole('link', { name: 'To delete an administrator, revoke its role first' }).waitFor();
+  assert.equal(await page.getByRole('button', { name: 'Delete…' }).count(), 0);
+  const newcomer = await visit(at, '', { user: 'newcomer' });
+  assert.doesNotMatch(await newcomer.page.getByText(/^Ask an administrator/).innerText(), /retired/);
+  assert.deepEqual([...wrong, ...newcomer.wrong], []);
 });

@@ -177,3 +177,30 @@ test('while a rule is lowered, the dialog does not count administrators by the l
   await dialog.getByText(/^Relaxing this rule later requires/).waitFor({ state: 'detached' });
   assert.deepEqual(wrong, []);
 });
+
+test('namespaces with one name show their IDs, and rules that match nothing are not saved silently', async () => {
+  await make('eu', 'Shop');
+  await make('us', 'Shop');
+  const { page, wrong } = await visit(at, 'namespaces/id/us');
+  const dialog = page.getByRole('dialog');
+  await page.getByRole('heading', { name: 'Shop (us)' }).waitFor();
+  await page.getByLabel('Key', { exact: true }).fill('db.host, db.port');
+  await page.getByRole('button', { name: 'Add key' }).click();
+  await page.getByText('The operation failed.').waitFor();
+
+  await page.getByRole('button', { name: 'Add rule…' }).click();
+  await dialog.getByLabel('Data ID').fill('k1.yaml');
+  await dialog.getByText('No existing config matches this rule.').waitFor();
+  await dialog.getByLabel('Data ID').fill('k1.yaml, k2.yaml');
+  await dialog.getByRole('button', { name: 'Save' }).click();
+  await dialog.getByRole('alert').waitFor();
+  await confirm(page, 'Cancel');
+  const { mayDiffer, rules } = await settingsOf('us');
+  assert.deepEqual([mayDiffer, rules], [[], []]);
+
+  await go(page, 'namespaces');
+  await page.getByRole('button', { name: 'New namespace' }).click();
+  const options = await dialog.getByRole('option', { name: /^Shop/ }).allInnerTexts();
+  assert.deepEqual(options, ['Shop (eu)', 'Shop (us)']);
+  assert.deepEqual(wrong, []);
+});

@@ -548,3 +548,23 @@ test('a proposal shows syntax errors and tags in Chinese, with a visible link', 
   await page.locator('.aside').getByText('标签 canary 的灰度版本').waitFor();
   assert.deepEqual(wrong, []);
 });
+
+test('the timeline explains an approval that no longer counts', async () => {
+  await at.server.addUser('leaver');
+  const id = await proposer(at.server.token)({
+    reason: 'lapse',
+    changes: [guarded('lapse.yaml', { content: 'a: 1' })],
+  });
+  const login = await at.server.call('POST', '/nacos/v1/auth/login', { username: 'leaver', password: PASSWORD });
+  const { accessToken } = JSON.parse(login.text);
+  await at.server.call('PUT', '/v3/console/rnacos/proposals', { id, revision: id, action: 'approve' }, { accessToken });
+  await at.server.ask('PUT', '/v3/console/rnacos/access/users/lock', { username: 'leaver', locked: true });
+
+  const { page, wrong } = await visit(at, `proposals/${id}`);
+  await page
+    .getByRole('listitem')
+    .filter({ hasText: 'leaver approved it' })
+    .getByText(/no longer counts/)
+    .waitFor();
+  assert.deepEqual(wrong, []);
+});

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
+import { parse as parseYaml } from 'yaml';
 import {
   PASSWORD,
   UNDER_RULE,
@@ -194,7 +195,8 @@ test('under an approval rule, a new value reaches applications only after approv
   await at.server.addUser('reviewer');
   await at.server.guard('prod');
   const { page, wrong } = await visit(at, 'secrets?namespaceId=prod');
-  await enterValue(page, 'pay', 'hush-new');
+  // Without quotes, YAML reads this value as a comment.
+  await enterValue(page, 'pay', '#hush-new');
   await page.getByText('This change requires approval').waitFor();
   await confirm(page, 'Propose');
   await page.locator('.changed-attributes').getByText('pay=1 → pay=2').waitFor();
@@ -203,8 +205,13 @@ test('under an approval rule, a new value reaches applications only after approv
   await page.getByText('Releases version 2 of the secret pay to all configs in prod that use it.').waitFor();
   assert.equal(await page.getByRole('button', { name: /^Edit/ }).count(), 0);
   const reviewer = await visit(at, new URL(page.url()).hash.slice(2), { user: 'reviewer' });
+  const warning = '"${rnacos.secret.pay|json}"';
+  await reviewer.page.getByRole('status').filter({ hasText: warning }).waitFor();
+  await reviewer.page.getByRole('button', { name: 'Approve', exact: true }).click();
+  await reviewer.page.getByRole('dialog').getByText(warning).waitFor();
+  await confirm(reviewer.page, 'Cancel');
   await approveAndPublish(reviewer.page);
-  assert.equal(await resolved('pay.yaml', 'prod'), 'password: hush-new');
+  assert.equal(await resolved('pay.yaml', 'prod'), 'password: #hush-new');
   await shoot(reviewer.page, 'secret-proposal-published');
   assert.deepEqual([...wrong, ...reviewer.wrong], []);
 });
@@ -281,7 +288,7 @@ test('without a key file, the page shows how to create one', async () => {
   assert.deepEqual(wrong, []);
 });
 
-releasing('converting passwords keeps the content of applications byte for byte', async () => {
+releasing('converting passwords keeps the values that applications read', async () => {
   const configs = [
     [
       'quoted.yaml',
@@ -304,7 +311,10 @@ releasing('converting passwords keeps the content of applications byte for byte'
     await publish(page, { isOwn: true });
     await page.getByText('Published to public.').waitFor();
     assert.doesNotMatch((await stored(dataId)).content, /hush|12345678/);
-    assert.equal(await resolved(dataId), content);
+    const parse = { yaml: parseYaml, json: JSON.parse, properties: text => text.replace(/\\\n */, '') }[
+      dataId.split('.')[1]
+    ];
+    assert.deepEqual(parse(await resolved(dataId)), parse(content));
     assert.deepEqual(wrong, []);
   }
 });
@@ -339,8 +349,10 @@ test('converting keeps an existing secret, and must be forced if a listener woul
   await shoot(page, 'secret-force');
   await dialog.getByLabel(FORCE).check();
   await confirm(page, 'Publish to public');
-  assert.equal((await stored('watched.yaml')).content, `token: hush-first\npassword: ${reference('watched')}`);
-  assert.equal(await resolved('watched.yaml'), content);
+  assert.equal((await stored('watched.yaml')).content, `token: hush-first\npassword: "${reference('watched|json')}"`);
+  assert.equal(parseYaml(await resolved('watched.yaml')).password, 'hush-second');
+  await setSecret('watched', '#hush"\\', 'public', UNDER_RULE ? '?emergencyReason=test' : '');
+  assert.equal(parseYaml(await resolved('watched.yaml')).password, '#hush"\\');
   assert.deepEqual(wrong, []);
 });
 

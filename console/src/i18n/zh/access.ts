@@ -6,6 +6,7 @@ export const access: Record<string, string> = {
   'All users with this role lose it immediately, including running applications.':
     '拥有该角色的所有用户会立即失去该权限，包括正在运行的应用。',
   'Access level': '访问级别',
+  'Force the change': '强制执行',
   'Also reject the clients on this list': '同时拒绝此列表中的客户端',
   'API tokens': 'API 令牌',
   'Anyone who can reach this server can read and change configs without logging in.':
@@ -176,6 +177,7 @@ export const access: Record<string, string> = {
   'gray release by IP address': '按 IP 灰度',
   'gray release by percent': '按百分比灰度',
   'gray release for {{name}}': '{{name}} 的灰度发布',
+  'To delete an administrator, revoke its role first': '要删除管理员，请先撤销其角色',
   'The only administrator cannot be locked or deleted.': '唯一的管理员不能锁定或删除。',
   '{{name}} is the only administrator. Assign this role to another user first.':
     '{{name}} 是唯一的管理员，不能撤销此角色。请先把该角色分配给其他用户。',
@@ -215,6 +217,10 @@ export const access: Record<string, string> = {
   'By role': '按角色',
   Later: '暂不授权',
   'Assigned role {{role}} to {{user}}.': '已将角色 {{role}} 分配给 {{user}}。',
+  'Client authentication is disabled, so permissions limit only the console, the admin API and secrets. Anyone can still read and change configs and services through the client API.':
+    '客户端鉴权未开启，权限只限制控制台、管理 API 和凭据。任何人仍可通过客户端 API 读取和修改配置与服务。',
+  'The user {{user}} can still write there. To prevent that, revoke these roles: {{roles}}':
+    '用户 {{user}} 在其中仍有写权限。如需禁止写入，请撤销这些角色：{{roles}}',
   'Granted {{user}} read access to {{place}}.': '已授予 {{user}} 对 {{place}} 的读权限。',
   'Granted {{user}} read and write access to {{place}}.': '已授予 {{user}} 对 {{place}} 的读写权限。',
   'Added the permission to role {{role}}.': '已为角色 {{role}} 添加权限。',

@@ -21,6 +21,8 @@ export const cluster: Record<string, string> = {
   'Client authentication is enabled: add a username and password.': '客户端鉴权已开启：请添加用户名和密码。',
   'Scheduled backups on this node': '本节点的备份',
   'Learner (catching up)': 'Learner（正在追赶）',
+  'Changed your password.': '已修改你的密码。',
+  'Changed the password of {{name}}.': '已修改 {{name}} 的密码。',
   'Change your password': '修改你的密码',
   'Change your password…': '修改你的密码…',
   Changes: '变更',

@@ -93,6 +93,10 @@ export const namespaces: Record<string, string> = {
   'Add a rule': '添加规则',
   'Could not determine the eligible approvers.': '无法获知谁可以审批。',
   'Eligible approvers ({{number}}): {{names}}': '可审批的用户（{{number}}）：{{names}}',
+  'No existing config matches this rule.': '没有现有配置匹配此规则。',
+  'The name of a namespace cannot be blank or contain @ # $ % ^ & *': '命名空间名称不能为空，也不能包含 @ # $ % ^ & *',
+  'The name can have at most {{max}} characters.': '名称最多 {{max}} 个字符。',
+  'The ID can have at most {{max}} characters.': 'ID 最多 {{max}} 个字符。',
   'Not enough approvers: this rule requires {{needed}} users with write access, including the author.':
     '人数不足：连同申请人，需要 {{needed}} 个有写权限的用户，否则变更将无人审批。',
   'Relaxing this rule later requires {{needed}} administrators. Current administrators: {{names}}. To add one, assign the role ROLE_ADMIN to a user.':

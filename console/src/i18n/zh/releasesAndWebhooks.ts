@@ -47,6 +47,11 @@ export const changes: Record<string, string> = {
   'Completed with a warning.': '已完成，但有警告。',
   Endpoint: '接收方',
   Secret: '密钥',
+  'Sending…': '正在发送…',
+  'Skipped the pending events of {{name}}.': '已跳过 {{name}} 的积压消息。',
+  'Sending the pending events of {{name}} again.': '正在重新发送 {{name}} 的积压消息。',
+  'Changes that are made while the webhook is disabled are not sent. Pending events are sent when it is enabled again.':
+    'Webhook 停用期间的变更不会发送。积压消息会在重新启用后发送。',
   'Retry now': '重新发送',
   Enabled: '启用',
   'Message format': '消息格式',
@@ -226,6 +231,8 @@ export const changes: Record<string, string> = {
   '{{user}} commented': '{{user}} 评论',
   'Content or schedule updated': '内容或时间被修改',
   '{{user}} proposed it': '{{user}} 提交申请',
+  'This approval no longer counts, because the account is locked or deleted, or has lost its write permission.':
+    '该账号已被锁定、删除或失去写权限，此次批准不再有效。',
   '{{user}} approved it': '{{user}} 批准',
   Timeline: '时间线',
   'Existing approvals are reset.': '此申请须重新审批。',

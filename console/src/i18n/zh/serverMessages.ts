@@ -51,6 +51,7 @@ export const server: Record<string, string> = {
   "invalid colour '{}': expected red, orange, green, blue or purple":
     '颜色 {1} 须为 red、orange、green、blue 或 purple',
   '{} must be a JSON array: {}': '{1} 不是 JSON 列表：{2}',
+  "'{}' is a list: add each environment-specific key separately": '“{1}”是一个列表：请逐个添加环境专属配置项',
   'an environment-specific config key must be 1 to {} bytes long': '键的长度须为 1 到 {1} 字节',
   'at most {} config keys per namespace can be marked as environment-specific': '每个命名空间最多允许 {1} 个键不同',
   'too few administrators can approve this proposal. Assign the role ROLE_ADMIN to another user, then propose it again. An administrator with the role ROLE_EMERGENCY can relax the rule in an emergency':
@@ -177,6 +178,10 @@ export const server: Record<string, string> = {
     '不能连接 {1}：它是本机、链路本地地址或元数据服务；可用 RNACOS_WEBHOOK_NETWORKS 允许其他网络',
   'the webhook secret must be {} followed by 24 to 64 bytes in base64':
     'Webhook 的密钥须为 {1} 加 24 到 64 字节的 base64',
+  "the filter '{}' is a list: use one pattern with *, or a separate webhook for each name":
+    '过滤条件“{1}”是一个列表：请使用一个带 * 的模式，或为每个名称单独创建 Webhook',
+  'JSON messages are signed, and this webhook has no secret: set one that is whsec_ followed by 24 to 64 bytes in base64':
+    'JSON 消息需要签名，但该 Webhook 没有签名密钥：请设置一个，格式为 whsec_ 加上 24 到 64 字节的 base64 编码',
   'webhook filter exceeds the maximum length of {} bytes': '过滤条件超过 {1} 个字符',
   "invalid payload format '{}' in `form`: expected plain, dingtalk, feishu, wecom or slack":
     '格式 {1} 不是 plain、dingtalk、feishu、wecom 或 slack',
@@ -245,6 +250,9 @@ export const server: Record<string, string> = {
   'a value cannot start with `{}`: quote it': '值不能以 {1} 开头：请加引号',
   "invalid mode '{}': expected off, warn or refuse": '模式 {1} 不是 off、warn 或 refuse',
   'patterns must be a JSON array: {}': 'patterns 不是 JSON 列表：{1}',
+  "the pattern '{}' can match no config: use only letters, digits and _ - . : *, and a separate rule for each name":
+    '模式“{1}”不可能匹配任何配置：只能使用字母、数字和 _ - . : *，每个名称请单独设置一条规则',
+  'more warnings for the author, which are not shown: {}': '另有 {1} 条给提交人的警告未显示',
   'at most {} syntax check patterns can be set per request': '一次最多 {1} 个规则',
   'the API token lifetime must be 1 to {} days': '令牌的有效期为 1 到 {1} 天',
   'token {} not found': '没有令牌 {1}',
@@ -256,8 +264,8 @@ export const server: Record<string, string> = {
   "invalid action '{}': expected r, w or rw": '操作 {1} 不是 r、w 或 rw',
   'have admin user cannot use it': '已有管理员',
   'the {} must be 1 to {} bytes long and contain no control characters': '{1} 须为 1 到 {2} 字节，且不含控制字符',
-  'requests from the last 6 hours would have been rejected (distinct kinds: {}); see /v3/console/rnacos/access/observed, or set force=true':
-    '最近 6 小时有 {1} 类请求会被拒绝：请先查看“会被拒绝的请求”',
+  'requests from the last 6 hours would have been rejected (distinct kinds: {}); update the clients that the console lists under Client authentication, or force the change (force=true)':
+    '最近 6 小时有 {1} 类请求会被拒绝：请更新控制台“客户端鉴权”页面列出的客户端，或强制执行（force=true）',
   "invalid type '{}': expected config, naming, ai or lock": '类型 {1} 不是 config、naming、ai 或 lock',
   'no administrator exists yet: create one on the setup page of the web console, or set RNACOS_INIT_ADMIN_PASSWORD':
     '还没有管理员：请在控制台首页创建，或设置 RNACOS_INIT_ADMIN_PASSWORD',
@@ -576,10 +584,10 @@ export const server: Record<string, string> = {
   'this statement lacks its `;`': '该语句缺少 `;`',
   'the database of the earlier tables is unknown; begin the file with a USE statement':
     '无法确定之前的表属于哪个数据库，请在文件开头添加 USE 语句',
-  'the list of clients that would be rejected is incomplete, because node {} did not respond; try again, or set force=true':
-    '节点 {1} 没有响应，将被拒绝的客户端列表不完整；请重试，或设置 force=true',
-  'the list of clients that would be rejected is incomplete: it has only the latest {} entries; update these clients, or set force=true':
-    '将被拒绝的客户端列表不完整：只包含最近的 {1} 条；请更新这些客户端，或设置 force=true',
+  'the list of clients that would be rejected is incomplete, because node {} did not respond; try again, or force the change (force=true)':
+    '节点 {1} 没有响应，将被拒绝的客户端列表不完整；请重试，或强制执行（force=true）',
+  'the list of clients that would be rejected is incomplete: it has only the latest {} entries; update these clients, or force the change (force=true)':
+    '将被拒绝的客户端列表不完整：只包含最近的 {1} 条；请更新这些客户端，或强制执行（force=true）',
   'an LDAP or SSO account has this name: assign its roles yourself if it is the same person':
     '已有同名的 LDAP 或 SSO 账号：如果是同一个人，请手动分配角色',
   'this proposal builds on proposal {}, which is not approved yet': '该申请基于变更申请 {1}，而后者尚未通过审批',
@@ -633,14 +641,14 @@ export const server: Record<string, string> = {
     '节点 {1} 设置了 RNACOS_ENABLE_OPEN_API_AUTH，它优先于集群的鉴权开关：请删除该参数并重启该节点',
   'a cluster of several nodes that requires logins also needs a cluster token: stop all nodes, set the same RNACOS_CLUSTER_TOKEN on each, and start them again':
     '要求登录的多节点集群还需要集群令牌：请停止所有节点，为每个节点设置相同的 RNACOS_CLUSTER_TOKEN，然后重新启动',
-  'node {} cannot tell which clients would be rejected: create an administrator, and set RNACOS_ENABLE_OPEN_API_AUTH=observe instead of false; or set force=true':
-    '节点 {1} 无法判断哪些客户端会被拒绝：请创建管理员，并将 RNACOS_ENABLE_OPEN_API_AUTH 从 false 改为 observe；或设置 force=true',
+  'node {} cannot tell which clients would be rejected: create an administrator, and set RNACOS_ENABLE_OPEN_API_AUTH=observe instead of false; or force the change (force=true)':
+    '节点 {1} 无法判断哪些客户端会被拒绝：请创建管理员，并将 RNACOS_ENABLE_OPEN_API_AUTH 从 false 改为 observe；或强制执行（force=true）',
   'node {} serves other machines only while the switch is on: set RNACOS_ENABLE_OPEN_API_AUTH=false on it and restart it first':
     '节点 {1} 仅在开关打开时为其他机器提供服务：请先在该节点上设置 RNACOS_ENABLE_OPEN_API_AUTH=false 并重启',
   'node {} requires logins by RNACOS_ENABLE_OPEN_API_AUTH=true: set it to false and restart that node':
     '节点 {1} 因 RNACOS_ENABLE_OPEN_API_AUTH=true 而要求登录：请将其设为 false 并重启该节点',
-  'node {} did not respond: if the switch is turned off with force=true, that node stops unless it has RNACOS_ENABLE_OPEN_API_AUTH':
-    '节点 {1} 没有响应：如果用 force=true 关闭开关，而该节点未设置 RNACOS_ENABLE_OPEN_API_AUTH，它将停止运行',
+  'node {} did not respond: if you force the switch off (force=true), that node stops unless it has RNACOS_ENABLE_OPEN_API_AUTH':
+    '节点 {1} 没有响应：如果强制关闭开关（force=true），而该节点未设置 RNACOS_ENABLE_OPEN_API_AUTH，它将停止运行',
   'node {} did not report its authentication setting: check that RNACOS_ENABLE_OPEN_API_AUTH is not set there':
     '节点 {1} 未报告其鉴权参数：请确认该节点未设置 RNACOS_ENABLE_OPEN_API_AUTH',
 };

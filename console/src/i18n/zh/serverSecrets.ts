@@ -8,8 +8,8 @@ export const secretMessages: Record<string, string> = {
   'the value of a secret must not be empty': '凭据的值不能为空',
   'the value of a secret must not exceed {} KiB': '凭据的值不能超过 {1} KiB',
   'secret {} does not exist in namespace {}': '命名空间 {2} 中不存在凭据 {1}',
-  'secret {} does not exist in namespace {}; create it with `rnacos secret set`':
-    '命名空间 {2} 中不存在凭据 {1}，请用 `rnacos secret set` 创建',
+  'secret {} does not exist in namespace {}; create it under Secrets in the console, or with `rnacos secret set`':
+    '命名空间 {2} 中不存在凭据 {1}，请在控制台的“凭据”页签或用 `rnacos secret set` 创建',
   'secret {} is already in use; choose another name': '凭据 {1} 已被使用，请使用其他名称',
   'cannot change secret {}: {}': '无法修改凭据 {1}：{2}',
   'a required secret or secret version does not exist': '所需的凭据或凭据版本不存在',
@@ -25,8 +25,8 @@ export const secretMessages: Record<string, string> = {
     '删除凭据不会修改配置，因此不能提交变更申请或定时执行',
   'no config uses secret {}, so the value is set immediately, without a proposal':
     '没有配置使用凭据 {1}，因此新值立即生效，无需变更申请',
-  '{} contains the reference as literal text, because it is older than the secret; publish it again with `rnacos config put` to resolve the reference':
-    '{1} 早于该凭据，其中的引用仍是普通文本；用 `rnacos config put` 重新发布后才会解析',
+  '{} contains the reference as literal text, because it is older than the secret; choose Resolve references on its page in the console, or publish it again with `rnacos config put`':
+    '{1} 早于该凭据，其中的引用仍是普通文本；请在控制台的配置页面点击“解析引用”，或用 `rnacos config put` 重新发布',
   '{} with the new value: {}': '{1} 使用新值后：{2}',
   'invalid secret reference in line {}: expected {}, without a default value; `|json`, `|properties` or `|xml` may follow the name':
     '第 {1} 行的凭据引用无效：应为 {2}，且不能带默认值；名称后可以加 `|json`、`|properties` 或 `|xml`',
@@ -64,8 +64,8 @@ export const secretMessages: Record<string, string> = {
     '读取使用凭据的配置时返回 503（影响 {1} 个）；{2}',
   'this node cannot decrypt secret {}: add key {} to its RNACOS_SECRETS_KEY_FILE, or use another node':
     '此节点无法解密凭据 {1}：请将主密钥 {2} 添加到它的 RNACOS_SECRETS_KEY_FILE，或使用其他节点',
-  'version {} of secret {} does not exist: set the value again with `rnacos secret set`':
-    '凭据 {2} 的版本 {1} 不存在：请用 `rnacos secret set` 重新设置',
+  'version {} of secret {} does not exist: set the value again under Secrets in the console, or with `rnacos secret set`':
+    '凭据 {2} 的版本 {1} 不存在：请在控制台的“凭据”页签或用 `rnacos secret set` 重新设置',
   'invalid ciphertext of secret {}: {}': '凭据 {1} 的密文无效：{2}',
   'the content refers to secrets, which this server does not support': '内容引用了凭据，但该服务端不支持凭据',
   'it uses secrets, which a live migration does not sync': '它使用了凭据，在线迁移不会同步',

@@ -72,8 +72,9 @@ export type RulesPreview = Required<Schemas['ApprovalRulesView']>;
 /** Previews the given rules, or else the present ones. The lists are empty unless the user is an administrator. */
 export async function fetchRulesPreview(namespaceId: string, rules?: readonly Rule[]): Promise<RulesPreview> {
   const view = await get(APPROVALS, { namespaceId, rules: rules && JSON.stringify(rules) });
-  const { administrators = [], approvers = [], leftOpen = [], warnings = [], coverageWarnings = [] } = view;
-  return { ...view, administrators, approvers, leftOpen, warnings, coverageWarnings };
+  const { administrators = [], approvers = [], leftOpen = [], unmatchedRules = [] } = view;
+  const { warnings = [], coverageWarnings = [] } = view;
+  return { ...view, administrators, approvers, leftOpen, unmatchedRules, warnings, coverageWarnings };
 }
 
 /** The eligible approvers for a line. `rules` are the previewed rules. */

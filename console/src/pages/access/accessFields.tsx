@@ -4,12 +4,16 @@ import i18next from 'i18next';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { get, post, remove } from '../../api/requests';
+import { Rights } from '../../lib/access/permissions';
 import { formText } from '../../lib/common/formValues';
+import { joinList } from '../../lib/common/punctuation';
 import { useNamespaces } from '../../session';
 import { NamespaceOptions, useNamespaceName } from '../../ui/namespaceLabels';
+import type { Done } from '../../ui/actionNotice';
 import { Field } from '../../ui/formField';
 import { ADMINISTRATORS, assignRole } from './grantDialogs';
 import { RoleField } from './nameSuggestions';
+import { UnenforcedNote } from './unenforcedNote';
 
 type Scope = 'namespace' | 'role' | 'none';
 
@@ -58,6 +62,7 @@ export function AccessFields({ scopes, roleHelp }: { scopes: [Scope, ...Scope[]]
           )}
         </p>
       )}
+      {!(scope === 'role' && role === ADMINISTRATORS) && <UnenforcedNote />}
     </>
   );
 }
@@ -76,17 +81,19 @@ const rowsOf = <List extends 'role' | 'permission'>(list: List, role: string, mo
 
 /**
  * A role with exactly the permission that the form asks for, or an unused name for one. A role of that name with other
- * permissions would grant too much, and one without any would pass the new permission on to its users.
+ * permissions would grant too much, and one without any would pass the new permission on to its users and tokens.
  */
 async function roleFor(form: FormData): Promise<{ permission: Permission; exists: boolean }> {
   const [namespaceId, action] = [formText(form, 'namespaceId'), formText(form, 'action')];
   const resource = `${namespaceId}:*:*`;
   const name = `${namespaceId}-${action === 'r' ? 'read' : 'write'}`;
+  const tokens = await get('v3/console/rnacos/access/tokens');
   for (let number = 1; number <= NAMES_MAX; number += 1) {
     const role = number === 1 ? name : `${name}-${number}`;
     const [{ pageItems: granted }, users] = await Promise.all([rowsOf('permission', role), rowsOf('role', role)]);
     const exists = granted.length === 1 && granted[0]!.resource === resource && granted[0]!.action === action;
-    if (exists || granted.length + users.totalCount === 0) return { permission: { role, resource, action }, exists };
+    const isUnused = granted.length + users.totalCount === 0 && !tokens.some(token => token.role === role);
+    if (exists || isUnused) return { permission: { role, resource, action }, exists };
   }
   throw new Error(i18next.t('The role {{name}} exists with other permissions. Select a role instead.', { name }));
 }
@@ -112,18 +119,40 @@ export async function grantAccess(username: string, form: FormData): Promise<voi
     await assignRole(permission.role, username);
 }
 
-/** The confirmation for a successful `grantAccess`. */
-export function useGrantMessage(): (user: string, form: FormData) => string {
+/** The roles with which a user may change anything in a namespace. */
+async function writingRoles(username: string, namespaceId: string): Promise<string[]> {
+  const { isAdministrator, permissions } = await get('v3/console/rnacos/access/effective', { username });
+  if (isAdministrator) return [ADMINISTRATORS];
+
+  const kinds = ['config', 'naming', 'ai', 'secret'] as const;
+  const allowsWriting = (permission: Permission): boolean =>
+    kinds.some(kind => new Rights({ permissions: [permission] }).any('w', kind, namespaceId));
+  return [...new Set(permissions.filter(allowsWriting).map(permission => permission.role))];
+}
+
+/** The notice for a successful `grantAccess`. */
+export function useGrantNotice(): (user: string, form: FormData) => Promise<Done> {
   const { t } = useTranslation();
   const namespaceName = useNamespaceName();
-  return (user, form) => {
-    if (form.get('scope') === 'none') return t('User {{name}} was created, but has no access yet.', { name: user });
+  return async (user, form) => {
+    if (form.get('scope') === 'none')
+      return { text: t('User {{name}} was created, but has no access yet.', { name: user }) };
     if (form.get('scope') === 'role')
-      return t('Assigned role {{role}} to {{user}}.', { role: formText(form, 'role'), user });
-    const values = { user, place: namespaceName(formText(form, 'namespaceId')) };
-    return form.get('action') === 'r'
-      ? t('Granted {{user}} read access to {{place}}.', values)
-      : t('Granted {{user}} read and write access to {{place}}.', values);
+      return { text: t('Assigned role {{role}} to {{user}}.', { role: formText(form, 'role'), user }) };
+
+    const namespaceId = formText(form, 'namespaceId');
+    const values = { user, place: namespaceName(namespaceId) };
+    if (form.get('action') !== 'r') return { text: t('Granted {{user}} read and write access to {{place}}.', values) };
+
+    const roles = await writingRoles(user, namespaceId);
+    const warning = t('The user {{user}} can still write there. To prevent that, revoke these roles: {{roles}}', {
+      user,
+      roles: joinList(roles),
+    });
+    return {
+      text: t('Granted {{user}} read access to {{place}}.', values),
+      warnings: roles.length > 0 ? [warning] : [],
+    };
   };
 }
 

@@ -1,7 +1,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { get, put } from '../../api/requests';
+import { ApiError, get, put } from '../../api/requests';
 import type { Schemas } from '../../api/schema';
 import { localizeMessage } from '../../i18n/serverMessages';
 import { useRefresh } from '../../session';
@@ -10,14 +10,14 @@ import { Empty, Loaded } from '../../ui/queryStates';
 import { FormDialog } from '../../ui/dialogs';
 import { Time } from '../../ui/timestamp';
 
-type Seen = Schemas['UnauthorizedRequestSummary'];
+type ObservedRequest = Schemas['UnauthorizedRequestSummary'];
 
-const keyOf = (row: Seen): string =>
+const keyOf = (row: ObservedRequest): string =>
   JSON.stringify([row.address, row.client, row.application, row.user, row.request, row.reason]);
 
 /** Several nodes may report the same client. */
-function together(rows: Seen[]): Seen[] {
-  const all = new Map<string, Seen>();
+function mergeDuplicates(rows: ObservedRequest[]): ObservedRequest[] {
+  const all = new Map<string, ObservedRequest>();
   for (const row of rows) {
     const known = all.get(keyOf(row));
     all.set(
@@ -38,8 +38,7 @@ function together(rows: Seen[]): Seen[] {
 /** The client authentication switch, and the clients that it rejects or would reject. */
 export function ClientAuthentication() {
   const { t } = useTranslation();
-  const refresh = useRefresh();
-  const [asks, setAsks] = useState(false);
+  const [isConfirming, setIsConfirming] = useState(false);
   const query = useQuery({
     queryKey: ['refused'],
     queryFn: async () => {
@@ -47,8 +46,9 @@ export function ClientAuthentication() {
         get('v3/console/rnacos/access/observed'),
         get('v3/console/rnacos/access/required'),
       ]);
-      // After the switch was turned, the list still has rows from before.
-      return { ...seen, ...state, requests: together(seen.requests.filter(row => row.refused === state.required)) };
+      // A client that was rejected before authentication was disabled would be rejected again.
+      const requests = seen.requests.filter(row => row.refused || !state.required);
+      return { ...seen, ...state, requests: mergeDuplicates(requests) };
     },
     refetchInterval: 10_000,
   });
@@ -81,7 +81,7 @@ export function ClientAuthentication() {
                 t('This node is configured with RNACOS_ENABLE_OPEN_API_AUTH, which takes precedence.')}
             </p>
             {!found.setByEnvironment && (
-              <button type="button" className="button" onClick={() => setAsks(true)}>
+              <button type="button" className="button" onClick={() => setIsConfirming(true)}>
                 {found.required ? t('Disable authentication…') : t('Enable authentication…')}
               </button>
             )}
@@ -126,42 +126,69 @@ export function ClientAuthentication() {
               </tbody>
             </table>
           )}
-          {asks && (
-            <FormDialog
-              title={found.required ? t('Disable client authentication?') : t('Require all clients to authenticate?')}
-              action={found.required ? t('Disable authentication') : t('Enable authentication')}
-              danger={!found.required && found.requests.length > 0}
-              onClose={() => setAsks(false)}
-              onDo={form =>
-                put('v3/console/rnacos/access/required', {
-                  required: !found.required,
-                  force: form.get('force') === 'on',
-                }).then(refresh)
-              }
-            >
-              <p className="second">
-                {found.required
-                  ? t('Anyone who can reach the ports will be able to read and change configs and services.')
-                  : t('Unauthenticated requests will be rejected.')}
-              </p>
-              {!found.required && (found.requests.length + found.silent.length > 0 || !found.observing) && (
-                <label className="pick">
-                  <input type="checkbox" name="force" />
-                  {found.silent.length > 0 || !found.observing
-                    ? t('Enable it although a node did not report its clients')
-                    : t('Also reject the clients on this list')}
-                </label>
-              )}
-              {found.required && found.silent.length > 0 && (
-                <label className="pick">
-                  <input type="checkbox" name="force" />
-                  {t('Disable it although a node does not respond')}
-                </label>
-              )}
-            </FormDialog>
+          {isConfirming && (
+            <SwitchDialog
+              isRequired={found.required}
+              hasClients={found.requests.length > 0}
+              isIncomplete={found.silent.length > 0 || (!found.required && !found.observing)}
+              onClose={() => setIsConfirming(false)}
+            />
           )}
         </>
       )}
     </Loaded>
+  );
+}
+
+interface SwitchDialogProps {
+  isRequired: boolean;
+  hasClients: boolean;
+  /** Whether a node has not reported its clients. */
+  isIncomplete: boolean;
+  onClose: () => void;
+}
+
+function SwitchDialog({ isRequired, hasClients, isIncomplete, onClose }: SwitchDialogProps) {
+  const { t } = useTranslation();
+  const refresh = useRefresh();
+  // The server may know a reason that this page does not show, so every rejection offers to force the change.
+  const [wasRejected, setWasRejected] = useState(false);
+  const submit = async (form: FormData): Promise<void> => {
+    try {
+      await put('v3/console/rnacos/access/required', { required: !isRequired, force: form.has('force') });
+    } catch (error) {
+      if (error instanceof ApiError && error.status === 400) setWasRejected(true);
+      throw error;
+    } finally {
+      await refresh();
+    }
+  };
+  const forceLabel = (): string | null => {
+    if (isIncomplete && isRequired) return t('Disable it although a node does not respond');
+    if (isIncomplete) return t('Enable it although a node did not report its clients');
+    if (hasClients && !isRequired) return t('Also reject the clients on this list');
+    return wasRejected ? t('Force the change') : null;
+  };
+  const label = forceLabel();
+  return (
+    <FormDialog
+      title={isRequired ? t('Disable client authentication?') : t('Require all clients to authenticate?')}
+      action={isRequired ? t('Disable authentication') : t('Enable authentication')}
+      danger={!isRequired && hasClients}
+      onClose={onClose}
+      onDo={submit}
+    >
+      <p className="second">
+        {isRequired
+          ? t('Anyone who can reach the ports will be able to read and change configs and services.')
+          : t('Unauthenticated requests will be rejected.')}
+      </p>
+      {label && (
+        <label className="pick">
+          <input type="checkbox" name="force" />
+          {label}
+        </label>
+      )}
+    </FormDialog>
   );
 }

@@ -12,6 +12,7 @@ import { useNotify } from '../../ui/actionNotice';
 import { FormDialog, STAY } from '../../ui/dialogs';
 import { Field } from '../../ui/formField';
 import { NameSuggestions, RoleField } from './nameSuggestions';
+import { UnenforcedNote } from './unenforcedNote';
 
 /** Labels for the permission actions `r`, `w` and `rw`. */
 export function useAllowed(): Record<string, string> {
@@ -31,7 +32,7 @@ export function AssignRole({ role, onClose }: { role?: string; onClose: () => vo
   const refresh = useRefresh();
   const notify = useNotify();
   const [results, setResults] = useState<{ user: string; error: string }[]>([]);
-  const [typed, setTyped] = useState(role);
+  const [enteredRole, setEnteredRole] = useState(role);
   const assign = async (form: FormData): Promise<unknown> => {
     const users = formText(form, 'user')
       .split(',')
@@ -53,8 +54,8 @@ export function AssignRole({ role, onClose }: { role?: string; onClose: () => vo
   };
   return (
     <FormDialog title={t('Assign a role')} action={t('Assign')} onClose={onClose} onDo={assign}>
-      <RoleField role={role} autoFocus={!role} onType={setTyped} />
-      {typed === ADMINISTRATORS && (
+      <RoleField role={role} autoFocus={!role} onType={setEnteredRole} />
+      {enteredRole === ADMINISTRATORS && (
         <p className="warn">
           {t(
             'Administrators have all permissions. While an approval rule exists, this is audited and reported as an emergency.',
@@ -65,6 +66,7 @@ export function AssignRole({ role, onClose }: { role?: string; onClose: () => vo
         <input name="user" required autoFocus={!!role} list="known-users" autoComplete="off" />
         <NameSuggestions id="known-users" kind="user" />
       </Field>
+      {enteredRole !== ADMINISTRATORS && <UnenforcedNote />}
       {results.length > 0 && (
         <ul role="alert">
           {results.map(one => (
@@ -147,6 +149,7 @@ export function AddPermission({ role, onClose }: { role?: string; onClose: () =>
       <Field name={t('Name')} help={t('Leave empty for all. * matches any text.')}>
         <input name="name" className="mono" />
       </Field>
+      {kind !== 'secret' && <UnenforcedNote />}
     </FormDialog>
   );
 }

@@ -14,7 +14,7 @@ import { FormDialog } from '../../ui/dialogs';
 import { Field } from '../../ui/formField';
 import { Pager } from '../../ui/pager';
 import { SearchField, useFilters } from '../../ui/urlFilters';
-import { AccessFields, grantAccess, useGrantMessage } from './accessFields';
+import { AccessFields, grantAccess, useGrantNotice } from './accessFields';
 import { ADMINISTRATORS } from './grantDialogs';
 import { useLossText } from './removalImpact';
 import { NewPassword, PasswordFields, newPasswordOf, passwordFrom } from './passwordFields';
@@ -23,17 +23,17 @@ import { LastLogin, LockButton, Name, OnlyAdministrator, type Person, RolesOf, U
 const PATH = 'v3/console/rnacos/access/users';
 const SIZE = 50;
 
-type Question = 'add' | 'password' | 'delete' | 'grant';
+type UserAction = 'add' | 'password' | 'delete' | 'grant';
 
 export function Users() {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const notify = useNotify();
-  const grantMessage = useGrantMessage();
+  const grantNotice = useGrantNotice();
   const session = useSession();
   const loss = useLossText();
   const [filter] = useFilters();
-  const [asked, setAsked] = useState<{ what: Question; user: string } | null>(null);
+  const [dialog, setDialog] = useState<{ action: UserAction; user: string } | null>(null);
   const part = filter('username');
   const params = {
     search: 'blur',
@@ -47,12 +47,12 @@ export function Users() {
     queryFn: () => get(PATH, params),
     placeholderData: keepPreviousData,
   });
-  const close = (): void => setAsked(null);
+  const close = (): void => setDialog(null);
   const isExternal = (user: string): boolean =>
     query.data?.pageItems.some(one => one.username === user && one.source) ?? false;
   const grant = async (user: string, form: FormData): Promise<void> => {
     await grantAccess(user, form).finally(refresh);
-    notify({ text: grantMessage(user, form) });
+    notify(await grantNotice(user, form));
   };
   return (
     <>
@@ -62,7 +62,7 @@ export function Users() {
           <SearchField name="username" label={t('Username')} />
         </div>
         {session.isAdministrator && (
-          <button type="button" className="button main" onClick={() => setAsked({ what: 'add', user: '' })}>
+          <button type="button" className="button main" onClick={() => setDialog({ action: 'add', user: '' })}>
             {t('New user')}
           </button>
         )}
@@ -77,7 +77,7 @@ export function Users() {
                   <UserRow
                     key={person.username}
                     person={person}
-                    onAsk={what => setAsked({ what, user: person.username })}
+                    onOpen={action => setDialog({ action, user: person.username })}
                   />
                 ))}
               </tbody>
@@ -86,16 +86,16 @@ export function Users() {
           </>
         )}
       </Loaded>
-      {asked?.what === 'delete' && (
+      {dialog?.action === 'delete' && (
         <FormDialog
-          title={t('Delete {{name}}?', { name: asked.user })}
-          action={t('Delete {{name}}', { name: asked.user })}
+          title={t('Delete {{name}}?', { name: dialog.user })}
+          action={t('Delete {{name}}', { name: dialog.user })}
           danger
           onClose={close}
-          onDo={() => remove('v3/auth/user', { username: asked.user }).then(refresh)}
+          onDo={() => remove('v3/auth/user', { username: dialog.user }).then(refresh)}
         >
           <p className="second">{loss(t('Applications that log in as this user will be rejected.'))}</p>
-          {isExternal(asked.user) && (
+          {isExternal(dialog.user) && (
             <p className="bad">
               {t(
                 'If the SSO or LDAP account logs in again, the user is recreated with the roles of its groups. To block the account, lock the user instead.',
@@ -104,33 +104,34 @@ export function Users() {
           )}
         </FormDialog>
       )}
-      {asked?.what === 'add' && <NewUser onClose={close} />}
-      {asked?.what === 'grant' && (
+      {dialog?.action === 'add' && <NewUser onClose={close} />}
+      {dialog?.action === 'grant' && (
         <FormDialog
-          title={t('Grant access to {{name}}', { name: asked.user })}
+          title={t('Grant access to {{name}}', { name: dialog.user })}
           action={t('Grant access')}
           onClose={close}
-          onDo={form => grant(asked.user, form)}
+          onDo={form => grant(dialog.user, form)}
         >
           <AccessFields scopes={['namespace', 'role']} />
         </FormDialog>
       )}
-      {asked?.what === 'password' && (
+      {dialog?.action === 'password' && (
         <FormDialog
-          title={t('New password for {{name}}', { name: asked.user })}
+          title={t('New password for {{name}}', { name: dialog.user })}
           action={t('Change password')}
           onClose={close}
           onDo={async form => {
-            await put('v3/auth/user', passwordFrom(asked.user, form));
+            await put('v3/auth/user', passwordFrom(dialog.user, form));
             await refresh();
+            notify({ text: t('Changed the password of {{name}}.', { name: dialog.user }) });
           }}
         >
-          {isExternal(asked.user) && (
+          {isExternal(dialog.user) && (
             <p className="bad">
               {t('A local password unlinks this SSO or LDAP account, and removes the roles from its groups.')}
             </p>
           )}
-          <PasswordFields isOwn={asked.user === session.user} />
+          <PasswordFields isOwn={dialog.user === session.user} />
         </FormDialog>
       )}
     </>
@@ -141,7 +142,7 @@ function NewUser({ onClose }: { onClose: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const notify = useNotify();
-  const grantMessage = useGrantMessage();
+  const grantNotice = useGrantNotice();
   /** Set once the user exists: if granting fails, the next try only repeats that. */
   const [created, setCreated] = useState('');
   const create = async (form: FormData): Promise<void> => {
@@ -155,7 +156,7 @@ function NewUser({ onClose }: { onClose: () => void }) {
     } finally {
       await refresh();
     }
-    notify({ text: grantMessage(username, form) });
+    notify(await grantNotice(username, form));
   };
   return (
     <FormDialog
@@ -179,7 +180,7 @@ function NewUser({ onClose }: { onClose: () => void }) {
   );
 }
 
-function UserRow({ person, onAsk }: { person: Person; onAsk: (what: Question) => void }) {
+function UserRow({ person, onOpen }: { person: Person; onOpen: (action: UserAction) => void }) {
   const { t } = useTranslation();
   return (
     <tr>
@@ -195,11 +196,11 @@ function UserRow({ person, onAsk }: { person: Person; onAsk: (what: Question) =>
       </td>
       <td className="n nowrap">
         {!person.roles.includes(ADMINISTRATORS) && (
-          <button type="button" className="button" onClick={() => onAsk('grant')}>
+          <button type="button" className="button" onClick={() => onOpen('grant')}>
             {t('Grant access…')}
           </button>
         )}{' '}
-        <button type="button" className="button" onClick={() => onAsk('password')}>
+        <button type="button" className="button" onClick={() => onOpen('password')}>
           {t('Reset password…')}
         </button>{' '}
         {person.isLastAdministrator ? (
@@ -207,9 +208,15 @@ function UserRow({ person, onAsk }: { person: Person; onAsk: (what: Question) =>
         ) : (
           <>
             <LockButton person={person} />{' '}
-            <button type="button" className="button" onClick={() => onAsk('delete')}>
-              {t('Delete…')}
-            </button>
+            {person.roles.includes(ADMINISTRATORS) ? (
+              <Link className="under" to={`/access/roles?role=${ADMINISTRATORS}`}>
+                {t('To delete an administrator, revoke its role first')}
+              </Link>
+            ) : (
+              <button type="button" className="button" onClick={() => onOpen('delete')}>
+                {t('Delete…')}
+              </button>
+            )}
           </>
         )}
       </td>

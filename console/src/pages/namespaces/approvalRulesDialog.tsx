@@ -20,6 +20,7 @@ import {
 import { useRefresh, useSession } from '../../session';
 import { Loaded, Missing } from '../../ui/queryStates';
 import { Dialog, FormDialog, STAY } from '../../ui/dialogs';
+import { useNamespaceName } from '../../ui/namespaceLabels';
 import { Field } from '../../ui/formField';
 import { Release } from '../../ui/release';
 import {
@@ -56,7 +57,7 @@ const withAi = (lines: Line[]): Line[] => [
 export function ApprovalsDialog({ namespace, begin, onClose }: Props) {
   const { t } = useTranslation();
   const namespaceId = namespace.namespace;
-  const title = t('Approval rules for {{name}}', { name: namespace.namespaceShowName });
+  const title = t('Approval rules for {{name}}', { name: useNamespaceName()(namespaceId) });
   const query = useQuery({
     queryKey: ['present rules', namespaceId],
     queryFn: () => presentOf(namespaceId),
@@ -206,7 +207,8 @@ function Lower({
 }) {
   const { t } = useTranslation();
   const { user } = useSession();
-  const [namespaceId, name] = [namespace.namespace, namespace.namespaceShowName];
+  const namespaceId = namespace.namespace;
+  const name = useNamespaceName()(namespaceId);
   const needed = strictest(present.rules);
   const others = present.administrators.filter(one => one !== user);
   const isStuck = others.length < needed;

@@ -106,8 +106,12 @@ type Known = RulesPreview & { about: readonly Rule[] };
 export function Approvers({ line, outlook }: { line: Line; outlook: Known }) {
   const { t } = useTranslation();
   const names = approversOf(line, outlook.about, outlook);
+  const isUnmatched = outlook.unmatchedRules.some(
+    rule => rule.groupName === line.groupName.trim() && rule.dataId === line.dataId.trim(),
+  );
   return (
     <>
+      {isUnmatched && <span className="under warn">{t('No existing config matches this rule.')}</span>}
       <span className="under">
         {t('Eligible approvers ({{number}}): {{names}}', {
           number: names.length < LISTED_MAX ? names.length : `${LISTED_MAX}+`,

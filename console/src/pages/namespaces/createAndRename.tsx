@@ -10,7 +10,7 @@ import { localizeMessage } from '../../i18n/serverMessages';
 import { formText } from '../../lib/common/formValues';
 import { mergeField } from '../../lib/common/concurrentEdits';
 import { useReadable, useRefresh } from '../../session';
-import { NamespaceOptions } from '../../ui/namespaceLabels';
+import { NamespaceOptions, useNamespaceName } from '../../ui/namespaceLabels';
 import { FormDialog } from '../../ui/dialogs';
 import { Field } from '../../ui/formField';
 
@@ -35,10 +35,11 @@ function Names({ of }: { of?: Namespace }) {
 export function EditNames({ namespace, onClose }: { namespace: Namespace; onClose: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
+  const namespaceName = useNamespaceName();
   const [shown] = useState(namespace);
   return (
     <FormDialog
-      title={t('Edit {{name}}', { name: shown.namespaceShowName })}
+      title={t('Edit {{name}}', { name: namespaceName(shown.namespace) })}
       action={t('Save')}
       onClose={onClose}
       onDo={async form => {

@@ -12,6 +12,7 @@ import { APPROVALS, strictest } from '../../lib/namespaces/approvalRules';
 import { useRefresh } from '../../session';
 import { Loaded } from '../../ui/queryStates';
 import { Dialog, FormDialog, STAY } from '../../ui/dialogs';
+import { useNamespaceName } from '../../ui/namespaceLabels';
 import { Field } from '../../ui/formField';
 import { useNotify } from '../../ui/actionNotice';
 import { resourceCountsOf } from './resourceCounts';
@@ -34,7 +35,9 @@ export function Delete({
   const notify = useNotify();
   const go = useNavigate();
   const [isEmergency, setIsEmergency] = useState(false);
-  const [namespaceId, name] = [namespace.namespace, namespace.namespaceShowName];
+  const namespaceId = namespace.namespace;
+  // The namespace is no longer listed when the notice is shown.
+  const [name] = useState(useNamespaceName()(namespaceId));
   const query = useQuery({
     queryKey: ['held', namespaceId],
     gcTime: 0,

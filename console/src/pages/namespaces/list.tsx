@@ -9,7 +9,7 @@ import { punct } from '../../lib/common/punctuation';
 import { useNamespaces, useReadable, useRights, useSession } from '../../session';
 import { Columns } from '../../ui/tableColumns';
 import { Empty, Loaded, Missing } from '../../ui/queryStates';
-import { NamespaceName } from '../../ui/namespaceLabels';
+import { NamespaceName, useNamespaceName } from '../../ui/namespaceLabels';
 import { PageHeader } from '../../ui/pageHeader';
 import { type Asked, Dialogs } from './dialogs';
 import { NewNamespace } from './createAndRename';
@@ -24,15 +24,17 @@ export function List() {
   const query = useNamespaces(true);
   const settings = useSettingsQuery(true);
   const readable = useReadable();
+  const namespaceName = useNamespaceName();
   const [rulesInShort, syntaxInShort] = [useRulesInShort(), useSyntaxInShort()];
   const [isNew, setIsNew] = useState(false);
   const [asked, ask] = useState<{ namespace: Namespace; what: Asked } | null>(null);
-  const [typed, setTyped] = useState('');
+  const [search, setSearch] = useState('');
   const found = readable.filter(one =>
-    `${one.namespace} ${one.namespaceShowName}`.toLowerCase().includes(typed.trim().toLowerCase()),
+    `${one.namespace} ${one.namespaceShowName}`.toLowerCase().includes(search.trim().toLowerCase()),
   );
   const row = (namespace: Namespace): ReactNode => {
-    const { namespace: id, namespaceShowName: name } = namespace;
+    const id = namespace.namespace;
+    const name = namespaceName(id);
     const { rules, syntax } = settingsIn(settings.data, id);
     const [ruled, checked] = settings.data ? [rulesInShort(rules), syntaxInShort(syntax)] : ['', ''];
     const setting = (what: Asked, text: string, label: string) =>
@@ -113,10 +115,10 @@ export function List() {
         <div className="search">
           <input
             type="search"
-            value={typed}
+            value={search}
             aria-label={t('Filter namespaces')}
             placeholder={t('Name or ID')}
-            onChange={event => setTyped(event.target.value)}
+            onChange={event => setSearch(event.target.value)}
           />
         </div>
       </div>

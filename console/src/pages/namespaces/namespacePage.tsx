@@ -23,7 +23,7 @@ import { useProposals } from '../../lib/proposals/pendingProposals';
 import { useNamespaces, useReadable, useRefresh, useRights, useSession } from '../../session';
 import { useBackgroundAction } from '../../ui/backgroundAction';
 import { Empty, Loaded, Missing } from '../../ui/queryStates';
-import { NamespaceName } from '../../ui/namespaceLabels';
+import { NamespaceName, useNamespaceName } from '../../ui/namespaceLabels';
 import { PageHeader } from '../../ui/pageHeader';
 import { useTitleOf } from '../../ui/proposalLabels';
 import { TooFewApproversHelp } from './approvalRulesDialog';
@@ -60,6 +60,7 @@ function One({ namespace }: { namespace: Namespace }) {
   const query = useSettingsQuery(true);
   const modes = useModes();
   const [asked, ask] = useState<Asked | null>(null);
+  const namespaceName = useNamespaceName();
   const id = namespace.namespace;
   const settings = settingsIn(query.data, id);
   const button = (what: Asked, text: string, className = 'button') =>
@@ -71,7 +72,7 @@ function One({ namespace }: { namespace: Namespace }) {
   return (
     <>
       <PageHeader
-        title={namespace.namespaceShowName}
+        title={namespaceName(id)}
         path={<Link to="/namespaces">{t('Namespaces')}</Link>}
         about={namespace.namespaceDesc}
       >
@@ -189,12 +190,12 @@ function Keys({ settings: { namespaceId, mayDiffer } }: { settings: NamespaceSet
   const canWrite = useRights().all('w', 'config', namespaceId);
   const attempt = useBackgroundAction();
   const refresh = useRefresh();
-  const [typed, setTyped] = useState('');
+  const [enteredKey, setEnteredKey] = useState('');
   const add = (event: FormEvent): void => {
     event.preventDefault();
     void attempt(async () => {
-      await setEnvironmentKeys(namespaceId, [typed.trim()], true);
-      setTyped('');
+      await setEnvironmentKeys(namespaceId, [enteredKey.trim()], true);
+      setEnteredKey('');
       await refresh();
     });
   };
@@ -230,8 +231,8 @@ function Keys({ settings: { namespaceId, mayDiffer } }: { settings: NamespaceSet
             pattern=".*\S.*"
             aria-label={t('Key')}
             placeholder="spring.datasource.url"
-            value={typed}
-            onChange={event => setTyped(event.target.value)}
+            value={enteredKey}
+            onChange={event => setEnteredKey(event.target.value)}
           />
           <button type="submit" className="button">
             {t('Add key')}

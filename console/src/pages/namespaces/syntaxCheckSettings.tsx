@@ -9,6 +9,7 @@ import type { NamespaceSettings, SyntaxMode as Mode } from '../../lib/namespaces
 import { useRefresh } from '../../session';
 import { Loaded } from '../../ui/queryStates';
 import { FormDialog, STAY } from '../../ui/dialogs';
+import { useNamespaceName } from '../../ui/namespaceLabels';
 import { Field } from '../../ui/formField';
 
 type Rules = NamespaceSettings['syntax'];
@@ -16,7 +17,7 @@ type Rules = NamespaceSettings['syntax'];
 const PATH = 'v3/console/rnacos/syntax';
 
 /** `*.xml=off` on each line, as the command line has it. */
-const written = (patterns: Rules['patterns']): string =>
+const formatPatterns = (patterns: Rules['patterns']): string =>
   patterns.map(({ dataId, mode }) => `${dataId}=${mode}`).join('\n');
 
 const read = (lines: string): Rules['patterns'] =>
@@ -47,6 +48,7 @@ export function useModes(): Record<Mode, string> {
 export function SyntaxDialog({ namespace, onClose }: { namespace: Namespace; onClose: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
+  const namespaceName = useNamespaceName();
   const namespaceId = namespace.namespace;
   const query = useQuery({
     queryKey: ['syntax', namespaceId],
@@ -56,7 +58,7 @@ export function SyntaxDialog({ namespace, onClose }: { namespace: Namespace; onC
   const modes = Object.entries(useModes());
   return (
     <FormDialog
-      title={t('Syntax check for {{name}}', { name: namespace.namespaceShowName })}
+      title={t('Syntax check for {{name}}', { name: namespaceName(namespaceId) })}
       action={t('Save')}
       onClose={onClose}
       onDo={async form => {
@@ -85,7 +87,7 @@ export function SyntaxDialog({ namespace, onClose }: { namespace: Namespace; onC
               name={t('Exceptions')}
               help={t('One Data ID per line, with off, warn or refuse. Example: *.xml=off')}
             >
-              <textarea name="patterns" className="mono" rows={4} defaultValue={written(rules.patterns)} />
+              <textarea name="patterns" className="mono" rows={4} defaultValue={formatPatterns(rules.patterns)} />
             </Field>
           </>
         )}

@@ -3,8 +3,9 @@
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { put } from '../../api/requests';
+import { localizeMessage } from '../../i18n/serverMessages';
 import { formText } from '../../lib/common/formValues';
-import { formatSchedule } from '../../lib/common/numberAndTimeFormat';
+import { formatSchedule, sentence } from '../../lib/common/numberAndTimeFormat';
 import { partsOf } from '../../lib/common/dateInput';
 import {
   PROPOSALS,
@@ -55,7 +56,7 @@ function isPossible(action: Action, proposal: Proposal, user: string | null): bo
 export function SidePanel({ isShown, ...reading }: Reading & { isShown: boolean }) {
   const { t } = useTranslation();
   const { user } = useSession();
-  const [asked, setAsked] = useState<Action | null>(null);
+  const [openAction, setOpenAction] = useState<Action | null>(null);
   const { proposal } = reading;
   const { given, needed, isApproved, schedule } = proposal;
   const names: Record<Action, string> = {
@@ -86,7 +87,7 @@ export function SidePanel({ isShown, ...reading }: Reading & { isShown: boolean 
               type="button"
               className={`button wide ${isMain(action) ? 'main' : ''}`}
               disabled={!isShown && action !== 'reject' && action !== 'withdraw'}
-              onClick={() => setAsked(action)}
+              onClick={() => setOpenAction(action)}
             >
               {names[action]}
             </button>
@@ -94,14 +95,19 @@ export function SidePanel({ isShown, ...reading }: Reading & { isShown: boolean 
         </section>
       )}
       <Events proposal={proposal} />
-      {asked && (
-        <Ask {...reading} action={asked} title={names[asked].replace('…', '')} onClose={() => setAsked(null)} />
+      {openAction && (
+        <ActionDialog
+          {...reading}
+          action={openAction}
+          title={names[openAction].replace('…', '')}
+          onClose={() => setOpenAction(null)}
+        />
       )}
     </div>
   );
 }
 
-function Ask({
+function ActionDialog({
   proposal,
   seen,
   hasSyntaxError,
@@ -159,6 +165,12 @@ function Ask({
       onDo={decide}
     >
       {(action === 'publish' || action === 'approve') && <Concerned proposal={proposal} />}
+      {(action === 'publish' || action === 'approve') &&
+        proposal.warnings?.map(warning => (
+          <p key={warning} className="warn">
+            {sentence(localizeMessage(warning))}
+          </p>
+        ))}
       {buildsOnEarlier && action === 'publish' && (
         <p className="bad">
           {t('This also publishes the changes of the earlier scheduled proposal that it builds on.')}
@@ -236,21 +248,21 @@ function Concerned({ proposal: { configs, rules } }: { proposal: Proposal }) {
   );
 }
 
-interface Happening {
-  what: string;
+interface TimelineEntry {
+  title: string;
   /** The server keeps no time for an approval. */
   atMs?: number;
-  words?: string;
+  comment?: string;
 }
 
 function Events({ proposal }: { proposal: Proposal }) {
   const { t } = useTranslation();
-  const [asks, setAsks] = useState(false);
+  const [isCommenting, setIsCommenting] = useState(false);
   const refresh = useRefresh();
   const { id, revision, author, openedMs, revisedMs, comments, approvals, phase, endedBy, endedMs } = proposal;
   const by = (user: string) => ({ user: user || t('another user') });
-  const hurried = isEmergencyPublished(proposal);
-  const reason = phase === 'rejected' || hurried ? closingComment(proposal) : undefined;
+  const isEmergency = isEmergencyPublished(proposal);
+  const reason = phase === 'rejected' || isEmergency ? closingComment(proposal) : undefined;
   const published = useWasPublishedOnSchedule(proposal)
     ? t('Published automatically on schedule')
     : t('{{user}} published it', by(endedBy));
@@ -262,20 +274,27 @@ function Events({ proposal }: { proposal: Proposal }) {
   const timed = [
     ...comments
       .filter(one => one !== reason)
-      .map(one => ({ what: t('{{user}} commented', by(one.user)), atMs: one.atMs, words: one.text })),
-    ...(revision !== id && revisedMs ? [{ what: t('Content or schedule updated'), atMs: revisedMs }] : []),
+      .map(one => ({ title: t('{{user}} commented', by(one.user)), atMs: one.atMs, comment: one.text })),
+    ...(revision !== id && revisedMs ? [{ title: t('Content or schedule updated'), atMs: revisedMs }] : []),
   ].sort((one, other) => one.atMs - other.atMs);
   const isAfterEnd = (one: { atMs: number }): boolean => phase !== 'open' && one.atMs > endedMs;
-  const all: Happening[] = [
-    { what: t('{{user}} proposed it', by(author)), atMs: openedMs },
+  const all: TimelineEntry[] = [
+    { title: t('{{user}} proposed it', by(author)), atMs: openedMs },
     ...timed.filter(one => !isAfterEnd(one)),
-    ...approvals.map(user => ({ what: t('{{user}} approved it', by(user)) })),
+    ...approvals.map(user => ({
+      title: t('{{user}} approved it', by(user)),
+      comment: proposal.lapsedApprovals?.includes(user)
+        ? t(
+            'This approval no longer counts, because the account is locked or deleted, or has lost its write permission.',
+          )
+        : undefined,
+    })),
     ...(phase === 'open'
       ? []
       : [
-          hurried
-            ? { what: t('{{user}} published it in an emergency', by(endedBy)), atMs: endedMs }
-            : { what: ends[phase], atMs: endedMs, words: reason?.text },
+          isEmergency
+            ? { title: t('{{user}} published it in an emergency', by(endedBy)), atMs: endedMs }
+            : { title: ends[phase], atMs: endedMs, comment: reason?.text },
         ]),
     ...timed.filter(isAfterEnd),
   ];
@@ -283,21 +302,21 @@ function Events({ proposal }: { proposal: Proposal }) {
     <section className="stack">
       <h2>{t('Timeline')}</h2>
       <ol className="proposal-events">
-        {all.map(({ what, atMs, words }, at) => (
+        {all.map(({ title, atMs, comment }, at) => (
           <li key={at}>
-            <strong>{what}</strong> <span className="second">{atMs && <Time ms={atMs} />}</span>
-            {words && <p className="lines">{words}</p>}
+            <strong>{title}</strong> <span className="second">{atMs && <Time ms={atMs} />}</span>
+            {comment && <p className="lines">{comment}</p>}
           </li>
         ))}
       </ol>
-      <button type="button" className="button wide" onClick={() => setAsks(true)}>
+      <button type="button" className="button wide" onClick={() => setIsCommenting(true)}>
         {t('Add comment…')}
       </button>
-      {asks && (
+      {isCommenting && (
         <FormDialog
           title={t('Comment')}
           action={t('Send')}
-          onClose={() => setAsks(false)}
+          onClose={() => setIsCommenting(false)}
           onDo={form => put(PROPOSALS, { id, action: 'comment', text: formText(form, 'text') }).then(refresh)}
         >
           <Field name={t('Comment')}>

@@ -13,18 +13,21 @@ import { HOOKS, type Hook, useFormNames, useKindNames } from './queries';
 
 type Filter = Pick<Hook, 'namespaceId' | 'groupName' | 'dataId'> & { kinds: string[] };
 
-const changed = <Value,>(shown: Value, typed: Value): Value | undefined => (typed === shown ? undefined : typed);
+const changed = <Value,>(shown: Value, entered: Value): Value | undefined => (entered === shown ? undefined : entered);
+
+/** A signing secret in the format of Standard Webhooks. */
+const newSecret = (): string => `whsec_${btoa(String.fromCharCode(...crypto.getRandomValues(new Uint8Array(32))))}`;
 
 /** The server takes a filter as a whole, so what was left alone gets its newest value. */
-async function filterAfter(shown: Hook, typed: Filter): Promise<Filter> {
+async function filterAfter(shown: Hook, entered: Filter): Promise<Filter> {
   const before: Filter = shown;
   const now: Filter = (await get(HOOKS)).find(one => one.number === shown.number) ?? shown;
   const of = <Name extends keyof Filter>(name: Name): Filter[Name] =>
-    mergeField<Filter[Name]>(before[name], typed[name], now[name]);
+    mergeField<Filter[Name]>(before[name], entered[name], now[name]);
   return { kinds: of('kinds'), namespaceId: of('namespaceId'), groupName: of('groupName'), dataId: of('dataId') };
 }
 
-/** `hook`: as it was when the form was opened; `null` for a new one, whose secret `onSecret` gets. */
+/** `hook`: as it was when the form was opened; `null` for a new one. `onSecret` gets a secret that was generated. */
 export function HookForm({
   hook,
   onSecret,
@@ -40,6 +43,9 @@ export function HookForm({
   const [format, setFormat] = useState<string>(hook?.form ?? 'plain');
   /** `null` if nothing is selected, because the server treats an empty list as all kinds. */
   const [kinds, setKinds] = useState<string[] | null>(hook?.kinds ?? []);
+  // Generated here, so that it is not lost with a response. The server recognizes a repeated request by it.
+  const [generatedSecret] = useState(newSecret);
+  const needsSecret = format === 'plain' && hook?.form !== 'plain';
   const save = async (form: FormData): Promise<void> => {
     if (!kinds) throw new Error(t('Select at least one event type.'));
     const given = (name: string): string | undefined => formText(form, name) || undefined;
@@ -50,7 +56,7 @@ export function HookForm({
       groupName: formText(form, 'group'),
       dataId: formText(form, 'dataId'),
     };
-    const hidden = { url: given('url'), secret: given('secret') };
+    const hidden = { url: given('url'), secret: given('secret') ?? (needsSecret ? generatedSecret : undefined) };
     if (hook) {
       const changes = {
         name: changed(hook.name, name),
@@ -64,19 +70,10 @@ export function HookForm({
         ...changes,
         filter: JSON.stringify(await filterAfter(hook, filter)),
       });
-    } else
-      onSecret(
-        (
-          await post(HOOKS, {
-            ...hidden,
-            name,
-            form: format,
-            language,
-            on,
-            filter: JSON.stringify(filter),
-          })
-        ).secret,
-      );
+    } else {
+      await post(HOOKS, { ...hidden, name, form: format, language, on, filter: JSON.stringify(filter) });
+    }
+    if (hidden.secret === generatedSecret) onSecret(generatedSecret);
     await refresh();
   };
   return (
@@ -113,17 +110,26 @@ export function HookForm({
       <Field
         name={t('Secret')}
         help={
-          hook ? t('Leave empty to keep the current value.') : t('For the JSON format, leave empty to generate one.')
+          hook && !needsSecret
+            ? t('Leave empty to keep the current value.')
+            : t('For the JSON format, leave empty to generate one.')
         }
       >
         <input name="secret" className="mono" autoComplete="off" />
       </Field>
       <Kinds chosen={kinds} onChoose={setKinds} />
-      <Places hook={hook} />
+      <ResourceFilters hook={hook} />
       <label className="pick">
         <input type="checkbox" name="on" defaultChecked={hook?.isOn ?? true} />
         {t('Enabled')}
       </label>
+      {hook && (
+        <p className="help">
+          {t(
+            'Changes that are made while the webhook is disabled are not sent. Pending events are sent when it is enabled again.',
+          )}
+        </p>
+      )}
     </FormDialog>
   );
 }
@@ -133,9 +139,9 @@ function Kinds({ chosen, onChoose }: { chosen: string[] | null; onChoose: (kinds
   const { t } = useTranslation();
   const names = useKindNames();
   const all = [...new Set([...Object.keys(names), ...(chosen ?? [])])];
-  const ticked = chosen?.length === 0 ? all : (chosen ?? []);
+  const selected = chosen?.length === 0 ? all : (chosen ?? []);
   const toggle = (kind: string): void => {
-    const after = all.filter(one => ticked.includes(one) !== (one === kind));
+    const after = all.filter(one => selected.includes(one) !== (one === kind));
     onChoose(after.length === 0 ? null : after.length === all.length ? [] : after);
   };
   return (
@@ -143,7 +149,7 @@ function Kinds({ chosen, onChoose }: { chosen: string[] | null; onChoose: (kinds
       <legend>{t('Events')}</legend>
       {all.map(kind => (
         <label key={kind} className="pick">
-          <input type="checkbox" checked={ticked.includes(kind)} onChange={() => toggle(kind)} />
+          <input type="checkbox" checked={selected.includes(kind)} onChange={() => toggle(kind)} />
           {names[kind] ?? kind}
         </label>
       ))}
@@ -152,7 +158,7 @@ function Kinds({ chosen, onChoose }: { chosen: string[] | null; onChoose: (kinds
 }
 
 /** The filter for the configs and services of a webhook. */
-function Places({ hook }: { hook: Hook | null }) {
+function ResourceFilters({ hook }: { hook: Hook | null }) {
   const { t } = useTranslation();
   const { data: namespaces = [] } = useNamespaces();
   const chosen = hook?.namespaceId ?? '';
