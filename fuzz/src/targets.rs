@@ -1,6 +1,7 @@
 //! The fuzz targets. Each module documents its invariants, and provides `check` and `seeds` functions.
 
 pub mod ai_registry;
+pub mod audit_target;
 pub mod backup_file;
 pub mod cluster_frame;
 pub mod command;
@@ -66,6 +67,7 @@ macro_rules! targets {
 
 targets! {
     ai_registry 20_000,
+    audit_target 1_000,
     backup_file 2_000,
     cluster_frame 4_000,
     command 6_000,

@@ -2,10 +2,10 @@
 //! instances.
 
 use http::Method;
-use serde_json::Value;
 
-use crate::output::{field_or_empty, warn};
+use crate::output::{parse_response, text_or_dash, warn};
 use crate::{CommandResult, Context, Failure, Output};
+use domain::api::services::{CallersJson, DependenciesJson, ServiceOutageJson};
 use domain::model::format_date_time;
 
 /// Shows the callers of a service, the services that its instances call, and the configs that they read.
@@ -24,29 +24,22 @@ pub(super) async fn show_callers(
         .client
         .request_extension(Method::GET, path, &params)
         .await?;
-    let mut rows = Vec::new();
-    for caller in array_field(&found, "callers") {
-        rows.push(caller_row(caller));
-    }
-    for one in array_field(&found, "called") {
-        let healthy = format!(
-            "{}/{}",
-            number_field(one, "healthy"),
-            number_field(one, "instances")
-        );
+    let dependencies: DependenciesJson = parse_response(&found)?;
+    let mut rows = Vec::from_iter(dependencies.callers.into_iter().map(caller_row));
+    for called in dependencies.called {
         rows.push([
             "calls".to_owned(),
-            field_or_empty(one, "name"),
-            healthy,
-            namespace_and_group(one),
+            called.key.name,
+            format!("{}/{}", called.healthy, called.instances),
+            format!("{}/{}", called.key.namespace_id, called.key.group_name),
         ]);
     }
-    for one in array_field(&found, "configs") {
+    for config in dependencies.configs {
         rows.push([
             "reads".to_owned(),
-            field_or_empty(one, "dataId"),
+            config.data_id,
             "-".to_owned(),
-            namespace_and_group(one),
+            format!("{}/{}", config.namespace_id, config.group_name),
         ]);
     }
     if rows.is_empty() {
@@ -70,21 +63,16 @@ pub(super) async fn show_callers(
 }
 
 /// Returns the table row for one group of callers.
-fn caller_row(caller: &Value) -> [String; 4] {
-    let offered = array_field(caller, "services").map(|one| field_or_empty(one, "name"));
-    let names: Vec<_> = offered
-        .chain([field_or_empty(caller, "application")])
-        .filter(|name| !name.is_empty())
-        .collect();
-    let addresses: Vec<_> = array_field(caller, "addresses")
-        .filter_map(Value::as_str)
-        .collect();
-    let name = names.first().cloned().unwrap_or_else(|| "-".to_owned());
+fn caller_row(callers: CallersJson) -> [String; 4] {
+    let name = callers
+        .services
+        .first()
+        .map_or(&callers.application, |service| &service.name);
     [
         "caller".to_owned(),
-        name,
-        number_field(caller, "count"),
-        addresses.join(" "),
+        text_or_dash(name),
+        callers.count.to_string(),
+        Vec::from_iter(callers.addresses).join(" "),
     ]
 }
 
@@ -94,50 +82,28 @@ pub(super) async fn show_unavailable_services(mut context: Context) -> CommandRe
         .client
         .request_extension(Method::GET, "/v3/console/rnacos/services/lost", &[])
         .await?;
-    let time = |one: &Value, name| one.get(name).and_then(Value::as_i64).map(format_date_time);
-    let rows: Vec<_> = found
-        .as_array()
-        .into_iter()
-        .flatten()
-        .map(|one| {
-            let is_dismissed = one
-                .get("isDismissed")
-                .and_then(Value::as_bool)
-                .unwrap_or_default();
-            let end = time(one, "endMs").map_or_else(
-                || "still lost".to_owned(),
-                |at| format!("{} {at}", if is_dismissed { "dismissed" } else { "recovered" }),
-            );
-            let lost = time(one, "atMs").unwrap_or_default();
-            [
-                lost,
-                field_or_empty(one, "name"),
-                number_field(one, "subscribers"),
-                namespace_and_group(one),
-                end,
-            ]
-        })
-        .collect();
+    let outages: Vec<ServiceOutageJson> = parse_response(&found)?;
+    let rows = Vec::from_iter(outages.into_iter().map(outage_row));
     let head = ["LOST (UTC)", "SERVICE", "CALLERS", "WHERE", "NOW"];
     Ok(Output::table(context.json, &found, head, &rows))
 }
 
-fn array_field<'a>(value: &'a Value, name: &str) -> impl Iterator<Item = &'a Value> {
-    value.get(name).and_then(Value::as_array).into_iter().flatten()
-}
-
-fn number_field(value: &Value, name: &str) -> String {
-    value
-        .get(name)
-        .and_then(Value::as_u64)
-        .unwrap_or_default()
-        .to_string()
-}
-
-fn namespace_and_group(value: &Value) -> String {
-    format!(
-        "{}/{}",
-        field_or_empty(value, "namespaceId"),
-        field_or_empty(value, "groupName")
-    )
+fn outage_row(outage: ServiceOutageJson) -> [String; 5] {
+    let ending = if outage.is_dismissed == Some(true) {
+        "dismissed"
+    } else {
+        "recovered"
+    };
+    let state = outage.end_ms.map_or_else(
+        || "still lost".to_owned(),
+        |end_ms| format!("{ending} {}", format_date_time(end_ms)),
+    );
+    let lost = outage.lost;
+    [
+        format_date_time(lost.at_ms),
+        lost.key.name,
+        lost.subscribers.to_string(),
+        format!("{}/{}", lost.key.namespace_id, lost.key.group_name),
+        state,
+    ]
 }

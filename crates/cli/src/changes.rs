@@ -2,13 +2,13 @@
 
 use http::Method;
 
-use serde::Deserialize;
 use serde_json::Value;
 
 use crate::arguments::ChangesCommand;
 use crate::output::{format_count, parse_response, warn};
 use crate::{CommandResult, Context, Output};
 use client::Reason;
+use domain::api::audit::{ActivityPage, AuditLogRow, AuditPage};
 use domain::model::format_date_time;
 use engine::clock;
 use engine::settings::Settings;
@@ -17,27 +17,6 @@ use engine::settings::Settings;
 const AUDIT_API_PATH: &str = "/v3/console/rnacos/audit";
 /// API path of the part of the audit log that the user has permission to read.
 const ACTIVITY_API_PATH: &str = "/v3/console/rnacos/activity";
-
-/// One page of the audit log.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct AuditPage {
-    /// The records stay JSON values, because `--json` prints them unchanged.
-    items: Vec<Value>,
-    /// Cursor of the next page; `None` on the last page.
-    next: Option<u64>,
-}
-
-/// The fields of an audit record that the table shows.
-#[derive(Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-struct AuditRecord {
-    at_ms: i64,
-    user: String,
-    address: String,
-    action: String,
-    target: String,
-}
 
 /// Shows who changed what.
 pub(super) async fn run(command: &ChangesCommand, settings: &Settings) -> CommandResult {
@@ -63,11 +42,18 @@ pub(super) async fn run(command: &ChangesCommand, settings: &Settings) -> Comman
             }
             response => response?,
         };
-        let page: AuditPage = parse_response(&response)?;
-        items.extend(page.items);
+        // The rows stay JSON values, because `--json` prints them unchanged.
+        let (rows, next) = if path == AUDIT_API_PATH {
+            let page: AuditPage<Value> = parse_response(&response)?;
+            (page.items, page.next)
+        } else {
+            let page: ActivityPage<Value> = parse_response(&response)?;
+            (page.items, page.next)
+        };
+        items.extend(rows);
         // A page may contain fewer rows than requested, so more pages are read until the maximum number of rows is
         // reached.
-        match page.next {
+        match next {
             Some(next) if items.len() <= command.limit => cursor = next.to_string(),
             _ => break,
         }
@@ -82,7 +68,7 @@ pub(super) async fn run(command: &ChangesCommand, settings: &Settings) -> Comman
 
     let mut rows = Vec::new();
     for item in &items {
-        let record: AuditRecord = parse_response(item)?;
+        let record: AuditLogRow = parse_response(item)?;
         let author = if record.user.is_empty() {
             record.address
         } else {

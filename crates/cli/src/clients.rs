@@ -1,10 +1,13 @@
 //! `rnacos clients`
 
 use http::Method;
-use serde_json::Value;
 
 use crate::arguments::ClientsCommand;
+use crate::output::{parse_response, text_or_dash};
 use crate::{CommandResult, Context, Output};
+use domain::api::clients::{
+    BusyClient, ClusterBusiestClients, ClusterUnauthorizedRequests, UnauthorizedRequestSummary,
+};
 use domain::model::format_date_time;
 use engine::settings::Settings;
 
@@ -20,39 +23,36 @@ pub(super) async fn run(command: &ClientsCommand, settings: &Settings) -> Comman
     if context.json {
         return Ok(Output::json(&found));
     }
-    let mut shown = if command.refused {
-        rejected_clients(&found)
+    let (mut output, silent) = if command.refused {
+        let rejected: ClusterUnauthorizedRequests = parse_response(&found)?;
+        (rejected_clients(&rejected.requests), rejected.silent)
     } else {
-        busiest_clients(&found)
+        let busiest: ClusterBusiestClients = parse_response(&found)?;
+        (busiest_clients(&busiest.clients), busiest.silent)
     };
-    let silent = found.get("silent").and_then(Value::as_array);
-    for node in silent.into_iter().flatten() {
+    for node in silent {
         let line = format!("Node {node} did not respond; its clients are not listed.\n");
-        shown.text.extend(line.into_bytes());
+        output.text.extend(line.into_bytes());
     }
-    Ok(shown)
+    Ok(output)
 }
 
-fn busiest_clients(found: &Value) -> Output {
-    let rows: Vec<_> = array_field(found, "clients")
-        .map(|row| {
-            let per_second = row.get("perSecond").and_then(Value::as_f64).unwrap_or_default();
-            let cost = row.get("costPerSecond").and_then(Value::as_f64);
-            let delayed = match row.get("delayed").and_then(Value::as_u64) {
-                Some(count @ 1..) => format!("{count} by {}", field_or_dash(row, "delayedBy")),
-                _ => "-".to_owned(),
-            };
-            [
-                format!("{per_second:.1}"),
-                field_or_dash(row, "address"),
-                field_or_dash(row, "client"),
-                field_or_dash(row, "application"),
-                field_or_dash(row, "mostly"),
-                format!("{:.1}", cost.unwrap_or(per_second)),
-                delayed,
-            ]
-        })
-        .collect();
+fn busiest_clients(clients: &[BusyClient]) -> Output {
+    let rows = Vec::from_iter(clients.iter().map(|client| {
+        let delayed = match client.delayed {
+            0 => "-".to_owned(),
+            count => format!("{count} by {}", text_or_dash(&client.delayed_by)),
+        };
+        [
+            format!("{:.1}", client.per_second),
+            text_or_dash(&client.address),
+            text_or_dash(&client.client),
+            text_or_dash(&client.application),
+            text_or_dash(&client.mostly),
+            format!("{:.1}", client.cost_per_second),
+            delayed,
+        ]
+    }));
     let head = [
         "REQUESTS/S",
         "ADDRESS",
@@ -65,24 +65,20 @@ fn busiest_clients(found: &Value) -> Output {
     Output::table(false, &(), head, &rows)
 }
 
-fn rejected_clients(found: &Value) -> Output {
-    let rows: Vec<_> = array_field(found, "requests")
-        .map(|row| {
-            let number = |name| row.get(name).and_then(Value::as_i64).unwrap_or_default();
-            let is_refused = row.get("refused").and_then(Value::as_bool).unwrap_or_default();
-            [
-                format_date_time(number("lastMs")),
-                (if is_refused { "rejected" } else { "served" }).to_owned(),
-                number("count").to_string(),
-                field_or_dash(row, "address"),
-                field_or_dash(row, "client"),
-                field_or_dash(row, "application"),
-                field_or_dash(row, "user"),
-                field_or_dash(row, "request"),
-                field_or_dash(row, "reason"),
-            ]
-        })
-        .collect();
+fn rejected_clients(requests: &[UnauthorizedRequestSummary]) -> Output {
+    let rows = Vec::from_iter(requests.iter().map(|summary| {
+        [
+            format_date_time(summary.last_ms),
+            (if summary.refused { "rejected" } else { "served" }).to_owned(),
+            summary.count.to_string(),
+            text_or_dash(&summary.address),
+            text_or_dash(&summary.client),
+            text_or_dash(&summary.application),
+            text_or_dash(&summary.user),
+            text_or_dash(&summary.request),
+            text_or_dash(&summary.reason),
+        ]
+    }));
     let head = [
         "LAST (UTC)",
         "ANSWER",
@@ -95,18 +91,4 @@ fn rejected_clients(found: &Value) -> Output {
         "REASON",
     ];
     Output::table(false, &(), head, &rows)
-}
-
-fn array_field<'a>(found: &'a Value, name: &str) -> impl Iterator<Item = &'a Value> {
-    found.get(name).and_then(Value::as_array).into_iter().flatten()
-}
-
-/// Returns a string field, or `-` if it is empty, so that scripts can split rows on whitespace.
-fn field_or_dash(row: &Value, name: &str) -> String {
-    let text = row.get(name).and_then(Value::as_str).unwrap_or_default();
-    if text.is_empty() {
-        "-".to_owned()
-    } else {
-        text.to_owned()
-    }
 }

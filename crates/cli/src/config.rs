@@ -17,8 +17,6 @@ mod write;
 
 use std::path::Path;
 
-use serde::Deserialize;
-
 pub(crate) use self::directory::load;
 use self::edit::edit;
 use self::promote::promote;
@@ -33,6 +31,7 @@ use crate::typo_hints::missing_config_message;
 use crate::watch;
 use crate::{CommandResult, Context, Failure, Output};
 use client::{Config, ReleaseOptions};
+use domain::api::configs::FoundConfigJson;
 use domain::model::format_date_time;
 use engine::settings::Settings;
 
@@ -288,33 +287,19 @@ pub(super) fn unified_diff(before: &str, after: &str) -> String {
     diffy::create_patch(before, after).to_string()
 }
 
-/// A config in the response to a content search.
-#[derive(Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-struct SearchHit {
-    namespace_id: String,
-    group_name: String,
-    data_id: String,
-    line: Option<MatchingLine>,
-}
-
-/// The first line of a config that contains the search text.
-#[derive(Deserialize)]
-struct MatchingLine {
-    number: u64,
-    text: String,
-}
-
 async fn search(mut context: Context, text: &str, namespace: &str) -> CommandResult {
     let params = [("content", text), ("namespaceId", namespace), ("order", "name")];
     let path = "/v3/console/rnacos/configs";
     let items = context.client.fetch_all_extension_pages(path, &params).await?;
     let mut rows = Vec::new();
     for item in &items {
-        let hit: SearchHit = parse_response(item)?;
-        let config_name = format!("{}/{}/{}", hit.namespace_id, hit.group_name, hit.data_id);
+        let hit: FoundConfigJson<'_> = parse_response(item)?;
+        let config_name = format!(
+            "{}/{}/{}",
+            hit.key.namespace_id, hit.key.group_name, hit.key.data_id
+        );
         rows.push(match hit.line {
-            Some(line) => [config_name, line.number.to_string(), line.text],
+            Some(line) => [config_name, line.number.to_string(), line.text.clone()],
             None => [config_name, String::new(), String::new()],
         });
     }

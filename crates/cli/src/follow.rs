@@ -7,16 +7,16 @@ mod status;
 use http::Method;
 use serde_json::json;
 
-use self::preview::Preview;
-use self::status::Status;
+use self::preview::{preview_text, replaced_remote_items};
+use self::status::{describe_held_deletions, status_text};
 use crate::arguments::follow::{FollowCommand, RemoteRegistryArgs};
 use crate::output::{format_count, parse_response, sanitize_line, warn};
 use crate::{CommandResult, Context, Failure, Output};
+use domain::api::sync::{FinishSyncResultJson, Preview, SyncStatus};
 use domain::follow::normalize_registry_address;
 use domain::model::without_credentials;
 use engine::settings::Settings;
 use engine::terminal::{print, print_error};
-use serde::{Deserialize, Serialize};
 
 /// The API route for all `follow` subcommands.
 const SYNC_API_PATH: &str = "/v3/console/rnacos/follow";
@@ -102,8 +102,8 @@ async fn show_status(context: &mut Context, dismiss: bool) -> CommandResult {
     if context.json {
         return Ok(Output::json(&status));
     }
-    Ok(match parse_response::<Option<Status>>(&status)? {
-        Some(status) => Output::text(status.to_text()),
+    Ok(match parse_response::<Option<SyncStatus>>(&status)? {
+        Some(status) => Output::text(status_text(&status)),
         None => Output::text("not syncing with any remote registry\n").with_failure_exit_code(true),
     })
 }
@@ -113,8 +113,8 @@ async fn confirm_deletions(context: &mut Context, yes: bool) -> Result<(), Failu
         .client
         .request_extension(Method::GET, SYNC_API_PATH, &[])
         .await?;
-    let status: Option<Status> = parse_response(&response)?;
-    match status.and_then(|status| status.describe_held_deletions()) {
+    let status: Option<SyncStatus> = parse_response(&response)?;
+    match status.as_ref().and_then(describe_held_deletions) {
         Some(deletions) => context.confirm_on_terminal(&deletions, yes)?,
         None => context.confirm_write("resume sync between the registries")?,
     }
@@ -144,7 +144,7 @@ async fn start_sync(
         .await?;
     let preview: Preview = parse_response(&plan)?;
     preview.warnings.iter().for_each(warn);
-    let preview_text = preview.to_text(&registry, extra_params.contains(&("readOnly", "true")));
+    let preview_text = preview_text(&preview, &registry, extra_params.contains(&("readOnly", "true")));
     let json_output = |message: &str| {
         Output::result(json!({"done": null, "message": message, "dryRun": remote.dry_run, "plan": plan}))
     };
@@ -161,7 +161,7 @@ async fn start_sync(
     } else {
         print(&preview_text).map_err(|error| Failure::Failed(error.to_string()))?;
     }
-    let replaced_count = preview.replaced_remote_items();
+    let replaced_count = replaced_remote_items(&preview);
     if replaced_count == 0 {
         context.confirm_write(&format!("start sync with {registry}"))?;
     } else {
@@ -184,22 +184,6 @@ async fn start_sync(
     })
 }
 
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct FinishResult {
-    remaining: Vec<FinishBlocker>,
-    conflicts: Vec<String>,
-    warnings: Vec<String>,
-}
-
-/// A reason why the sync cannot finish: a client still uses the remote registry, or the two sides differ.
-#[derive(Deserialize, Serialize)]
-struct FinishBlocker {
-    service: String,
-    kind: String,
-    who: String,
-}
-
 /// Ends the sync, or lists the clients that still use the remote registry.
 async fn finish_sync(context: &mut Context, force: bool) -> CommandResult {
     context.client.set_response_timeout(FINISH_TIMEOUT);
@@ -208,7 +192,8 @@ async fn finish_sync(context: &mut Context, force: bool) -> CommandResult {
         .client
         .request_extension(Method::DELETE, SYNC_API_PATH, &[("force", force)])
         .await?;
-    let FinishResult {
+    let FinishSyncResultJson {
+        done: _,
         remaining,
         conflicts,
         warnings,
@@ -230,7 +215,7 @@ async fn finish_sync(context: &mut Context, force: bool) -> CommandResult {
     print_error("sync is still active; migrate or fix the listed items, or use --force to finish anyway");
     let rows: Vec<_> = remaining
         .iter()
-        .map(|blocker| [&blocker.service, &blocker.kind, &blocker.who].map(|text| sanitize_line(text)))
+        .map(|blocker| [&*blocker.service, &*blocker.kind, &*blocker.who].map(sanitize_line))
         .collect();
     let header = if remaining.iter().all(|blocker| blocker.kind == "difference") {
         ["NOT EQUAL", "AS", "REASON"]

@@ -8,7 +8,6 @@ pub(crate) mod sources;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::Deserialize;
 use tokio::sync::mpsc::{self, Receiver};
 
 use self::report::{output, print_conflicts};
@@ -24,7 +23,7 @@ use engine::settings::Settings;
 use migration::batcher::{Batch, ImportBatcher, ImportFilter};
 use migration::item::{Item, ItemName, SourceEvent, namespace_or_public};
 use migration::notice::Topic;
-use migration::report::{ItemImportResult, Outcome, Report};
+use migration::report::{ImportResultsJson, ItemImportResult, Outcome, Report};
 use migration::source::SourceError;
 
 /// The server's import route.
@@ -177,13 +176,6 @@ struct Import {
     filter: ImportFilter,
     /// Topics of the import notices to suppress, because the server's settings already meet their requirements.
     satisfied_topics: Vec<Topic>,
-}
-
-#[derive(Deserialize)]
-struct ImportBatchResponse {
-    results: Vec<ItemImportResult>,
-    /// Untyped, because a newer server may return notice topics that this client does not know.
-    met: Vec<serde_json::Value>,
 }
 
 impl Import {
@@ -347,7 +339,8 @@ impl Import {
             }
             attempt += 1;
         };
-        let response: ImportBatchResponse = serde_json::from_value(response)
+        // The topics are untyped, because a newer server may return some that this client does not know.
+        let response: ImportResultsJson<serde_json::Value> = serde_json::from_value(response)
             .map_err(|error| Failure::Failed(format!("failed to parse the response: {error}")))?;
         let met = response.met.into_iter();
         self.satisfied_topics = met

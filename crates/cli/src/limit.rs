@@ -1,10 +1,11 @@
 //! `rnacos limit …`
 
 use http::Method;
-use serde_json::Value;
 
 use crate::arguments::limit::{ClientLimitArgs, LimitCommand};
+use crate::output::{parse_response, text_or_dash};
 use crate::{CommandResult, Context, Output};
+use domain::api::clients::{CreatedLimitJson, NumberedLimit};
 use domain::model::format_date_time;
 use engine::settings::Settings;
 
@@ -32,29 +33,20 @@ async fn list(mut context: Context) -> CommandResult {
         .client
         .request_extension(Method::GET, LIMITS_API_PATH, &[])
         .await?;
-    let rows = found.as_array().into_iter().flatten().map(|one| {
-        // Empty cells are printed as `-`, so that scripts can split rows on whitespace.
-        let cell = |name: &str| match &one[name] {
-            Value::String(text) if !text.is_empty() => text.clone(),
-            Value::Number(number) => number.to_string(),
-            _ => "-".to_owned(),
-        };
-        let effect = if one["observes"] == true {
-            "observes"
-        } else {
-            "delays"
-        };
+    let limits: Vec<NumberedLimit> = parse_response(&found)?;
+    let rows = limits.into_iter().map(|NumberedLimit { number, limit }| {
+        let maximum =
+            |maximum: Option<u32>| maximum.map_or_else(|| "-".to_owned(), |count| count.to_string());
+        let effect = if limit.observes { "observes" } else { "delays" };
         [
-            cell("number"),
-            cell("address"),
-            cell("user"),
-            cell("requests"),
-            cell("writes"),
-            cell("connections"),
+            number.to_string(),
+            text_or_dash(&limit.address),
+            text_or_dash(&limit.user),
+            maximum(limit.requests),
+            maximum(limit.writes),
+            maximum(limit.connections),
             effect.to_owned(),
-            one["untilMs"]
-                .as_i64()
-                .map_or_else(|| "-".to_owned(), format_date_time),
+            limit.until_ms.map_or_else(|| "-".to_owned(), format_date_time),
         ]
     });
     let rows: Vec<_> = rows.collect();
@@ -93,6 +85,7 @@ async fn add(mut context: Context, limit: &ClientLimitArgs) -> CommandResult {
     Ok(if context.json {
         Output::json(&created)
     } else {
-        Output::text(format!("added limit {}\n", created["number"]))
+        let CreatedLimitJson { number } = parse_response(&created)?;
+        Output::text(format!("added limit {number}\n"))
     })
 }

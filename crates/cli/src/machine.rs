@@ -103,18 +103,18 @@ async fn set_instances_enabled(
         .set_instances_enabled(&chosen, is_enabled, time)
         .await?;
     let mut others = String::new();
-    let unchanged = (chosen.len() as u64).saturating_sub(updated.count);
+    let unchanged = chosen.len().saturating_sub(updated.count);
     if unchanged > 0 {
         others.push_str(&format!(
             "; {} could not be changed",
             format_count(unchanged, "instance")
         ));
     }
-    let mut count = updated.count.saturating_sub(updated.open_ended.len() as u64);
+    let mut count = updated.count.saturating_sub(updated.open_ended.len()) as u64;
     for instance in &updated.open_ended {
         others.push_str(&format!(
             "\ninstance {} of {}/{}/{} was already offline without a time limit, and stays offline until it is brought online",
-            instance.address, instance.namespace_id, instance.group_name, instance.name
+            instance.address, instance.service.namespace_id, instance.service.group_name, instance.service.name
         ));
     }
     if is_enabled {

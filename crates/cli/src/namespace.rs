@@ -1,14 +1,16 @@
 //! `rnacos namespace …`
 
 use http::Method;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::arguments::naming::{ApprovalRuleOptions, NamespaceCommand};
 use crate::config::plan::namespace_exists;
 use crate::error_hints::replace_propose_hint;
-use crate::output::{field_or_empty, format_count, warn};
+use crate::output::{format_count, parse_response, warn};
 use crate::{CommandResult, Context, Failure, Output};
-use domain::proposal::AI_GROUPS;
+use domain::api::proposals::{ApprovalRulesView, SavedProposalJson};
+use domain::proposal::{AI_GROUPS, Rule, RulesPreview};
+use domain::syntax;
 use engine::settings::Settings;
 
 pub(super) async fn run(command: &NamespaceCommand, settings: &Settings) -> CommandResult {
@@ -132,31 +134,33 @@ async fn show_approval_rules(mut context: Context, id: &str) -> CommandResult {
         .client
         .request_extension(Method::GET, APPROVALS_API_PATH, &params)
         .await?;
-    let text = |rule: &Value, name: &str| match rule[name].as_str().unwrap_or_default() {
-        "" => "*".to_owned(),
-        pattern => pattern.to_owned(),
-    };
-    let rules = found["rules"].as_array().into_iter().flatten().enumerate();
-    let rows: Vec<_> = rules
-        .map(|(at, rule)| {
-            [
-                text(rule, "groupName"),
-                text(rule, "dataId"),
-                rule["approvals"].to_string(),
-                json_string_array(&found["approvers"][at]).join(", "),
-            ]
-        })
-        .collect();
+    let view: ApprovalRulesView = parse_response(&found)?;
+    let pattern = |text: &str| if text.is_empty() { "*" } else { text }.to_owned();
+    let rows = Vec::from_iter(view.rules.iter().enumerate().map(|(at, rule)| {
+        let approvers = view
+            .outlook
+            .as_ref()
+            .and_then(|outlook| outlook.approvers.get(at));
+        [
+            pattern(&rule.group_name),
+            pattern(&rule.data_id),
+            rule.approvals.to_string(),
+            approvers.map(|names| names.join(", ")).unwrap_or_default(),
+        ]
+    }));
     let head = ["GROUP", "DATA ID", "APPROVALS", "WHO COULD APPROVE"];
     Ok(Output::table(context.json, &found, head, &rows))
 }
 
-fn json_string_array(list: &Value) -> Vec<&str> {
-    list.as_array()
-        .into_iter()
-        .flatten()
-        .filter_map(Value::as_str)
-        .collect()
+async fn fetch_approval_rules(
+    context: &mut Context,
+    params: &[(&str, &str)],
+) -> Result<ApprovalRulesView, Failure> {
+    let response = context
+        .client
+        .request_extension(Method::GET, APPROVALS_API_PATH, params)
+        .await?;
+    parse_response(&response)
 }
 
 /// Sets the approval rule for one pattern. Other rules are unchanged.
@@ -167,18 +171,20 @@ async fn set_approvals(
     (group, name): (&str, &str),
     more: &ApprovalRuleOptions,
 ) -> CommandResult {
-    let params = [("namespaceId", id)];
-    let found = context
-        .client
-        .request_extension(Method::GET, APPROVALS_API_PATH, &params)
-        .await?;
-    let mut rules = found["rules"].as_array().cloned().unwrap_or_default();
+    let mut rules = fetch_approval_rules(&mut context, &[("namespaceId", id)])
+        .await?
+        .rules;
     let before = rules.clone();
     let with_ai = if more.with_ai { AI_GROUPS } else { &[] };
     for group in [group].iter().chain(with_ai) {
-        rules.retain(|rule| (&rule["groupName"], &rule["dataId"]) != (&json!(group), &json!(name)));
+        rules.retain(|rule| rule.group_name != *group || rule.data_id != name);
         if count > 0 {
-            rules.push(json!({"groupName": group, "dataId": name, "approvals": count}));
+            rules.push(Rule {
+                group_name: (*group).to_owned(),
+                data_id: name.to_owned(),
+                approvals: count,
+                ..Rule::default()
+            });
         }
     }
     if count == 0 && rules.len() == before.len() && !rules.is_empty() {
@@ -191,15 +197,19 @@ async fn set_approvals(
     if count > 0 && (group, name) != ("", "") {
         crate::typo_hints::warn_if_rule_matches_nothing(&mut context.client, (id, group, name)).await;
     }
-    let listed = Value::from(rules.clone()).to_string();
+    let listed = json!(rules).to_string();
     let mut params = vec![("namespaceId", id), ("rules", &listed)];
-    let meant = context
-        .client
-        .request_extension(Method::GET, APPROVALS_API_PATH, &params)
-        .await?;
+    let preview = fetch_approval_rules(&mut context, &params)
+        .await?
+        .outlook
+        .unwrap_or_default();
     let outlook = match count {
         0 => String::new(),
-        _ => describe_rule_effects(&meant, rules.len() - 1 - with_ai.len(), &format!("{id} {count}")),
+        _ => describe_rule_effects(
+            &preview,
+            rules.len() - 1 - with_ai.len(),
+            &format!("{id} {count}"),
+        ),
     };
     context.confirm_write(&format!(
         "set the approval rules so that {}{outlook}",
@@ -217,45 +227,39 @@ async fn set_approvals(
         .client
         .request_extension(Method::PUT, APPROVALS_API_PATH, &params)
         .await?;
-    let stored = context
-        .client
-        .request_extension(Method::GET, APPROVALS_API_PATH, &[("namespaceId", id)])
-        .await?;
-    let stored = stored["rules"].as_array().map(Vec::as_slice).unwrap_or_default();
+    let stored = fetch_approval_rules(&mut context, &[("namespaceId", id)]).await?;
     Ok(Output::success(
         context.json,
-        describe_rules(id, stored) + &outlook,
+        describe_rules(id, &stored.rules) + &outlook,
     ))
 }
 
 /// Creates a proposal to replace the approval rules of namespace `id`.
-async fn propose_rules(context: &mut Context, id: &str, rules: &[Value], reason: &str) -> CommandResult {
+async fn propose_rules(context: &mut Context, id: &str, rules: &[Rule], reason: &str) -> CommandResult {
     let body = json!({"reason": reason, "rules": {"namespaceId": id, "rules": rules}});
     let created = context
         .client
         .post_extension_json("/v3/console/rnacos/proposals", &[], body.to_string())
         .await?;
+    let created: SavedProposalJson = parse_response(&created)?;
     let done = format!(
         "proposed new approval rules for namespace {id} (proposal {}){}",
-        created["id"],
-        format_warnings(&created)
+        created.id.unwrap_or_default(),
+        format_warnings(&created.warnings)
     );
     Ok(Output::success(context.json, done))
 }
 
 /// Describes all rules of a namespace.
-fn describe_rules(id: &str, rules: &[Value]) -> String {
-    let describe = |rule: &Value| {
-        let scope = match (
-            &*field_or_empty(rule, "groupName"),
-            &*field_or_empty(rule, "dataId"),
-        ) {
+fn describe_rules(id: &str, rules: &[Rule]) -> String {
+    let describe = |rule: &Rule| {
+        let scope = match (rule.group_name.as_str(), rule.data_id.as_str()) {
             ("", "") => String::new(),
             (group, "") => format!(" for group {group}"),
             ("", data_id) => format!(" for Data ID {data_id}"),
             (group, data_id) => format!(" for {group}/{data_id}"),
         };
-        format_count(&rule["approvals"], "approval") + &scope
+        format_count(rule.approvals, "approval") + &scope
     };
     match rules {
         [] => format!("changes in {id} require no approval"),
@@ -267,10 +271,10 @@ fn describe_rules(id: &str, rules: &[Value]) -> String {
 }
 
 /// Describes the possible approvers for the rule at index `at`, the configs that no rule covers, and any warnings.
-fn describe_rule_effects(meant: &Value, at: usize, arguments: &str) -> String {
+fn describe_rule_effects(preview: &RulesPreview, at: usize, arguments: &str) -> String {
     let mut text = String::new();
-    let approvers = json_string_array(&meant["approvers"][at]);
-    let left_open = json_string_array(&meant["leftOpen"]);
+    let approvers = preview.approvers.get(at).map(Vec::as_slice).unwrap_or_default();
+    let left_open = &preview.left_open;
     if !approvers.is_empty() {
         text.push_str(&format!("\neligible approvers: {}", approvers.join(", ")));
     }
@@ -280,18 +284,20 @@ fn describe_rule_effects(meant: &Value, at: usize, arguments: &str) -> String {
             left_open.join(", ")
         ));
     }
-    if left_open.iter().any(|group| AI_GROUPS.contains(group)) {
+    if left_open.iter().any(|group| AI_GROUPS.contains(&group.as_str())) {
         text.push_str(&format!(
             "\nto require approval for MCP servers, agents, prompts and skills: rnacos namespace approvals \
              {arguments} --with-ai"
         ));
     }
-    text + &format_warnings(meant)
+    text + &format_warnings(&preview.warnings)
 }
 
-fn format_warnings(response: &Value) -> String {
-    let lines = json_string_array(&response["warnings"]).into_iter();
-    lines.map(|warning| format!("\nwarning: {warning}")).collect()
+fn format_warnings(warnings: &[String]) -> String {
+    warnings
+        .iter()
+        .map(|warning| format!("\nwarning: {warning}"))
+        .collect()
 }
 
 /// Route for the syntax check of a namespace.
@@ -305,11 +311,14 @@ async fn show_syntax_check(mut context: Context, id: &str) -> CommandResult {
     if context.json {
         return Ok(Output::json(&rules));
     }
-    let patterns = rules["patterns"].as_array().into_iter().flatten();
-    let mut rows: Vec<_> = patterns
-        .map(|rule| [field_or_empty(rule, "dataId"), field_or_empty(rule, "mode")])
-        .collect();
-    rows.push(["*".to_owned(), field_or_empty(&rules, "mode")]);
+    let rules: syntax::Rules = parse_response(&rules)?;
+    let mut rows = Vec::from_iter(
+        rules
+            .patterns
+            .iter()
+            .map(|rule| [rule.data_id.as_str(), rule.mode.as_str()]),
+    );
+    rows.push(["*", rules.mode.as_str()]);
     Ok(Output::table(false, &rules, ["DATA ID", "SYNTAX ERRORS"], &rows))
 }
 

@@ -154,12 +154,17 @@ pub(crate) fn format_count(count: impl ToString, noun: &str) -> String {
 }
 
 /// Converts a response of the server to its type.
-pub(crate) fn parse_response<T: serde::de::DeserializeOwned>(response: &Value) -> Result<T, Failure> {
+pub(crate) fn parse_response<'a, T: serde::Deserialize<'a>>(response: &'a Value) -> Result<T, Failure> {
     T::deserialize(response)
         .map_err(|error| Failure::Failed(format!("failed to parse the response: {error}")))
 }
 
-/// Returns a string field of a server response; empty if it is missing.
+/// Returns the text of a table cell, or `-` if it is empty, so that scripts can split rows on whitespace.
+pub(crate) fn text_or_dash(text: &str) -> String {
+    if text.is_empty() { "-" } else { text }.to_owned()
+}
+
+/// Returns a string field of a response to a Nacos route; empty if it is missing.
 pub(crate) fn field_or_empty(value: &Value, name: &str) -> String {
     let text = value.get(name).and_then(Value::as_str);
     text.unwrap_or_default().to_owned()

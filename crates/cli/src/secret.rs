@@ -11,7 +11,7 @@ use crate::config::text_file::read_text;
 use crate::output::{format_count, result_json, warn};
 use crate::release_report::proposal_message_suffix;
 use crate::{CommandResult, Context, Failure, Output};
-use client::SecretRelease;
+use domain::api::releases::SecretRelease;
 use domain::secret::listing::ListedSecret;
 use engine::clock;
 use engine::secret_keys::generate_key;

@@ -1,15 +1,19 @@
 //! `rnacos webhook …`
 
 use http::Method;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::arguments::server::ConnectionArgs;
 use crate::arguments::webhook::{WebhookCommand, WebhookOptions};
-use crate::output::field_or_empty;
+use crate::output::parse_response;
 use crate::{CommandResult, Context, Failure, Output};
+use domain::api::webhooks::{CreatedWebhookJson, HookStatus, ReceiverResponse};
 use engine::settings::Settings;
 
 const WEBHOOKS_API_PATH: &str = "/v3/console/rnacos/webhooks";
+
+/// The format, language and filter are only printed.
+type Webhook = HookStatus<String, String, Value>;
 
 pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> CommandResult {
     let open = |server: &ConnectionArgs| Context::open(server, settings);
@@ -63,8 +67,8 @@ pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> Comman
                 .client
                 .request_extension(Method::GET, WEBHOOKS_API_PATH, &[])
                 .await?;
-            let mut all = all.as_array().into_iter().flatten();
-            if all.any(|hook| hook["number"] == *number && hook["isOn"] == false) {
+            let all: Vec<Webhook> = parse_response(&all)?;
+            if all.iter().any(|hook| hook.number == *number && !hook.is_on) {
                 return Err(Failure::Failed(format!(
                     "webhook {number} is disabled; enable it with `rnacos webhook set {number} --on true`"
                 )));
@@ -125,21 +129,15 @@ async fn list(mut context: Context) -> CommandResult {
         .client
         .request_extension(Method::GET, WEBHOOKS_API_PATH, &[])
         .await?;
-    let rows = found.as_array().into_iter().flatten().map(|one| {
-        let is = |name: &str| one[name].as_bool().unwrap_or_default();
-        let state = match (is("isOn"), is("isStopped"), &*field_or_empty(one, "error")) {
+    let hooks: Vec<Webhook> = parse_response(&found)?;
+    let rows = hooks.into_iter().map(|hook| {
+        let state = match (hook.is_on, hook.is_stopped, hook.error.as_str()) {
             (false, ..) => "off".to_owned(),
             (true, true, error) => format!("stopped: {error}"),
             (true, false, "") => "on".to_owned(),
             (true, false, error) => format!("failing: {error}"),
         };
-        [
-            one["number"].to_string(),
-            field_or_empty(one, "name"),
-            field_or_empty(one, "host"),
-            field_or_empty(one, "form"),
-            state,
-        ]
+        [hook.number.to_string(), hook.name, hook.host, hook.form, state]
     });
     let rows: Vec<_> = rows.collect();
     let head = ["NUMBER", "NAME", "HOST", "FORM", "STATE"];
@@ -156,8 +154,9 @@ async fn add(mut context: Context, url: &str, change: &WebhookOptions) -> Comman
     if context.json {
         return Ok(Output::json(&created));
     }
-    let mut done = format!("added webhook {}\n", created["number"]);
-    if let Some(secret) = created["secret"].as_str().filter(|secret| !secret.is_empty()) {
+    let CreatedWebhookJson { number, secret } = parse_response(&created)?;
+    let mut done = format!("added webhook {number}\n");
+    if !secret.is_empty() {
         done.push_str(&format!("signing secret (shown only once): {secret}\n"));
     }
     Ok(Output::text(done))
@@ -187,14 +186,16 @@ async fn send_webhook_change(
 async fn send_test_message(mut context: Context, number: u32) -> CommandResult {
     let number = number.to_string();
     let path = format!("{WEBHOOKS_API_PATH}/test");
-    let answered = context
+    let response = context
         .client
         .request_extension(Method::POST, &path, &[("number", &number)])
         .await?;
-    if answered["isAccepted"].as_bool() != Some(true) {
-        let reason = answered["error"].as_str().unwrap_or_default();
+    let ReceiverResponse {
+        is_accepted, error, ..
+    } = parse_response(&response)?;
+    if !is_accepted {
         return Err(Failure::Failed(format!(
-            "failed to deliver the test message: {reason}"
+            "failed to deliver the test message: {error}"
         )));
     }
     Ok(Output::success(context.json, "delivered the test message"))

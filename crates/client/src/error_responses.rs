@@ -36,20 +36,15 @@ pub(super) fn explain_oversized_form(error: ClientError, params: &[(&str, &str)]
     }
 }
 
-/// Parts of the messages with which a server denies access. Responses of Nacos and all gRPC responses have no
-/// [`REASON_HEADER`].
+/// Parts of the messages with which Nacos and r-nacos deny access, because they send no [`REASON_HEADER`]. The messages
+/// of rnacos do not belong here.
 const REASONS_BY_TEXT: &[(&str, Reason)] = &[
-    ("incorrect username or password", Reason::InvalidCredentials),
     ("User not found!", Reason::LoginRequired),
     ("user not found!", Reason::LoginRequired),
     ("unknown user!", Reason::LoginRequired),
     ("token invalid!", Reason::InvalidToken),
     ("token expired!", Reason::InvalidToken),
     ("Invalid signature", Reason::InvalidToken),
-    ("permission for the secret", Reason::SecretPermissionDenied),
-    ("each of its secrets", Reason::SecretPermissionDenied),
-    ("others must approve", Reason::ApprovalRequired),
-    ("no administrator", Reason::NoAdministrator),
     ("authorization failed", Reason::PermissionDenied),
 ];
 

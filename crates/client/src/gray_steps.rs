@@ -6,28 +6,12 @@ use serde_json::json;
 
 use super::configs::v3_config_params;
 use super::releases::{parse_response, release_request_body, release_route_path};
-use super::{Client, ReleaseOptions, ReleaseResult, ResourceKey, Result};
-use domain::model::gray_step::{GrayStep, GrayStepPlan};
+use super::{Client, ReleaseOptions, ResourceKey, Result};
+use domain::api::releases::{self, GrayBase, GrayStepResult};
+use domain::model::gray_step::GrayStep;
 
-/// The result of a step of a gray release.
-#[derive(Debug, Deserialize)]
-pub struct GrayStepResult {
-    /// The release or proposal.
-    #[serde(flatten)]
-    pub released: ReleaseResult,
-    /// What the step does.
-    pub gray: GrayStepPlan,
-}
-
-/// The stable version that a gray version is based on.
-#[derive(Debug, Deserialize)]
-pub struct GrayBase {
-    /// Its content, if it differs from the stable version and is still in the history.
-    pub content: Option<String>,
-}
-
-/// An item in the list of gray releases.
-#[derive(Debug, Serialize, Deserialize)]
+/// An item in the list of gray releases, as `--json` prints it.
+#[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RunningGrayRelease {
     /// Namespace of the config.
@@ -46,6 +30,21 @@ pub struct RunningGrayRelease {
     pub started_ms: i64,
     /// Number of its present listeners; `None` if a node did not report them.
     pub listeners: Option<usize>,
+}
+
+impl From<releases::RunningGrayRelease> for RunningGrayRelease {
+    fn from(found: releases::RunningGrayRelease) -> RunningGrayRelease {
+        RunningGrayRelease {
+            namespace_id: found.namespace_id,
+            group_name: found.group_name,
+            data_id: found.data_id,
+            gray_name: found.gray_name,
+            gray_type: found.gray_type,
+            clients: found.clients,
+            started_ms: found.started_ms,
+            listeners: found.listeners,
+        }
+    }
 }
 
 impl Client {
@@ -87,9 +86,10 @@ impl Client {
     /// The server rejects the request or does not respond.
     pub async fn running_gray_releases(&mut self, namespace: &str) -> Result<Vec<RunningGrayRelease>> {
         let params = [("namespaceId", namespace), ("withListeners", "true")];
-        parse_response(
-            self.request_extension(Method::GET, "/v3/admin/rnacos/gray", &params)
-                .await?,
-        )
+        let response = self
+            .request_extension(Method::GET, "/v3/admin/rnacos/gray", &params)
+            .await?;
+        let found: Vec<releases::RunningGrayRelease> = parse_response(response)?;
+        Ok(found.into_iter().map(RunningGrayRelease::from).collect())
     }
 }

@@ -62,11 +62,10 @@ use self::no_grpc as grpc;
 pub use self::product_detection::Product;
 pub use self::public_tenant::TENANTS_DIFFER_REASON;
 pub use self::registry_sync::{ConnectedApplication, FullInstance, NamespaceServices};
-pub use self::releases::{ReleaseOptions, ReleaseResult, RevertedVersion, UndoResult, UndoTarget};
+pub use self::releases::{ReleaseOptions, UndoTarget};
 pub use self::sdk_reads::SdkConfigRead;
-pub use self::secrets::SecretRelease;
 pub use self::service_settings::{ClusterSettings, ServiceSettings};
-pub use self::services::{Address, Instance, OpenEndedInstance, Service, ServiceInstance, UpdatedInstances};
+pub use self::services::{Address, Instance, Service, ServiceInstance};
 use self::transport::ApiRequest;
 pub use self::transport::{
     Credentials, HttpResponse, ReadConsistency, StreamedResponse, Transport, WriteStatus, parse_nacos_url,
@@ -74,8 +73,9 @@ pub use self::transport::{
 pub use self::watch_connection::{
     ChangeNotification, ConfigName, ConnectionModule, RequestSender, SYNC_CLIENT_VERSION, WatchConnection,
 };
+pub use domain::api::releases::{GrayStepResult, ReleaseResult, UndoResult};
 pub use domain::model::Reason;
-pub use gray_steps::{GrayBase, GrayStepResult, RunningGrayRelease};
+pub use gray_steps::RunningGrayRelease;
 
 /// Reason why a request failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

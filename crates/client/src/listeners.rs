@@ -1,15 +1,16 @@
 //! Queries the listeners of a config.
 
 use http::Method;
-use serde::Deserialize;
 use serde_json::Value;
 
 use super::configs::{v1_config_params, v3_config_params};
-use super::{Client, ClientError, ResourceKey, Result};
+use super::releases::parse_response;
+use super::{Client, ResourceKey, Result};
+use domain::api::listeners::{ClusterDeliveryStatus, ListeningClient};
 
 /// The clients that listen to a config.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, serde::Serialize)]
-#[serde(default, rename_all = "camelCase")]
+#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Listeners {
     /// MD5 of the latest stable version; empty if there is none.
     pub md5: String,
@@ -20,10 +21,10 @@ pub struct Listeners {
     /// Number of listeners that have the latest version.
     pub current: usize,
     /// Number of listeners that are assigned to a gray version.
-    #[serde(rename = "onVariant", skip_serializing)]
+    #[serde(skip_serializing)]
     pub on_gray: usize,
     /// Number of listeners of each gray version.
-    #[serde(rename = "byVariant", skip_serializing)]
+    #[serde(skip_serializing)]
     pub by_gray_name: std::collections::BTreeMap<String, usize>,
     /// Number of listeners that never get a gray version, such as replicas.
     #[serde(skip_serializing)]
@@ -33,8 +34,8 @@ pub struct Listeners {
 }
 
 /// A client that listens to a config.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, serde::Serialize)]
-#[serde(default, rename_all = "camelCase")]
+#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Listener {
     /// Whether the client has the latest version.
     pub is_current: bool,
@@ -56,6 +57,35 @@ pub struct Listener {
     pub md5: String,
 }
 
+impl From<ClusterDeliveryStatus> for Listeners {
+    fn from(ClusterDeliveryStatus { md5, silent, found }: ClusterDeliveryStatus) -> Listeners {
+        Listeners {
+            md5,
+            silent,
+            listening: found.listening,
+            current: found.current,
+            on_gray: found.on_gray,
+            by_gray_name: found.by_gray_name,
+            stable_only: found.stable_only,
+            clients: found.clients.into_iter().map(Listener::from).collect(),
+        }
+    }
+}
+
+impl From<ListeningClient> for Listener {
+    fn from(client: ListeningClient) -> Listener {
+        Listener {
+            is_current: client.is_current,
+            ip: client.ip,
+            id: client.id,
+            gray_name: client.gray_name,
+            is_stable_only: client.is_stable_only,
+            is_suspended: client.is_suspended,
+            md5: client.md5,
+        }
+    }
+}
+
 impl Client {
     /// The clients that listen to a config.
     ///
@@ -68,8 +98,7 @@ impl Client {
             .request_extension_if_supported(Method::GET, path, &v3_config_params(key))
             .await
         {
-            return serde_json::from_value(found)
-                .map_err(|error| ClientError::Refused(error.to_string().into()));
+            return parse_response::<ClusterDeliveryStatus>(found).map(Listeners::from);
         }
         let status = match self
             .request_v3(

@@ -3,10 +3,10 @@
 
 use http::StatusCode;
 use http::header::ALLOW;
-use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{Client, ClientError, ConfigChange, HttpResponse, Result};
+use domain::api::releases::{ReleaseResult, UndoResult};
 
 /// How a release is applied. By default, it takes effect immediately.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -71,53 +71,6 @@ impl ReleaseOptions {
         let is_given = |value: &Value| !value.is_null() && *value != false && *value != "";
         all.into_iter().filter(|(_, value)| is_given(value)).collect()
     }
-}
-
-/// The result of a release.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-pub struct ReleaseResult {
-    /// Whether this was a dry run, which changes nothing.
-    pub is_dry_run: bool,
-    /// ID of the release, if it has taken effect.
-    pub release: Option<u64>,
-    /// ID of the proposal that was created for the release.
-    pub proposal: Option<u64>,
-    /// IDs of additional proposals. Each prompt and skill needs its own proposal.
-    pub more_proposals: Vec<u64>,
-    /// Warnings about config syntax errors, and about problems that prevent publishing the proposal.
-    pub warnings: Vec<String>,
-}
-
-/// The result of reverting releases.
-#[derive(Clone, Debug, Deserialize)]
-pub struct UndoResult {
-    /// IDs of the reverted releases.
-    pub undoes: Vec<u64>,
-    /// The config versions that the reverted releases changed.
-    pub changes: Vec<RevertedVersion>,
-    /// Number of Raft log entries that the revert needs. A revert with more than one entry is not atomic.
-    pub entries: usize,
-    /// The new release that reverts the releases in `undoes`.
-    #[serde(flatten)]
-    pub released: ReleaseResult,
-}
-
-/// A config version affected by reverting a release.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct RevertedVersion {
-    /// Namespace of the config.
-    pub namespace_id: String,
-    /// Group of the config.
-    pub group_name: String,
-    /// Data ID of the config.
-    pub data_id: String,
-    /// Name of the gray version; empty for the stable version.
-    pub gray_name: String,
-    /// What the revert does to the version: `create`, `change`, `remove`, `keep` (it was changed after the
-    /// release) or `final` (it cannot be restored).
-    pub action: String,
 }
 
 /// The releases to revert.
@@ -217,9 +170,11 @@ pub(super) fn release_request_body(
 }
 
 pub(super) fn parse_response<T: serde::de::DeserializeOwned>(response: Value) -> Result<T> {
-    serde_json::from_value(response).map_err(|error| {
-        ClientError::Refused(format!("failed to parse the server's response: {error}").into())
-    })
+    serde_json::from_value(response).map_err(|error| invalid_response(&error))
+}
+
+pub(super) fn invalid_response(error: &serde_json::Error) -> ClientError {
+    ClientError::Refused(format!("failed to parse the server's response: {error}").into())
 }
 
 /// Whether the server has no such route, or allows only other methods on it.

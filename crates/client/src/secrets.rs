@@ -3,29 +3,17 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use http::Method;
-use serde::Deserialize;
 use serde_json::json;
 
 use super::configs::v3_config_params;
 use super::releases::parse_response;
-use super::{Attributes, Client, ClientError, ReleaseOptions, ReleaseResult, ResourceKey, Result};
+use super::{Attributes, Client, ClientError, ReleaseOptions, ResourceKey, Result};
+use domain::api::releases::SecretRelease;
 use domain::secret::listing::SecretList;
 
 const ADMIN_ROUTE: &str = "/v3/admin/rnacos/secrets";
 /// Requires a login even if the admin API is open.
 const CONSOLE_ROUTE: &str = "/v3/console/rnacos/secrets";
-
-/// The result of setting a secret.
-#[derive(Clone, Debug, Deserialize)]
-pub struct SecretRelease {
-    /// Number of the new version; `None` after a dry run.
-    pub version: Option<u64>,
-    /// Number of config versions that the release changes.
-    pub configs: usize,
-    /// The release that updates those configs to the new secret version.
-    #[serde(flatten)]
-    pub released: ReleaseResult,
-}
 
 impl Client {
     /// Lists the secrets of a namespace.

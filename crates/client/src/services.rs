@@ -9,8 +9,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use self::heartbeats::Heartbeats;
-use super::releases::parse_response;
+use super::releases::{invalid_response, parse_response};
 use super::{Client, ClientError, ResourceKey, Result, first_field_as_string, parse_page};
+use domain::api::services::{FoundInstanceJson, UpdatedInstancesJson};
 use domain::model::{address, wildcard};
 
 /// Maximum number of instances changed with one request.
@@ -88,31 +89,6 @@ pub struct ServiceInstance {
     /// The unchanged JSON from the server.
     #[serde(skip)]
     row: Value,
-}
-
-/// The result of taking instances offline or bringing them online.
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct UpdatedInstances {
-    /// Number of instances that the server has found.
-    pub count: u64,
-    /// Those of them that got no time limit, because they were already offline without one. Version 0.8 omits this.
-    #[serde(default)]
-    pub open_ended: Vec<OpenEndedInstance>,
-}
-
-/// An instance that stays offline until it is brought online.
-#[derive(Debug, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct OpenEndedInstance {
-    /// Namespace of the service.
-    pub namespace_id: String,
-    /// Group of the service.
-    pub group_name: String,
-    /// Name of the service.
-    pub name: String,
-    /// Host and port.
-    pub address: String,
 }
 
 pub(super) fn service_params<'a>((namespace, group, name): ResourceKey<'a>) -> Vec<(&'static str, &'a str)> {
@@ -402,29 +378,8 @@ impl Client {
                 &[("address", address), ("exact", "true"), ("warn", "true")],
             )
             .await?;
-        let is = |row: &Value, name: &str| row.get(name).and_then(Value::as_bool).unwrap_or_default();
-        let placed = |row: &Value| ServiceInstance {
-            service: format!(
-                "{}/{}/{}",
-                first_field_as_string(row, &["namespaceId"]),
-                first_field_as_string(row, &["groupName"]),
-                first_field_as_string(row, &["serviceName"])
-            ),
-            address: address::join_host_port(
-                &first_field_as_string(row, &["ip"]),
-                first_field_as_string(row, &["port"]),
-            ),
-            is_enabled: is(row, "enabled"),
-            is_taken_out: is(row, "takenOut"),
-            is_healthy: is(row, "healthy"),
-            others: row.get("others").and_then(Value::as_u64).unwrap_or_default(),
-            is_registered: row["registered"].as_bool().unwrap_or(true),
-            row: row.clone(),
-        };
-        Ok(found
-            .as_array()
-            .map(|rows| rows.iter().map(placed).collect())
-            .unwrap_or_default())
+        let rows: Vec<Value> = parse_response(found)?;
+        rows.iter().map(parse_service_instance).collect()
     }
 
     /// Enables or disables instances; with a duration, they are re-enabled when it expires.
@@ -436,8 +391,8 @@ impl Client {
         chosen: &[&ServiceInstance],
         is_enabled: bool,
         time: Option<Duration>,
-    ) -> Result<UpdatedInstances> {
-        let mut updated = UpdatedInstances::default();
+    ) -> Result<UpdatedInstancesJson> {
+        let mut updated = UpdatedInstancesJson::default();
         let seconds = time.map(|time| time.as_secs().to_string());
         for part in chosen.chunks(INSTANCES_PER_REQUEST) {
             let rows: Vec<_> = part.iter().map(|one| &one.row).collect();
@@ -450,12 +405,30 @@ impl Client {
             let done = self
                 .request_extension(Method::PUT, "/v3/console/rnacos/instances", &params)
                 .await?;
-            let done: UpdatedInstances = parse_response(done)?;
+            let done: UpdatedInstancesJson = parse_response(done)?;
             updated.count += done.count;
+            updated.until_ms = done.until_ms;
             updated.open_ended.extend(done.open_ended);
         }
         Ok(updated)
     }
+}
+
+fn parse_service_instance(row: &Value) -> Result<ServiceInstance> {
+    let found = FoundInstanceJson::deserialize(row).map_err(|error| invalid_response(&error))?;
+    Ok(ServiceInstance {
+        service: format!(
+            "{}/{}/{}",
+            found.namespace_id, found.group_name, found.service_name
+        ),
+        address: address::join_host_port(found.ip, found.port),
+        is_enabled: found.enabled,
+        is_taken_out: found.taken_out,
+        is_healthy: found.healthy,
+        others: found.others as u64,
+        is_registered: found.registered,
+        row: row.clone(),
+    })
 }
 
 fn parse_instances(rows: Value) -> Vec<Instance> {

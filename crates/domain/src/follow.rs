@@ -38,6 +38,7 @@ mod plan;
 mod poll_interval;
 mod remote_mirrors;
 mod removals;
+pub mod report;
 mod service;
 mod task;
 mod three_way_merge;

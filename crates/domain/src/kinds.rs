@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use storage::Table;
 
 pub use audit_action::Action;
-pub use audit_subject::AuditSubject;
+pub use audit_subject::{AuditNote, AuditSubject, SubjectType};
 pub use copy_policy::{CopyOperation, CopyPolicy, ObjectReferences};
 pub use markdown_tables::{limits_markdown, object_kinds_markdown};
 

@@ -5,6 +5,7 @@
 
 pub mod access;
 pub mod ai;
+pub mod api;
 pub mod archive;
 pub mod config;
 pub mod distro;

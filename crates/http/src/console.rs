@@ -13,7 +13,6 @@ mod offline_instances;
 pub(super) mod openapi;
 mod preview;
 mod registry_sync;
-mod response_names;
 mod search;
 mod service_outages;
 mod service_stats;

@@ -78,6 +78,19 @@ impl ItemImportResult {
     }
 }
 
+/// The result of importing a list of items.
+#[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[schemars(rename = "ImportResultsJson")]
+pub struct ImportResultsJson<Topic> {
+    /// One result per item, in the order of the request.
+    pub results: Vec<ItemImportResult>,
+    /// Migration warnings that do not apply, because this server already has the recommended settings.
+    pub met: Vec<Topic>,
+    /// Always true: the server stores the last-synced state of imported items.
+    pub stores_base: bool,
+}
+
 impl From<Outcome> for ItemImportResult {
     fn from(outcome: Outcome) -> ItemImportResult {
         ItemImportResult::new(outcome, "")

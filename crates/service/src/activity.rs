@@ -74,12 +74,7 @@ pub struct ActivityEntry {
 }
 
 /// A page of changes, newest first.
-#[derive(Debug, Default, Serialize, schemars::JsonSchema)]
-pub struct ActivityPage {
-    items: Vec<ActivityEntry>,
-    /// Cursor for the next page, which starts below this audit log row ID; `None` if there are no more rows.
-    next: Option<u64>,
-}
+pub type ActivityPage = domain::api::audit::ActivityPage<ActivityEntry>;
 
 /// The resources that a caller may read.
 struct ReadScope<'a> {
@@ -105,8 +100,11 @@ impl Services {
         below: Option<u64>,
         size: usize,
     ) -> Result<ActivityPage> {
-        let mut sight = ReadScope::for_caller(permissions);
-        let mut page = ActivityPage::default();
+        let mut scope = ReadScope::for_caller(permissions);
+        let mut page = ActivityPage {
+            items: Vec::new(),
+            next: None,
+        };
         let mut looked_at = 0;
         let mut older = 0;
         let mut failed = Ok(());
@@ -116,7 +114,7 @@ impl Services {
         let read = self.configs.state.for_each_audit_row(below, |number, record| {
             let is_older = wanted.audit.from_ms.is_some_and(|from| record.at_ms < from);
             older = if is_older { older + 1 } else { 0 };
-            let change = match self.to_activity_entry(number, record, &mut sight) {
+            let change = match self.to_activity_entry(number, record, &mut scope) {
                 Ok(change) => change,
                 Err(error) => {
                     failed = Err(error);
@@ -175,15 +173,18 @@ impl Services {
         &self,
         number: u64,
         record: Record,
-        sight: &mut ReadScope<'_>,
+        scope: &mut ReadScope<'_>,
     ) -> Result<Option<ActivityEntry>> {
-        let action = Action::from_name(&record.action).unwrap_or(Action::AuditLost);
-        let subject = AuditSubject::from_audit_row(action, &record.target);
+        let version_change = record.version_change();
+        let emergency = record.emergency_reason().map(str::to_owned);
+        let is_new_webhook = record.detail == Record::WEBHOOK_ADDED_DETAIL;
+        let mut row = to_audit_log_row(number, record, &self.configs.state.access_directory());
+        let subject = &row.subject;
         let mut kind = subject.kind;
         let mut name = None;
         let mut version = None;
         let mut shown_action = None;
-        match (kind, subject.namespace, subject.item) {
+        match (kind, subject.namespace(), subject.item()) {
             (StoredKind::Config, Some(namespace), Some((group, data_id)))
                 if StoredKind::is_ai_group(group) =>
             {
@@ -192,35 +193,27 @@ impl Services {
                 if let Some(name) = &name {
                     kind = StoredKind::from_config_group(group);
                     version = version_from_config_key(&key, name);
-                    shown_action = Some(ai_action_name(&key, action == Action::ConfigRemove));
+                    shown_action = Some(ai_action_name(&key, row.action == Action::ConfigRemove.name()));
                 }
             }
             (StoredKind::Prompt | StoredKind::Skill, ..) => {
-                name = record.target.split_once('/').map(|(_, name)| name.to_owned());
-                let change = record.version_change();
+                name = Some(subject.name.clone());
+                let change = version_change.as_ref();
                 let change = change.filter(|change| matches!(change.state, None | Some(State::Online)));
-                if change.as_ref().is_some_and(|change| change.state.is_none()) {
+                if change.is_some_and(|change| change.state.is_none()) {
                     shown_action = kind.audit_actions().last().map(|delete| delete.name());
                 }
-                version = change.map(|change| change.version.into());
+                version = change.map(|change| change.version.to_string());
             }
-            (StoredKind::Webhook, ..) if record.detail == Record::WEBHOOK_ADDED_DETAIL => {
-                shown_action = Some("webhook.add")
-            }
+            (StoredKind::Webhook, ..) if is_new_webhook => shown_action = Some("webhook.add"),
             _ => {}
         }
-        if !sight.is_administrator
-            && !self.is_row_visible(sight, &subject, &record.target, name.as_deref())?
-        {
+        if !scope.is_administrator && !self.is_row_visible(scope, subject, name.as_deref())? {
             return Ok(None);
         }
-        let namespace_id = subject.namespace.map(str::to_owned);
-        let emergency = record.emergency_reason().map(str::to_owned);
-        let is_draft = record
-            .version_change()
-            .is_some_and(|change| change.state == Some(State::Draft));
+        let namespace_id = subject.namespace_id.clone();
+        let is_draft = version_change.is_some_and(|change| change.state == Some(State::Draft));
         let is_emergency = emergency.is_some();
-        let mut row = to_audit_log_row(number, record);
         row.reason = emergency.unwrap_or(row.reason);
         row.action = shown_action.map_or(row.action, str::to_owned);
         Ok(Some(ActivityEntry {
@@ -252,39 +245,38 @@ impl Services {
     /// entry.
     fn is_row_visible(
         &self,
-        sight: &mut ReadScope<'_>,
-        subject: &AuditSubject<'_>,
-        target: &str,
+        scope: &mut ReadScope<'_>,
+        subject: &AuditSubject,
         name: Option<&str>,
     ) -> Result<bool> {
-        let Some(namespace) = subject.namespace.filter(|_| subject.kind.is_namespaced()) else {
+        let Some(namespace) = subject.namespace().filter(|_| subject.kind.is_namespaced()) else {
             return Ok(false);
         };
         let id = NamespaceId::new(namespace);
         let item = |kind| {
-            subject.item.map(|(group, name)| Resource {
+            subject.item().map(|(group, name)| Resource {
                 group: Some(group),
                 name: Some(name),
                 ..Resource::all_in_namespace(kind, id.as_str())
             })
         };
-        let shows_config = || item(Kind::Config).is_some_and(|config| sight.configs.is_visible(&config));
+        let shows_config = || item(Kind::Config).is_some_and(|config| scope.configs.is_visible(&config));
         Ok(match subject.kind {
             StoredKind::Config | StoredKind::Prompt | StoredKind::Skill => {
-                name.is_some_and(|name| sight.ai.is_visible(&Resource::for_ai_resource(&id, Some(name))))
+                name.is_some_and(|name| scope.ai.is_visible(&Resource::for_ai_resource(&id, Some(name))))
                     || shows_config()
             }
             StoredKind::Service | StoredKind::Override => {
-                item(Kind::Naming).is_some_and(|service| sight.services.is_visible(&service))
+                item(Kind::Naming).is_some_and(|service| scope.services.is_visible(&service))
             }
             StoredKind::Proposal => {
-                let stored = Record::parse_proposal_id(target).map(|(id, _)| self.configs.state.proposal(id));
+                let stored = subject.proposal_id().map(|id| self.configs.state.proposal(id));
                 match stored.transpose().map_err(table_read_error)?.flatten() {
                     // A proposal's reason may mention any config in it, so visibility depends on all of these
                     // configs.
                     Some(proposal) => {
                         let is_read =
-                            |one: &Resource<'_>| sight.configs.is_visible(one) || sight.ai.is_visible(one);
+                            |one: &Resource<'_>| scope.configs.is_visible(one) || scope.ai.is_visible(one);
                         proposal.rules.is_none()
                             && proposal
                                 .configs
@@ -294,10 +286,10 @@ impl Services {
                     None => shows_config(),
                 }
             }
-            _ => *sight
+            _ => *scope
                 .namespaces
                 .entry(namespace.to_owned())
-                .or_insert_with(|| sight.permissions.can_read_namespace(&id)),
+                .or_insert_with(|| scope.permissions.can_read_namespace(&id)),
         })
     }
 }
@@ -351,11 +343,9 @@ impl ActivityFilter {
         let namespace = self.namespace.as_ref().map(NamespaceId::as_public_str);
         // Skip services that were created automatically for an MCP server: the server's own row already
         // describes the change.
-        let subject =
-            AuditSubject::from_resource_string(change.kind, &row.target).and_then(|subject| subject.item);
-        let is_made = change.kind == StoredKind::Service
-            && subject.is_some_and(|(group, _)| group == mcp::MCP_ENDPOINT_GROUP);
-        (!is_made || !self.audit.target.is_blank())
+        let is_automatic = change.kind == StoredKind::Service
+            && row.subject.group_name.as_deref() == Some(mcp::MCP_ENDPOINT_GROUP);
+        (!is_automatic || !self.audit.target.is_blank())
             && self.audit.matches(&row.user, &row.action, &row.target, row.at_ms)
             && texts
                 .into_iter()

@@ -40,12 +40,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use serde::Serialize;
 
 pub(crate) use self::items::bases::{BasesByItem, RegistryBaseStore, guarded_caller};
 pub use self::items::registries::{BaseSelection, RegistryAddress};
 use self::loops::pending_changes::LocalChanges;
-pub use self::loops::report::{PendingRemovals, SyncReport};
 pub use self::loops::worker::SyncDependencies;
 use self::marker::MarkerOwner;
 pub use self::site_replication::SiteInfo;
@@ -56,6 +54,8 @@ use super::base::failure_log::FailureLog;
 use super::base::node::ThisNode;
 use super::base::replicated_log::ReplicatedLog;
 use crate::base::caller::Caller;
+pub use domain::api::sync::{HeldDeletion, OverwrittenContent, SyncStatus};
+pub use domain::follow::report::{PendingRemovals, SyncReport};
 use domain::follow::{ItemBase, SyncEdit, SyncEditRejection, SyncKey, SyncKeyRange, SyncRecord};
 pub use domain::follow::{SyncPhase, SyncSide, SyncTask};
 use domain::state::{Command, NAMING_BATCH_MAX, Outcome, Reader};
@@ -81,73 +81,6 @@ pub struct RegistrySync {
     task_failures: FailureLog,
     /// Logs failures to read the sync records from storage.
     state_failures: FailureLog,
-}
-
-/// Status of the registry sync task, for operators.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-#[schemars(rename = "SyncStatus")]
-#[serde(rename_all = "camelCase")]
-pub struct SyncStatus {
-    /// Address of the remote registry.
-    pub url: Box<str>,
-    /// User name at the remote registry.
-    pub user: Box<str>,
-    /// Phase of the registry sync: `running`, `paused` or `finish`.
-    pub phase: &'static str,
-    /// The side that wins if both have changed a config: `theirs` (the remote registry) or `ours` (this cluster).
-    pub decides: &'static str,
-    /// The namespaces to sync; empty for all.
-    pub namespaces: Vec<String>,
-    /// Whether the remote registry is another site, whose configs and persistent instances are read-only locally.
-    pub is_read_only: bool,
-    /// Whether configs that the remote registry can decrypt are stored as plain text.
-    pub decrypts: bool,
-    /// Whether the registry sync has paused because the cluster ID of the remote site has changed, probably
-    /// after a restore from a backup.
-    pub is_restored: bool,
-    /// Time since the last full comparison of both registries, in milliseconds; `None` before the first one.
-    pub lag_ms: Option<i64>,
-    /// Whether the remote registry has been unresponsive for so long that the instances synced from it may be stale.
-    pub is_stale: bool,
-    /// Progress of the registry sync.
-    #[serde(flatten)]
-    pub report: SyncReport,
-    /// Config conflicts that were resolved in favour of one registry. The overwritten content is in the
-    /// history.
-    pub lost: Vec<OverwrittenContent>,
-    /// Persistent instances that both registries have changed, each with its service.
-    pub instance_conflicts: Vec<String>,
-    /// The items that are not synced until a user chooses a side, because it is unknown which one changed them.
-    pub undecided: Vec<String>,
-    /// The deletions that await an operator, each with the side that it applies to.
-    pub held_deletions: Vec<HeldDeletion>,
-    /// Whether the sync task began with a known last-synced state. Without it, any initial difference between
-    /// the two registries counts as a conflict.
-    pub has_base: bool,
-}
-
-/// A deletion that the sync copies only if an operator agrees.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct HeldDeletion {
-    /// Kind and name of the item.
-    pub item: String,
-    /// Whether the item would be deleted in this cluster, rather than in the remote registry.
-    pub is_local: bool,
-}
-
-/// Config content that was overwritten with the other registry's version in a sync conflict.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct OverwrittenContent {
-    /// Namespace of the config.
-    pub namespace_id: String,
-    /// Group of the config.
-    pub group_name: String,
-    /// Data ID of the config.
-    pub data_id: String,
-    /// MD5 of the content.
-    pub md5: String,
 }
 
 impl RegistrySync {
@@ -307,10 +240,10 @@ impl RegistrySync {
         Ok(Some(SyncStatus {
             url: task.redacted_url().into(),
             user: task.user,
-            phase: task.phase.as_str(),
+            phase: task.phase.as_str().into(),
             decides: match task.conflict_winner {
-                SyncSide::Remote => "theirs",
-                SyncSide::Local => "ours",
+                SyncSide::Remote => "theirs".into(),
+                SyncSide::Local => "ours".into(),
             },
             namespaces: task.namespaces.iter().map(ToString::to_string).collect(),
             is_read_only: task.is_read_only,

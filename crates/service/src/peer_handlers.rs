@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::config::delivery_status::describe_listeners;
 use super::peer_queries::{PeerQuery, QueriedService, encode_json};
 use super::service_layer::Services;
 use super::webhooks::local_alerts;
@@ -43,7 +44,7 @@ impl Services {
                 } => {
                     let key = ConfigKey::new(&NamespaceId::new(&namespace), &group, &data_id);
                     let mut arrival = self.configs.listeners.local_delivery_status(&key, &newest);
-                    arrival.describe_clients(&self.clients);
+                    describe_listeners(&mut arrival, &self.clients);
                     encode_json(&arrival)
                 }
                 PeerQuery::NotifyLate {

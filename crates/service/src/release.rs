@@ -23,8 +23,6 @@ mod secret_values;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use serde::Serialize;
-
 pub use self::edit_base::EditBase;
 pub(crate) use self::model::References;
 use self::model::ReleaseEntryKind;
@@ -40,6 +38,7 @@ use super::secret_resolver::SecretResolver;
 use super::syntax::SyntaxChecker;
 use crate::base::blocking::read_storage;
 use domain::access::{Action, Resource};
+pub use domain::api::releases::ReleaseResult;
 use domain::config::GrayError;
 use domain::config::batch::{BatchStepError, BatchStepOperation};
 use domain::model::ConfigKey;
@@ -70,39 +69,6 @@ pub struct Releases {
     proposals: Arc<Proposals>,
     /// Resolves references to secrets.
     pub resolver: Arc<SecretResolver>,
-}
-
-/// The result of a release.
-#[derive(Debug, Default, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct ReleaseResult {
-    /// ID of the release, if it was committed and the caller requested the ID.
-    pub release: Option<u64>,
-    /// ID of the proposal that was created from the release.
-    pub proposal: Option<u64>,
-    /// IDs of additional proposals that were created, because each prompt and skill needs a separate
-    /// proposal.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub more_proposals: Vec<u64>,
-    /// True if this was a dry run, so nothing was changed.
-    pub is_dry_run: bool,
-    /// Syntax errors that did not block the release, schedules that it cancels, and problems that would block its
-    /// proposal.
-    pub warnings: Vec<String>,
-}
-
-impl ReleaseResult {
-    /// Merges the result of another part of a multi-part release.
-    pub fn merge(&mut self, part: ReleaseResult) {
-        self.release = self.release.or(part.release);
-        match self.proposal {
-            None => self.proposal = part.proposal,
-            Some(_) => self.more_proposals.extend(part.proposal),
-        }
-        self.more_proposals.extend(part.more_proposals);
-        self.is_dry_run |= part.is_dry_run;
-        self.warnings.extend(part.warnings);
-    }
 }
 
 impl Releases {

@@ -3,13 +3,12 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use serde::Serialize;
-
 use super::base::caller::Caller;
-use super::config::undo::{ConfigUndoPlan, UndoItem};
-use super::release::{Release, ReleaseResult};
+use super::config::undo::ConfigUndoPlan;
+use super::release::Release;
 use super::service_layer::Services;
 use crate::base::blocking::run_blocking;
+pub use domain::api::releases::UndoResult;
 use domain::config::Rotation;
 use domain::model::NamespaceId;
 use engine::error::Result;
@@ -21,19 +20,6 @@ pub enum UndoTarget {
     Ids(BTreeSet<u64>),
     /// The latest release with this change message.
     Reason(String),
-}
-
-/// The result of an undo.
-#[derive(Debug, Default, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct UndoResult {
-    /// IDs of the reverted releases.
-    undoes: BTreeSet<u64>,
-    changes: Vec<UndoItem>,
-    /// Number of Raft log entries that the undo needs. With more than one, the undo is not atomic.
-    entries: usize,
-    #[serde(flatten)]
-    released: ReleaseResult,
 }
 
 /// The releases and secret rotations that an undo must execute.

@@ -30,7 +30,6 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
 use rand::RngExt as _;
-use serde::Serialize;
 use tokio::sync::Notify;
 
 use self::alerts::AlertCheckResult;
@@ -63,6 +62,9 @@ use engine::clock;
 use engine::error::{Error, Result};
 use engine::metrics::{MetricsWriter, names};
 
+/// A webhook for display, without its URL and secret.
+pub type HookStatus = domain::api::webhooks::HookStatus<Format, Language, WebhookFilter>;
+
 /// The service that manages the webhooks of the cluster.
 #[derive(Debug)]
 pub struct Webhooks {
@@ -94,37 +96,6 @@ impl WebhookWaker {
             self.0.notify_waiters();
         }
     }
-}
-
-/// A webhook for display, without its URL and secret.
-#[derive(Clone, Debug, Default, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct HookStatus {
-    /// ID of the webhook.
-    pub number: u32,
-    /// Name of the webhook.
-    pub name: String,
-    /// Host of the URL.
-    pub host: String,
-    /// Format of the messages.
-    pub form: Format,
-    /// Language of chat messages.
-    pub language: Language,
-    /// The events that the webhook subscribes to.
-    #[serde(flatten)]
-    pub filter: WebhookFilter,
-    /// Whether the webhook is enabled.
-    pub is_on: bool,
-    /// Time since which deliveries have been failing, as Unix time in milliseconds.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub failing_since_ms: Option<i64>,
-    /// The last delivery error.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub error: String,
-    /// Whether the server has stopped retrying. An operator must resume the webhook.
-    pub is_stopped: bool,
-    /// Number of changes that have not been sent yet, including those that the filter excludes.
-    pub behind: u64,
 }
 
 impl Webhooks {

@@ -141,3 +141,24 @@ async fn import_dry_run_reports_failing_roles() {
     assert_eq!(import("").await, foreseen);
     site.server.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn targets_are_returned_as_fields() {
+    let site = ReleaseFixture::open().await;
+    let user = "username=Li%20Wei%20(ops)&password=correct-horse-7";
+    site.send_admin_request("POST", "/v3/auth/user", user).await;
+    let role = "username=Li%20Wei%20(ops)&role=night%20shift";
+    site.send_admin_request("POST", "/v3/auth/role", role).await;
+
+    for route in ["audit", "activity"] {
+        let path = format!("/v3/console/rnacos/{route}?action=role.bind&target=night");
+        let (_, page) = site.send(&site.admin, "GET", &path, "").await;
+        let row = &page["items"][0];
+        assert_eq!(row["target"], "night shift Li Wei (ops)");
+        let subject = json!({
+            "kind": "role", "type": "user", "namespaceId": null, "groupName": null, "name": "Li Wei (ops)",
+            "notes": [{"type": "role", "name": "night shift"}],
+        });
+        assert_eq!(row["subject"], subject);
+    }
+}

@@ -1,11 +1,15 @@
 //! Submits AI registry changes in one of the release modes: immediate, dry run, proposal, scheduled or emergency.
 
 use http::Method;
+use serde::Deserialize;
 use serde_json::Value;
 
+use crate::output::parse_response;
 use crate::release_report::{proposal_message_suffix, unsupported_release_mode_error};
 use crate::{Context, Failure};
 use client::{ReleaseOptions, ReleaseResult};
+use domain::ai::prompts_and_skills::State;
+use domain::api::ai::{PublishedVersionJson, ResultWithReleaseJson};
 
 /// An HTTP request that changes the AI registry.
 pub(super) struct AiWriteRequest<'a> {
@@ -41,14 +45,11 @@ impl AiWriteRequest<'_> {
             Some(file) => client.upload_extension_file(&path, &params, file).await?,
             None => client.request_extension(self.method, &path, &params).await?,
         };
-        // Nacos returns the result of the change without release fields such as `isDryRun`.
-        if response.get("isDryRun").is_none() {
-            return Ok((response, ReleaseResult::default()));
-        }
-        let result = response.get("result").cloned().unwrap_or_default();
-        let released =
-            serde_json::from_value(response).map_err(|error| Failure::Failed(error.to_string()))?;
-        Ok((result, released))
+        // Nacos returns only the result of the change.
+        Ok(match ResultWithReleaseJson::<Value>::deserialize(&response) {
+            Ok(ResultWithReleaseJson { released, result }) => (result, released),
+            Err(_) => (response, ReleaseResult::default()),
+        })
     }
 }
 
@@ -124,21 +125,27 @@ impl NewVersion<'_> {
             ""
         };
         let (created, released) = change.send(context, reason, route).await?;
-        let version = match created["version"].as_str() {
-            Some(version) => version.to_owned(),
+        // Nacos only creates a draft, and responds with a string.
+        let created = if created.is_object() {
+            Some(parse_response::<PublishedVersionJson>(&created)?)
+        } else {
+            None
+        };
+        let version = match &created {
+            Some(created) => created.version.to_string(),
             None => {
                 self.submit_draft(context, &format!("/v3/admin/ai{base}"), &named)
                     .await?
             }
         };
         let what = format!("version {version} of {noun} {}", self.name);
-        let is_new = created["isNew"] != false;
+        let is_new = created.as_ref().is_none_or(|created| created.is_new);
         let mut message = if is_new {
             outcome_message(["publish", "published"], &what, &released, route)
         } else {
             format!("this content already exists on the server as {what}")
         };
-        if created["status"] == "offline" {
+        if created.is_some_and(|created| created.status == State::Offline) {
             message.push_str(", which remains offline");
         }
         if !is_new && released.proposal.is_some() {

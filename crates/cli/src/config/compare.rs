@@ -6,41 +6,17 @@ use serde_json::Value;
 
 use crate::output::parse_response;
 use crate::{CommandResult, Context, Output};
+use domain::api::configs::{EnvironmentRowJson, EnvironmentsJson};
 
 /// Number of configs requested per page.
 const PAGE_SIZE: usize = 1_000;
 
-/// The server's response to a comparison of namespaces.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Comparison {
-    configs: ConfigPage,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
+/// A page in the format of Nacos.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
 struct ConfigPage {
     /// The configs stay JSON values, because `--json` prints them unchanged.
     page_items: Vec<Value>,
-}
-
-/// One config across all compared namespaces.
-#[derive(Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-struct ComparedConfig {
-    group_name: Option<String>,
-    data_id: Option<String>,
-    state: Option<String>,
-    /// The config in each namespace; `None` where it is missing or unreadable.
-    cells: Vec<Option<ComparisonCell>>,
-    /// Positions of the namespaces in which the user may not read the config.
-    unreadable: Vec<usize>,
-}
-
-/// The config in one of the compared namespaces.
-#[derive(Deserialize)]
-struct ComparisonCell {
-    md5: String,
 }
 
 /// Lists the configs that differ between the namespaces, or all configs if `includes_equal` is set.
@@ -76,7 +52,7 @@ pub(super) async fn list(
                 .client
                 .request_extension(Method::GET, "/v3/console/rnacos/configs/stages", &params)
                 .await?;
-            let comparison: Comparison = parse_response(&response)?;
+            let comparison: EnvironmentsJson<'_, ConfigPage> = parse_response(&response)?;
             let items = comparison.configs.page_items;
             let is_last_page = items.len() < PAGE_SIZE;
             configs.extend(items);
@@ -88,7 +64,7 @@ pub(super) async fn list(
 
     let mut rows = Vec::new();
     for json in &configs {
-        let config: ComparedConfig = parse_response(json)?;
+        let config: EnvironmentRowJson<'_> = parse_response(json)?;
         rows.push(comparison_row(&config, namespaces));
     }
     let header = ["GROUP", "DATA ID", "STATE", "TEXTS"];
@@ -97,7 +73,7 @@ pub(super) async fn list(
 
 /// Formats a row such as `test=A prod=B`, where equal letters mean equal content. `-` means that the config is missing,
 /// and `?` that the user may not read it.
-fn comparison_row(config: &ComparedConfig, namespaces: &[String]) -> [String; 4] {
+fn comparison_row(config: &EnvironmentRowJson<'_>, namespaces: &[String]) -> [String; 4] {
     let mut distinct_md5s: Vec<&str> = Vec::new();
     let labels = config
         .cells
@@ -108,7 +84,7 @@ fn comparison_row(config: &ComparedConfig, namespaces: &[String]) -> [String; 4]
             if config.unreadable.contains(&position) {
                 return format!("{namespace}=?");
             }
-            let Some(md5) = cell.as_ref().map(|cell| cell.md5.as_str()) else {
+            let Some(md5) = cell.as_ref().map(|cell| cell.md5) else {
                 return format!("{namespace}=-");
             };
             let index = distinct_md5s
@@ -123,9 +99,9 @@ fn comparison_row(config: &ComparedConfig, namespaces: &[String]) -> [String; 4]
         });
     let labels: Vec<_> = labels.collect();
     [
-        config.group_name.clone().unwrap_or_default(),
-        config.data_id.clone().unwrap_or_default(),
-        config.state.clone().unwrap_or_default(),
+        config.group_name.to_owned(),
+        config.data_id.to_owned(),
+        config.state.unwrap_or_default().to_owned(),
         labels.join(" "),
     ]
 }
@@ -138,10 +114,11 @@ mod tests {
     #[test]
     fn identical_configs_get_same_label() {
         let namespaces = ["dev", "test", "prod", "old", "closed"].map(str::to_owned);
-        let cells = json!([{"md5": "x"}, {"md5": "y"}, {"md5": "x"}, null, null]);
-        let config =
-            json!({"groupName": "g", "dataId": "d", "state": "missing", "cells": cells, "unreadable": [4]});
-        let config: ComparedConfig = serde_json::from_value(config).unwrap();
+        let cell = |md5: &str| json!({"id": "1", "md5": md5, "type": "text", "modifiedMs": 0});
+        let cells = json!([cell("x"), cell("y"), cell("x"), null, null]);
+        let config = json!({"groupName": "g", "dataId": "d", "state": "missing", "differs": true, "isMissing": true,
+            "cells": cells, "unreadable": [4]});
+        let config = EnvironmentRowJson::deserialize(&config).unwrap();
         assert_eq!(
             comparison_row(&config, &namespaces),
             ["g", "d", "missing", "dev=A test=B prod=A old=- closed=?"]

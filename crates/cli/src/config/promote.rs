@@ -4,9 +4,11 @@ use super::plan::{DesiredConfig, PlanOptions, namespace_exists, publish_with_not
 use crate::ai::promotion::Promotion;
 use crate::ai::server_promotion::{ServerPromotion, configs_of_matching_entries};
 use crate::arguments::config::PromoteCommand;
+use crate::output::parse_response;
 use crate::output::warn;
 use crate::{CommandResult, Context, Failure};
 use client::ClientError;
+use domain::api::configs::NamespaceSettingsView;
 use domain::model::NamespaceId;
 use engine::terminal::print_error;
 
@@ -112,16 +114,12 @@ async fn environment_specific_keys(context: &mut Context, ids: [&str; 2]) -> Res
         // Other servers have no such keys.
         all => all.ok().flatten().unwrap_or_default(),
     };
-    let both = all.as_array().into_iter().flatten().filter(|it| {
+    let all: Option<Vec<NamespaceSettingsView>> = parse_response(&all)?;
+    let is_selected = |view: &NamespaceSettingsView| {
         ids.iter()
-            .any(|id| it["namespaceId"] == NamespaceId::new(id).as_public_str())
-    });
-    let keys = both
-        .filter_map(|it| it["mayDiffer"].as_array())
-        .flatten()
-        .filter_map(|it| it.as_str());
-    Ok(std::collections::BTreeSet::from_iter(keys)
-        .into_iter()
-        .map(str::to_owned)
-        .collect())
+            .any(|id| view.namespace_id == NamespaceId::new(id).as_public_str())
+    };
+    let both = all.into_iter().flatten().filter(is_selected);
+    let keys = std::collections::BTreeSet::from_iter(both.flat_map(|view| view.settings.may_differ));
+    Ok(keys.into_iter().collect())
 }

@@ -1,6 +1,5 @@
 //! Proposals: config changes that other users review before they are published.
 
-mod responses;
 mod review;
 
 use std::collections::HashMap;
@@ -9,14 +8,15 @@ use std::io::{self, IsTerminal as _};
 use http::Method;
 use serde_json::{Value, json};
 
-use self::responses::Proposal;
 use self::review::Review;
 pub(super) use self::review::escape_lines;
 use crate::arguments::config::ConfigName;
 use crate::confirm::{ConfirmationSource, confirm};
 use crate::output::{parse_response, warn};
 use crate::{CommandResult, Context, Failure, Output};
+use domain::api::proposals::ListedProposal;
 use domain::model::{ConfigKey, NamespaceId, format_date_time};
+use domain::proposal::{Proposal, ProposalStatus};
 
 const PROPOSALS_API_PATH: &str = "/v3/console/rnacos/proposals";
 
@@ -43,7 +43,7 @@ async fn fetch_review_json(context: &mut Context, id: u64) -> Result<Value, Fail
         .request_extension(Method::GET, &path, &[("id", &id_param)])
         .await?;
     let (current, _) = fetch_proposal(context, id).await?;
-    if current.revision != proposal.revision {
+    if current.shown.proposal.revision != proposal.shown.proposal.revision {
         return Err(concurrent_change_error(id));
     }
     Ok(json!({"proposal": proposal_json, "texts": contents}))
@@ -59,9 +59,14 @@ pub(super) async fn scheduled_changes(
         .client
         .request_extension(Method::GET, PROPOSALS_API_PATH, &[])
         .await?;
-    let mut proposals: Vec<Proposal> = parse_response(&response)?;
-    let due_ms = |proposal: &Proposal| Some(proposal.schedule.as_ref()?.at_ms);
-    proposals.retain(|proposal| proposal.is_open() && !proposal.is_outdated && proposal.rotation.is_none());
+    let listed: Vec<ListedProposal> = parse_response(&response)?;
+    let current = listed
+        .into_iter()
+        .map(|listed| listed.shown)
+        .filter(|view| !view.is_outdated);
+    let mut proposals = Vec::from_iter(current.map(|view| view.proposal));
+    let due_ms = |proposal: &Proposal| Some(proposal.schedule.as_ref()?.time.at_ms);
+    proposals.retain(|proposal| proposal.phase == ProposalStatus::Open && proposal.rotation.is_none());
     proposals.retain(|proposal| due_ms(proposal).is_some_and(|due_ms| due_ms <= at_ms));
     proposals.sort_by_key(|proposal| (due_ms(proposal), proposal.id));
     let mut changes = HashMap::new();
@@ -108,7 +113,7 @@ fn concurrent_change_error(id: u64) -> Failure {
 }
 
 /// Fetches a proposal. Returns it both parsed and as JSON, which `--json` prints unchanged.
-async fn fetch_proposal(context: &mut Context, id: u64) -> Result<(Proposal, Value), Failure> {
+async fn fetch_proposal(context: &mut Context, id: u64) -> Result<(ListedProposal, Value), Failure> {
     let id_param = id.to_string();
     let response = context
         .client
@@ -124,27 +129,30 @@ pub(super) async fn list(mut context: Context) -> CommandResult {
         .client
         .request_extension(Method::GET, PROPOSALS_API_PATH, &[])
         .await?;
-    let proposals: Vec<Proposal> = parse_response(&response)?;
-    let rows = proposals.into_iter().filter(Proposal::is_open).map(|proposal| {
+    let mut proposals: Vec<ListedProposal> = parse_response(&response)?;
+    proposals.retain(|listed| listed.shown.proposal.phase == ProposalStatus::Open);
+    let rows = proposals.into_iter().map(|listed| {
+        let view = listed.shown;
+        let proposal = view.proposal;
         let configs = Vec::from_iter(proposal.configs.into_iter().map(|config| config.data_id));
-        let mut state = if proposal.is_outdated {
+        let mut state = if view.is_outdated {
             "outdated".to_owned()
         } else {
-            format!(
-                "approvals: {} of {}",
-                proposal.given_approvals, proposal.needed_approvals
-            )
+            format!("approvals: {} of {}", view.given, view.needed)
         };
         if let Some(schedule) = proposal.schedule {
-            state = format!("{state}, scheduled for {} UTC", format_date_time(schedule.at_ms));
+            state = format!(
+                "{state}, scheduled for {} UTC",
+                format_date_time(schedule.time.at_ms)
+            );
         }
-        if let Some(reason) = proposal.schedule_warning {
+        if let Some(reason) = listed.schedule_warning {
             warn(format!("proposal {}: {reason}", proposal.id));
         }
-        if let Some(reason) = proposal.error.filter(|reason| !reason.is_empty()) {
+        if !proposal.error.is_empty() {
             warn(format!(
-                "proposal {} was not published on schedule: {reason}",
-                proposal.id
+                "proposal {} was not published on schedule: {}",
+                proposal.id, proposal.error
             ));
         }
         [
@@ -203,14 +211,15 @@ pub(super) async fn publish(mut context: Context, id: u64, revision: Option<u64>
 
 /// Returns the proposal's current revision for non-interactive use. Fails if another user may have replaced the content
 /// since the current user saw it.
-fn revision_for_unattended_use(proposal: &Proposal) -> Result<u64, Failure> {
+fn revision_for_unattended_use(listed: &ListedProposal) -> Result<u64, Failure> {
+    let proposal = &listed.shown.proposal;
     let id = proposal.id;
     let revision = proposal.revision;
-    let is_unchanged = revision == id || proposal.is_changed_by_others == Some(false);
+    let is_unchanged = revision == id || listed.is_changed_by_others == Some(false);
     // Without an approval rule, a proposal counts as approved even though no user has reviewed it.
-    let is_approved = proposal.is_approved && proposal.given_approvals > 0;
+    let is_approved = listed.shown.is_approved && listed.shown.given > 0;
     // The server explains why a closed proposal cannot be published.
-    if is_unchanged || is_approved || !proposal.is_open() {
+    if is_unchanged || is_approved || proposal.phase != ProposalStatus::Open {
         return Ok(revision);
     }
     Err(Failure::Failed(format!(

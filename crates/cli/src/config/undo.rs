@@ -8,6 +8,7 @@ use crate::arguments::config::UndoCommand;
 use crate::release_report::release_summary;
 use crate::{CommandResult, Context, Failure};
 use client::{ListedConfig, UndoResult, UndoTarget, Version};
+use domain::api::releases::UndoEffect;
 use domain::config::message_contains_reason;
 
 /// Maximum gap between two changes of one release, in milliseconds. Nacos stores the changes one by one.
@@ -56,7 +57,7 @@ pub(super) async fn undo(mut context: Context, command: &UndoCommand) -> Command
             .client
             .revert_releases(
                 namespace,
-                UndoTarget::Ids(&undo_result.undoes),
+                UndoTarget::Ids(&Vec::from_iter(undo_result.undoes)),
                 &reason,
                 &release_options,
             )
@@ -66,7 +67,7 @@ pub(super) async fn undo(mut context: Context, command: &UndoCommand) -> Command
     let is_partial = undo_result
         .changes
         .iter()
-        .any(|change| ["keep", "final"].contains(&&*change.action));
+        .any(|change| matches!(change.action, UndoEffect::Keep | UndoEffect::Final));
     Ok(release_summary(
         &context,
         describe_revert(&undo_result),
@@ -84,7 +85,7 @@ fn describe_revert(undo_result: &UndoResult) -> String {
         .map(|change| change.namespace_id.as_str())
         .collect();
     let mut report = String::new();
-    let mut report_and_count = |action: &str, sign: char, note: &str| {
+    let mut report_and_count = |action: UndoEffect, sign: char, note: &str| {
         let matching = undo_result
             .changes
             .iter()
@@ -109,15 +110,18 @@ fn describe_revert(undo_result: &UndoResult) -> String {
         report.push_str(&lines.concat());
         lines.len()
     };
-    let new = report_and_count("create", '+', "");
-    let changed = report_and_count("change", '~', "");
-    let deleted = report_and_count("remove", '-', "");
-    let skipped = report_and_count("keep", '!', ": skipped because it was modified after the release")
-        + report_and_count(
-            "final",
-            '!',
-            ": cannot be reverted; only online/offline changes of a prompt or skill version can be undone",
-        );
+    let new = report_and_count(UndoEffect::Create, '+', "");
+    let changed = report_and_count(UndoEffect::Change, '~', "");
+    let deleted = report_and_count(UndoEffect::Remove, '-', "");
+    let skipped = report_and_count(
+        UndoEffect::Keep,
+        '!',
+        ": skipped because it was modified after the release",
+    ) + report_and_count(
+        UndoEffect::Final,
+        '!',
+        ": cannot be reverted; only online/offline changes of a prompt or skill version can be undone",
+    );
     let namespaces = Vec::from_iter(namespaces).join(", ");
     report.push_str(&format!(
         "{namespaces}: {new} new, {changed} changed, {deleted} deleted, 0 unchanged"

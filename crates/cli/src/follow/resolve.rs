@@ -4,38 +4,16 @@ use std::collections::BTreeSet;
 use std::io::IsTerminal as _;
 
 use http::Method;
-use serde::Deserialize;
 
 use crate::arguments::follow::{ConflictWinner, ResolveArgs};
 use crate::output::{format_count, parse_response, sanitize_line, warn};
 use crate::{CommandResult, Context, Output};
-use domain::follow::SyncSide;
+use domain::api::sync::{UndecidedItem, UndecidedVersions};
 use domain::model::without_credentials;
 use engine::settings::Settings;
 
 const UNDECIDED_API_PATH: &str = "/v3/console/rnacos/follow/undecided";
 const VERSIONS_API_PATH: &str = "/v3/console/rnacos/follow/versions";
-
-#[derive(Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-struct UndecidedItem {
-    item: String,
-    registry: String,
-    #[serde(rename = "ours")]
-    exists_locally: bool,
-    #[serde(rename = "theirs")]
-    exists_remotely: bool,
-    differences: Vec<String>,
-    reason: String,
-    ours_md5: Option<String>,
-    theirs_md5: Option<String>,
-}
-
-#[derive(Deserialize)]
-struct Versions {
-    ours: Option<String>,
-    theirs: Option<String>,
-}
 
 pub(super) async fn run(arguments: &ResolveArgs, settings: &Settings) -> CommandResult {
     let mut context = Context::read_only(&arguments.server, settings)?;
@@ -60,7 +38,7 @@ pub(super) async fn run(arguments: &ResolveArgs, settings: &Settings) -> Command
             "THEIR MD5",
             "REASON",
         ];
-        let rows = Vec::from_iter(items.iter().map(UndecidedItem::to_row));
+        let rows = Vec::from_iter(items.iter().map(item_row));
         let hint = "`rnacos follow resolve ITEM` shows both versions; add --keep ours or --keep theirs to choose one";
         return Ok(Output::table(context.json, &response, header, &rows)
             .with_stderr_message((!rows.is_empty() && !context.json).then(|| hint.to_owned())));
@@ -78,16 +56,16 @@ pub(super) async fn run(arguments: &ResolveArgs, settings: &Settings) -> Command
     };
     // A held deletion is a safeguard, so a script must accept it explicitly.
     let accepts_held = !arguments.all || arguments.yes || std::io::stdin().is_terminal();
-    let (held, items): (Vec<_>, Vec<_>) = items
-        .into_iter()
-        .partition(|item| !accepts_held && item.is_held() && item.describe_deletion(winner).is_some());
+    let (held, items): (Vec<_>, Vec<_>) = items.into_iter().partition(|item| {
+        !accepts_held && item.is_held_deletion() && describe_deletion(item, winner).is_some()
+    });
     for item in &held {
         warn(format_args!(
             "{}: {}; pass --yes to delete it",
             item.item, item.reason
         ));
     }
-    let deletions = String::from_iter(items.iter().filter_map(|item| item.describe_deletion(winner)));
+    let deletions = String::from_iter(items.iter().filter_map(|item| describe_deletion(item, winner)));
     if arguments.all && !deletions.is_empty() {
         context.confirm_on_terminal(&deletions, arguments.yes)?;
     } else {
@@ -110,12 +88,11 @@ pub(super) async fn run(arguments: &ResolveArgs, settings: &Settings) -> Command
     let mut count = 0;
     for selection in selections {
         let params = [registry, ("keep", winner.as_str()), selection];
-        count += context
+        let response = context
             .client
             .request_extension(Method::PUT, UNDECIDED_API_PATH, &params)
-            .await?
-            .as_u64()
-            .unwrap_or_default();
+            .await?;
+        count += parse_response::<usize>(&response)?;
     }
     let message = match count {
         0 if held.is_empty() => "no item is undecided".to_owned(),
@@ -136,7 +113,7 @@ async fn show_versions(context: &mut Context, items: &[String]) -> CommandResult
             .client
             .request_extension(Method::GET, VERSIONS_API_PATH, &[("item", item)])
             .await?;
-        let versions: Versions = parse_response(&response)?;
+        let versions: UndecidedVersions = parse_response(&response)?;
         for (side, version) in [("ours", versions.ours), ("theirs", versions.theirs)] {
             text.push_str(&format!("=== {side}: {item}\n"));
             for line in version.as_deref().unwrap_or("(missing)").lines() {
@@ -152,35 +129,27 @@ async fn show_versions(context: &mut Context, items: &[String]) -> CommandResult
     })
 }
 
-impl UndecidedItem {
-    fn is_held(&self) -> bool {
-        [SyncSide::Local, SyncSide::Remote]
-            .iter()
-            .any(|side| self.reason == side.held_deletion_reason())
-    }
+fn item_row(item: &UndecidedItem) -> [String; 8] {
+    let presence_label = |exists| if exists { "exists" } else { "missing" }.to_owned();
+    let short_md5 = |md5: &Option<String>| md5.as_deref().unwrap_or("-").chars().take(8).collect();
+    [
+        sanitize_line(&item.item),
+        sanitize_line(&item.registry),
+        presence_label(item.ours),
+        presence_label(item.theirs),
+        Vec::from_iter(item.differences.iter().map(String::as_str)).join(","),
+        short_md5(&item.ours_md5),
+        short_md5(&item.theirs_md5),
+        sanitize_line(&item.reason),
+    ]
+}
 
-    fn to_row(&self) -> [String; 8] {
-        let presence_label = |exists| if exists { "exists" } else { "missing" }.to_owned();
-        let short_md5 = |md5: &Option<String>| md5.as_deref().unwrap_or("-").chars().take(8).collect();
-        [
-            sanitize_line(&self.item),
-            sanitize_line(&self.registry),
-            presence_label(self.exists_locally),
-            presence_label(self.exists_remotely),
-            self.differences.join(","),
-            short_md5(&self.ours_md5),
-            short_md5(&self.theirs_md5),
-            sanitize_line(&self.reason),
-        ]
-    }
-
-    /// Returns a "to delete in …" line if the item is missing on the `winner` side, and so is deleted on the other.
-    fn describe_deletion(&self, winner: ConflictWinner) -> Option<String> {
-        let side = match winner {
-            ConflictWinner::Ours if !self.exists_locally => &self.registry,
-            ConflictWinner::Theirs if !self.exists_remotely => "this cluster",
-            _ => return None,
-        };
-        Some(sanitize_line(&format!("to delete in {side}: {}", self.item)) + "\n")
-    }
+/// Returns a "to delete in …" line if the item is missing on the `winner` side, and so is deleted on the other.
+fn describe_deletion(item: &UndecidedItem, winner: ConflictWinner) -> Option<String> {
+    let side = match winner {
+        ConflictWinner::Ours if !item.ours => &item.registry,
+        ConflictWinner::Theirs if !item.theirs => "this cluster",
+        _ => return None,
+    };
+    Some(sanitize_line(&format!("to delete in {side}: {}", item.item)) + "\n")
 }

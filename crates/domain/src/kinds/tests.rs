@@ -116,7 +116,11 @@ fn audit_subject_includes_namespace() {
         (A::FollowBegin, "http://10.0.0.1:8848/nacos", None, None),
     ] {
         let subject = AuditSubject::from_audit_row(action, target);
-        assert_eq!((subject.namespace, subject.item), (namespace, item), "{target}");
+        assert_eq!(
+            (subject.namespace(), subject.item()),
+            (namespace, item),
+            "{target}"
+        );
     }
 }
 

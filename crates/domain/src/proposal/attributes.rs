@@ -1,6 +1,8 @@
 //! The changes of a proposal other than config content.
 
-use serde::Serialize;
+use std::borrow::Cow;
+
+use serde::{Deserialize, Serialize};
 
 use crate::config::published_version::{PublishedVersion, attribute_values};
 use crate::config::{GrayRule, Publish, VersionSelector};
@@ -50,10 +52,10 @@ impl ProposedAttributes {
 }
 
 /// An attribute that changes when the proposal is published.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, schemars::JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct AttributeChange {
     /// Name of the attribute, as a parameter of a publish.
-    pub name: &'static str,
+    pub name: Cow<'static, str>,
     /// The current value; empty for none.
     pub live: String,
     /// The proposed value; empty for none.
@@ -73,7 +75,7 @@ pub(super) fn attribute_changes(live: Option<&PublishedVersion>, publish: &Publi
     let changes = proposed_values
         .into_iter()
         .map(|(name, proposed)| AttributeChange {
-            name,
+            name: name.into(),
             live: published_values.next().unwrap_or_default(),
             proposed,
         });
@@ -89,7 +91,7 @@ pub(super) fn attribute_changes(live: Option<&PublishedVersion>, publish: &Publi
                 (_, None) => name.clone(),
             });
     let secrets = AttributeChange {
-        name: "secretVersions",
+        name: "secretVersions".into(),
         live: pins.to_string(),
         proposed: proposed.collect::<Vec<_>>().join(","),
     };

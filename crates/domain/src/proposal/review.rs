@@ -1,6 +1,6 @@
 //! The view of a proposal for its reviewers.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::attributes::{self, AttributeChange, ProposedAttributes};
 use super::prompt_or_skill_view::ResourceView;
@@ -9,7 +9,7 @@ use crate::config::Publish;
 use crate::syntax::{self, Format};
 
 /// A proposal with its approval status, for display.
-#[derive(Clone, Debug, Serialize, schemars::JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ProposalView {
     /// The stored proposal, without its content.
@@ -85,12 +85,13 @@ pub enum Warning {
 }
 
 /// Proposed content, together with the currently published content.
-#[derive(Clone, Debug, Default, Serialize, schemars::JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ProposedContent {
     /// The proposed content; `None` if the config is removed.
     pub content: Option<String>,
     /// Type of the config.
+    #[serde(skip_deserializing)]
     pub r#type: Option<&'static str>,
     /// The published content; `None` if there is none.
     pub live: Option<String>,
@@ -103,6 +104,7 @@ pub struct ProposedContent {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stable: Option<String>,
     /// The attributes that are published with the content.
+    #[serde(skip_deserializing)]
     pub attributes: Option<ProposedAttributes>,
     /// The attributes that would differ from the published ones.
     pub changed_attributes: Vec<AttributeChange>,
@@ -115,15 +117,15 @@ pub struct ProposedContent {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub earlier: Option<EarlierScheduledChange>,
     /// For a prompt or a skill: `content` as structured data.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none", skip_deserializing)]
     pub resource: Option<ResourceView>,
     /// For a prompt or a skill: `live` as structured data.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none", skip_deserializing)]
     pub live_resource: Option<ResourceView>,
 }
 
 /// An earlier scheduled change of the same config.
-#[derive(Clone, Debug, Serialize, schemars::JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct EarlierScheduledChange {
     /// ID of the proposal that contains the earlier change.
     pub id: u64,

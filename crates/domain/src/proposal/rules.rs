@@ -57,7 +57,7 @@ pub struct Rule {
 }
 
 /// The effect of approval rules on the users of a namespace.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, schemars::JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RulesPreview {
     /// For each rule, up to 100 users who could approve all changes that the rule covers.
@@ -65,7 +65,7 @@ pub struct RulesPreview {
     /// Up to 100 administrators. They approve changes that relax the rules.
     pub administrators: Vec<String>,
     /// Groups that no approval rule covers, because a rule must name them explicitly.
-    pub left_open: Vec<&'static str>,
+    pub left_open: Vec<String>,
     /// Warnings about rules for which there are too few approvers.
     pub warnings: Vec<String>,
     /// Those of `warnings` that are about a rule that covers less than its group suggests.
@@ -141,6 +141,7 @@ impl RulesPreview {
         preview.left_open = GROUPS_EXCLUDED_FROM_WILDCARDS
             .into_iter()
             .filter(|group| !is_named_by_rule(group))
+            .map(str::to_owned)
             .collect();
         preview
     }

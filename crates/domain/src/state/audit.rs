@@ -9,7 +9,7 @@ use storage::TablesBatch;
 use super::command::{Author, Command, NamingCommand};
 use super::outcome::Outcome;
 use super::row_codec;
-use crate::access::{DirectoryEdit, Kind, Resource};
+use crate::access::{Directory, DirectoryEdit, Kind, Resource};
 use crate::ai::change::VersionChange;
 use crate::ai::prompts_and_skills::AiResourceWrite;
 use crate::config::change::VersionsAfterChange;
@@ -17,7 +17,7 @@ use crate::config::{
     ConfigChangeResult as ConfigEdit, ConfigHistoryRow, Entry, GrayVersions, Operation, VersionSelector,
 };
 use crate::follow::{SyncEdit as FollowEdit, SyncPhase};
-use crate::kinds::{Action, StoredKind, document};
+use crate::kinds::{Action, AuditNote, AuditSubject, StoredKind, SubjectType, document};
 use crate::model::{Md5, format_date_time};
 use crate::naming::{MetadataPatch, OverridePatch};
 use crate::proposal::Edit as ProposalEdit;
@@ -81,12 +81,39 @@ impl Record {
         self.reason.strip_prefix(EMERGENCY_PREFIX)
     }
 
-    /// Parses the proposal ID that comes after the first config key in an audit target. Also returns the text after the
-    /// ID.
-    pub fn parse_proposal_id(target: &str) -> Option<(u64, &str)> {
-        let (_, behind) = target.rsplit_once(" proposal ")?;
-        let (number, rest) = behind.split_at(behind.find(' ').unwrap_or(behind.len()));
-        Some((number.parse().ok()?, rest))
+    /// Returns the parts of the target, and the changed version of a prompt or a skill.
+    pub fn subject(&self) -> AuditSubject {
+        let mut subject = AuditSubject::from_audit_row(self.known_action(), &self.target);
+        subject.notes.extend(self.version_note());
+        subject
+    }
+
+    /// Like [`Record::subject`]. The accounts tell where one name ends and the next begins, if both may contain spaces.
+    pub fn subject_with_accounts(&self, accounts: &Directory) -> AuditSubject {
+        let exists = |found, name: &str| match found {
+            SubjectType::User => accounts.user(name).is_some(),
+            SubjectType::Token => accounts.token(name).is_some(),
+            _ => {
+                accounts.role_permissions(name).next().is_some()
+                    || accounts.users_with_role(name).next().is_some()
+            }
+        };
+        let mut subject =
+            AuditSubject::from_audit_row_with_accounts(self.known_action(), &self.target, &exists);
+        subject.notes.extend(self.version_note());
+        subject
+    }
+
+    /// The action of a newer version has no known format, like a lost row.
+    fn known_action(&self) -> Action {
+        Action::from_name(&self.action).unwrap_or(Action::AuditLost)
+    }
+
+    fn version_note(&self) -> Option<AuditNote> {
+        self.version_change().map(|change| AuditNote::AiVersion {
+            version: change.version.into(),
+            state: change.state,
+        })
     }
 }
 
@@ -231,7 +258,7 @@ pub(super) fn is_state_changing_outcome(outcome: Outcome) -> bool {
 /// Returns the action and target for the audit row of a command. They never contain config content, passwords or
 /// tokens. `None` if the row is built elsewhere (configs), or if the command is not an administrative change. `level`
 /// is the feature level of the cluster, because all nodes must build the same row. `apply/audit_target.rs` supplies
-/// targets that only the state knows.
+/// targets that only the state knows. [`AuditSubject`] parses them.
 pub(super) fn describe_command(command: &Command, level: u32) -> Option<(Action, String)> {
     Some(match command {
         Command::NamespaceCreate(wanted) => (Action::NamespaceCreate, wanted.id.to_string()),

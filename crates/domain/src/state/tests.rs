@@ -1,6 +1,7 @@
 //! Tests of the complete state machine on real tables.
 
 mod audit;
+mod audit_subjects;
 mod backup;
 mod batch;
 mod corrupt_history_ranges;

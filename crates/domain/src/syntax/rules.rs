@@ -24,6 +24,15 @@ pub enum Mode {
 }
 
 impl Mode {
+    /// The name of the mode.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Mode::Off => "off",
+            Mode::Warn => "warn",
+            Mode::Refuse => "refuse",
+        }
+    }
+
     /// The mode with this name.
     pub fn from_name(name: &str) -> Option<Mode> {
         match name {

@@ -18,6 +18,7 @@ use crate::routes::{Call, Route};
 use domain::access;
 use domain::ai::prompt::{Prompt, TEMPLATE_BYTES_MAX};
 use domain::ai::prompts_and_skills::{Key, Kind, Resource, StoredVersion, parse_tags};
+use domain::api::ai::PublishedVersionJson;
 use engine::error::{Error, Result};
 use rnacos_service::Services;
 use rnacos_service::ai::prompts_and_skills::check_text_length;
@@ -260,7 +261,11 @@ pub(super) fn parse_new_version(call: &Call<'_>, version: &str) -> Result<NewVer
 /// The response after a prompt or skill version is published immediately. No new version is created if the content is
 /// unchanged.
 pub(super) fn published_version_json((stored, is_new): &(StoredVersion, bool)) -> Value {
-    json!({"version": stored.version, "status": stored.state.as_str(), "isNew": is_new})
+    json!(PublishedVersionJson {
+        is_new: *is_new,
+        status: stored.state,
+        version: stored.version.clone(),
+    })
 }
 
 /// Creates a draft from `body`, or else from the content of `basedOnVersion`. Responds with its version.

@@ -9,6 +9,7 @@ use crate::handler_output::HandlerOutput;
 use crate::reply;
 use crate::routes::Call;
 use domain::access::VisibilityFilter;
+use domain::api::ai::ResultWithReleaseJson;
 use domain::config::Pattern;
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
@@ -75,15 +76,6 @@ pub(super) fn name_pattern(params: &Params<'_>, name: &str) -> Result<Pattern> {
         Some("blur") => Ok(Pattern::contains(text)),
         Some(other) => Err(Error::Invalid(format!("invalid search : {other}"))),
     }
-}
-
-/// The response to a dry run or a proposal, and to any change with `withRelease=true`.
-#[derive(Serialize)]
-struct ResultWithReleaseJson<T> {
-    #[serde(flatten)]
-    released: ReleaseResult,
-    /// The result that the route returns when no release information is requested.
-    result: T,
 }
 
 /// Applies an AI registry change with the release options (such as dry run) of the request, and responds with

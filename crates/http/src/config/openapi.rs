@@ -1,13 +1,14 @@
 //! Descriptions of the API operations for config releases, proposals, approval rules and syntax checks. See
 //! [`crate::openapi`].
 
-use super::proposals::{SaveProposalJson, SavedProposalJson};
+use super::proposals::SaveProposalJson;
 use super::releases::{ReleaseJson, ReleaseOutcomeJson};
 use super::secrets::SecretJson;
 use crate::openapi::{
     CONFIG_KEY_PARAMETERS, JsonEncoded, NAMESPACE_PARAMETERS, Operation, Parameter, operations, parameters,
     v3_json,
 };
+use domain::api::proposals::SavedProposalJson;
 use domain::config::rollback::RollbackPlan;
 use domain::proposal::{self, review::ProposedContent};
 use domain::secret::listing::SecretList;

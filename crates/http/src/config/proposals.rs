@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 
 use super::releases::{NamespacedChangeJson, build_release};
 use crate::form;
 use crate::handler_output::HandlerOutput;
 use crate::request_names;
 use crate::routes::{Call, Route, route_table};
+use domain::api::proposals::SavedProposalJson;
 use domain::model::NamespaceId;
 use domain::proposal::{Edit, ProposedRules, ScheduledTime};
 use engine::error::{Error, Result};
@@ -42,14 +43,6 @@ pub(super) struct SaveProposalJson {
     at_ms: Option<i64>,
     #[serde(default)]
     dry_run: bool,
-}
-
-/// A proposal that was opened or updated.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-pub(super) struct SavedProposalJson {
-    /// ID of the proposal; null in a dry run.
-    id: Option<u64>,
-    warnings: Vec<String>,
 }
 
 /// Lists the change proposals that the client may read, or only the one with the ID `id`.

@@ -1,16 +1,15 @@
 //! The callers and dependencies of a service, and the client processes connected to the cluster.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::Serialize;
 
 use super::cluster::ConnectionJson;
-use super::response_names::{ConfigKeyJson, ServiceKeyJson};
 use crate::handler_output::HandlerOutput;
 use crate::pagination::parse_page_v3;
 use crate::routes::{Call, Route, route_table};
 use domain::access::{Kind, VisibilityFilter};
+use domain::api::services::{CalledServiceJson, CallersJson, DependenciesJson};
 use domain::model::ServiceKey;
 use domain::naming::ServiceCounts;
 use engine::error::Result;
@@ -39,39 +38,6 @@ fn service_dependencies(call: Call<'_>) -> Result<HandlerOutput> {
             tokio::runtime::Handle::current().block_on(found),
         ))
     })
-}
-
-/// The callers and dependencies of a service.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct DependenciesJson {
-    caller_count: usize,
-    callers: Vec<CallersJson>,
-    called: Vec<CalledServiceJson>,
-    configs: Vec<ConfigKeyJson>,
-    is_certain: bool,
-    /// IDs of the nodes that did not respond.
-    silent: Vec<u64>,
-}
-
-/// A group of a service's callers, with their application and SDK.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-struct CallersJson {
-    services: Vec<ServiceKeyJson>,
-    application: String,
-    sdk: String,
-    count: usize,
-    addresses: BTreeSet<String>,
-    configs: Vec<ConfigKeyJson>,
-}
-
-/// A downstream service that this service calls.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-struct CalledServiceJson {
-    #[serde(flatten)]
-    key: ServiceKeyJson,
-    instances: usize,
-    healthy: usize,
 }
 
 fn dependencies_json(found: ServiceDependencies) -> DependenciesJson {

@@ -4,10 +4,10 @@ use std::net::SocketAddr;
 
 use serde::Serialize;
 
-use super::response_names::ServiceKeyJson;
 use crate::handler_output::HandlerOutput;
 use crate::routes::{Call, Route, route_table};
 use domain::access::{Kind, Resource};
+use domain::api::services::ServiceKeyJson;
 use domain::model::ServiceKey;
 use domain::naming::DnsNameError;
 use engine::error::Result;

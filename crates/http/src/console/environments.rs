@@ -3,12 +3,11 @@
 use std::borrow::Cow;
 use std::cell::Cell;
 
-use serde::Serialize;
-
 use crate::handler_output::HandlerOutput;
 use crate::pagination::{PageJson, parse_page_v3};
 use crate::routes::{Call, Route, route_table};
 use domain::access::Kind;
+use domain::api::configs::{EnvironmentCellJson, EnvironmentRowJson, EnvironmentsJson};
 use domain::follow::{is_mapping_name, keep_providers};
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
@@ -88,46 +87,6 @@ fn compare_environments(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-#[schemars(rename = "EnvironmentComparison")]
-pub(super) struct EnvironmentsJson<'a, Configs> {
-    /// The namespace IDs, in the same order as the cells of each row.
-    namespaces: Vec<&'a str>,
-    same: usize,
-    differing: usize,
-    missing: usize,
-    unequal: usize,
-    unknown: usize,
-    configs: Configs,
-}
-
-/// One config in all compared namespaces.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct EnvironmentRowJson<'a> {
-    group_name: &'a str,
-    data_id: &'a str,
-    /// How the config compares across the namespaces: `same`, `differs`, `missing`, `unequal` or `unknown`.
-    state: Option<&'static str>,
-    differs: bool,
-    is_missing: bool,
-    /// Indexes of the namespaces in which the user may not read the config.
-    unreadable: &'a [usize],
-    /// The config in each namespace; null where it does not exist.
-    cells: Vec<Option<EnvironmentCellJson<'a>>>,
-}
-
-/// A config in one namespace.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-struct EnvironmentCellJson<'a> {
-    id: String,
-    md5: &'a str,
-    r#type: &'a str,
-    modified_ms: i64,
-    content: Option<Cow<'a, str>>,
-}
-
 /// Renders one config row as JSON. `room` is the remaining budget for contents, in bytes.
 fn config_row_json<'a>(row: &'a EnvironmentRow, room: &Cell<usize>) -> EnvironmentRowJson<'a> {
     let agreement = row.comparison();
@@ -155,7 +114,7 @@ fn config_row_json<'a>(row: &'a EnvironmentRow, room: &Cell<usize>) -> Environme
         state: state.map(|(name, _)| *name),
         differs: row.has_different_content(),
         is_missing: agreement == ContentComparison::Missing,
-        unreadable: &row.unreadable,
+        unreadable: Cow::Borrowed(&row.unreadable),
         cells: cells.collect(),
     }
 }

@@ -7,15 +7,14 @@ use client::Credentials;
 use migration::batcher::ImportFilter;
 use migration::item::Item;
 use migration::live_server::SourceProduct;
-use migration::notice::Topic;
-use serde::Serialize;
+use migration::report::ImportResultsJson;
 
 use super::registry_sync::parse_registry;
 use crate::handler_output::HandlerOutput;
 use crate::routes::{Call, Route, route_table};
 use domain::model::Reason;
 use engine::error::{Error, Result};
-use rnacos_service::imports::{ImportOptions, ImportSource, ItemImportResult};
+use rnacos_service::imports::{ImportOptions, ImportSource};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
@@ -29,18 +28,6 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
 const ITEMS_MAX: usize = 10_000;
 /// Maximum length of a remote registry's address, which is recorded in the history of each config.
 const URL_BYTES_MAX: usize = 500;
-
-/// The result of importing a list of items.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct ImportResultsJson {
-    /// One result per item, in the order of the request.
-    results: Vec<ItemImportResult>,
-    /// Migration warnings that do not apply, because this server already has the recommended settings.
-    met: Vec<Topic>,
-    /// Always true: the server stores the last-synced state of imported items.
-    stores_base: bool,
-}
 
 /// Imports a JSON list of items and returns a result for each. Parameters: `policy` is `SKIP` (the default)
 /// or `OVERWRITE`; with `dryRun=true` nothing is written; `message` is recorded in the history of the

@@ -2,12 +2,11 @@
 
 use std::sync::Arc;
 
-use serde::Serialize;
-
 use crate::form;
 use crate::handler_output::HandlerOutput;
 use crate::reply::add_warning_header;
 use crate::routes::{Call, Route, route_table};
+use domain::api::clients::{CreatedLimitJson, NumberedLimit};
 use engine::clock;
 use engine::error::{Error, Result};
 use rnacos_service::clients::limits::Limit;
@@ -19,24 +18,11 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Delete "/v3/console/rnacos/limits" Console OperatorWrite Leader V3 remove [Unthrottled];
 };
 
-#[derive(Serialize, schemars::JsonSchema)]
-pub(super) struct NumberedLimit {
-    number: u32,
-    #[serde(flatten)]
-    limit: Limit,
-}
-
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let all = call.services.clients.limits.all().into_iter();
     call.reply(Vec::from_iter(
         all.map(|(number, limit)| NumberedLimit { number, limit }),
     ))
-}
-
-/// The response after a client limit was created.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-pub(super) struct CreatedLimitJson {
-    number: u32,
 }
 
 /// Adds a client rate or connection limit. Parameters: `address`, `user`, `requests`, `writes`,

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 
-use super::response_names::ServiceKeyJson;
 use crate::handler_output::HandlerOutput;
 use crate::routes::{Call, Route, route_table};
 use domain::access::{Action, Resource};
+use domain::api::services::{OpenEndedInstanceJson, UpdatedInstancesJson};
 use domain::model::{Endpoint, NamespaceId, ServiceKey, address};
 use engine::clock;
 use engine::error::{Error, Result};
@@ -32,28 +32,6 @@ pub(super) struct InstanceRefJson {
     ip: String,
     port: u16,
     cluster_name: String,
-}
-
-/// The result of taking instances offline or bringing them online.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct UpdatedInstancesJson {
-    count: usize,
-    /// When the instances come online again, as Unix time in milliseconds.
-    until_ms: Option<i64>,
-    /// The instances that stay offline after `untilMs`, because they were already offline without a time limit. `count`
-    /// includes them.
-    open_ended: Vec<OpenEndedInstanceJson>,
-}
-
-/// An instance that stays offline until it is brought online.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-struct OpenEndedInstanceJson {
-    #[serde(flatten)]
-    service: ServiceKeyJson,
-    /// Host and port.
-    address: String,
 }
 
 /// Enables or disables instances. Parameters: `enabled`, `instances` as a JSON list, and optionally `seconds` until the

@@ -7,27 +7,29 @@ use migration::last_synced::{BaseUpdates, LastSyncedJson, SelectedBase};
 
 use super::backup::ScheduledBackupsJson;
 use super::cluster::ClusterClientsJson;
-use super::dependencies::{DependenciesJson, ProcessPageJson};
+use super::dependencies::ProcessPageJson;
 use super::dns::ServiceDnsJson;
-use super::environments::{EnvironmentRowJson, EnvironmentsJson};
-use super::imports::ImportResultsJson;
-use super::limits::{CreatedLimitJson, NumberedLimit};
-use super::offline_instances::{InstanceRefJson, UpdatedInstancesJson};
+use super::offline_instances::InstanceRefJson;
 use super::preview::{
     ConfigDifferenceJson, ConfigPermissionsJson, DeletedConfigJson, NamespaceDiffJson, NotifiedListenersJson,
 };
-use super::registry_sync::FinishSyncResultJson;
-use super::search::{FoundConfigJson, FoundInstanceJson, FoundServiceJson, SummaryJson};
-use super::service_outages::{PageWithUnavailableServices, ServiceOutageJson};
+use super::search::{FoundServiceJson, SummaryJson};
+use super::service_outages::PageWithUnavailableServices;
 use super::session::SessionJson;
-use super::webhooks::CreatedWebhookJson;
 use crate::naming::InstanceWithHealthJson;
 use crate::openapi::{
     CONFIG_KEY_PARAMETERS, JsonEncoded, NAMESPACE_PARAMETERS, Operation, PAGINATION_PARAMETERS, Parameter,
     Response, operations, parameters, v3_json,
 };
 use crate::pagination::PageJson;
+use domain::api::clients::{CreatedLimitJson, NumberedLimit};
+use domain::api::configs::{EnvironmentRowJson, EnvironmentsJson, FoundConfigJson};
+use domain::api::services::{DependenciesJson, FoundInstanceJson, ServiceOutageJson, UpdatedInstancesJson};
+use domain::api::sync::FinishSyncResultJson;
+use domain::api::webhooks::CreatedWebhookJson;
 use domain::kinds::StoredKind;
+use migration::notice::Topic;
+use migration::report::ImportResultsJson;
 use rnacos_service::ai::AiSearchHit;
 use rnacos_service::clients::request_stats::ClusterBusiestClients;
 use rnacos_service::cluster::load_history::NodeTrend;
@@ -384,7 +386,7 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
         Optional "source": String,
             "Address of the source registry. The last-synced state of the imported items is stored for this address.";
         Optional "since": u64, "The revision of the base before the source was read. Items synced later are kept.";
-    } => v3_json::<ImportResultsJson>();
+    } => v3_json::<ImportResultsJson<Topic>>();
 
     /// Returns the running or latest import job, or null if there was none.
     Get "/v3/console/rnacos/import/job" getImportJob => v3_json::<Option<JobStatus>>();

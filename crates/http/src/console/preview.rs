@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::response_names::ConfigKeyJson;
 use super::search::{SearchScope, excludes_ai_configs, optional_namespace};
 use crate::form::Params;
 use crate::handler_output::HandlerOutput;
@@ -14,6 +13,7 @@ use crate::pagination::{PageJson, parse_page_v3};
 use crate::routes::{Call, Route, route_table};
 use domain::access::{Action, Kind, Resource};
 use domain::ai::config_ownership::is_internal_ai_config;
+use domain::api::configs::ConfigKeyJson;
 use domain::config::{ConfigHistoryRow, Entry};
 use domain::model::{ConfigKey, NamespaceId};
 use engine::error::{Error, Result};

@@ -3,14 +3,13 @@
 use std::sync::Arc;
 
 use migration::last_synced::LastSyncedJson;
-use serde::Serialize;
 
 use crate::handler_output::HandlerOutput;
 use crate::routes::{Call, Route, route_table};
+use domain::api::sync::FinishSyncResultJson;
 use domain::follow::RegistryId;
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
-use rnacos_service::follow::requests::finish::RemainingClient;
 use rnacos_service::follow::requests::start::SyncOptions;
 use rnacos_service::follow::{RegistryAddress, SyncPhase, SyncSide, SyncTask};
 
@@ -227,18 +226,6 @@ fn get_replication_info(call: Call<'_>) -> Result<HandlerOutput> {
 fn list_unmigrated_clients(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
     call.reply_async(async move { services.migration.follow.remaining_clients().await })
-}
-
-/// The result of a request to end the sync with a remote registry.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-pub(super) struct FinishSyncResultJson {
-    done: bool,
-    /// Clients that still use the remote registry, which prevents ending the sync.
-    remaining: Vec<RemainingClient>,
-    /// The items whose conflicts have not been dismissed.
-    conflicts: Vec<String>,
-    /// The configs that were not synced or compared, each with the reason.
-    warnings: Vec<String>,
 }
 
 /// Ends the registry sync. With `force`, even if clients still use the remote registry, the two registries

@@ -2,12 +2,11 @@
 
 use std::borrow::Cow;
 use std::cell::Cell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use serde::Serialize;
 use tokio::runtime::Handle;
 
-use super::response_names::{ConfigKeyJson, ServiceKeyJson};
 use super::service_outages::PageWithUnavailableServices;
 use crate::form::Params;
 use crate::handler_output::HandlerOutput;
@@ -16,12 +15,14 @@ use crate::pagination::{PageJson, page_range, parse_page_v3};
 use crate::reply::LazyList;
 use crate::routes::{Call, Route, route_table};
 use domain::access::Kind;
+use domain::api::configs::FoundConfigJson;
+use domain::api::services::{FoundInstanceJson, ServiceKeyJson};
 use domain::kinds::StoredKind;
 use domain::model::{NamespaceId, Page};
 use engine::clock;
 use engine::error::{Error, Result};
 use rnacos_service::Services;
-use rnacos_service::config::find::{ConfigSearchHit, ConfigSearchQuery, Line, SortOrder};
+use rnacos_service::config::find::{ConfigSearchHit, ConfigSearchQuery, SortOrder};
 use rnacos_service::naming::find::{HostFilter, HostInstance};
 use rnacos_service::naming::lists::{ListedService, ServiceFilter};
 use rnacos_service::search_pattern::SearchPattern;
@@ -133,30 +134,6 @@ fn search_configs(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// A config in search results.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct FoundConfigJson<'a> {
-    id: String,
-    #[serde(flatten)]
-    key: ConfigKeyJson,
-    r#type: &'a str,
-    md5: &'a str,
-    bytes: usize,
-    app_name: &'a str,
-    tags: &'a [Box<str>],
-    description: &'a str,
-    /// The user who last modified the config.
-    user: &'a str,
-    modified_ms: i64,
-    /// Number of gray versions.
-    #[serde(rename = "variants")]
-    gray_versions: usize,
-    /// The line of the config that matches the search term `content`.
-    line: Option<&'a Line>,
-    content: Option<Cow<'a, str>>,
-}
-
 /// Renders one search hit as JSON. `room` is the remaining budget for contents, in bytes.
 fn config_hit_json<'a>(hit: &'a ConfigSearchHit, room: &Cell<usize>) -> FoundConfigJson<'a> {
     let entry = &hit.entry;
@@ -178,7 +155,7 @@ fn config_hit_json<'a>(hit: &'a ConfigSearchHit, room: &Cell<usize>) -> FoundCon
         user: &hit.user,
         modified_ms: entry.modified_ms,
         gray_versions: hit.gray_count,
-        line: hit.line.as_ref(),
+        line: hit.line.as_ref().map(Cow::Borrowed),
         content,
     }
 }
@@ -353,30 +330,6 @@ fn search_instances(call: Call<'_>) -> Result<HandlerOutput> {
         })),
         response => Ok(response),
     }
-}
-
-/// An instance in search results.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct FoundInstanceJson<'a> {
-    namespace_id: String,
-    group_name: &'a str,
-    service_name: &'a str,
-    ip: &'a str,
-    port: u16,
-    cluster_name: &'a str,
-    healthy: bool,
-    enabled: bool,
-    weight: f64,
-    ephemeral: bool,
-    /// Address of the remote registry from which the instance was mirrored, if any.
-    site: Option<&'a str>,
-    metadata: BTreeMap<&'a str, &'a str>,
-    others: usize,
-    until_ms: Option<i64>,
-    taken_out: bool,
-    /// False for an instance that is gone, but will be offline if it registers again.
-    registered: bool,
 }
 
 fn instance_hit_json<'a>(found: &'a HostInstance, site: Option<&'a str>) -> FoundInstanceJson<'a> {

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::response_names::{ConfigKeyJson, ServiceKeyJson};
 use crate::handler_output::HandlerOutput;
 use crate::routes::{Call, Route, route_table};
 use domain::access::{Kind, Resource, VisibilityFilter};
+use domain::api::services::{ServiceOutageJson, UnavailableServiceJson};
 use domain::model::address;
 use engine::error::Result;
 use rnacos_service::naming::lost_services::{
@@ -55,32 +55,6 @@ impl<Services> PageWithUnavailableServices<Services> {
             deregistered: to_json(&empty.deregistered),
         }
     }
-}
-
-/// A service that has lost its last instance.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-struct UnavailableServiceJson {
-    #[serde(flatten)]
-    key: ServiceKeyJson,
-    at_ms: i64,
-    subscribers: usize,
-    last_address: String,
-    /// Configs that the client of the service's last instance listened to.
-    configs: Vec<ConfigKeyJson>,
-}
-
-/// A past or ongoing outage in which a service had no instances.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct ServiceOutageJson {
-    #[serde(flatten)]
-    lost: UnavailableServiceJson,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    end_ms: Option<i64>,
-    /// Whether a user dismissed the alert. Present only if `endMs` is set.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    is_dismissed: Option<bool>,
 }
 
 fn unavailable_service_json(lost: &UnavailableService, configs: &VisibilityFilter) -> UnavailableServiceJson {

@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 
-use serde::Serialize;
-
 use crate::form::{self, Params};
 use crate::handler_output::HandlerOutput;
 use crate::routes::{Call, Route, route_table};
+use domain::api::webhooks::CreatedWebhookJson;
 use engine::error::{Error, Result};
 use rnacos_service::webhooks::{Format, Language, WebhookFilter, WebhookUpdate};
 
@@ -64,14 +63,6 @@ fn parse_webhook_settings(params: &Params<'_>) -> Result<WebhookUpdate> {
         filter: filter.transpose()?,
         is_enabled: params.flag("on")?,
     })
-}
-
-/// A new webhook.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-pub(super) struct CreatedWebhookJson {
-    number: u32,
-    /// The signing secret, which cannot be retrieved later.
-    secret: String,
 }
 
 /// Adds a webhook. Only this response contains the secret.

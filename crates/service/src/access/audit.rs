@@ -3,11 +3,11 @@
 use std::io::{self, Write};
 use std::ops::ControlFlow;
 
-use serde::Serialize;
-
 use super::Access;
 use crate::base::error_mapping::table_read_error;
 use crate::search_pattern::SearchPattern;
+use domain::access::Directory;
+pub use domain::api::audit::{AuditLogRow, AuditPage};
 use domain::model::format_date_time;
 use domain::state::Record;
 use engine::error::Result;
@@ -28,50 +28,6 @@ pub struct AuditFilter {
     pub from_ms: Option<i64>,
     /// End of the time range (exclusive), as Unix time in milliseconds.
     pub to_ms: Option<i64>,
-}
-
-/// A row of the audit log.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct AuditLogRow {
-    /// ID of the audit log row; increases with each change.
-    pub number: u64,
-    /// Time of the change, as Unix time in milliseconds.
-    pub at_ms: i64,
-    /// Time of the change as a human-readable string, in UTC.
-    pub at: String,
-    /// The user who made the change.
-    pub user: String,
-    /// Address that the request came from.
-    pub address: String,
-    /// The kind of operation that was performed.
-    pub action: String,
-    /// The object that was changed.
-    pub target: String,
-    /// Reason for a config change, as given by its author.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub reason: String,
-    /// MD5 of the config content before the change.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub old_md5: Option<String>,
-    /// MD5 of the config content after the change.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub new_md5: Option<String>,
-    /// Authentication source of the user: `ldap`, or the URL of an identity provider. Empty for local users and
-    /// anonymous requests.
-    pub source: String,
-    /// ID of the release that made the change.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub release: Option<u64>,
-}
-
-/// A page of audit log rows, newest first.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, schemars::JsonSchema)]
-pub struct AuditPage {
-    /// The audit log rows on this page.
-    pub items: Vec<AuditLogRow>,
-    /// Cursor for the next page, which starts below this row ID; `None` if there are no more rows.
-    pub next: Option<u64>,
 }
 
 impl AuditFilter {
@@ -96,8 +52,12 @@ impl Access {
         below: Option<u64>,
         size: usize,
     ) -> Result<AuditPage> {
-        let mut page = AuditPage::default();
+        let mut page = AuditPage {
+            items: Vec::new(),
+            next: None,
+        };
         let mut looked_at = 0;
+        let accounts = self.state.access_directory();
         let read = self.state.for_each_audit_row(below, |number, record| {
             if page.items.len() == size || looked_at == SCANNED_ROWS_MAX {
                 page.next = Some(number + 1);
@@ -105,7 +65,7 @@ impl Access {
             }
             looked_at += 1;
             if wanted.matches(&record.user, &record.action, &record.target, record.at_ms) {
-                page.items.push(to_audit_log_row(number, record));
+                page.items.push(to_audit_log_row(number, record, &accounts));
             }
             ControlFlow::Continue(())
         });
@@ -119,9 +79,10 @@ impl Access {
     /// Reading from storage fails, or writing to `out` fails.
     pub fn export_audit(&self, wanted: &AuditFilter, out: &mut impl Write) -> io::Result<()> {
         let mut written = Ok(());
+        let accounts = self.state.access_directory();
         let read = self.state.for_each_audit_row(None, |number, record| {
             if wanted.matches(&record.user, &record.action, &record.target, record.at_ms) {
-                written = serde_json::to_writer(&mut *out, &to_audit_log_row(number, record))
+                written = serde_json::to_writer(&mut *out, &to_audit_log_row(number, record, &accounts))
                     .map_err(io::Error::from)
                     .and_then(|()| out.write_all(b"\n"));
             }
@@ -135,9 +96,10 @@ impl Access {
 }
 
 /// Converts a stored audit record into a row for display.
-pub(crate) fn to_audit_log_row(number: u64, record: Record) -> AuditLogRow {
+pub(crate) fn to_audit_log_row(number: u64, record: Record, accounts: &Directory) -> AuditLogRow {
     AuditLogRow {
         number,
+        subject: record.subject_with_accounts(accounts),
         at_ms: record.at_ms,
         at: format_date_time(record.at_ms),
         user: record.user,

@@ -6,19 +6,7 @@ use super::Access;
 use super::login_history::{self, LoginRecord};
 use super::unauthorized_requests::{UnauthorizedRequestSummary, sort_newest_and_truncate};
 use crate::peer_queries::{PeerQuerier, PeerQuery};
-
-/// Requests that would be rejected if logins were required, as recorded on all nodes in the last 24 hours.
-#[derive(Clone, Debug, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct ClusterUnauthorizedRequests {
-    /// Whether unauthorized requests are being recorded. False if there is no administrator yet or the settings do not
-    /// require recording.
-    pub observing: bool,
-    /// IDs of members that did not respond.
-    pub silent: Vec<u64>,
-    /// Unauthorized requests, newest first, limited to the number that a page can show.
-    pub requests: Vec<UnauthorizedRequestSummary>,
-}
+pub use domain::api::clients::ClusterUnauthorizedRequests;
 
 /// Logins on all nodes since each node started.
 #[derive(Clone, Debug, Serialize, schemars::JsonSchema)]

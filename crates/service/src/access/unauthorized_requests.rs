@@ -7,11 +7,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use lru::LruCache;
 use parking_lot::Mutex;
-use serde::{Deserialize, Serialize};
 use storage::RandomSeedHashBuilder;
 
 use super::{Access, AccessDenied, Credentials, Identity};
 use domain::access::{Claims, TokenError};
+pub use domain::api::clients::UnauthorizedRequestSummary;
 use engine::clock;
 use engine::cluster::FailureLogLimiter;
 use engine::settings::AuthMode;
@@ -44,37 +44,6 @@ pub struct UnauthorizedRequest<'a> {
     pub user: &'a str,
     /// HTTP method and path, or `gRPC` and the type of the request.
     pub operation: (&'static str, &'a str),
-}
-
-/// Summary of the unauthorized requests of one kind from one client.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct UnauthorizedRequestSummary {
-    /// Address of the client.
-    pub address: String,
-    /// SDK and version.
-    pub client: String,
-    /// Name of the application; may be empty.
-    pub application: String,
-    /// The user; may be empty.
-    pub user: String,
-    /// Authentication source of the user: `ldap`, or the URL of an identity provider. Empty for local users and
-    /// anonymous requests.
-    #[serde(default)]
-    pub source: String,
-    /// Kind of request.
-    pub request: String,
-    /// Reason for the rejection.
-    pub reason: String,
-    /// True if the requests were rejected; false if they were served because no login was required.
-    #[serde(default)]
-    pub refused: bool,
-    /// Number of requests.
-    pub count: u64,
-    /// Time of the first request, as Unix time in milliseconds.
-    pub first_ms: i64,
-    /// Time of the last request, as Unix time in milliseconds.
-    pub last_ms: i64,
 }
 
 /// Unauthorized requests recorded on this node.

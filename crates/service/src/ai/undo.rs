@@ -12,7 +12,7 @@ use crate::release::Release;
 use domain::ai::change::VersionChange;
 use domain::ai::prompts_and_skills::{AiResourceWrite, Key, Kind, Resource, State};
 use domain::config::message_contains_reason;
-use domain::kinds::{Action, AuditSubject};
+use domain::kinds::Action;
 use domain::model::NamespaceId;
 use domain::state::Record;
 use engine::clock;
@@ -114,10 +114,11 @@ fn resource_key_from_record(record: &Record) -> Option<Key> {
         Action::SkillChange | Action::SkillDelete => Kind::Skill,
         _ => return None,
     };
+    let subject = record.subject();
     Some(Key {
         kind,
-        namespace: NamespaceId::new(AuditSubject::from_audit_row(action, &record.target).namespace?),
-        name: record.target.split_once('/')?.1.into(),
+        namespace: NamespaceId::new(subject.namespace()?),
+        name: subject.name.as_str().into(),
     })
 }
 

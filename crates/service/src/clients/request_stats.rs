@@ -8,12 +8,12 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
-use serde::{Deserialize, Serialize};
 use storage::RandomSeedHashBuilder;
 use tokio::time::Instant;
 
 use super::Clients;
 use crate::peer_queries::PeerQuery;
+pub use domain::api::clients::{BusyClient, ClusterBusiestClients};
 use domain::overload::{ThrottleReason, WRITE_COST};
 use engine::clock;
 
@@ -67,42 +67,6 @@ pub struct CountedRequest<'a> {
 /// Handle to a client's request counters, used to add the cost or delay of a request later.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ClientCounterKey(u64);
-
-/// Request statistics of a client over the last few minutes.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct BusyClient {
-    /// Address of the client.
-    pub address: String,
-    /// SDK and version.
-    pub client: String,
-    /// Name of the application; may be empty.
-    pub application: String,
-    /// Number of requests.
-    pub requests: u64,
-    /// Requests per second.
-    pub per_second: f64,
-    /// The most frequent kind of request.
-    pub mostly: String,
-    /// Lower bound on the number of requests of the most frequent kind.
-    pub of_these: u64,
-    /// Cost per second, in read units. Writes, large responses and expensive reads cost more than one unit.
-    pub cost_per_second: f64,
-    /// Number of requests that were delayed or rejected, or would have been by an observe-only limit.
-    pub delayed: u64,
-    /// Reason for the last delay or rejection: `pressure`, `limit 2` or `limit 2 (observed)`. Empty if there was none.
-    pub delayed_by: String,
-}
-
-/// The busiest clients of all nodes.
-#[derive(Clone, Debug, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct ClusterBusiestClients {
-    /// IDs of members that did not respond.
-    pub silent: Vec<u64>,
-    /// Clients, highest cost first.
-    pub clients: Vec<BusyClient>,
-}
 
 /// Per-client request counters of this node.
 #[derive(Debug)]

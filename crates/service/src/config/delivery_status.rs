@@ -2,11 +2,10 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use serde::{Deserialize, Serialize};
-
 use super::ConfigListenerReports;
 use crate::clients::Clients;
 use crate::peer_queries::PeerQuery;
+pub use domain::api::listeners::{ClusterDeliveryStatus, DeliveryStatus, ListeningClient};
 use domain::model::{ConfigKey, Md5};
 
 /// Maximum number of clients that a node lists. Clients with an outdated version come first.
@@ -15,82 +14,18 @@ const LISTED_LISTENERS_MAX: usize = 1_000;
 /// MD5s of all versions of a config, by gray name. The stable version has an empty name.
 type LatestMd5s = BTreeMap<String, String>;
 
-/// The listeners of a config and their delivery status.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
-#[serde(default, rename_all = "camelCase")]
-pub struct DeliveryStatus {
-    /// Number of listeners.
-    pub listening: usize,
-    /// Number of listeners that have the latest version.
-    pub current: usize,
-    /// Number of listeners that receive a gray version instead of the stable one.
-    #[serde(rename = "onVariant")]
-    pub on_gray: usize,
-    /// The clients. The list is truncated if there are too many.
-    pub clients: Vec<ListeningClient>,
-    /// Number of listeners of each gray version that has any.
-    #[serde(rename = "byVariant")]
-    pub by_gray_name: BTreeMap<String, usize>,
-    /// Number of listeners that never get a gray version, such as replicas.
-    pub stable_only: usize,
-}
-
-/// A client that listens to a config.
-#[derive(
-    Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema,
-)]
-#[serde(default, rename_all = "camelCase")]
-pub struct ListeningClient {
-    /// Whether the client has the latest content of the version that applies to it.
-    pub is_current: bool,
-    /// Address of the client.
-    pub ip: String,
-    /// ID of the gRPC connection; empty for a long poll.
-    pub id: String,
-    /// MD5 of the version that the client has; empty if it has none.
-    pub md5: String,
-    /// Name of the gray version that the client sees; empty for the stable version.
-    #[serde(rename = "variant")]
-    pub gray_name: String,
-    /// Whether the client never gets a gray version.
-    pub is_stable_only: bool,
-    /// Whether the client gets no changes, because its login has ended or may not read the config.
-    pub is_suspended: bool,
-    /// Name and version of the SDK; empty for a long poll.
-    pub agent: String,
-    /// Name of the application; may be empty.
-    pub app: String,
-    /// Time of the last message, as Unix time in milliseconds; `None` for a long poll.
-    pub heard_ms: Option<i64>,
-}
-
-/// The delivery status across all nodes.
-#[derive(Clone, Debug, Default, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct ClusterDeliveryStatus {
-    /// MD5 of the stable version; empty if there is none.
-    pub md5: String,
-    /// IDs of members that did not respond.
-    pub silent: Vec<u64>,
-    /// The clients of all nodes that responded.
-    #[serde(flatten)]
-    pub found: DeliveryStatus,
-}
-
-impl DeliveryStatus {
-    /// Adds the details that the clients of this node report about themselves.
-    pub(crate) fn describe_clients(&mut self, clients: &Clients) {
-        let ids: HashSet<&str> = self.clients.iter().map(|client| &*client.id).collect();
-        let known = clients.list_filtered(&|id, _| ids.contains(id));
-        let known: HashMap<_, _> = known.into_iter().map(|one| (one.id.clone(), one)).collect();
-        for client in &mut self.clients {
-            let Some(one) = known.get(&client.id) else {
-                continue;
-            };
-            client.agent.clone_from(&one.version);
-            client.app.clone_from(&one.app_name);
-            client.heard_ms = Some(one.heard_ms);
-        }
+/// Adds the details that the clients of this node report about themselves.
+pub(crate) fn describe_listeners(status: &mut DeliveryStatus, clients: &Clients) {
+    let ids: HashSet<&str> = status.clients.iter().map(|client| &*client.id).collect();
+    let known = clients.list_filtered(&|id, _| ids.contains(id));
+    let known: HashMap<_, _> = known.into_iter().map(|one| (one.id.clone(), one)).collect();
+    for client in &mut status.clients {
+        let Some(one) = known.get(&client.id) else {
+            continue;
+        };
+        client.agent.clone_from(&one.version);
+        client.app.clone_from(&one.app_name);
+        client.heard_ms = Some(one.heard_ms);
     }
 }
 
@@ -111,7 +46,7 @@ impl ConfigListenerReports {
     ) -> ClusterDeliveryStatus {
         let mut all = self.cluster_delivery_status(key).await;
         all.found.clients.truncate(first);
-        all.found.describe_clients(clients);
+        describe_listeners(&mut all.found, clients);
         all
     }
 

@@ -3,12 +3,11 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use serde::Serialize;
-
 use super::Configs;
 use crate::search_pattern::SearchPattern;
 use domain::access::VisibilityFilter;
 use domain::ai::config_ownership::is_internal_ai_config;
+pub use domain::api::configs::Line;
 use domain::config::{Entry, Query, has_searchable_content};
 use domain::model::{NamespaceId, Page, PageRequest};
 use engine::error::Result;
@@ -69,13 +68,6 @@ pub struct ConfigSearchHit {
     pub line: Option<Line>,
     /// Number of gray versions.
     pub gray_count: usize,
-}
-
-/// A line of content, or the part of a long line around a match.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, schemars::JsonSchema)]
-pub struct Line {
-    number: usize,
-    text: String,
 }
 
 impl ConfigSearchQuery {

@@ -4,36 +4,17 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::Serialize;
-
 use super::{ConfigListenerReports, Configs, NewGrayVersion};
 use crate::base::caller::Caller;
 use crate::peer_queries::PeerQuery;
 use domain::access::{Resource, VisibilityFilter};
+pub use domain::api::releases::RunningGrayRelease;
 use domain::config::GrayVersion;
 use domain::config::batch::BatchStepPrecondition;
 use domain::config::percent_rule::{PercentRule, canonical};
 pub use domain::model::gray_step::PercentPlan;
 use domain::model::{ConfigKey, NamespaceId};
 use engine::error::{Error, Result};
-
-/// A gray version, without its content.
-#[derive(Clone, Debug, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct RunningGrayRelease {
-    namespace_id: String,
-    group_name: String,
-    data_id: String,
-    gray_name: String,
-    gray_type: String,
-    /// The clients that it selects, such as `10%`, addresses or labels.
-    clients: String,
-    /// Start of the release, as Unix time in milliseconds.
-    started_ms: i64,
-    /// Number of its present listeners, if they were requested and all nodes have reported theirs.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    listeners: Option<usize>,
-}
 
 fn percent_decrease_error(running: &PercentRule<'_>) -> Error {
     Error::Invalid(format!(

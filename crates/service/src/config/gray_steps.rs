@@ -6,12 +6,11 @@ mod restore;
 
 use std::sync::Arc;
 
-use serde::Serialize;
-
 use super::{Configs, NewGrayVersion, PublishRequest, RawConfigName};
 use crate::base::caller::Caller;
-use crate::release::{EditBase, Release, ReleaseResult, config_display_name};
+use crate::release::{EditBase, Release, config_display_name};
 use domain::access::{Action, Resource};
+pub use domain::api::releases::GrayStepResult;
 use domain::config::batch::{BatchStepPrecondition, StoredConfigVersions};
 use domain::config::gray_base::BaseUpdate;
 use domain::config::{GrayVersion, Removal, SelectedVersion};
@@ -19,14 +18,6 @@ use domain::model::gray_step::{GrayAction, GrayClients, GrayStep, GrayStepPlan};
 use domain::model::{Attributes, ConfigKey, Md5};
 use domain::proposal::PublishedVersion;
 use engine::error::{Error, Result};
-
-/// The result of a step of a gray release.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-pub struct GrayStepResult {
-    #[serde(flatten)]
-    released: ReleaseResult,
-    gray: GrayStepPlan,
-}
 
 /// Plans one gray step against the config versions that were stored when it was requested.
 struct StepPlanner<'a> {

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use serde::Serialize;
 
 use super::Configs;
 use crate::access::CallerPermissions;
@@ -17,6 +16,7 @@ use crate::peer_queries::SecretListenerPermissionQuery;
 use crate::release::{Release, ReleaseResult};
 use crate::secret_resolver::check_resolved_size;
 use domain::access::{Action, Kind, Resource};
+pub use domain::api::releases::SecretRelease;
 use domain::config::batch::BatchStepOperation;
 use domain::config::{Query, Rotation, SelectedVersion};
 use domain::model::{ConfigKey, NamespaceId};
@@ -30,18 +30,6 @@ use engine::error::{Error, Result};
 
 /// Maximum number of configs listed in the warnings about a secret.
 const CONFIGS_IN_WARNING_MAX: usize = 5;
-
-/// The result of setting a secret.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct SecretRelease {
-    /// Number of the secret's new version; null after a dry run.
-    version: Option<u64>,
-    /// Number of config versions that the release changes.
-    configs: usize,
-    #[serde(flatten)]
-    released: ReleaseResult,
-}
 
 /// The operations on secrets.
 #[derive(Clone, Copy, Debug)]

@@ -7,8 +7,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use serde::Serialize;
-
 use self::rotations::RotatedSecrets;
 use super::{Configs, PublishRequest, RawConfigName};
 use crate::base::caller::Caller;
@@ -19,6 +17,7 @@ use crate::release::gray_base::recorded_base;
 use domain::access::{Action, Resource};
 use domain::ai::config_ownership::ai_config_owner;
 use domain::ai::{JsonObject, mcp};
+pub use domain::api::releases::{UndoEffect, UndoItem};
 use domain::config::batch::{BatchStepError, BatchStepPrecondition};
 use domain::config::gray_base::BaseUpdate;
 use domain::config::{
@@ -51,35 +50,6 @@ pub(crate) struct ConfigUndoPlan {
     pub(crate) rotations: Vec<Rotation>,
     /// The effect on each config version, as reported to the caller.
     pub(crate) changes: Vec<UndoItem>,
-}
-
-/// A config version, prompt or skill that the release changed.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct UndoItem {
-    pub(crate) namespace_id: String,
-    /// Group of the config, or `prompt`, `skill` or `secret`.
-    pub(crate) group_name: String,
-    pub(crate) data_id: String,
-    /// Name of the gray version; empty for the stable version.
-    pub(crate) gray_name: String,
-    /// Whether the item is a prompt or a skill.
-    pub(crate) is_resource: bool,
-    pub(crate) action: UndoEffect,
-}
-
-/// What the undo does to a config version, prompt or skill.
-#[derive(Clone, Copy, Debug, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub(crate) enum UndoEffect {
-    Create,
-    Change,
-    Remove,
-    /// Left unchanged, because it was modified after the release.
-    Keep,
-    /// Cannot be reverted, because no history is kept: a deleted version of a prompt or a skill, its draft, labels or
-    /// settings.
-    Final,
 }
 
 /// The changes that a release has made to one version of a config.

@@ -6,7 +6,6 @@ pub mod leader;
 pub mod pending_changes;
 pub(super) mod periodic_sync;
 pub(super) mod progress;
-pub(super) mod report;
 pub(super) mod sync_loop;
 pub(super) mod sync_ownership;
 pub(super) mod sync_state;

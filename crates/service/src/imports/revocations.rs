@@ -4,7 +4,8 @@
 use std::collections::HashSet;
 use std::ops::ControlFlow;
 
-use domain::kinds::Action as AuditAction;
+use domain::access::normalize_pattern;
+use domain::kinds::{Action as AuditAction, AuditNote};
 use domain::state::{ReadError, Reader, Record};
 
 const REVOKING_ACTIONS: [AuditAction; 5] = [
@@ -27,11 +28,7 @@ impl Revocations {
         let mut imported_passwords = HashSet::new();
         state.for_each_audit_row(None, |_, row| {
             if let Some(action) = REVOKING_ACTIONS.iter().find(|action| action.name() == row.action) {
-                let target = row.target.trim_end_matches(" (logins stay valid)");
-                let target = match (action, target.split_once(" :")) {
-                    (AuditAction::PermissionRevoke, Some((role, rest))) => format!("{role} public:{rest}"),
-                    _ => target.to_owned(),
-                };
+                let target = revoked_access(*action, &row);
                 if row.detail == Record::IMPORTED_DETAIL {
                     imported_passwords.insert(target);
                 } else if *action != AuditAction::UserPassword || !imported_passwords.contains(&target) {
@@ -45,5 +42,17 @@ impl Revocations {
 
     pub(super) fn contains(&self, action: AuditAction, target: &str) -> bool {
         self.0.contains(&(action.name(), target.to_owned()))
+    }
+}
+
+/// The target of a row, as an import names the same access.
+fn revoked_access(action: AuditAction, row: &Record) -> String {
+    let subject = row.subject();
+    match (action, subject.notes.as_slice()) {
+        (AuditAction::UserPassword, _) => subject.name,
+        (AuditAction::PermissionRevoke, [AuditNote::Permission { resource, actions }]) => {
+            format!("{} {} {actions}", subject.name, normalize_pattern(resource))
+        }
+        _ => row.target.clone(),
     }
 }

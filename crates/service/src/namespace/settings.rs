@@ -2,35 +2,19 @@
 
 use std::collections::BTreeSet;
 
-use serde::Serialize;
-
 use crate::access::{AccessRequirement, CallerPermissions};
 use crate::base::caller::Caller;
 use crate::base::documents::{self, SettingsDocumentStore};
 use crate::service_layer::Services;
 use domain::access::{Action, Kind, Resource};
+pub use domain::api::configs::NamespaceSettingsView;
 use domain::model::{NamespaceId, validate};
 use domain::namespace::{Colour, ENVIRONMENT_SPECIFIC_KEYS_MAX, Settings};
-use domain::proposal::Rule;
 use domain::syntax;
 use engine::error::{Error, Result};
 
 /// Maximum length of an environment-specific property key (a key within config content), in bytes.
 const KEY_BYTES_MAX: usize = 512;
-
-/// All settings of a namespace.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct NamespaceSettingsView {
-    namespace_id: String,
-    #[serde(flatten)]
-    settings: Settings,
-    syntax: syntax::Rules,
-    rules: Vec<Rule>,
-    /// Errors for stored namespace settings that cannot be parsed. The defaults are shown instead of those settings.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    errors: Vec<String>,
-}
 
 /// A change to namespace settings. Environment-specific property keys are added and removed individually, so that two
 /// users can edit the list concurrently.

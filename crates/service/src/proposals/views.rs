@@ -4,17 +4,17 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use serde::Serialize;
-
 use super::{Proposals, check_change_permissions, check_proposal_permission};
 use crate::access::{Access, AccessRequirement, Identity};
 use crate::base::blocking::read_storage;
 use crate::base::caller::Caller;
 use domain::access::Action;
+pub use domain::api::proposals::{ApprovalRulesView, ListedProposal};
+use domain::kinds::StoredKind;
 use domain::model::{ConfigKey, NamespaceId};
 use domain::proposal::review::{ProposalView, ProposedContent};
 use domain::proposal::{EMERGENCY_ROLE, Proposal, ProposalStatus, ProposedRules, Rule, RulesPreview};
-use domain::state::{ReadError, Reader, Record};
+use domain::state::{ReadError, Reader};
 use engine::clock;
 use engine::error::Result;
 
@@ -24,38 +24,6 @@ const AUTOMATED_WRITERS_LOOKBACK_MS: i64 = 30 * 86_400_000;
 const SCANNED_AUDIT_ROWS_MAX: usize = 200_000;
 
 type ReadResult<T> = std::result::Result<T, ReadError>;
-
-/// An entry in the list of proposals.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct ListedProposal {
-    #[serde(flatten)]
-    shown: ProposalView,
-    /// Whether the caller may write every resource that the proposal changes.
-    can_publish: bool,
-    /// Whether another user has changed the proposal since it was opened. Only set when a single proposal is requested.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    is_changed_by_others: Option<bool>,
-    /// Problems that would block publishing. The author and the approvers also get the warnings that the author got
-    /// about the content. Only set when a single proposal is requested.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    warnings: Vec<String>,
-    /// Why the scheduled publish will fail, if a user or API token has lost a permission or will lose it by then.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    schedule_warning: Option<String>,
-}
-
-/// The approval rules of a namespace. All fields except `rules` are only filled in for administrators.
-#[derive(Debug, Default, Serialize, schemars::JsonSchema)]
-pub struct ApprovalRulesView {
-    rules: Vec<Rule>,
-    programs: BTreeMap<String, u64>,
-    /// The rules that match no existing config, which may be a typing error.
-    #[serde(rename = "unmatchedRules", skip_serializing_if = "Vec::is_empty")]
-    unmatched_rules: Vec<Rule>,
-    #[serde(flatten)]
-    outlook: Option<RulesPreview>,
-}
 
 impl Proposals {
     /// The proposals that the caller may read, the newest first, or only the one with the ID `id`.
@@ -256,11 +224,10 @@ fn is_changed_by_others(state: &Reader, proposal: &Proposal, user: &str) -> Read
     let mut scanned_rows = 0;
     state.for_each_audit_row(None, |_, record| {
         scanned_rows += 1;
-        let is_about_proposal =
-            Record::parse_proposal_id(&record.target).is_some_and(|(id, _)| id == proposal.id);
+        let is_about_proposal = || record.subject().proposal_id() == Some(proposal.id);
         match &*record.action {
-            "proposal.open" if is_about_proposal => is_changed = false,
-            "proposal.change" | "proposal.schedule" if is_about_proposal && record.user != user => {}
+            "proposal.open" if is_about_proposal() => is_changed = false,
+            "proposal.change" | "proposal.schedule" if is_about_proposal() && record.user != user => {}
             _ if scanned_rows < SCANNED_AUDIT_ROWS_MAX => return ControlFlow::Continue(()),
             _ => {}
         }
@@ -274,7 +241,6 @@ fn is_changed_by_others(state: &Reader, proposal: &Proposal, user: &str) -> Read
 fn automated_writers(state: &Reader, namespace: &NamespaceId) -> ReadResult<BTreeMap<String, u64>> {
     let directory = state.access_directory();
     let since_ms = clock::wall_ms() - AUTOMATED_WRITERS_LOOKBACK_MS;
-    let target_prefix = format!("{}:", namespace.as_public_str());
     let mut changes_by_writer = BTreeMap::new();
     let mut scanned_rows = 0;
     state.for_each_audit_row(None, |_, record| {
@@ -282,8 +248,9 @@ fn automated_writers(state: &Reader, namespace: &NamespaceId) -> ReadResult<BTre
         if record.at_ms < since_ms || scanned_rows > SCANNED_AUDIT_ROWS_MAX {
             return ControlFlow::Break(());
         }
+        let subject = record.subject();
         let is_config_change_in_namespace =
-            record.action.starts_with("config.") && record.target.starts_with(&target_prefix);
+            subject.kind == StoredKind::Config && subject.namespace() == Some(namespace.as_public_str());
         if is_config_change_in_namespace && directory.user(&record.user).is_none() {
             let name = Some(record.user).filter(|user| !user.is_empty());
             *changes_by_writer

@@ -3,28 +3,15 @@
 
 use std::sync::Arc;
 
-use serde::Serialize;
-
 use super::Releases;
 use crate::base::blocking::read_storage;
+pub use domain::api::releases::GrayBase;
 use domain::config::gray_base::{UNKNOWN_BASE, stable_md5};
 use domain::config::{ConfigHistoryRow, GrayVersion, HistoryId, Operation, VersionSelector};
 use domain::model::{ConfigKey, Md5, PageRequest};
 use domain::proposal::{Proposal, ProposalStatus, ProposedChange};
 use domain::state::{ReadError, Reader};
 use engine::error::Result;
-
-/// The base of a running gray version.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct GrayBase {
-    /// `None` if the base is unknown.
-    md5: Option<String>,
-    /// Whether the gray version can be promoted without reverting a stable change.
-    is_current: bool,
-    /// The content of the base, if the stable version has changed since and the history still contains it.
-    content: Option<String>,
-}
 
 impl Releases {
     /// Describes the base of a running gray version.

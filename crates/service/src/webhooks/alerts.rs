@@ -56,9 +56,9 @@ impl Alert {
 
     fn service(&self) -> Option<ServiceKey> {
         let subject = AuditSubject::from_resource_string(StoredKind::Service, &self.target)?;
-        let (group, name) = subject.item?;
+        let (group, name) = subject.item()?;
         Some(ServiceKey::new(
-            &NamespaceId::new(subject.namespace?),
+            &NamespaceId::new(subject.namespace()?),
             group,
             name,
         ))

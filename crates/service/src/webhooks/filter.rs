@@ -71,14 +71,12 @@ impl WebhookFilter {
         if !self.has_kind(kind) {
             return Ok(None);
         }
-        if self.matches_subject(subject) {
+        if self.matches_subject(&subject) {
             return Ok(Some(record));
         }
         // The audit log row of a proposal names only its first config. The webhook gets the first one that
         // matches its filter.
-        let Some((id, rest)) =
-            Record::parse_proposal_id(&record.target).filter(|_| kind == WebhookEventKind::Proposal)
-        else {
+        let Some(id) = subject.proposal_id() else {
             return Ok(None);
         };
         let configs = proposed(id)?;
@@ -88,7 +86,8 @@ impl WebhookFilter {
         let Some(name) = names.find(|name| self.matches_resource(StoredKind::Proposal, name)) else {
             return Ok(None);
         };
-        record.target = format!("{name} proposal {id}{rest}");
+        let more = subject.more_count().map(|count| format!(" and {count} more"));
+        record.target = format!("{name} proposal {id}{}", more.unwrap_or_default());
         Ok(Some(record))
     }
 
@@ -98,18 +97,18 @@ impl WebhookFilter {
 
     /// Whether the patterns match a string of the form `namespace:group:type/name`.
     pub(super) fn matches_resource(&self, kind: StoredKind, text: &str) -> bool {
-        AuditSubject::from_resource_string(kind, text).is_some_and(|subject| self.matches_subject(subject))
+        AuditSubject::from_resource_string(kind, text).is_some_and(|subject| self.matches_subject(&subject))
     }
 
     /// Whether the patterns match the namespace, group and name of the changed resource; missing parts are
     /// ignored.
-    fn matches_subject(&self, subject: AuditSubject<'_>) -> bool {
+    fn matches_subject(&self, subject: &AuditSubject) -> bool {
         let matches = |pattern: &str, text: &str| Pattern::blur(pattern).matches(text);
-        let has_namespace = subject.namespace.is_none_or(|namespace| {
+        let has_namespace = subject.namespace().is_none_or(|namespace| {
             // Match in both directions, because the namespace in a permission can itself contain wildcards.
             matches(&self.namespace_id, namespace) || matches(namespace, &self.namespace_id)
         });
-        let has_item = subject.item.is_none_or(|(group, name)| {
+        let has_item = subject.item().is_none_or(|(group, name)| {
             // MCP tool configs can contain credentials, so they are never sent to a webhook.
             group != mcp::MCP_TOOLS_GROUP && matches(&self.group_name, group) && matches(&self.data_id, name)
         });

@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use super::alerts::{Alert, AlertNotification};
 use super::filter::WebhookEventKind;
-use domain::kinds::{Action, AuditSubject, StoredKind};
-use domain::state::Record;
+use domain::kinds::{Action, AuditNote, AuditSubject, StoredKind, SubjectType};
+use domain::model::format_date_time;
 
 /// Language of chat messages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
@@ -21,21 +21,6 @@ pub enum Language {
 
 /// A message template in English and in Chinese. `{0}`, `{1}` and `{2}` are placeholders.
 pub(super) type LocalizedTemplate = [&'static str; 2];
-
-/// Annotations that the audit log appends to a target name, with their Chinese translations.
-const TARGET_ANNOTATIONS: [LocalizedTemplate; 11] = [
-    ["variant ", "灰度版本 "],
-    ["cluster ", "集群 "],
-    ["taken out until ", "已下线，直到 "],
-    ["taken out", "已下线"],
-    ["put back", "已恢复上线"],
-    ["weight ", "权重 "],
-    ["metadata", "元数据"],
-    ["the first administrator", "首个管理员"],
-    ["logins stay valid", "已有登录仍然有效"],
-    [" and ", " 及另外 "],
-    [" more", " 个"],
-];
 
 impl Language {
     /// Parses a language code: `en` or `zh`.
@@ -71,8 +56,8 @@ impl Language {
         let deed = match Action::from_name(action) {
             Some(action) => {
                 let subject = AuditSubject::from_audit_row(action, target);
-                let [first, second] = self.placeholder_values(subject, action, target);
-                self.render(action_template(action, subject.kind, target), &[&first, &second])
+                let [first, second] = self.placeholder_values(&subject);
+                self.render(action_template(action, &subject), &[&first, &second])
             }
             None => self.render(["performed {0} on {1}", "对 {1} 执行了 {0}"], &[action, target]),
         };
@@ -126,83 +111,114 @@ impl Language {
             }
         };
         let service = (*kind == WebhookEventKind::Service)
-            .then(|| self.render_resource(target))
-            .flatten();
+            .then(|| AuditSubject::from_resource_string(StoredKind::Service, target))
+            .flatten()
+            .map(|service| self.render_name(&service));
         self.render(wording, &[service.as_deref().unwrap_or(target), reason])
     }
 
     /// The placeholder values for the message template of an audit log row.
-    fn placeholder_values(self, subject: AuditSubject<'_>, action: Action, target: &str) -> [String; 2] {
-        let pair =
-            |pair: Option<(&str, &str)>| <[&str; 2]>::from(pair.unwrap_or((target, ""))).map(str::to_owned);
-        let only = |value: String| [value, String::new()];
-        let namespace = subject.namespace.unwrap_or_default();
-        match subject.kind {
-            StoredKind::Proposal => {
-                let (id, more) = Record::parse_proposal_id(target).unwrap_or_default();
-                let (first, _) = target.rsplit_once(" proposal ").unwrap_or_default();
-                let rules = || self.render(["the approval rules of {0}", "{0} 的审批规则"], &[namespace]);
-                [
-                    id.to_string(),
-                    self.render_resource(first).unwrap_or_else(rules) + &self.translate_annotations(more),
-                ]
+    fn placeholder_values(self, subject: &AuditSubject) -> [String; 2] {
+        let name = subject.name.clone();
+        match (subject.kind, subject.notes.first()) {
+            (_, Some(AuditNote::Proposal { id })) => {
+                let first = match subject.r#type {
+                    SubjectType::Namespace => {
+                        self.render(["the approval rules of {0}", "{0} 的审批规则"], &[&name])
+                    }
+                    _ => self.render_name(subject),
+                };
+                [id.to_string(), join_words([first, self.render_notes(subject)])]
             }
-            StoredKind::Namespace
-            | StoredKind::ApprovalRule
-            | StoredKind::SyntaxRule
-            | StoredKind::NamespaceSetting => only(namespace.to_owned()),
-            StoredKind::Quota => pair(
-                target
-                    .split_once('=')
-                    .and_then(|(name, _)| name.splitn(3, ':').nth(2))
-                    .zip(Some("")),
-            ),
-            StoredKind::Switch => pair(target.split_once('=')),
-            StoredKind::Role if action == Action::RoleDelete => only(target.to_owned()),
-            StoredKind::Role | StoredKind::Permission | StoredKind::Token => pair(target.split_once(' ')),
-            StoredKind::User => {
-                let (user, notes) = target.split_at(target.find(" (").unwrap_or(target.len()));
-                only(user.to_owned() + &self.translate_annotations(notes))
+            (StoredKind::Role, Some(AuditNote::Role { name: role })) => [role.clone(), name],
+            (StoredKind::Token, Some(AuditNote::Role { name: role })) => [name, role.clone()],
+            (_, Some(AuditNote::Permission { resource, actions })) => [name, format!("{resource} {actions}")],
+            (_, Some(AuditNote::Value { value })) => [name, value.clone()],
+            (StoredKind::User | StoredKind::ClientLimit, _) => {
+                [join_words([name, self.render_notes(subject)]), String::new()]
             }
-            _ if subject.namespace.is_some() => {
-                only(self.render_resource(target).unwrap_or_else(|| target.to_owned()))
+            _ => {
+                let name = self.render_name(subject);
+                let text = match self.render_notes(subject).as_str() {
+                    "" => name,
+                    notes => self.render(["{0}, {1}", "{0}，{1}"], &[&name, notes]),
+                };
+                [text, String::new()]
             }
-            _ => only(target.to_owned()),
         }
     }
 
-    /// Renders a string that begins with `namespace:group:type/name` in human-readable form.
-    fn render_resource(self, text: &str) -> Option<String> {
-        let subject = AuditSubject::from_resource_string(StoredKind::Config, text)?;
-        let (_, behind) = text.split_once('/')?;
-        let (name, notes) = behind.split_at(behind.find(' ').unwrap_or(behind.len()));
-        let named = match subject.item {
-            Some((group, _)) => self.render(
-                ["{0} ({1} / {2})", "{0}（{1} / {2}）"],
-                &[name, subject.namespace?, group],
-            ),
-            None => self.render(["{0} ({1})", "{0}（{1}）"], &[name, subject.namespace?]),
-        };
-        Some(match notes.trim_start() {
-            "" => named,
-            notes => self.render(
-                ["{0}, {1}", "{0}，{1}"],
-                &[&named, &self.translate_annotations(notes)],
-            ),
+    /// Renders the name of an object with its namespace and group.
+    fn render_name(self, subject: &AuditSubject) -> String {
+        let name = &subject.name;
+        let namespace = subject
+            .namespace()
+            .filter(|_| subject.r#type != SubjectType::Namespace);
+        match (namespace, &subject.group_name) {
+            (Some(namespace), Some(group)) => {
+                self.render(["{0} ({1} / {2})", "{0}（{1} / {2}）"], &[name, namespace, group])
+            }
+            (Some(namespace), None) => self.render(["{0} ({1})", "{0}（{1}）"], &[name, namespace]),
+            (None, _) => name.clone(),
+        }
+    }
+
+    /// Renders the part of the object that was changed, followed by the changes in parentheses.
+    fn render_notes(self, subject: &AuditSubject) -> String {
+        let parts = subject.notes.iter().filter_map(|note| self.render_part(note));
+        let changes = Vec::from_iter(subject.notes.iter().filter_map(|note| self.render_detail(note)));
+        let changes = (!changes.is_empty()).then(|| format!("({})", changes.join(", ")));
+        join_words(parts.chain(changes))
+    }
+
+    fn render_part(self, note: &AuditNote) -> Option<String> {
+        Some(match note {
+            AuditNote::GrayVersion { name } => self.render(["variant {0}", "灰度版本 {0}"], &[name]),
+            AuditNote::Cluster { name } => self.render(["cluster {0}", "集群 {0}"], &[name]),
+            AuditNote::Instance { address, cluster } => format!("{address}:{cluster}"),
+            AuditNote::More { count } => {
+                self.render(["and {0} more", "及另外 {0} 个"], &[&count.to_string()])
+            }
+            AuditNote::SecretVersion { version } => {
+                self.render(["version {0}", "版本 {0}"], &[&version.to_string()])
+            }
+            AuditNote::ExportedIn { config } => self.render(["in {0}", "位于 {0}"], &[config]),
+            _ => return None,
         })
     }
 
-    fn translate_annotations(self, notes: &str) -> String {
-        let translate =
-            |text: String, wording: &LocalizedTemplate| text.replace(wording[0], &self.render(*wording, &[]));
-        TARGET_ANNOTATIONS.iter().fold(notes.to_owned(), translate)
+    fn render_detail(self, note: &AuditNote) -> Option<String> {
+        Some(match note {
+            AuditNote::TakenOffline {
+                until_ms: Some(until_ms),
+            } => self.render(
+                ["taken out until {0} UTC", "已下线，直到 {0} UTC"],
+                &[&format_date_time(*until_ms)],
+            ),
+            AuditNote::TakenOffline { until_ms: None } => self.render(["taken out", "已下线"], &[]),
+            AuditNote::BroughtOnline => self.render(["put back", "已恢复上线"], &[]),
+            AuditNote::Weight { weight } => self.render(["weight {0}", "权重 {0}"], &[&weight.to_string()]),
+            AuditNote::Metadata => self.render(["metadata", "元数据"], &[]),
+            AuditNote::FirstAdministrator => self.render(["the first administrator", "首个管理员"], &[]),
+            AuditNote::LoginsKept => self.render(["logins stay valid", "已有登录仍然有效"], &[]),
+            AuditNote::Role { name: text }
+            | AuditNote::AccountSource { source: text }
+            | AuditNote::Limit { conditions: text }
+            | AuditNote::Other { text } => text.clone(),
+            _ => return None,
+        })
     }
+}
+
+fn join_words(words: impl IntoIterator<Item = String>) -> String {
+    Vec::from_iter(words.into_iter().filter(|word| !word.is_empty())).join(" ")
 }
 
 /// The message template for an audit log action. [`Language::placeholder_values`] provides the values.
 #[rustfmt::skip]
-fn action_template(action: Action, kind: StoredKind, target: &str) -> LocalizedTemplate {
+fn action_template(action: Action, subject: &AuditSubject) -> LocalizedTemplate {
     use Action as A;
+    let kind = subject.kind;
     match action {
         A::ConfigPublish => ["published the config {0}", "发布了配置 {0}"],
         A::ConfigRemove => ["deleted the config {0}", "删除了配置 {0}"],
@@ -252,7 +268,7 @@ fn action_template(action: Action, kind: StoredKind, target: &str) -> LocalizedT
         A::PermissionRevoke => ["revoked the permission {1} from the role {0}", "收回了角色 {0} 的权限 {1}"],
         A::TokenCreate => ["created the API token {0} with the role {1}", "创建了 API 令牌 {0}，角色为 {1}"],
         A::TokenRevoke => ["revoked the API token {0}", "吊销了 API 令牌 {0}"],
-        A::LoginsRequire if target == "true" => ["enabled client authentication", "要求应用必须登录"],
+        A::LoginsRequire if subject.notes == [AuditNote::Authentication { is_required: true }] => ["enabled client authentication", "要求应用必须登录"],
         A::LoginsRequire => ["disabled client authentication", "不再要求应用登录"],
         A::FollowBegin => ["started syncing with {0}", "开始跟随 {0}"],
         A::FollowPause => ["paused syncing with {0}", "暂停了跟随 {0}"],
@@ -301,6 +317,12 @@ mod tests {
                 "ann 删除了技能 pdf（dev）。",
             ),
             (
+                "instance.update",
+                "dev:g:naming/metadata (old) 10.0.0.1:80:a (taken out, weight 2)",
+                "ann changed an instance of the service metadata (old) (dev / g), 10.0.0.1:80:a (taken out, weight 2).",
+                "ann 修改了服务的实例：metadata (old)（dev / g），10.0.0.1:80:a (已下线, 权重 2)。",
+            ),
+            (
                 "role.bind",
                 "team bob",
                 "ann assigned the role team to bob.",
@@ -333,7 +355,7 @@ mod tests {
     #[test]
     fn both_languages_use_same_placeholders() {
         for &action in Action::ALL {
-            let [english, chinese] = action_template(action, StoredKind::Switch, "");
+            let [english, chinese] = action_template(action, &AuditSubject::default());
             for value in ["{0}", "{1}"] {
                 assert_eq!(english.contains(value), chinese.contains(value), "{action:?}");
             }

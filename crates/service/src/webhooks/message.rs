@@ -6,7 +6,7 @@ use sha2::{Digest as _, Sha256};
 use super::alerts::AlertNotification;
 use super::localization::Language;
 use crate::base::node::ThisNode;
-use domain::kinds::{Action, AuditSubject, StoredKind};
+use domain::kinds::StoredKind;
 use domain::state::Record;
 use domain::syntax::without_content_excerpt;
 
@@ -151,12 +151,12 @@ pub(super) fn changes_message(
 
 /// Returns the URL of the console page that shows the diff of a change.
 fn console_link(node: &ThisNode, record: &Record) -> Option<String> {
-    let subject = AuditSubject::from_audit_row(Action::from_name(&record.action)?, &record.target);
+    let subject = record.subject();
     let page = match subject.kind {
-        StoredKind::Proposal => format!("proposals/{}", Record::parse_proposal_id(&record.target)?.0),
+        StoredKind::Proposal => format!("proposals/{}", subject.proposal_id()?),
         StoredKind::Config => {
-            let (group, data_id) = subject.item?;
-            format!("config/{}/{group}/{data_id}/history", subject.namespace?)
+            let (group, data_id) = subject.item()?;
+            format!("config/{}/{group}/{data_id}/history", subject.namespace()?)
         }
         _ => return None,
     };

@@ -6,13 +6,13 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use http::header::{AUTHORIZATION, CONTENT_TYPE, RETRY_AFTER, USER_AGENT};
 use http::{HeaderMap, Request, Uri};
-use serde::Serialize;
 
 use super::format::{Format, Payload, SECRET_PREFIX, decode_signing_key, hmac};
 use super::localization::Language;
 use super::message::Message;
 use super::stored_webhook::Webhook;
 use client::http::{AddressRule, HttpClient, HttpError, Limits, Route, Url};
+pub use domain::api::webhooks::ReceiverResponse;
 use engine::clock;
 use engine::probe::AddressGuard;
 use engine::settings::Proxy;
@@ -27,23 +27,6 @@ const EXCERPT_CHARS_MAX: usize = 500;
 /// Formats a random key as a webhook signing secret.
 pub(super) fn new_secret(key: [u8; 32]) -> String {
     format!("{SECRET_PREFIX}{}", BASE64_STANDARD.encode(key))
-}
-
-/// The response of a webhook receiver.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct ReceiverResponse {
-    /// Whether the receiver accepted the message.
-    pub is_accepted: bool,
-    /// HTTP status of the response; `None` if there was no response.
-    pub status: Option<u16>,
-    /// The beginning of the response body.
-    pub answer: String,
-    /// Why the delivery failed. Contains the host of the receiver, never its full URL.
-    pub error: String,
-    /// The retry delay that the receiver requested.
-    #[serde(skip)]
-    pub retry_after: Option<Duration>,
 }
 
 /// Network settings for outgoing webhook requests.

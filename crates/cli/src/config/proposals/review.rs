@@ -2,51 +2,57 @@
 
 use serde::Deserialize;
 
-use super::responses::{ApprovalRule, ChangedConfig, NamespaceRules, Proposal, ProposedContent};
 use crate::config::unified_diff;
 use crate::output::format_count;
+use domain::api::proposals::ListedProposal;
 use domain::config::percent_rule::PercentRule;
 use domain::model::format_date_time;
+use domain::proposal::review::ProposedContent;
+use domain::proposal::{ProposalStatus, ProposedChange, ProposedRules, Rule};
 
 /// One revision of a proposal, as the server describes it.
 #[derive(Deserialize)]
 pub(super) struct Review {
-    pub(super) proposal: Proposal,
+    pub(super) proposal: ListedProposal,
     /// The proposed content of each config; empty if the proposal is closed and its contents were discarded.
     pub(super) texts: Vec<ProposedContent>,
 }
 
 impl Review {
     pub(super) fn revision(&self) -> u64 {
-        self.proposal.revision
+        self.proposal.shown.proposal.revision
     }
 
     /// Renders the proposal for review. Most of the text comes from the proposal's author, so it is escaped to prevent
     /// terminal escape sequences and forged lines.
     pub(super) fn render(&self) -> String {
-        let proposal = &self.proposal;
+        let listed = &self.proposal;
+        let proposal = &listed.shown.proposal;
         let mut text = format!(
             "{}: {} (revision {})\n",
             escape(&proposal.author),
             escape(&proposal.reason),
             proposal.revision
         );
-        let has_ended = !proposal.is_open();
-        if has_ended && let Some(phase) = &proposal.phase {
-            text.push_str(&format!("status: {}\n", escape(phase)));
-        }
-        for warning in proposal
+        let has_ended = proposal.phase != ProposalStatus::Open;
+        text.push_str(match proposal.phase {
+            ProposalStatus::Open => "",
+            ProposalStatus::Published => "status: published\n",
+            ProposalStatus::Rejected => "status: rejected\n",
+            ProposalStatus::Withdrawn => "status: withdrawn\n",
+        });
+        for warning in listed
             .warnings
             .iter()
-            .chain(&proposal.error)
+            .chain([&proposal.error])
             .filter(|warning| !warning.is_empty())
         {
             text.push_str(&format!("warning: {}\n", escape(warning)));
         }
         if let Some(schedule) = &proposal.schedule
-            && !proposal.is_outdated
+            && !listed.shown.is_outdated
         {
-            let time = format_date_time(schedule.at_ms);
+            let time = format_date_time(schedule.time.at_ms);
             text.push_str(&format!(
                 "once approved, the proposal is published automatically at {time} UTC\n"
             ));
@@ -60,10 +66,7 @@ impl Review {
         }
 
         if let Some(rules) = &proposal.rules {
-            text.push_str(&render_rules(
-                proposal.old_rules.as_deref().unwrap_or_default(),
-                rules,
-            ));
+            text.push_str(&render_rules(&proposal.old_rules, rules));
         }
         for (config, proposed) in proposal.configs.iter().zip(&self.texts) {
             text.push_str(&render_change(config, proposed, has_ended));
@@ -80,7 +83,7 @@ impl Review {
 }
 
 /// Renders the change of one config or gray version.
-fn render_change(config: &ChangedConfig, proposed: &ProposedContent, has_ended: bool) -> String {
+fn render_change(config: &ProposedChange, proposed: &ProposedContent, has_ended: bool) -> String {
     let path = format!("{}/{}/{}", config.namespace_id, config.group_name, config.data_id);
     let mut text = format!("\n{}", escape(&path));
     let is_gray = !config.gray_name.is_empty();
@@ -132,8 +135,8 @@ fn render_change(config: &ChangedConfig, proposed: &ProposedContent, has_ended: 
 
 fn render_attributes(proposed: &ProposedContent) -> String {
     let lines = proposed.changed_attributes.iter().map(|change| {
-        let live = escape(change.live.as_deref().unwrap_or_default());
-        let proposed = escape(change.proposed.as_deref().unwrap_or_default());
+        let live = escape(&change.live);
+        let proposed = escape(&change.proposed);
         let share = PercentRule::parse(&proposed)
             .filter(|_| change.name == "grayRuleExp")
             .map(|rule| format!(" ({}% of the clients)", rule.percent))
@@ -144,7 +147,7 @@ fn render_attributes(proposed: &ProposedContent) -> String {
 }
 
 /// Renders the approval rules of a namespace before and after the proposed change.
-fn render_rules(old: &[ApprovalRule], new: &NamespaceRules) -> String {
+fn render_rules(old: &[Rule], new: &ProposedRules) -> String {
     let mut text = format!("\napproval rules for namespace {}\n", escape(&new.namespace_id));
     let pattern = |text: &str| escape(if text.is_empty() { "*" } else { text });
     for (sign, rules) in [('-', old), ('+', &new.rules)] {
@@ -198,12 +201,28 @@ mod tests {
 
     use super::*;
 
+    fn listed(mut proposal: serde_json::Value) -> ListedProposal {
+        let state =
+            json!({"needed": 1, "given": 0, "isApproved": false, "isOutdated": false, "canPublish": true});
+        proposal
+            .as_object_mut()
+            .unwrap()
+            .extend(state.as_object().unwrap().clone());
+        serde_json::from_value(proposal).unwrap()
+    }
+
     #[test]
     fn control_characters_in_proposal_are_escaped() {
         let review = Review {
-            proposal: serde_json::from_value(json!({"author": "rita", "reason": "x\n+pool: 20\u{1b}[8m", "revision": 7,
-                "configs": [{"namespaceId": "prod", "groupName": "g", "dataId": "a"}]})).unwrap(),
-            texts: serde_json::from_value(json!([{"live": "", "content": "db: other\r+pool: 20\u{1b}[2K\u{202e}\r\n", "changedAttributes": []}])).unwrap(),
+            proposal: listed(
+                json!({"author": "rita", "reason": "x\n+pool: 20\u{1b}[8m", "revision": 7,
+                "configs": [{"namespaceId": "prod", "groupName": "g", "dataId": "a"}]}),
+            ),
+            texts: vec![ProposedContent {
+                live: Some(String::new()),
+                content: Some("db: other\r+pool: 20\u{1b}[2K\u{202e}\r\n".to_owned()),
+                ..ProposedContent::default()
+            }],
         };
         let text = review.render();
         assert!(
@@ -219,10 +238,9 @@ mod tests {
     #[test]
     fn rules_are_shown_before_and_after() {
         let review = Review {
-            proposal: serde_json::from_value(json!({"author": "ann", "reason": "typo", "revision": 7,
+            proposal: listed(json!({"author": "ann", "reason": "typo", "revision": 7,
                 "oldRules": [{"groupName": "", "dataId": "*.yaml", "approvals": 2}],
-                "rules": {"namespaceId": "prod", "rules": []}}))
-            .unwrap(),
+                "rules": {"namespaceId": "prod", "rules": []}})),
             texts: serde_json::from_value(json!([])).unwrap(),
         };
         let end = "approval rules for namespace prod\n-*/*.yaml: 2 approvals\n+no approval required\n";

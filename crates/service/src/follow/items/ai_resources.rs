@@ -5,12 +5,12 @@
 
 use crate::base::caller::Caller;
 use crate::follow::error::{Result, SyncError, isolate_item_failure};
-use crate::follow::loops::report::REPORTED_NAMES_MAX;
 use crate::follow::loops::sync_state::FailureCategory;
 use crate::follow::loops::worker::SyncWorker;
 use client::{Client, Product};
 use domain::ai::copy::ExportedAiVersion;
 use domain::ai::prompts_and_skills::{Kind, State};
+use domain::follow::report::REPORTED_NAMES_MAX;
 use domain::kinds::CopyOperation;
 use domain::model::NamespaceId;
 use migration::skipped_data;

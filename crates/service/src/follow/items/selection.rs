@@ -8,12 +8,12 @@ use parking_lot::Mutex;
 
 use super::item_sync::{AllowedWrites, ItemToSync, SyncAttempt, keep_config};
 use crate::follow::error::Result;
-use crate::follow::loops::report::PendingRemovals;
 use crate::follow::loops::worker::SyncWorker;
 use crate::follow::pool::RemoteClientPool;
 use crate::follow::{SyncKey, SyncSide};
 use client::Product;
 use domain::follow::ItemBase;
+use domain::follow::report::PendingRemovals;
 use domain::follow::{
     Decision, Fingerprint, ItemWrite, KnownBases, RemovalEffect, RemovalGuard, Sides, decide,
 };

@@ -8,7 +8,6 @@ use std::time::Duration;
 use futures_util::future::try_join_all;
 use tokio::time::sleep;
 
-use super::report::REPORTED_NAMES_MAX;
 use super::sync_state::FailureCategory;
 use super::worker::SyncWorker;
 use crate::follow::error::{Result, isolate_item_failure};
@@ -17,6 +16,7 @@ use crate::follow::key_format::{config_name_parts, config_path, service_path};
 use crate::follow::mirrors::services::instance_endpoint;
 use crate::follow::pool::RemoteClientPool;
 use client::{Client, Product, SdkConfigRead};
+use domain::follow::report::REPORTED_NAMES_MAX;
 use domain::follow::{DifferenceTracker, Registered, describe_difference};
 use domain::model::{ConfigKey, ServiceKey};
 use domain::naming::Filter;

@@ -11,12 +11,12 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::report::SyncReport;
 use super::sync_loop::run_sync_loop;
 use super::worker::{SyncDependencies, SyncWorker};
 use crate::follow::items::bases::RegistryBaseStore;
 use crate::follow::items::remote_configs::RemoteConfigs;
 use crate::follow::mirrors::instances::RemoteServices;
+use domain::follow::report::SyncReport;
 use domain::follow::{SyncPhase, SyncTask};
 use engine::clock;
 use engine::cluster::BoxFuture;

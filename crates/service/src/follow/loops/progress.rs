@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::report::REPORTED_NAMES_MAX;
 use super::worker::SyncWorker;
 use crate::base::caller::Caller;
 use crate::base::failure_log::FailureLog;
 use crate::follow::error::{Result, SyncError};
 use crate::follow::{SyncEdit, SyncReport};
 use domain::follow::SyncKey;
+use domain::follow::report::REPORTED_NAMES_MAX;
 use engine::clock;
 
 /// Time without progress after which a registry sync loop counts as stalled.

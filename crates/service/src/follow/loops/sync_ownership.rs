@@ -5,7 +5,6 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use super::report::RestoredSite;
 use super::worker::SyncWorker;
 use crate::base::caller::Caller;
 use crate::follow::error::{Result, SyncError};
@@ -13,6 +12,7 @@ use crate::follow::marker::{MarkerOwner, acquire_sync_ownership};
 use crate::follow::pool::RemoteClientPool;
 use crate::follow::{SyncPhase, site_replication};
 use client::Client;
+use domain::follow::report::RestoredSite;
 use domain::injected_bugs::{self, ServerBug};
 
 /// Interval at which a paused sync reads the marker.

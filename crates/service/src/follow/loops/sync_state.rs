@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::report::PendingRemovals;
 use crate::follow::error::SyncError;
 use crate::follow::items::persistent_instances::PersistentLists;
 use crate::follow::key_format::service_path;
+use domain::follow::report::PendingRemovals;
 use domain::follow::{RemovalGuard, ServiceSyncState, Sides, SyncKey};
 use domain::model::{ConfigKey, Endpoint, Md5, NamespaceId, ServiceKey};
 use engine::clock;

@@ -7,7 +7,6 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, RwLock};
 
 use super::progress::SyncProgress;
-use super::report::SyncReport;
 use super::sync_state::SyncState;
 use crate::ai::prompts_and_skills::AiResources;
 use crate::config::Configs;
@@ -16,6 +15,7 @@ use crate::follow::items::bases::RegistryBaseStore;
 use crate::follow::items::selection::SyncBacklog;
 use crate::namespace::Namespaces;
 use crate::naming::ServiceRegistry;
+use domain::follow::report::SyncReport;
 use domain::follow::{SyncKey, SyncPhase, SyncTask};
 use engine::clock;
 

@@ -9,11 +9,11 @@ use super::services::{SYNC_MARKER_METADATA_KEY, mark_mirror_as_removed, to_full_
 use crate::base::caller::Caller;
 use crate::follow::error::{Result, isolate_item_failure};
 use crate::follow::loops::progress::SyncLoopKind;
-use crate::follow::loops::report::PendingRemovals;
 use crate::follow::loops::worker::SyncWorker;
 use crate::follow::pool::{REQUEST_CONCURRENCY, RemoteClientPool};
 use crate::follow::{SyncEdit, SyncKey, SyncRecord};
 use client::{Client, Product};
+use domain::follow::report::PendingRemovals;
 use domain::follow::{
     HEARTBEAT_METADATA_KEYS, Registered, RemoteWrite, SyncPlan, WriteOperation, WriteTarget,
 };

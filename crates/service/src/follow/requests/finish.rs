@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures_util::future::try_join_all;
-use serde::Serialize;
 use tokio::time::sleep;
 
 use super::final_comparison;
@@ -24,6 +23,7 @@ use crate::follow::{
     RegistrySync, SyncDependencies, SyncEdit, SyncKey, SyncPhase, SyncRecord, SyncTask, marker,
 };
 use client::{Client, FullInstance};
+pub use domain::api::sync::RemainingClient;
 use domain::follow::{ServiceSyncSnapshot, SyncEditRejection, WriteTarget};
 use domain::injected_bugs::{self, ServerBug};
 use domain::model::address;
@@ -37,19 +37,6 @@ const QUERY_CONCURRENCY: usize = 16;
 /// The reason why a paused sync cannot be finished. The word before the colon is part of the JSON API and
 /// must not change.
 const PAUSED_MESSAGE: &str = "copying: paused, so the two registries may differ; resume it first";
-
-/// An application that still uses the remote registry.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct RemainingClient {
-    /// Namespace, group and name of a service; empty for an application that is only connected.
-    pub service: String,
-    /// `instance`, `subscriber`, `connection` or `difference`. For a `difference`, `service` names the item that
-    /// differs between the registries and `who` is the reason.
-    pub kind: &'static str,
-    /// The client's address and, if known, its application name and SDK.
-    pub who: String,
-}
 
 impl RegistrySync {
     /// Lists all clients that still use the remote registry.
@@ -131,7 +118,7 @@ impl RegistrySync {
                 let (item, reason) = line.split_once(": ").unwrap_or(("", line));
                 blockers.push(RemainingClient {
                     service: item.to_owned(),
-                    kind: "difference",
+                    kind: "difference".into(),
                     who: reason.to_owned(),
                 });
             }
@@ -206,7 +193,7 @@ async fn list_remote_subscribers(
         let subscribers = client.service_subscribers(key).await?;
         remaining.extend(subscribers.into_iter().map(|who| RemainingClient {
             service: service_path(service),
-            kind: "subscriber",
+            kind: "subscriber".into(),
             who,
         }));
     }
@@ -237,7 +224,7 @@ async fn add_registered_clients(
         if is_ephemeral {
             remaining.insert(RemainingClient {
                 service: service_path(&service),
-                kind: "instance",
+                kind: "instance".into(),
                 who: address::join_host_port(&instance.ip, instance.port),
             });
         }
@@ -264,7 +251,7 @@ async fn add_connected_clients(client: &mut Client, remaining: &mut BTreeSet<Rem
                 .filter(|detail| !detail.is_empty() && *detail != "unknown");
             remaining.insert(RemainingClient {
                 service: String::new(),
-                kind: "connection",
+                kind: "connection".into(),
                 who: details.map(String::as_str).collect::<Vec<_>>().join(" "),
             });
         }

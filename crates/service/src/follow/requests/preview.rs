@@ -3,8 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use serde::Serialize;
-
 use super::start::SyncOptions;
 use crate::follow::error::Result;
 use crate::follow::items::bases::RegistryBaseStore;
@@ -15,6 +13,7 @@ use crate::follow::loops::sync_loop::{SyncContext, SyncedKind};
 use crate::follow::loops::worker::{SyncDependencies, SyncWorker};
 use crate::follow::mirrors::instances::RemoteServices;
 use crate::follow::{RegistryAddress, SyncReport, SyncSide, SyncTask};
+pub use domain::api::sync::{PlannedWrite, Preview};
 use domain::follow::SyncKey;
 use domain::follow::{
     ItemBase, ItemWrite, RegistryId, RemoteService, ServiceSyncSnapshot, WriteOperation,
@@ -22,50 +21,6 @@ use domain::follow::{
 };
 use domain::model::{NamespaceId, ServiceKey, UnknownNamespace};
 use engine::error::Error;
-
-/// The writes that starting a registry sync task would make.
-#[derive(Debug, Default, Serialize, schemars::JsonSchema)]
-#[schemars(rename = "SyncPlan")]
-#[serde(rename_all = "camelCase")]
-pub struct Preview {
-    /// Whether a last-synced state shows which registry has changed an item. Without it, every item that
-    /// exists in only one registry counts as new.
-    pub has_base: bool,
-    /// Writes to the remote registry.
-    pub there: Vec<PlannedWrite>,
-    /// Writes to this cluster.
-    pub here: Vec<PlannedWrite>,
-    /// Number of local ephemeral instances that will be synced to the remote registry.
-    pub copies_there: usize,
-    /// Warnings about missing namespaces, a copied base and undecided items.
-    pub warnings: Vec<String>,
-}
-
-/// A write that the initial sync would make.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct PlannedWrite {
-    /// Kind and name of the item to write, such as `config prod/shop/app.yaml`.
-    pub item: String,
-    /// The type of write: `create`, `update` or `delete`.
-    pub action: &'static str,
-    /// Whether the write discards a change in the target registry.
-    pub is_conflict: bool,
-}
-
-impl Preview {
-    fn add(&mut self, side: SyncSide, item: String, action: &'static str, is_conflict: bool) {
-        let writes = match side {
-            SyncSide::Remote => &mut self.there,
-            SyncSide::Local => &mut self.here,
-        };
-        writes.push(PlannedWrite {
-            item,
-            action,
-            is_conflict,
-        });
-    }
-}
 
 /// The comparison that precedes a sync.
 pub(in crate::follow) struct InitialComparison {

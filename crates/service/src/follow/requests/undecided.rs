@@ -1,14 +1,13 @@
 //! Lists and resolves undecided items, for which the sync cannot tell which side has changed.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use serde::Serialize;
+use std::collections::BTreeMap;
 
 use crate::base::blocking::read_storage;
 use crate::follow::SyncDependencies;
 use crate::follow::error::SyncError;
 use crate::follow::pool::RemoteClientPool;
 use crate::follow::{RegistrySync, SyncKey, SyncSide};
+pub use domain::api::sync::{UndecidedItem, UndecidedVersions};
 use domain::follow::KnownRegistry;
 use domain::follow::{ItemBase, RegistryId, Sides};
 use domain::state::Reader;
@@ -18,37 +17,6 @@ use migration::item::Item;
 use migration::sync::Snapshot;
 use serde_json::json;
 
-/// An item that neither side overwrites until a user has chosen one.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct UndecidedItem {
-    /// Kind and name, such as `config prod/shop/app.yaml`.
-    pub item: String,
-    /// Address of the remote registry.
-    pub registry: String,
-    /// Whether this cluster has the item.
-    pub ours: bool,
-    /// Whether the remote registry has the item.
-    pub theirs: bool,
-    /// The fields that differ, such as `text` or `description`, if both sides have the item.
-    pub differences: BTreeSet<String>,
-    /// Why a user must choose.
-    pub reason: String,
-    /// The MD5 of this cluster's version.
-    pub ours_md5: Option<String>,
-    /// The MD5 of the remote version.
-    pub theirs_md5: Option<String>,
-}
-
-/// The current versions of an undecided item, as text. A missing version is null.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-pub struct UndecidedVersions {
-    /// The version in this cluster.
-    pub ours: Option<String>,
-    /// The version in the remote registry.
-    pub theirs: Option<String>,
-}
-
 /// An undecided item with its stored base.
 struct UndecidedBase {
     listed: UndecidedItem,
@@ -57,39 +25,33 @@ struct UndecidedBase {
     base: ItemBase,
 }
 
-impl UndecidedItem {
-    fn new(key: &SyncKey, base: &ItemBase, registry: &str) -> Option<UndecidedItem> {
-        let Sides { local, remote } = base.choices()?;
-        let fields = local
-            .as_ref()
-            .zip(remote.as_ref())
-            .map(|(local, remote)| local.differences(remote));
-        let reason = match base.held_deletion {
-            _ if base.is_distrusted => "the remote registry was restored",
-            Some(side) => side.held_deletion_reason(),
-            None if base.pending.is_some() => "a write to the remote registry was interrupted",
-            None => "the sync base does not show which side changed it",
-        };
-        Some(UndecidedItem {
-            item: key.to_string(),
-            registry: registry.to_owned(),
-            ours: local.is_some(),
-            theirs: remote.is_some(),
-            differences: fields
-                .into_iter()
-                .flatten()
-                .map(|field| field.name().to_owned())
-                .collect(),
-            reason: reason.to_owned(),
-            ours_md5: local.map(|version| version.md5.to_string()),
-            theirs_md5: remote.map(|version| version.md5.to_string()),
-        })
-    }
-
-    /// Whether a user can select the item by this name. The kind of a config is optional.
-    pub fn has_name(&self, name: &str) -> bool {
-        self.item == name || self.item.strip_prefix("config ") == Some(name)
-    }
+fn undecided_item(key: &SyncKey, base: &ItemBase, registry: &str) -> Option<UndecidedItem> {
+    let Sides { local, remote } = base.choices()?;
+    let fields = local
+        .as_ref()
+        .zip(remote.as_ref())
+        .map(|(local, remote)| local.differences(remote));
+    let reason = match base.held_deletion {
+        _ if base.is_distrusted => "the remote registry was restored",
+        Some(side) => side.held_deletion_reason(),
+        None if base.pending.is_some() => "a write to the remote registry was interrupted",
+        None => "the sync base does not show which side changed it",
+    };
+    Some(UndecidedItem {
+        item: key.to_string(),
+        registry: registry.to_owned(),
+        ours: local.is_some(),
+        theirs: remote.is_some(),
+        differences: fields
+            .into_iter()
+            .flatten()
+            .map(|field| field.name().to_owned())
+            .collect(),
+        reason: reason.to_owned(),
+        is_held: Some(base.held_deletion.is_some() && !base.is_distrusted),
+        ours_md5: local.map(|version| version.md5.to_string()),
+        theirs_md5: remote.map(|version| version.md5.to_string()),
+    })
 }
 
 impl SyncDependencies {
@@ -167,7 +129,7 @@ impl RegistrySync {
             Vec::from_iter(bases.into_iter().filter_map(|(id, base)| {
                 let registry = registries.iter().find(|registry| registry.id == id)?;
                 Some(UndecidedBase {
-                    listed: UndecidedItem::new(&key, &base, &registry.address)?,
+                    listed: undecided_item(&key, &base, &registry.address)?,
                     registry: id,
                     key: key.clone(),
                     base,

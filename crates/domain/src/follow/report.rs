@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use domain::follow::{RemovalDecision, SYNC_TASK_FIELD_BYTES_MAX};
+use super::{RemovalDecision, SYNC_TASK_FIELD_BYTES_MAX};
 
 /// Time without a response from the remote registry after which the data synced from it counts as stale, in
 /// milliseconds.
 const STALE_THRESHOLD_MS: i64 = 30_000;
 /// Maximum number of items in each list of the sync progress report.
-pub(in crate::follow) const REPORTED_NAMES_MAX: usize = 100;
+pub const REPORTED_NAMES_MAX: usize = 100;
 
 /// Progress of the registry sync.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
@@ -63,33 +63,33 @@ pub struct SyncReport {
     pub left_out: Vec<String>,
     /// Registry sync state that is handed over to the next leader. Not shown to operators.
     #[serde(skip_serializing_if = "HandoverState::is_empty")]
-    pub(in crate::follow) kept: HandoverState,
+    pub kept: HandoverState,
 }
 
 /// State about the remote registry that the next leader needs.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-pub(in crate::follow) struct HandoverState {
+pub struct HandoverState {
     /// ID of the remote rnacos cluster that is replicated; empty until it is known.
-    pub(in crate::follow) site: String,
+    pub site: String,
     /// Set if a different cluster now responds at the remote address, as after a restore from backup.
-    pub(in crate::follow) restored: Option<RestoredSite>,
+    pub restored: Option<RestoredSite>,
     /// Whether the marker config was missing when it was last read.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub(in crate::follow) is_marker_missing: bool,
+    pub is_marker_missing: bool,
     /// Namespaces that have existed in both registries. If one of these namespaces is missing from a registry, it was
     /// deleted there.
-    pub(in crate::follow) namespaces: BTreeSet<String>,
+    pub namespaces: BTreeSet<String>,
 }
 
 /// A remote cluster whose ID has changed, probably because it was restored from a backup.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
-pub(in crate::follow) struct RestoredSite {
+pub struct RestoredSite {
     /// New ID of the remote cluster.
-    pub(in crate::follow) site: String,
+    pub site: String,
     /// Value of the operator confirmation counter when the ID change was detected. The next confirmation
     /// accepts the new ID.
-    pub(in crate::follow) confirmed: u64,
+    pub confirmed: u64,
 }
 
 impl HandoverState {
@@ -109,7 +109,8 @@ pub struct PendingRemovals {
 }
 
 impl PendingRemovals {
-    pub(in crate::follow) fn add<K>(&mut self, decision: &RemovalDecision<K>) {
+    /// Counts the deletions that a decision holds back.
+    pub fn add<K>(&mut self, decision: &RemovalDecision<K>) {
         self.waiting += decision.waiting as u64;
         self.unconfirmed += decision.needs_confirmation.len() as u64;
     }
@@ -121,17 +122,17 @@ impl PendingRemovals {
 
 impl SyncReport {
     /// Number of config and instance deletions that await confirmation.
-    pub(in crate::follow) fn pending_removal_count(&self) -> u64 {
+    pub fn pending_removal_count(&self) -> u64 {
         self.config_removals.sum() + self.instance_removals.sum()
     }
 
     /// Reads a stored report. Unknown fields of newer versions are ignored.
-    pub(in crate::follow) fn from_stored(text: &str) -> SyncReport {
+    pub fn from_stored(text: &str) -> SyncReport {
         serde_json::from_str(text).unwrap_or_default()
     }
 
     /// Serializes the report for storage. The longest lists are truncated until it fits.
-    pub(in crate::follow) fn to_stored(&self) -> String {
+    pub fn to_stored(&self) -> String {
         let mut report = self.clone();
         loop {
             let text = serde_json::to_string(&report).unwrap_or_default();
@@ -155,7 +156,7 @@ impl SyncReport {
     }
 
     /// Whether a newer report has the same problems as this one, so that it need not be published urgently.
-    pub(in crate::follow) fn has_same_problems(&self, newer: &SyncReport) -> bool {
+    pub fn has_same_problems(&self, newer: &SyncReport) -> bool {
         (self.standstill_ms > 0) == (newer.standstill_ms > 0)
             && self.halt_reason == newer.halt_reason
             && self.config_removals == newer.config_removals
@@ -166,14 +167,14 @@ impl SyncReport {
     }
 
     /// Time since the last full comparison of both registries, in milliseconds.
-    pub(in crate::follow) fn lag_ms(&self, now_ms: i64) -> Option<i64> {
+    pub fn lag_ms(&self, now_ms: i64) -> Option<i64> {
         let compared_ms = self.configs_ms.min(self.instances_ms);
         (compared_ms > 0).then(|| (now_ms - compared_ms).max(0))
     }
 
     /// Number of mirrored instances that may be stale because the remote registry does not respond. Includes
     /// configs if they are synced read-only.
-    pub(in crate::follow) fn stale_item_count(&self, is_read_only: bool, now_ms: i64) -> u64 {
+    pub fn stale_item_count(&self, is_read_only: bool, now_ms: i64) -> u64 {
         if now_ms - self.heard_ms <= STALE_THRESHOLD_MS {
             return 0;
         }

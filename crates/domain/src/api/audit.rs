@@ -1,0 +1,63 @@
+//! The audit log and the activity feed.
+
+use serde::{Deserialize, Serialize};
+
+use crate::kinds::AuditSubject;
+
+/// A row of the audit log.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct AuditLogRow {
+    /// ID of the audit log row; increases with each change.
+    pub number: u64,
+    /// Time of the change, as Unix time in milliseconds.
+    pub at_ms: i64,
+    /// Time of the change as a human-readable string, in UTC.
+    pub at: String,
+    /// The user who made the change.
+    pub user: String,
+    /// Address that the request came from.
+    pub address: String,
+    /// The kind of operation that was performed.
+    pub action: String,
+    /// The object that was changed.
+    pub target: String,
+    /// The parts of `target`. Programs should read these instead of parsing the text.
+    #[serde(skip_deserializing)]
+    pub subject: AuditSubject,
+    /// Reason for a config change, as given by its author.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub reason: String,
+    /// MD5 of the config content before the change.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub old_md5: Option<String>,
+    /// MD5 of the config content after the change.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub new_md5: Option<String>,
+    /// Authentication source of the user: `ldap`, or the URL of an identity provider. Empty for local users and
+    /// anonymous requests.
+    pub source: String,
+    /// ID of the release that made the change.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub release: Option<u64>,
+}
+
+/// A page of audit log rows, newest first.
+#[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
+#[schemars(rename = "AuditPage")]
+pub struct AuditPage<Row = AuditLogRow> {
+    /// The audit log rows on this page.
+    pub items: Vec<Row>,
+    /// Cursor for the next page, which starts below this row ID; `None` if there are no more rows.
+    pub next: Option<u64>,
+}
+
+/// A page of changes, newest first.
+#[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
+#[schemars(rename = "ActivityPage")]
+pub struct ActivityPage<Entry> {
+    /// The changes on this page.
+    pub items: Vec<Entry>,
+    /// Cursor for the next page, which starts below this audit log row ID; `None` if there are no more rows.
+    pub next: Option<u64>,
+}

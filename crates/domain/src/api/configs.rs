@@ -1,0 +1,152 @@
+//! Config searches, comparisons and namespace settings.
+
+use std::borrow::Cow;
+
+use serde::{Deserialize, Serialize};
+
+use crate::model::ConfigKey;
+use crate::namespace::Settings;
+use crate::proposal::Rule;
+use crate::syntax;
+
+/// The name of a config.
+#[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ConfigKeyJson {
+    /// ID of the namespace.
+    pub namespace_id: String,
+    /// Name of the group.
+    pub group_name: String,
+    /// Data ID of the config.
+    pub data_id: String,
+}
+
+impl From<&ConfigKey> for ConfigKeyJson {
+    fn from(key: &ConfigKey) -> ConfigKeyJson {
+        ConfigKeyJson {
+            namespace_id: key.public_namespace().to_owned(),
+            group_name: key.group().to_owned(),
+            data_id: key.data_id().to_owned(),
+        }
+    }
+}
+
+/// A config in search results.
+#[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct FoundConfigJson<'a> {
+    /// ID of the config.
+    pub id: String,
+    /// Its name.
+    #[serde(flatten)]
+    pub key: ConfigKeyJson,
+    /// Format of the content.
+    pub r#type: &'a str,
+    /// MD5 of the content.
+    pub md5: &'a str,
+    /// Size of the content, in bytes.
+    pub bytes: usize,
+    /// Name of the application.
+    pub app_name: &'a str,
+    /// Tags of the config.
+    #[serde(skip_deserializing)]
+    pub tags: &'a [Box<str>],
+    /// Description of the config.
+    pub description: &'a str,
+    /// The user who last modified the config.
+    pub user: &'a str,
+    /// Time of the last change, as Unix time in milliseconds.
+    pub modified_ms: i64,
+    /// Number of gray versions.
+    #[serde(rename = "variants")]
+    pub gray_versions: usize,
+    /// The line of the config that matches the search term `content`.
+    pub line: Option<Cow<'a, Line>>,
+    /// The content, unless the response would become too large.
+    pub content: Option<Cow<'a, str>>,
+}
+
+/// A line of content, or the part of a long line around a match.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+pub struct Line {
+    /// Number of the line.
+    pub number: usize,
+    /// Text of the line.
+    pub text: String,
+}
+
+/// The configs of several namespaces, side by side.
+#[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
+#[schemars(rename = "EnvironmentComparison")]
+pub struct EnvironmentsJson<'a, Configs> {
+    /// The namespace IDs, in the same order as the cells of each row.
+    #[serde(borrow)]
+    pub namespaces: Vec<&'a str>,
+    /// Number of configs in the state `same`.
+    pub same: usize,
+    /// Number of configs in the state `differs`.
+    pub differing: usize,
+    /// Number of configs in the state `missing`.
+    pub missing: usize,
+    /// Number of configs in the state `unequal`.
+    pub unequal: usize,
+    /// Number of configs in the state `unknown`.
+    pub unknown: usize,
+    /// A page of the compared configs.
+    pub configs: Configs,
+}
+
+/// One config in all compared namespaces.
+#[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct EnvironmentRowJson<'a> {
+    /// Name of the group.
+    pub group_name: &'a str,
+    /// Data ID of the config.
+    pub data_id: &'a str,
+    /// How the config compares across the namespaces: `same`, `differs`, `missing`, `unequal` or `unknown`.
+    pub state: Option<&'a str>,
+    /// Whether the contents differ.
+    pub differs: bool,
+    /// Whether a namespace does not have the config.
+    pub is_missing: bool,
+    /// Indexes of the namespaces in which the user may not read the config.
+    pub unreadable: Cow<'a, [usize]>,
+    /// The config in each namespace; null where it does not exist.
+    #[serde(borrow)]
+    pub cells: Vec<Option<EnvironmentCellJson<'a>>>,
+}
+
+/// A config in one namespace.
+#[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct EnvironmentCellJson<'a> {
+    /// ID of the config.
+    pub id: String,
+    /// MD5 of the content.
+    pub md5: &'a str,
+    /// Format of the content.
+    pub r#type: &'a str,
+    /// Time of the last change, as Unix time in milliseconds.
+    pub modified_ms: i64,
+    /// The content, unless the response would become too large.
+    pub content: Option<Cow<'a, str>>,
+}
+
+/// All settings of a namespace.
+#[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct NamespaceSettingsView {
+    /// ID of the namespace.
+    pub namespace_id: String,
+    /// The color and the environment-specific keys.
+    #[serde(flatten)]
+    pub settings: Settings,
+    /// The syntax check.
+    pub syntax: syntax::Rules,
+    /// The approval rules.
+    pub rules: Vec<Rule>,
+    /// Errors for stored namespace settings that cannot be parsed. The defaults are shown instead of those settings.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub errors: Vec<String>,
+}

@@ -1,0 +1,53 @@
+//! Proposals and approval rules.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::proposal::review::ProposalView;
+use crate::proposal::{Rule, RulesPreview};
+
+/// An entry in the list of proposals.
+#[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ListedProposal {
+    /// The proposal.
+    #[serde(flatten)]
+    pub shown: ProposalView,
+    /// Whether the caller may write every resource that the proposal changes.
+    pub can_publish: bool,
+    /// Whether another user has changed the proposal since it was opened. Only set when a single proposal is requested.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub is_changed_by_others: Option<bool>,
+    /// Problems that would block publishing. The author and the approvers also get the warnings that the author got
+    /// about the content. Only set when a single proposal is requested.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
+    /// Why the scheduled publish will fail, if a user or API token has lost a permission or will lose it by then.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub schedule_warning: Option<String>,
+}
+
+/// The approval rules of a namespace. All fields except `rules` are only filled in for administrators.
+#[derive(Debug, Default, Serialize, Deserialize, schemars::JsonSchema)]
+pub struct ApprovalRulesView {
+    /// The approval rules.
+    pub rules: Vec<Rule>,
+    /// Number of recent config changes of each API token or anonymous address.
+    pub programs: BTreeMap<String, u64>,
+    /// The rules that match no existing config, which may be a typing error.
+    #[serde(default, rename = "unmatchedRules", skip_serializing_if = "Vec::is_empty")]
+    pub unmatched_rules: Vec<Rule>,
+    /// The effects of the rules.
+    #[serde(flatten)]
+    pub outlook: Option<RulesPreview>,
+}
+
+/// A proposal that was opened or updated.
+#[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
+pub struct SavedProposalJson {
+    /// ID of the proposal; null in a dry run.
+    pub id: Option<u64>,
+    /// Problems that would block publishing.
+    pub warnings: Vec<String>,
+}

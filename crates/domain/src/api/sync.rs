@@ -1,0 +1,199 @@
+//! The sync with a remote registry.
+
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use crate::follow::SyncSide;
+use crate::follow::report::SyncReport;
+
+/// Version 0.8 has no `isHeld`, and marks a held deletion only by these reasons.
+const HELD_DELETION_REASONS_OF_0_8: [&str; 2] = [
+    "its deletion in this cluster is held",
+    "its deletion in the remote registry is held",
+];
+
+/// Status of the registry sync task, for operators.
+#[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
+#[schemars(rename = "SyncStatus")]
+#[serde(rename_all = "camelCase")]
+pub struct SyncStatus {
+    /// Address of the remote registry.
+    pub url: Box<str>,
+    /// User name at the remote registry.
+    pub user: Box<str>,
+    /// Phase of the registry sync: `running`, `paused` or `finish`.
+    pub phase: Cow<'static, str>,
+    /// The side that wins if both have changed a config: `theirs` (the remote registry) or `ours` (this cluster).
+    pub decides: Cow<'static, str>,
+    /// The namespaces to sync; empty for all.
+    pub namespaces: Vec<String>,
+    /// Whether the remote registry is another site, whose configs and persistent instances are read-only locally.
+    pub is_read_only: bool,
+    /// Whether configs that the remote registry can decrypt are stored as plain text.
+    pub decrypts: bool,
+    /// Whether the registry sync has paused because the cluster ID of the remote site has changed, probably
+    /// after a restore from a backup.
+    pub is_restored: bool,
+    /// Time since the last full comparison of both registries, in milliseconds; `None` before the first one.
+    pub lag_ms: Option<i64>,
+    /// Whether the remote registry has been unresponsive for so long that the instances synced from it may be stale.
+    pub is_stale: bool,
+    /// Progress of the registry sync.
+    #[serde(flatten)]
+    pub report: SyncReport,
+    /// Config conflicts that were resolved in favour of one registry. The overwritten content is in the
+    /// history.
+    pub lost: Vec<OverwrittenContent>,
+    /// Persistent instances that both registries have changed, each with its service.
+    pub instance_conflicts: Vec<String>,
+    /// The items that are not synced until a user chooses a side, because it is unknown which one changed them.
+    pub undecided: Vec<String>,
+    /// The deletions that await an operator, each with the side that it applies to.
+    pub held_deletions: Vec<HeldDeletion>,
+    /// Whether the sync task began with a known last-synced state. Without it, any initial difference between
+    /// the two registries counts as a conflict.
+    pub has_base: bool,
+}
+
+/// Config content that was overwritten with the other registry's version in a sync conflict.
+#[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct OverwrittenContent {
+    /// Namespace of the config.
+    pub namespace_id: String,
+    /// Group of the config.
+    pub group_name: String,
+    /// Data ID of the config.
+    pub data_id: String,
+    /// MD5 of the content.
+    pub md5: String,
+}
+
+/// A deletion that the sync copies only if an operator agrees.
+#[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct HeldDeletion {
+    /// Kind and name of the item.
+    pub item: String,
+    /// Whether the item would be deleted in this cluster, rather than in the remote registry.
+    pub is_local: bool,
+}
+
+/// The writes that starting a registry sync task would make.
+#[derive(Debug, Default, Serialize, Deserialize, schemars::JsonSchema)]
+#[schemars(rename = "SyncPlan")]
+#[serde(rename_all = "camelCase")]
+pub struct Preview {
+    /// Whether a last-synced state shows which registry has changed an item. Without it, every item that
+    /// exists in only one registry counts as new.
+    pub has_base: bool,
+    /// Writes to the remote registry.
+    pub there: Vec<PlannedWrite>,
+    /// Writes to this cluster.
+    pub here: Vec<PlannedWrite>,
+    /// Number of local ephemeral instances that will be synced to the remote registry.
+    pub copies_there: usize,
+    /// Warnings about missing namespaces, a copied base and undecided items.
+    pub warnings: Vec<String>,
+}
+
+impl Preview {
+    /// Adds a write to one side.
+    pub fn add(&mut self, side: SyncSide, item: String, action: &'static str, is_conflict: bool) {
+        let writes = match side {
+            SyncSide::Remote => &mut self.there,
+            SyncSide::Local => &mut self.here,
+        };
+        writes.push(PlannedWrite {
+            item,
+            action: action.into(),
+            is_conflict,
+        });
+    }
+}
+
+/// A write that the initial sync would make.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct PlannedWrite {
+    /// Kind and name of the item to write, such as `config prod/shop/app.yaml`.
+    pub item: String,
+    /// The type of write: `create`, `update` or `delete`.
+    pub action: Cow<'static, str>,
+    /// Whether the write discards a change in the target registry.
+    pub is_conflict: bool,
+}
+
+/// The result of a request to end the sync with a remote registry.
+#[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
+pub struct FinishSyncResultJson {
+    /// Whether the sync is ending.
+    pub done: bool,
+    /// Clients that still use the remote registry, which prevents ending the sync.
+    pub remaining: Vec<RemainingClient>,
+    /// The items whose conflicts have not been dismissed.
+    pub conflicts: Vec<String>,
+    /// The configs that were not synced or compared, each with the reason.
+    pub warnings: Vec<String>,
+}
+
+/// An application that still uses the remote registry.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RemainingClient {
+    /// Namespace, group and name of a service; empty for an application that is only connected.
+    pub service: String,
+    /// `instance`, `subscriber`, `connection` or `difference`. For a `difference`, `service` names the item that
+    /// differs between the registries and `who` is the reason.
+    pub kind: Cow<'static, str>,
+    /// The client's address and, if known, its application name and SDK.
+    pub who: String,
+}
+
+/// An item that neither side overwrites until a user has chosen one.
+#[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct UndecidedItem {
+    /// Kind and name, such as `config prod/shop/app.yaml`.
+    pub item: String,
+    /// Address of the remote registry.
+    pub registry: String,
+    /// Whether this cluster has the item.
+    pub ours: bool,
+    /// Whether the remote registry has the item.
+    pub theirs: bool,
+    /// The fields that differ, such as `text` or `description`, if both sides have the item.
+    pub differences: BTreeSet<String>,
+    /// Why a user must choose.
+    pub reason: String,
+    /// Whether the item is a deletion that awaits an operator.
+    pub is_held: Option<bool>,
+    /// The MD5 of this cluster's version.
+    pub ours_md5: Option<String>,
+    /// The MD5 of the remote version.
+    pub theirs_md5: Option<String>,
+}
+
+impl UndecidedItem {
+    /// Whether a user can select the item by this name. The kind of a config is optional.
+    pub fn has_name(&self, name: &str) -> bool {
+        self.item == name || self.item.strip_prefix("config ") == Some(name)
+    }
+
+    /// Whether the item is a deletion that awaits an operator.
+    pub fn is_held_deletion(&self) -> bool {
+        self.is_held
+            .unwrap_or_else(|| HELD_DELETION_REASONS_OF_0_8.contains(&self.reason.as_str()))
+    }
+}
+
+/// The current versions of an undecided item, as text. A missing version is null.
+#[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
+pub struct UndecidedVersions {
+    /// The version in this cluster.
+    pub ours: Option<String>,
+    /// The version in the remote registry.
+    pub theirs: Option<String>,
+}
