@@ -187,13 +187,17 @@ export async function download(
   const response = await send(method, path, params);
   const given = /filename=([^;]+)/.exec(response.headers.get('Content-Disposition') ?? '')?.[1];
   const blob = await response.blob();
+  saveFile(blob, name || (given ?? ''));
+  return blob;
+}
+
+export function saveFile(blob: Blob, name: string): void {
   const link = document.createElement('a');
   link.href = URL.createObjectURL(blob);
-  link.download = name || (given ?? '');
+  link.download = name;
   link.click();
   // The browser begins to save it a moment later.
   setTimeout(() => URL.revokeObjectURL(link.href), SAVED_MS);
-  return blob;
 }
 
 /** One page of a list, for code that reads several lists. */

@@ -3,8 +3,8 @@
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { useSearchParams } from 'react-router';
-import { download } from '../api/requests';
-import { ACTIVITY, type ActivityCursor, fetchActivity, paramsOf } from '../lib/audit/activityEvents';
+import { type ActivityCursor, fetchActivity } from '../lib/audit/activityEvents';
+import { exportActivity } from '../lib/audit/activityExport';
 import { type Span, spanOf } from '../lib/common/timeRanges';
 import { useRights, useSession } from '../session';
 import { useBackgroundAction } from '../ui/backgroundAction';
@@ -54,15 +54,13 @@ export function Activity() {
         }
       />
       <Filters>
-        {about.kind !== 'logins' && (
-          <button
-            type="button"
-            className="button export"
-            onClick={() => void attempt(() => download(`${ACTIVITY}/export`, paramsOf(wanted()), 'activity.jsonl'))}
-          >
-            {t('Export')}
-          </button>
-        )}
+        <button
+          type="button"
+          className="button export"
+          onClick={() => void attempt(() => exportActivity(wanted(), sees))}
+        >
+          {t('Export')}
+        </button>
       </Filters>
       {!query.error && <Missing query={load}>{t('Could not load the timeline.')}</Missing>}
       {load.data && <Load {...load.data} to={pathOfPin} />}

@@ -49,7 +49,7 @@ export function TargetName({ target: { name, path, isNamespace, isText } }: { ta
 export function useTargetDetails(row: AuditRow): { target: Target; about: ReactNode[] } {
   const { t, i18n } = useTranslation();
   const target = targetOf(row);
-  const notes = notesOf(target, ms => formatTime(ms, i18n.language)).map(([text, values]) =>
+  const notes = notesOf(row, ms => formatTime(ms, i18n.language)).map(([text, values]) =>
     values ? t(text, values) : text,
   );
   const place = target.namespaceId !== undefined && <NamespaceName id={target.namespaceId} />;

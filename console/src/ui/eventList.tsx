@@ -12,7 +12,7 @@ import { actionLabelOf, targetOf } from '../lib/audit/rowFormat';
 import type { ActivityEvent, Login, Loss } from '../lib/audit/activityEvents';
 import { configPath, servicePath } from '../lib/navigation/paths';
 import { punct } from '../lib/common/punctuation';
-import { reasonInWords } from '../lib/audit/changeReasons';
+import { reasonOfRow } from '../lib/audit/changeReasons';
 import { PAGE_SIZE } from '../lib/configs/historyVersions';
 import { useSession } from '../session';
 import { EmergencyMark, Listed, TargetName, WhenCell, WhoCell, useTargetDetails, useWho } from './auditCells';
@@ -125,7 +125,7 @@ function Act({
           <Listed parts={[t(actionLabelOf(row)), ...about]} />
         </span>
         <span className="under only-phone">{who || row.address}</span>
-        {row.reason && <span className="under">{reasonInWords(row.reason)}</span>}
+        {row.reason && <span className="under">{reasonOfRow(row)}</span>}
       </th>
       <WhoCell who={who} address={row.address} />
       {withEffect && (

@@ -151,6 +151,60 @@ test('Activity is searched and saved', async () => {
   assert.deepEqual(wrong, []);
 });
 
+test('the export has every row of the list, also outages and failed logins', async () => {
+  await at.server.publish('exported.txt', 'x');
+  await at.server.call('POST', '/nacos/v1/auth/login', { username: 'exported', password: 'wrong' });
+  const { page, wrong } = await visit(at, 'settings');
+  const outage = {
+    namespaceId: 'public',
+    groupName: 'g',
+    name: 'exported',
+    subscribers: 2,
+    lastAddress: '',
+    configs: [],
+  };
+  await page.route('**/v3/console/rnacos/services/lost?*', route =>
+    route.fulfill({ json: { code: 0, data: [{ ...outage, atMs: Date.now() - 60_000, endMs: Date.now() - 30_000 }] } }),
+  );
+  await go(page, 'activity?part=exported');
+  await until('four rows are listed', async () => (await page.locator('table.events tbody tr').count()) === 4);
+  const [saved] = await Promise.all([
+    page.waitForEvent('download'),
+    page.getByRole('button', { name: 'Export' }).click(),
+  ]);
+  const lines = readFileSync(await saved.path(), 'utf8')
+    .trim()
+    .split('\n');
+  assert.deepEqual(
+    lines.map(line => JSON.parse(line).action),
+    ['login.refused', 'service.recovered', 'service.lost', 'config.publish'],
+  );
+  assert.deepEqual(wrong, []);
+});
+
+test('rows name the version that was taken offline, and accounts with spaces and parentheses', async () => {
+  await at.server.ask('POST', '/v3/admin/ai/prompt', { promptKey: 'retired', version: '1.0.0', template: 'Hello' });
+  await at.server.ask('POST', '/v3/admin/ai/prompt/offline', { promptKey: 'retired', version: '1.0.0' });
+  await at.server.ask('POST', '/v3/auth/user', { username: 'Li Wei (retired)', password: PASSWORD });
+  await at.server.ask('POST', '/v3/auth/role', { username: 'Li Wei (retired)', role: 'night shift' });
+  const { page, wrong } = await visit(at, 'activity?part=retired');
+  await page.getByRole('row', { name: /retired 1\.0\.0.*Prompt version taken offline/ }).waitFor();
+  await page
+    .getByRole('row', { name: /Role assigned, night shift/ })
+    .getByRole('link', { name: 'Li Wei (retired)', exact: true })
+    .waitFor();
+  assert.deepEqual(wrong, []);
+});
+
+test('reasons that the product has written are translated, and those of users are not', async () => {
+  const reasons = ['Its texts were published in an emergency.', 'undo: copied from http://old:8848', 'for the sale'];
+  for (const changeMessage of reasons) await at.server.publish('reasons.txt', changeMessage, { changeMessage });
+  const { page, wrong } = await visit(at, 'activity?part=reasons.txt', { locale: 'zh-CN' });
+  for (const shown of ['已紧急发布', '撤销：同步自 http://old:8848', 'for the sale'])
+    await page.getByText(shown, { exact: true }).waitFor();
+  assert.deepEqual(wrong, []);
+});
+
 test('pins do not overlap on a phone', async () => {
   const { page, wrong } = await visit(at, 'settings', { viewport: { width: 400, height: 800 } });
   // A server cannot be given a past.
@@ -161,6 +215,7 @@ test('pins do not overlap on a phone', async () => {
     address: '',
     action: 'user.create',
     target: `user-${number}`,
+    subject: { kind: 'user', type: 'user', namespaceId: null, groupName: null, name: `user-${number}`, notes: [] },
   }));
   await page.route('**/v3/console/rnacos/activity?*', route =>
     route.fulfill({ json: { code: 0, data: { items, next: null } } }),

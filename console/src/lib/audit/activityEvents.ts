@@ -144,6 +144,18 @@ async function silences({
     );
 }
 
+/** The events of the period that are not changes, newest first. */
+export async function fetchOtherEvents(wanted: ActivityFilter, sees: EventVisibility): Promise<ActivityEvent[]> {
+  const lists = await Promise.all([
+    sees.losses ? losses(wanted) : [],
+    sees.logins ? logins(wanted) : [],
+    sees.nodes ? silences(wanted) : [],
+  ]);
+  const { fromMs = 0, toMs = Infinity } = wanted;
+  const events = lists.flat().filter(event => event.atMs >= fromMs && event.atMs < toMs);
+  return events.sort((one, other) => other.atMs - one.atMs);
+}
+
 /** At most `size` changes, and the other events of the time that they span. */
 export async function fetchActivity(
   wanted: ActivityFilter,
@@ -151,18 +163,16 @@ export async function fetchActivity(
   size: number,
   from?: ActivityCursor,
 ): Promise<ActivityPage> {
-  const [{ items, next }, ...others] = await Promise.all([
+  const [{ items, next }, others] = await Promise.all([
     changes(wanted, size, from?.below),
-    sees.losses ? losses(wanted) : [],
-    sees.logins ? logins(wanted) : [],
-    sees.nodes ? silences(wanted) : [],
+    fetchOtherEvents(wanted, sees),
   ]);
   const hasMore = items.length >= size && next !== null;
   const fromMs = hasMore ? items.at(-1)!.atMs : (wanted.fromMs ?? 0);
   const toMs = Math.min(wanted.toMs ?? Infinity, from?.beforeMs ?? Infinity);
   const all = [
     ...items.map((act): ActivityEvent => ({ atMs: act.atMs, act })),
-    ...others.flat().filter(one => one.atMs >= fromMs && one.atMs < toMs),
+    ...others.filter(one => one.atMs >= fromMs && one.atMs < toMs),
   ];
   return {
     all: all.sort((one, other) => other.atMs - one.atMs),

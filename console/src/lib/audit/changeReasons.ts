@@ -1,6 +1,38 @@
 // Reasons in the history and the audit log. The server adds English words to those of the author.
 
 import i18next from 'i18next';
+import type { AuditRow } from '../../api/auditTypes';
+import { localizeMessage } from '../../i18n/serverMessages';
+import { formatMessage } from '../common/numberAndTimeFormat';
+
+/** Marks a translation key, so that the translation test finds it. */
+const say = (text: string): string => text;
+
+/** Reasons that the server, the command line or the console has written. They are stored in English. */
+const PRODUCT_REASONS: [RegExp, string][] = [
+  [/^Its texts were published in an emergency\.$/, say('Published in an emergency')],
+  [/^Its rules were set in an emergency\.$/, say('Rules set in an emergency')],
+  [/^administrator created while approval rules exist$/, say('administrator created while approval rules exist')],
+  [/^set secret (?<name>\S+)$/, say('set secret {{name}}')],
+  [/^roll back to version (?<version>\d+)$/, say('roll back to version {{version}}')],
+  [/^roll back to the previous version$/, say('roll back to the previous version')],
+  [/^from (?<source>\S+)$/, say('from {{source}}')],
+  [/^copied from (?<source>\S+)$/, say('copied from {{source}}')],
+  [/^lost against the config here; from (?<source>\S+)$/, say('remote version from {{source}} that lost a conflict')],
+  [/^undo: (?<reason>.+)$/s, say('undo: {{reason}}')],
+];
+
+/** Translates the parts of a reason that the product has written, and keeps those of the author. */
+function localizeProductReasons(text: string): string {
+  for (const [pattern, key] of PRODUCT_REASONS) {
+    const found = pattern.exec(text);
+    if (!found) continue;
+    const { reason = '', ...values } = found.groups ?? {};
+    return i18next.t(key, { ...values, reason: localizeProductReasons(reason) });
+  }
+  const parts = text.split('; ');
+  return parts.length > 1 ? parts.map(localizeProductReasons).join('; ') : text;
+}
 
 export interface Reason {
   /** The author's description. For an emergency publish, it begins with the reason for skipping approval. */
@@ -40,12 +72,20 @@ export function partsOfReason(message: string): Reason {
 /** The whole reason in the language of the page. */
 export function reasonInWords(message?: string | null): string {
   const { words, isEmergency, proposedBy, approvedBy, undoes, syntax } = partsOfReason(message ?? '');
+  const reason = localizeProductReasons(words);
   const parts = [
-    isEmergency ? i18next.t('Emergency: {{reason}}', { reason: words }) : words,
+    isEmergency ? i18next.t('Emergency: {{reason}}', { reason }) : reason,
     undoes && i18next.t('Reverted release {{number}}', { number: undoes }),
     proposedBy && i18next.t('proposed by {{names}}', { names: proposedBy }),
     approvedBy && i18next.t('approved by {{names}}', { names: approvedBy }),
     syntax && i18next.t('syntax error in line {{line}}, column {{column}} ({{format}})', syntax),
   ];
   return parts.filter(Boolean).join(' · ');
+}
+
+/** The reason of an audit row. For a proposal that has missed its schedule, it is the server's error. */
+export function reasonOfRow({ action, reason = '' }: Pick<AuditRow, 'action' | 'reason'>): string {
+  if (action !== 'proposal.fail' && action !== 'proposal.withdraw') return reasonInWords(reason);
+  const localized = localizeMessage(reason);
+  return localized === formatMessage(reason.trim()) ? reasonInWords(reason) : localized;
 }

@@ -1,134 +1,77 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import type { AuditRow } from '../../api/auditTypes';
 import { ACTION_LABELS, actionLabelOf, notesOf, targetOf } from './rowFormat';
 
-test('an activity row links to its target', () => {
-  expect(targetOf({ action: 'config.publish', target: 'prod:a:b:config/shop:x.yaml' })).toEqual({
-    name: 'shop:x.yaml',
-    more: '',
-    namespaceId: 'prod',
-    groupName: 'a:b',
-    path: '/config/prod/a%3Ab/shop%3Ax.yaml',
-    config: { namespaceId: 'prod', groupName: 'a:b', dataId: 'shop:x.yaml' },
-  });
-  const gray = targetOf({ action: 'config.publish', target: 'public:g:config/a variant beta' });
-  expect([gray.name, gray.more, gray.config]).toEqual(['a', 'variant beta', undefined]);
-  expect(targetOf({ action: 'service.update', target: 'public:core:naming/pay' }).path).toBe(
-    '/service/public/core/pay',
+type Subject = AuditRow['subject'];
+
+const CONFIG: Subject = {
+  kind: 'config',
+  type: 'config',
+  namespaceId: 'prod',
+  groupName: 'a:b',
+  name: 'x (1).yaml',
+  notes: [],
+};
+
+/** The label and the notes of a row, in English. */
+function describe(action: string, subject: Partial<Subject>): string[] {
+  const row = { action, subject: { ...CONFIG, ...subject } };
+  const notes = notesOf(row, ms => new Date(ms).toISOString()).map(([text, values = {}]) =>
+    text.replace(/{{(\w+)}}/g, (_, name: string) => String(values[name])),
   );
-  expect(targetOf({ action: 'service.create', target: 'public:core:naming/a b' }).name).toBe('a b');
-  expect(
-    targetOf({ action: 'instance.update', target: 'public:core:naming/a b 10.0.0.1:80 and 3 more' }),
-  ).toMatchObject({ name: 'a b', more: '10.0.0.1:80 and 3 more' });
-  expect(targetOf({ action: 'user.password', target: 'li wei (logins stay valid)' }).name).toBe('li wei');
-  expect(targetOf({ action: 'permission.grant', target: 'readers prod:*:config/* r' })).toMatchObject({
-    name: 'readers',
-    path: '/access/roles?role=readers',
-  });
-  expect(targetOf({ action: 'role.bind', target: 'payments-dev li wei' })).toMatchObject({
-    name: 'li wei',
-    notes: [['payments-dev']],
-  });
-  expect(targetOf({ action: 'prompt.change', target: 'prod:*:ai/greeting' })).toMatchObject({
-    name: 'greeting',
-    namespaceId: 'prod',
-    path: '/ai/prompts?namespaceId=prod',
-  });
-  expect(targetOf({ action: 'webhook.remove', target: 'Chat' })).toMatchObject({ name: 'Chat', path: '/webhooks' });
-});
+  return [actionLabelOf(row), ...notes];
+}
 
-test('an activity row describes an instance or gray release event', () => {
-  const of = (action: string, target: string) => {
-    const notes = notesOf(targetOf({ action, target }), ms => new Date(ms).toISOString());
-    return [
-      actionLabelOf({ action, target }),
-      ...notes.map(([text, values]) => text.replace(/{{(\w+)}}/g, (_, name: string) => String(values![name]))),
-    ];
-  };
-  const pay = 'public:core:naming/pay';
-  expect(of('instance.update', `${pay} 10.0.0.1:80:DEFAULT (taken out)`)).toEqual([
-    'Instance taken offline',
-    '10.0.0.1:80',
-  ]);
-  expect(of('instance.update', `${pay} 10.0.0.1:80:a and 3 more (taken out until 2026-12-24 15:00:00 UTC)`)).toEqual([
-    'Instance taken offline',
-    '10.0.0.1:80:a',
-    'and 3 more',
-    'until 2026-12-24T15:00:00.000Z',
-  ]);
-  expect(of('instance.update', `${pay} 10.0.0.1:80:DEFAULT (put back)`)).toEqual([
-    'Instance brought online',
-    '10.0.0.1:80',
-  ]);
-  expect(of('instance.update', `${pay} 10.0.0.1:80:DEFAULT (taken out, weight 0.5, metadata)`)).toEqual([
-    'Instance changed',
-    '10.0.0.1:80',
-    'taken offline',
-    'weight 0.5',
-    'metadata',
-  ]);
-  // Rows of earlier versions.
-  expect(of('instance.update', `${pay} 10.0.0.1:80:DEFAULT`)).toEqual(['Instance changed', '10.0.0.1:80']);
-  expect(of('config.publish', 'public:g:config/a variant beta')).toEqual([
-    'Gray version published',
-    'gray release by IP address',
-  ]);
-  expect(of('config.remove', 'public:g:config/a variant tag_x')).toEqual(['Gray release ended', 'gray release for x']);
-  expect(of('config.remove', 'public:g:config/a')).toEqual(['Config deleted']);
-  expect(of('permission.revoke', 'readers prod:*:config/* rw')).toEqual([
-    'Permission revoked',
-    'prod:*:config/*',
-    'read and write',
-  ]);
-  expect(of('logins.require', 'true')).toEqual(['Client authentication enabled']);
-  expect(of('token.create', 'ci deployers')).toEqual(['Token created', 'deployers']);
-  expect(of('cluster.update', `${pay} cluster east`)).toEqual(['Health check changed', 'cluster east']);
-  expect(of('user.password', 'li wei (logins stay valid)')).toEqual(['Password changed', 'existing sessions kept']);
-});
-
-test('settings are shown as descriptions, not raw values', () => {
-  const of = (kind: string, target: string) => {
-    const row = { action: 'switch.set', kind, target };
-    const notes = notesOf(targetOf(row), String).map(([text, values]) =>
-      text.replace(/{{(\w+)}}/g, (_, name: string) => String(values![name])),
-    );
-    return [targetOf(row).name, actionLabelOf(row), ...notes];
-  };
-  expect(of('syntaxRule', 'syntax:prod={"mode":"refuse","patterns":[]}')).toEqual([
-    'prod',
-    'Syntax check changed',
-    'syntax errors are rejected',
-  ]);
-  expect(of('syntaxRule', 'syntax:prod=...')).toEqual(['prod', 'Syntax check changed']);
-  expect(of('syntaxRule', 'syntax:prod=')).toEqual(['prod', 'Syntax check changed', 'reset to default']);
-  expect(of('quota', 'quota:group:a:b={"quota":7}')).toEqual(['a:b', 'Quota changed', 'at most 7 configs']);
-  expect(of('switch', 'pushEnabled=false')).toEqual(['pushEnabled', 'Server switch changed', 'set to false']);
+test('an activity row links to its target, and only a stable version has a diff', () => {
+  const of = (action: string, subject: Partial<Subject>) => targetOf({ action, subject: { ...CONFIG, ...subject } });
+  expect(of('config.publish', {})).toMatchObject({
+    path: '/config/prod/a%3Ab/x%20(1).yaml',
+    config: { namespaceId: 'prod', groupName: 'a:b', dataId: 'x (1).yaml' },
+  });
+  expect(of('config.publish', { notes: [{ type: 'grayVersion', name: 'beta' }] }).config).toBeUndefined();
+  expect(of('secret.set', { type: 'secret' }).path).toBe('/secrets?namespaceId=prod');
+  expect(of('permission.grant', { type: 'role', name: 'my team' }).path).toBe('/access/roles?role=my%20team');
+  expect(of('user.delete', { type: 'user' }).path).toBeUndefined();
 });
 
 test('proposals lead to their page, whatever they change', () => {
-  const of = (target: string) => targetOf({ action: 'proposal.open', kind: 'proposal', target });
-  expect(of('prod proposal 3')).toMatchObject({ name: 'prod', isNamespace: true, path: '/proposals/3' });
-  expect(of('prod:*:ai/greeting proposal 4')).toMatchObject({ name: 'greeting', path: '/proposals/4' });
-  expect(of('prod:mcp-server:config/0f3a-1.0.0-mcp-server.json proposal 5 and 2 more')).toMatchObject({
-    name: 'MCP server',
-    path: '/proposals/5',
-  });
+  const of = (subject: Partial<Subject>) =>
+    targetOf({
+      action: 'proposal.open',
+      subject: { ...CONFIG, kind: 'proposal', notes: [{ type: 'proposal', id: 3 }], ...subject },
+    });
+  expect(of({ type: 'namespace', name: 'prod' })).toMatchObject({ isNamespace: true, path: '/proposals/3' });
+  expect(of({ type: 'aiEntry', name: 'greeting' })).toMatchObject({ name: 'greeting', path: '/proposals/3' });
+  expect(of({ groupName: 'mcp-server' })).toMatchObject({ name: 'MCP server', path: '/proposals/3' });
 });
 
-test('a secret links to the secrets of its namespace', () => {
-  expect(targetOf({ action: 'secret.delete', target: 'prod:*:secret/db' })).toMatchObject({
-    name: 'db',
-    namespaceId: 'prod',
-    path: '/secrets?namespaceId=prod',
-  });
-  expect(targetOf({ action: 'secret.set', target: 'prod:*:secret/db version 2' })).toMatchObject({
-    name: 'db',
-    notes: [['Version {{version}}', { version: '2' }]],
-  });
-  expect(targetOf({ action: 'secret.export', target: 'prod:*:secret/db in shop/app.yaml' })).toMatchObject({
-    name: 'db',
-    notes: [['shop/app.yaml']],
-  });
+test('the notes of a row make its label more specific, or follow it', () => {
+  const instance = { type: 'instance', address: '10.0.0.1:80', cluster: 'DEFAULT' } as const;
+  expect(
+    describe('instance.update', {
+      notes: [instance, { type: 'more', count: 3 }, { type: 'takenOffline', untilMs: 0 }],
+    }),
+  ).toEqual(['Instance taken offline', '10.0.0.1:80', 'and 3 more', 'until 1970-01-01T00:00:00.000Z']);
+  expect(
+    describe('instance.update', {
+      notes: [{ ...instance, cluster: 'a' }, { type: 'broughtOnline' }, { type: 'weight', weight: 0.5 }],
+    }),
+  ).toEqual(['Instance changed', '10.0.0.1:80:a', 'brought online', 'weight 0.5']);
+  expect(describe('config.remove', { notes: [{ type: 'grayVersion', name: 'tag_x' }] })).toEqual([
+    'Gray release ended',
+    'gray release for x',
+  ]);
+  expect(describe('logins.require', { notes: [{ type: 'authentication', isRequired: true }] })).toEqual([
+    'Client authentication enabled',
+  ]);
+  expect(describe('switch.set', { kind: 'quota', notes: [{ type: 'quota', configs: 7 }] })).toEqual([
+    'Quota changed',
+    'at most 7 configs',
+  ]);
+  expect(
+    describe('skill.change', { kind: 'skill', notes: [{ type: 'aiVersion', version: '1.0.0', state: 'offline' }] }),
+  ).toEqual(['Skill version taken offline']);
 });
 
 test('every server action has a label', () => {

@@ -1,4 +1,4 @@
-// Formats audit rows for display: action, target and link.
+// Formats audit rows for display: action, target and link. The server has parsed the target into `subject`.
 
 import type { AuditRow } from '../../api/auditTypes';
 import type { ConfigName } from '../../api/configTypes';
@@ -71,13 +71,23 @@ export const ACTION_LABELS: Record<string, string> = {
   'skill.delete': say('Skill deleted'),
 };
 
+const ADMIN_ONLY_AREAS = ['user', 'role', 'permission', 'logins', 'token', 'audit', 'webhook', 'limit', 'follow'];
+
 /** Only administrators get rows with these actions. */
 export const isAdminOnlyAction = (action: string): boolean =>
-  /^(user|role|permission|logins|token|audit|webhook|limit|follow)\./.test(action);
+  ADMIN_ONLY_AREAS.some(area => action.startsWith(`${area}.`));
 
-/** The fields of an audit row that determine its action. */
-type Row = Pick<AuditRow, 'action' | 'target'> &
-  Partial<Pick<AuditRow, 'namespaceId' | 'isEmergency' | 'name' | 'version'>> & { kind?: string };
+type Subject = AuditRow['subject'];
+type Note = Subject['notes'][number];
+
+/** The fields of an audit row that determine its action and target. */
+type Row = Pick<AuditRow, 'action' | 'subject'> & Partial<Pick<AuditRow, 'kind' | 'isEmergency' | 'name' | 'version'>>;
+
+const findNote = <Type extends Note['type']>({ notes }: Subject, type: Type) =>
+  notes.find((note): note is Extract<Note, { type: Type }> => note.type === type);
+
+/** The ID of the proposal that a row is about. */
+export const proposalIdOf = ({ subject }: Row): number | undefined => findNote(subject, 'proposal')?.id;
 
 /** For rows that name a version. */
 const OF_VERSIONS: Record<string, string> = {
@@ -103,79 +113,142 @@ const IN_EMERGENCY: Record<string, string> = {
   'config.remove': say('Emergency deletion'),
 };
 
-/** Labels that depend on both the action and the target. */
-const CLEARER: [RegExp, string][] = [
-  [/^config\.publish .* variant \S+$/s, say('Gray version published')],
-  [/^config\.remove .* variant \S+$/s, say('Gray release ended')],
-  [/^instance\.update .* \(taken out(?: until [^(),]*)?\)$/s, say('Instance taken offline')],
-  [/^instance\.update .* \(put back\)$/s, say('Instance brought online')],
-  [/^logins\.require true$/, say('Client authentication enabled')],
-  [/^logins\.require false$/, say('Client authentication disabled')],
-];
+/** Notes that say how instances were changed. */
+const INSTANCE_CHANGES: Note['type'][] = ['takenOffline', 'broughtOnline', 'weight', 'metadata', 'other'];
+
+const hasOneInstanceChange = ({ notes }: Subject): boolean =>
+  notes.filter(note => INSTANCE_CHANGES.includes(note.type)).length === 1;
+
+/** The label for a row, if this note makes its action more specific. */
+function labelOfNote(note: Note, { action, subject }: Row): string | false {
+  const isSkill = subject.kind === 'skill';
+  switch (note.type) {
+    case 'grayVersion':
+      return action === 'config.remove' ? say('Gray release ended') : say('Gray version published');
+    case 'takenOffline':
+      return hasOneInstanceChange(subject) && say('Instance taken offline');
+    case 'broughtOnline':
+      return hasOneInstanceChange(subject) && say('Instance brought online');
+    case 'authentication':
+      return note.isRequired ? say('Client authentication enabled') : say('Client authentication disabled');
+    case 'aiVersion':
+      if (note.state === 'draft') return isSkill ? say('Skill draft created') : say('Prompt draft created');
+      return (
+        note.state === 'offline' && (isSkill ? say('Skill version taken offline') : say('Prompt version taken offline'))
+      );
+    default:
+      return false;
+  }
+}
 
 /** The translation key for the action of a row. */
-export function actionLabelOf({ action, target, kind = '', isEmergency, version }: Row): string {
-  const clearer = CLEARER.find(([pattern]) => pattern.test(`${action} ${target}`))?.[1];
+export function actionLabelOf(row: Row): string {
+  const { action, subject, isEmergency, version } = row;
   return (
-    clearer ||
+    subject.notes.map(note => labelOfNote(note, row)).find(Boolean) ||
     (isEmergency && IN_EMERGENCY[action]) ||
     (version && OF_VERSIONS[action]) ||
-    OF_SETTINGS[kind] ||
+    OF_SETTINGS[subject.kind] ||
     ACTION_LABELS[action] ||
     action
   );
 }
 
-/** Details of a target other than its name. */
-const NOTES: [RegExp, string][] = [
-  [/^variant beta$/, say('gray release by IP address')],
-  [/^variant percent$/, say('gray release by percent')],
-  [/^variant (?:tag|label)_(?<name>\S+)$/, say('gray release for {{name}}')],
-  [/^variant (?<name>\S+)$/, say('gray version {{name}}')],
-  [/^cluster (?<name>\S+)$/, say('cluster {{name}}')],
-  [/^proposal (?<number>\d+)$/, say('proposal {{number}}')],
-  [/^and (?<count>\d+) more$/, say('and {{count}} more')],
-  [/^taken out until (?<time>.*)$/, say('until {{time}}')],
-  [/^taken out$/, say('taken offline')],
-  [/^put back$/, say('brought online')],
-  [/^weight (?<weight>\S+)$/, say('weight {{weight}}')],
-  [/^metadata$/, say('metadata')],
-  [/^logins stay valid$/, say('existing sessions kept')],
-  [/^the first administrator$/, say('initial administrator')],
-];
+/** A translation key with its values. A text without values is user input. */
+type NoteText = [string, Record<string, string | number>?];
 
-type Note = [string, Record<string, string | number>?];
+const PERMISSION_ACTIONS: Record<string, string> = { r: say('read'), w: say('write'), rw: say('read and write') };
 
-/** The notes of a row as translation keys with values. A note without values is user input. `show` formats a timestamp. */
-export function notesOf({ more, notes }: Pick<Target, 'more' | 'notes'>, show: (ms: number) => string): Note[] {
-  if (notes) return notes;
-  const [, place = '', others = '', changes = ''] =
-    /^((?:variant |cluster |proposal )?[^\s(]\S*)?(?: (and \d+ more))?(?: ?\((.*)\))?$/.exec(more) ?? [];
-  // Already implied by the action.
-  const isTold = /^(taken out|put back)$/.test(changes);
-  const parts = [place.replace(/:DEFAULT$/, ''), others, ...(isTold ? [] : changes.split(', '))].filter(Boolean);
-  return parts.map(part => {
-    for (const [pattern, text] of NOTES) {
-      const groups = pattern.exec(part)?.groups ?? (pattern.test(part) ? {} : undefined);
-      if (groups)
-        return [
-          text,
-          'time' in groups
-            ? { time: show(Date.parse(groups['time'].replace(' UTC', 'Z').replace(' ', 'T'))) }
-            : { ...groups },
-        ];
-    }
-    return [part];
-  });
+const SYNTAX_MODES = {
+  off: say('syntax check off'),
+  warn: say('syntax errors cause a warning'),
+  refuse: say('syntax errors are rejected'),
+};
+
+const COLOURS = {
+  red: say('marked red'),
+  orange: say('marked orange'),
+  green: say('marked green'),
+  blue: say('marked blue'),
+  purple: say('marked purple'),
+};
+
+function grayVersionText(name: string): NoteText {
+  if (name === 'beta') return [say('gray release by IP address'), {}];
+  if (name === 'percent') return [say('gray release by percent'), {}];
+  const prefix = ['tag_', 'label_'].find(prefix => name.startsWith(prefix));
+  return prefix
+    ? [say('gray release for {{name}}'), { name: name.slice(prefix.length) }]
+    : [say('gray version {{name}}'), { name }];
 }
+
+/** Omits what the label of the action already says. */
+function textsOfNote(note: Note, subject: Subject, formatTime: (ms: number) => string): NoteText[] {
+  switch (note.type) {
+    case 'grayVersion':
+      return [grayVersionText(note.name)];
+    case 'proposal':
+      return [[say('proposal {{number}}'), { number: note.id }]];
+    case 'more':
+      return [[say('and {{count}} more'), { count: note.count }]];
+    case 'cluster':
+      return [[say('cluster {{name}}'), { name: note.name }]];
+    case 'instance':
+      return [[note.cluster === 'DEFAULT' ? note.address : `${note.address}:${note.cluster}`]];
+    case 'takenOffline': {
+      const texts: NoteText[] = hasOneInstanceChange(subject) ? [] : [[say('taken offline'), {}]];
+      return note.untilMs === null ? texts : [...texts, [say('until {{time}}'), { time: formatTime(note.untilMs) }]];
+    }
+    case 'broughtOnline':
+      return hasOneInstanceChange(subject) ? [] : [[say('brought online'), {}]];
+    case 'weight':
+      return [[say('weight {{weight}}'), { weight: note.weight }]];
+    case 'metadata':
+      return [[say('metadata'), {}]];
+    case 'secretVersion':
+      return [[say('Version {{version}}'), { version: note.version }]];
+    case 'exportedIn':
+      return [[note.config]];
+    case 'firstAdministrator':
+      return [[say('initial administrator'), {}]];
+    case 'loginsKept':
+      return [[say('existing sessions kept'), {}]];
+    case 'role':
+      return [[note.name]];
+    case 'accountSource':
+      return [[note.source]];
+    case 'permission':
+      return [[note.resource], [PERMISSION_ACTIONS[note.actions] ?? note.actions, {}]];
+    case 'limit':
+      return [[note.conditions]];
+    case 'value':
+      return [[say('set to {{value}}'), { value: note.value }]];
+    case 'reset':
+      return [[say('reset to default'), {}]];
+    case 'syntaxCheck': {
+      const mode: NoteText = [SYNTAX_MODES[note.mode], {}];
+      return note.exceptions > 0 ? [mode, [say('{{count}} exceptions'), { count: note.exceptions }]] : [mode];
+    }
+    case 'quota':
+      return [[say('at most {{count}} configs'), { count: note.configs }]];
+    case 'colour':
+      return [[COLOURS[note.colour], {}]];
+    case 'environmentKeys':
+      return [[say('environment-specific keys: {{keys}}'), { keys: joinList(note.keys) }]];
+    case 'other':
+      return [[note.text]];
+    default:
+      return [];
+  }
+}
+
+/** The details of a row other than the name of its target. */
+export const notesOf = ({ subject }: Row, formatTime: (ms: number) => string): NoteText[] =>
+  subject.notes.flatMap(note => textsOfNote(note, subject, formatTime));
 
 export interface Target {
   /** The primary name: a config, service or user. */
   name: string;
-  /** The rest of the text. */
-  more: string;
-  /** Translatable notes that replace the raw remainder. */
-  notes?: Note[];
   /** The name is the id of a namespace, or a text to translate. */
   isNamespace?: true;
   isText?: true;
@@ -189,192 +262,71 @@ export interface Target {
   versions?: string;
 }
 
-/** `namespace:group:config/name` or `namespace:group:naming/name`. Names of services may have spaces and colons. */
-const RESOURCE = /^(?<namespaceId>[^:]*):(?<groupName>.*?):(?<kind>config|naming|ai)\/(?<name>.*)$/s;
-
-/** Patterns for the text after the name, keyed by the first word of the action. */
-const MORE: Record<string, RegExp> = {
-  config: / (variant \S+)$/,
-  cluster: / (cluster \S+)$/,
-  proposal: / (proposal \d+(?: and \d+ more)?)$/,
-  instance: / (\S+(?: and \d+ more)?(?: \([^()]*\))?)$/,
-  user: / (\((?:logins stay valid|the first administrator)\))$/,
-};
-
-/** Keyed by the last word of a permission. */
-const RIGHTS: Record<string, string> = { r: say('read'), w: say('write'), rw: say('read and write') };
-
-/** Rows that are not about a config or a service, by the first word of the action. */
-const OTHERS: Record<string, (target: string, action: string) => Omit<Target, 'more'> | undefined> = {
-  user: (target, action) => {
-    const [, name = target, roles = ''] = /^user\.(login|link)$/.test(action)
-      ? (/^(.*?) \((.*)\)$/s.exec(target) ?? [])
-      : [];
-    return { name, ...(roles && { notes: [[roles]] }), ...(action !== 'user.delete' && { path: rightsOf(name) }) };
-  },
-  role: target => {
-    const [, role, user] = /^(\S+) (.+)$/s.exec(target) ?? [];
-    return role && user ? { name: user, notes: [[role]], path: rightsOf(user) } : undefined;
-  },
-  permission: target => {
-    const [, role, resource, action] = /^(.+) (\S+) (r|w|rw)$/s.exec(target) ?? [];
-    return role
-      ? {
-          name: role,
-          notes: [[resource!], [RIGHTS[action!]!, {}]],
-          path: `/access/roles?role=${encodeURIComponent(role)}`,
-        }
-      : undefined;
-  },
-  token: (target, action) => {
-    const [, name, role] = (action === 'token.create' && /^(.+) (\S+)$/s.exec(target)) || [];
-    return { name: name ?? target, ...(role && { notes: [[role]] }), path: '/access/tokens' };
-  },
-  namespace: (name, action) => ({
-    name,
-    isNamespace: true,
-    ...(action !== 'namespace.delete' && { path: namespacePath(name) }),
-  }),
-  secret: target => {
-    const [, namespace, name, version, config] =
-      /^([^:]*):\*:secret\/(\S+)(?: version (\d+))?(?: in (.+))?$/s.exec(target) ?? [];
-    const namespaceId = namespace || 'public';
-    const notes: Note[] = config ? [[config]] : version ? [[say('Version {{version}}'), { version }]] : [];
-    return name ? { name, namespaceId, path: secretsPath(namespaceId), notes } : undefined;
-  },
-  approvals: name => ofNamespace(name),
-  switch: target => {
-    const [name, value] = nameAndValue(target);
-    return { name, notes: [value === '' ? [say('reset to default'), {}] : [say('set to {{value}}'), { value }]] };
-  },
-  logins: () => ({ name: say('Applications'), isText: true, path: '/access/refused' }),
-  webhook: name => ({ name, path: '/webhooks' }),
-  limit: name => ({ name, path: '/clients/limits' }),
-  follow: name => ({
-    ...(name ? { name } : { name: say('Remote registry'), isText: true }),
-    path: '/migration/following',
-  }),
-};
-
-const rightsOf = (user: string): string => `/access/effective?user=${encodeURIComponent(user)}`;
-
-const ofNamespace = (id: string): Omit<Target, 'more'> => ({
-  name: id || 'public',
-  isNamespace: true,
-  path: namespacePath(id || 'public'),
-});
-
-function nameAndValue(target: string): [string, string] {
-  const [name = '', ...value] = target.split('=');
-  return [name, value.join('=')];
+/** The target of a row that is about an MCP server, an agent, a prompt or a skill. */
+function aiTargetOf({ action, subject, kind = subject.kind, name, version: released }: Row): Target | null {
+  if (!isAiKind(kind) || !name) return null;
+  const namespaceId = subject.namespaceId ?? 'public';
+  const version = released ?? findNote(subject, 'aiVersion')?.version;
+  const shared = { name: version ? `${name} ${version}` : name, namespaceId };
+  const path = aiPath(kind, namespaceId, name);
+  if (action.endsWith('.delete')) return { ...shared, path: version ? path : aiListPath(kind, namespaceId) };
+  return { ...shared, path, versions: aiVersionsPath(kind, namespaceId, name, released) };
 }
 
-/** Possible fields of a setting's value. */
-interface Setting {
-  mode?: string;
-  patterns?: unknown[];
-  quota?: number;
-  colour?: string | null;
-  mayDiffer?: string[];
-}
-
-const MODES: Record<string, string> = {
-  off: say('syntax check off'),
-  warn: say('syntax errors cause a warning'),
-  refuse: say('syntax errors are rejected'),
-};
-
-const COLOURS: Record<string, string> = {
-  red: say('marked red'),
-  orange: say('marked orange'),
-  green: say('marked green'),
-  blue: say('marked blue'),
-  purple: say('marked purple'),
-};
-
-/** A setting in words. The row has no value if that is long, and an empty one if the setting was removed. */
-function notesOfSetting(value: string): Note[] {
-  if (value === '') return [[say('reset to default'), {}]];
-  let setting: Setting;
-  try {
-    setting = (JSON.parse(value) as Setting | null) ?? {};
-  } catch {
-    return [];
+/** The object that a subject names, with its own page. */
+function objectOf({ action, subject }: Row): Target {
+  const { name } = subject;
+  const namespaceId = subject.namespaceId ?? 'public';
+  const groupName = subject.groupName ?? '';
+  switch (subject.type) {
+    case 'config':
+      return {
+        name,
+        namespaceId,
+        groupName,
+        path: pathOf('config', namespaceId, groupName, name),
+        ...(subject.notes.length === 0 && { config: { namespaceId, groupName, dataId: name } }),
+      };
+    case 'service':
+      return { name, namespaceId, groupName, path: pathOf('service', namespaceId, groupName, name) };
+    case 'aiEntry':
+      return { name, namespaceId };
+    case 'secret':
+      return { name, namespaceId, path: secretsPath(namespaceId) };
+    case 'namespace':
+      return { name, isNamespace: true, ...(action !== 'namespace.delete' && { path: namespacePath(name) }) };
+    case 'user':
+      return { name, ...(action !== 'user.delete' && { path: `/access/effective?user=${encodeURIComponent(name)}` }) };
+    case 'role':
+      return { name, ...(action !== 'role.delete' && { path: `/access/roles?role=${encodeURIComponent(name)}` }) };
+    case 'token':
+      return { name, path: '/access/tokens' };
+    case 'clientAuthentication':
+      return { name: say('Applications'), isText: true, path: '/access/refused' };
+    case 'webhook':
+      return { name, path: '/webhooks' };
+    case 'limit':
+      return { name, path: '/clients/limits' };
+    case 'registry':
+      return { ...(name ? { name } : { name: say('Remote registry'), isText: true }), path: '/migration/following' };
+    default:
+      return { name };
   }
-  const { mode = '', patterns, quota, colour, mayDiffer } = setting;
-  const notes: Note[] = [MODES[mode], COLOURS[colour ?? '']].flatMap(text => (text ? [[text, {}]] : []));
-  if (patterns?.length) notes.push([say('{{count}} exceptions'), { count: patterns.length }]);
-  if (quota !== undefined) notes.push([say('at most {{count}} configs'), { count: quota }]);
-  if (mayDiffer?.length) notes.push([say('environment-specific keys: {{keys}}'), { keys: joinList(mayDiffer) }]);
-  return notes;
-}
-
-/** `syntax:prod={…}`, `namespace:prod={…}`, `quota:namespace:prod={…}` or `quota:group:shop={…}`. */
-function ofSetting(target: string): Target {
-  const [name, value] = nameAndValue(target);
-  const group = /^quota:group:(.*)$/s.exec(name)?.[1];
-  return {
-    ...(group ? { name: group } : ofNamespace(name.split(':').at(-1)!)),
-    more: '',
-    notes: notesOfSetting(value),
-  };
 }
 
 export function targetOf(row: Row): Target {
-  const { action, target, kind = '', version } = row;
-  if (isAiKind(kind) && row.name) {
-    const namespaceId = row.namespaceId || 'public';
-    const shared = { name: version ? `${row.name} ${version}` : row.name, more: '', namespaceId };
-    if (action.endsWith('.delete'))
-      return { ...shared, path: version ? aiPath(kind, namespaceId, row.name) : aiListPath(kind, namespaceId) };
-    return {
-      ...shared,
-      path: aiPath(kind, namespaceId, row.name),
-      versions: aiVersionsPath(kind, namespaceId, row.name, version),
-    };
-  }
-  if (kind in OF_SETTINGS) return ofSetting(target);
-  const about = action.split('.')[0]!;
-  const more = MORE[about]?.exec(target)?.[1] ?? '';
-  const whole = more ? target.slice(0, -more.length - 1) : target;
-  const found = /^(config|service|cluster|instance|proposal|prompt|skill)$/.test(about)
-    ? RESOURCE.exec(whole)?.groups
-    : undefined;
-  const number = /^proposal (\d+)/.exec(more)?.[1];
-  const proposal = number && pathOf('proposals', number);
-  // A proposal for rules names their namespace.
-  if (!found)
-    return {
-      ...(proposal ? { ...ofNamespace(whole), path: proposal } : (OTHERS[about]?.(whole, action) ?? { name: whole })),
-      more,
-    };
-  const [namespaceId, groupName, name] = [found['namespaceId'] || 'public', found['groupName']!, found['name']!];
-  if (found['kind'] === 'ai')
-    return {
-      name,
-      more,
-      namespaceId,
-      path: proposal || aiListPath(about === 'skill' ? 'skill' : 'prompt', namespaceId),
-    };
+  const target = aiTargetOf(row) ?? objectOf(row);
+  const proposal = proposalIdOf(row);
+  if (proposal === undefined) return target;
+  const path = pathOf('proposals', String(proposal));
+  const aiKind = AI_GROUPS[target.groupName ?? ''];
+  if (!aiKind) return { ...target, path };
   // The Data IDs of the backing configs are meaningless to users.
-  const stored = proposal && AI_GROUPS[groupName];
-  if (stored)
-    return {
-      name: stored === 'agent' ? say('Agent') : say('MCP server'),
-      isText: true,
-      more,
-      namespaceId,
-      path: proposal,
-    };
-  const isConfig = found['kind'] === 'config';
-  const path = proposal || pathOf(isConfig ? 'config' : 'service', namespaceId, groupName, name);
   return {
-    name,
-    more,
-    namespaceId,
-    groupName,
+    name: aiKind === 'agent' ? say('Agent') : say('MCP server'),
+    isText: true,
+    namespaceId: target.namespaceId,
     path,
-    ...(isConfig && !more && { config: { namespaceId, groupName, dataId: name } }),
   };
 }
 

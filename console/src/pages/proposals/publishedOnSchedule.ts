@@ -2,7 +2,7 @@
 
 import { useQuery } from '@tanstack/react-query';
 import { get } from '../../api/requests';
-import { isByServer } from '../../lib/audit/rowFormat';
+import { isByServer, proposalIdOf } from '../../lib/audit/rowFormat';
 import { ACTIVITY } from '../../lib/audit/activityEvents';
 import type { Proposal } from '../../lib/proposals/proposalStatus';
 
@@ -17,7 +17,7 @@ export function useWasPublishedOnSchedule({ id, phase, endedMs }: Proposal): boo
         toMs: endedMs + 1,
         pageSize: 100,
       });
-      return items.some(row => isByServer(row) && new RegExp(` proposal ${id}( |$)`).test(row.target));
+      return items.some(row => isByServer(row) && proposalIdOf(row) === id);
     },
     retry: false,
   });

@@ -18,9 +18,15 @@ export function Changes({ service }: { service: ServiceName }) {
     queryKey: ['activity', 'service', target],
     queryFn: () => get(ACTIVITY, { target, pageSize: SIZE }),
   });
-  // The filter also finds services whose names begin so.
+  // The filter also finds services whose names contain this one.
   const own = (all: AuditRow[]): AuditRow[] =>
-    all.filter(row => row.target === target || row.target.startsWith(`${target} `));
+    all.filter(
+      ({ subject }) =>
+        subject.type === 'service' &&
+        subject.namespaceId === namespaceId &&
+        subject.groupName === groupName &&
+        subject.name === serviceName,
+    );
   return (
     <Loaded
       query={query}
