@@ -69,6 +69,7 @@ pub struct RulesPreview {
     /// Warnings about rules for which there are too few approvers.
     pub warnings: Vec<String>,
     /// Those of `warnings` that are about a rule that covers less than its group suggests.
+    #[serde(default)]
     pub coverage_warnings: Vec<String>,
 }
 
