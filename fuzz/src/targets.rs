@@ -112,7 +112,7 @@ mod tests {
                 );
             }
         }
-        assert!(files <= 500, "{files} files");
+        assert!(files <= 25 * TARGETS.len(), "{files} files");
         assert!(bytes <= 1 << 20, "{bytes} bytes");
     }
 }
