@@ -20,7 +20,7 @@ pub struct ProposalView {
     /// Number of valid approvals. An approval by a user who is no longer allowed to publish the proposal does not count.
     pub given: u32,
     /// The users in `approvals` whose approvals do not count. Empty for a finished proposal.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lapsed_approvals: Vec<String>,
     /// Whether the proposal has the required number of approvals.
     pub is_approved: bool,
