@@ -190,7 +190,7 @@ impl Deployment {
             worker
                 .connection
                 .as_ref()
-                .is_some_and(|it| it.registered_ms.is_none())
+                .is_some_and(|connection| connection.registered_ms.is_none())
         };
         let waiting = self.providers[index].workers.iter().position(is_waiting);
         if let Some(worker) = waiting.filter(|_| self.cluster.random_chance(100)) {
@@ -202,9 +202,12 @@ impl Deployment {
     /// Stops a worker while another one restores its registration. Only a worker that registered before the fault can be
     /// told from the other one's new connection.
     fn stop_undisturbed_worker(&mut self, index: usize, id: u64) {
-        let is_partitioned = self.cluster.healed_ms > 0;
+        let is_partitioned = self.cluster.healed_ms > 0 || !self.cluster.cut.is_empty();
         let is_undisturbed = |worker: &Worker| {
-            let registered_ms = worker.connection.as_ref().and_then(|it| it.registered_ms);
+            let registered_ms = worker
+                .connection
+                .as_ref()
+                .and_then(|connection| connection.registered_ms);
             registered_ms.is_some_and(|at_ms| at_ms < FAULT_START_MS)
         };
         let workers = &self.providers[index].workers;
