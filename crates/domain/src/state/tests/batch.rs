@@ -52,7 +52,8 @@ fn step_is_rejected_if_only_the_attributes_have_changed() {
             ..BatchStep::publish(publish, BatchStepPrecondition::Any)
         }])
     };
-    run_command(&mut node, &mut log, describe("first", None));
+    let created = run_command(&mut node, &mut log, describe("first", None));
+    assert_eq!(created, Outcome::ConfigsChanged(1));
     let published = PublishedVersion::from_stored_versions(&node.reader().all_versions(&key("a")), "");
     let base = published.map(|version| version.attributes_digest());
 
