@@ -186,10 +186,11 @@ fn commands_without_effect_fail() {
     wait_until_blocking("there is an administrator", || {
         run(dir, &["user", "list"]).contains("nacos")
     });
-    node.send_request("POST", &format!("{LASTING_INSTANCE}&ip=10.0.0.1&port=80"));
     fs::write(dir.join("text"), "text").expect("a file");
     fs::write(dir.join("empty"), "").expect("a file");
     let wrong = FAILING_COMMANDS.iter().filter_map(|(line, part)| {
+        // `service deregister` takes an instance for abandoned 15 s after its last registration or heartbeat.
+        node.send_request("POST", &format!("{LASTING_INSTANCE}&ip=10.0.0.1&port=80"));
         let (code, printed) = exit_code_and_output(dir, line);
         (code != Some(1) || !printed.contains(part)).then(|| format!("{line}: {code:?} {printed}"))
     });
