@@ -439,27 +439,25 @@ async fn check_sync_routes(api: &mut ValidatingClient, remote: &TestServer) {
     api.call_until_non_empty("listRemainingClients", "").await;
     api.call("finishSync", "").await;
     api.call("controlSync", "action=pause").await;
-    // After a takeover, a config that differs is undecided.
-    assert_eq!(
-        remote
-            .post(
-                "/nacos/v1/cs/configs",
-                "tenant=prod&group=g&dataId=restored&content=x"
-            )
-            .await
-            .status,
-        200
-    );
-    api.call("startSync", &task.replace("takeOver=false", "takeOver=true"))
-        .await;
+    // After a takeover, a config that differs is undecided. Its namespace is outside the first sync, because a sync
+    // takes a moment to pause, and could still copy it.
+    let namespace = "customNamespaceId=spare&namespaceName=spare";
+    remote
+        .post("/nacos/v1/console/namespaces", namespace)
+        .await
+        .assert_ok();
+    let config = "tenant=spare&group=g&dataId=restored&content=x";
+    remote.post("/nacos/v1/cs/configs", config).await.assert_ok();
+    let takeover = task.replace("=prod&takeOver=false", "=prod,spare&takeOver=true");
+    api.call("startSync", &takeover).await;
     wait_until("the config is undecided", async || {
         api.call("listUndecidedItems", "")
             .await
             .to_string()
-            .contains("prod/g/restored")
+            .contains("spare/g/restored")
     })
     .await;
-    api.call("getUndecidedVersions", "item=prod/g/restored").await;
+    api.call("getUndecidedVersions", "item=spare/g/restored").await;
     api.call("finishSync", "force=true").await;
 }
 
