@@ -394,12 +394,16 @@ impl State {
         let mut after = self.patch_enabled(pending, service, endpoint, before, patch)?;
         // An update that omits `enabled` also sets it, but is no decision about a later, disabled registration.
         let is_explicit = patch.enabled == Some(true) && patch.intent == EnableIntent::Explicit;
-        let enables_persistent = !Feature::UniformMaintenance.is_enabled_at_level(self.level)
+        let is_uniform = Feature::UniformMaintenance.is_enabled_at_level(self.level);
+        // Outside a maintenance, bringing an instance online overrides its registration.
+        let is_brought_online =
+            is_uniform && patch.intent == EnableIntent::EndMaintenance && before.enabled != Some(false);
+        let enables_persistent = !is_uniform
             && before.enabled == Some(true)
             && self
                 .read_persistent_instance(pending, service, endpoint)?
                 .is_some();
-        let was_enabled = before.was_enabled || is_explicit || enables_persistent;
+        let was_enabled = before.was_enabled || is_explicit || is_brought_online || enables_persistent;
         let is_relevant = after.enabled == Some(true) || after.outlives_instance();
         after.was_enabled =
             was_enabled && is_relevant && Feature::ReversibleMaintenance.is_enabled_at_level(self.level);
