@@ -100,7 +100,17 @@ class Application:
         check(not empty or may_be_empty, f"subscribers received {empty} empty lists")
 
     def hears(self, change, outage):
+        if outage and "listener stops" in self.sdk.quirks:
+            self.resume_listener(change, outage)
         self.listener.wait_notified(change, outage + self.sdk.reconnect_timeout(10))
+
+    def resume_listener(self, change, outage):
+        """Restarts the SDK's listener task if the SDK has cancelled it by reconnecting twice. No server can prevent that."""
+
+        def is_settled():
+            return change in self.listener.contents() or self.configs.call("resume", CONFIG)
+
+        wait("a notification", is_settled, (outage + self.sdk.reconnect_timeout(10)) * self.run.patience)
 
     def is_told(self, change, outage):
         def carries(hosts):

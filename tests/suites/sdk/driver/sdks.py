@@ -275,6 +275,7 @@ SENDS_PASSWORD = "the SDK sends its password with every request"
 NEEDS_GRPC = "the SDK registers addresses over gRPC only"
 NO_SKILLS = "the SDK does not download skills"
 OLD_CARDS = "the SDK supports only the old agent card format"
+LISTENER_STOPS = "a second reconnect can cancel the listener task"
 NO_CACHE_QUERY = "the SDK does not respond to queries for its cached configs"
 NO_ENDPOINT = "the test client has no endpoint option"
 NO_STORM = "the server detects subscription storms only over gRPC"
@@ -315,7 +316,14 @@ ALL = [
         "python3",
         "3.2.0",
         {**PYTHON_OR_RUST, "skills": NO_SKILLS, "heartbeats": NEEDS_GRPC},
-        quirks={"bulk": 6, "compares": COMPARES, "pick": NO_PICK, "redo": 35, "old cards": OLD_CARDS},
+        quirks={
+            "bulk": 6,
+            "compares": COMPARES,
+            "pick": NO_PICK,
+            "redo": 35,
+            "old cards": OLD_CARDS,
+            "listener stops": LISTENER_STOPS,
+        },
     ),
     # This SDK registers and subscribes again only every 30 s, also after a reconnect. Version 2.0 needs
     # 5 s to 10 s to notice a broken connection, since it relies on its health check.
