@@ -328,7 +328,7 @@ function Instances({ service, all, isProtected }: { service: ServiceName; all: I
                       </span>
                     ))}
                   </td>
-                  <td className="n nowrap">
+                  <td className="n nowrap wraps">
                     {canWrite && (
                       <>
                         <button type="button" className="button" onClick={() => setEdited(one)}>

@@ -257,7 +257,8 @@ releasing('a reverted change is kept as a draft', async () => {
     dataId: 'undo.txt',
   });
   assert.deepEqual([found.content, found.appName, found.desc, found.configTags], ['first', 'shop', 'about', 'red']);
-  assert.equal(await page.getByLabel('Content of undo.txt').innerText(), 'first and second');
+  const editor = page.getByLabel('Content of undo.txt');
+  await until('the editor shows the draft', async () => (await editor.innerText()) === 'first and second');
   assert.equal(await page.getByLabel('Config description').inputValue(), 'typed');
   assert.equal(await page.getByLabel('Tags').inputValue(), 'red,blue');
   assert.equal(await page.getByRole('alert').count(), 0);

@@ -219,8 +219,6 @@ function textsOfNote(note: Note, subject: Subject, formatTime: (ms: number) => s
       return [[note.source]];
     case 'permission':
       return [[note.resource], [PERMISSION_ACTIONS[note.actions] ?? note.actions, {}]];
-    case 'limit':
-      return [[note.conditions]];
     case 'value':
       return [[say('set to {{value}}'), { value: note.value }]];
     case 'reset':
@@ -306,7 +304,7 @@ function objectOf({ action, subject }: Row): Target {
     case 'webhook':
       return { name, path: '/webhooks' };
     case 'limit':
-      return { name, path: '/clients/limits' };
+      return { name: findNote(subject, 'limit')?.conditions ?? name, path: '/clients/limits' };
     case 'registry':
       return { ...(name ? { name } : { name: say('Remote registry'), isText: true }), path: '/migration/following' };
     default:
