@@ -3,7 +3,7 @@
 // cause timeouts. Tests that failed only the first time are listed as UNSTEADY at the end.
 import { readFileSync, readdirSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
-import { pipeline } from 'node:stream/promises';
+import { text } from 'node:stream/consumers';
 import { run } from 'node:test';
 import { tap } from 'node:test/reporters';
 
@@ -16,22 +16,35 @@ const all = readdirSync(folder)
 /** Number of files that run in parallel. A file waits for more than half of its time. */
 const CONCURRENCY = 2;
 
-/** Runs the files, and returns the names of failed tests by file. */
-async function failures(files, options) {
-  const failed = new Map();
-  const tests = run({ files, ...options });
-  tests.on('test:fail', ({ name, file, nesting }) => {
-    if (nesting > 0 || !file) return;
-    failed.set(file, [...(failed.get(file) ?? []), name]);
+/** Runs a file, and returns the names of its failed tests. Their own location can be a helper such as `releasing`. */
+async function failuresOfFile(file, options) {
+  const names = [];
+  const tests = run({ files: [file], ...options });
+  tests.on('test:fail', ({ name, nesting }) => {
+    if (nesting === 0) names.push(name);
   });
-  await pipeline(tests, tap, process.stdout, { end: false });
+  process.stdout.write(await text(tests.compose(tap)));
+  return names;
+}
+
+/** Runs the files, and returns the names of failed tests by file. */
+async function failures(files, options, concurrency) {
+  const failed = new Map();
+  const waiting = [...files];
+  const work = async () => {
+    for (let file = waiting.shift(); file; file = waiting.shift()) {
+      const names = await failuresOfFile(file, options);
+      if (names.length > 0) failed.set(file, names);
+    }
+  };
+  await Promise.all(Array.from({ length: concurrency }, work));
   return failed;
 }
 
 /** Returns a line for each file with a failure. */
 async function pass(files, remark = '', options = {}) {
-  const first = files.length > 0 ? await failures(files, { ...options, concurrency: CONCURRENCY }) : new Map();
-  const again = first.size > 0 ? await failures([...first.keys()], options) : first;
+  const first = await failures(files, options, CONCURRENCY);
+  const again = await failures([...first.keys()], options, 1);
   return [...first].map(
     ([file, names]) =>
       `${again.has(file) ? 'FAILED' : 'UNSTEADY'} ${basename(file)}${remark}: ${(again.get(file) ?? names).join('; ')}`,
