@@ -89,9 +89,12 @@ export function usePublishing({ name, source, grayName, writing, isReviewing, on
 
   /** A version published after the draft began, unless this page published or merged it. */
   const newer = source && source.md5 !== base.md5 && !theirs && !state.busy && !state.sent ? source : null;
-  /** Whether taking the newer version loses nothing. It can be the draft itself, after a lost response. */
+  /**
+   * Whether taking the newer version loses nothing. It can be the draft itself, after a lost response. After an undo, such a
+   * version is the reverted one, which the page still has for a moment.
+   */
   const isReplaceable = (text: string): boolean =>
-    text === original || (newer !== null && text === normalizeLineEndings(newer.content));
+    text === original || (newer !== null && !state.isUndone && text === normalizeLineEndings(newer.content));
   const isUntouched = isReplaceable(writing.text);
   const takeNewer = useEffectEvent(({ content, md5 }: Config | GrayVersion) => {
     if (!isReplaceable(writing.now())) return;
