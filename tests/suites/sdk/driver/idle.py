@@ -105,7 +105,7 @@ class Application:
         self.listener.wait_notified(change, outage + self.sdk.reconnect_timeout(10))
 
     def resume_listener(self, change, outage):
-        """Restarts the SDK's listener task if the SDK has cancelled it by reconnecting twice. No server can prevent that."""
+        """Restarts the listener task if the SDK has cancelled it by reconnecting twice. No server can prevent that."""
 
         def is_settled():
             return change in self.listener.contents() or self.configs.call("resume", CONFIG)
