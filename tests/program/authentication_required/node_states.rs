@@ -3,6 +3,7 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use hickory_proto::op::ResponseCode;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
@@ -12,7 +13,7 @@ use super::anonymous::{
 };
 use super::{Requirement, Site};
 use support::grpc_client::Client;
-use support::http::{exchange, request};
+use support::http::{exchange_unless_closed, request};
 use support::ports::next_free_port;
 use support::process::Node;
 use support::relay::Relay;
@@ -289,16 +290,19 @@ fn closed_while_stopping() {
     wait_until_blocking("the port is closed", || {
         std::net::TcpStream::connect(node.http).is_err()
     });
-    let dns = dns_response_code(member.site.dns, Duration::from_millis(200));
-    assert!(matches!(dns, None | Some(ResponseCode::Refused)), "{dns:?}");
+    // A stopping node gives its clients only a second, so all requests are completed at the same time.
     let open = runtime.block_on(async {
-        let mut open = open_grpc_requests(client, &GRPC_REFUSALS).await;
-        let mut responses = Vec::new();
-        for (route, socket) in begun {
-            responses.push((route, exchange(socket, b"x").await));
-        }
+        let complete = async |(route, socket)| Some((route, exchange_unless_closed(socket, b"x").await?));
+        let (responses, mut open) = tokio::join!(
+            join_all(begun.into_iter().map(complete)),
+            open_grpc_requests(client, &GRPC_REFUSALS)
+        );
+        let responses: Vec<_> = responses.into_iter().flatten().collect();
+        assert!(!responses.is_empty(), "no request was answered");
         open.extend(open_routes(&responses, &[403, 503]));
         open
     });
+    let dns = dns_response_code(member.site.dns, Duration::from_millis(200));
+    assert!(matches!(dns, None | Some(ResponseCode::Refused)), "{dns:?}");
     assert!(open.is_empty(), "{open:#?}");
 }

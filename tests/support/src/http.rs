@@ -134,6 +134,11 @@ pub async fn read_response(socket: &mut TcpStream) -> HttpResponse {
     exchange(socket, &[]).await
 }
 
+/// Like [`exchange`]; `None` if the server closes the connection instead of responding.
+pub async fn exchange_unless_closed(socket: TcpStream, request: &[u8]) -> Option<HttpResponse> {
+    try_exchange(socket, request).await.ok()
+}
+
 async fn try_exchange(
     mut socket: impl AsyncRead + AsyncWrite + Unpin,
     request: &[u8],
