@@ -2,7 +2,7 @@
 
 use crate::ports;
 use crate::test_server::{CONSOLE_AUTH_DISABLED, TestServer};
-use crate::wait::{TEST_TIMEOUT, with_timeout};
+use crate::wait::{TEST_TIMEOUT, wait_until, with_timeout};
 
 use std::net::SocketAddr;
 use std::ops::Deref;
@@ -201,6 +201,15 @@ impl Cluster {
             cluster.join(id).await;
         }
         cluster.wait_for_voters(&(1..=count).collect::<Vec<_>>()).await;
+        for node in &cluster.nodes {
+            wait_until("the registry is loaded", async || {
+                node.get("/nacos/v1/ns/instance/list?serviceName=unused")
+                    .await
+                    .status
+                    != 503
+            })
+            .await;
+        }
         cluster
     }
 
