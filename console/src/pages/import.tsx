@@ -117,7 +117,7 @@ export function Import() {
       </p>
       <form className="stack" ref={form} onSubmit={submit} aria-label={t('Import')}>
         <Sources from={choices.from} onChoose={from => choose({ from, file: null })} />
-        <Registry choices={choices} choose={choose} onZip={setZip} about={about} said={words} />
+        <Registry choices={choices} choose={choose} onZip={setZip} about={about} errorText={words} />
         <Field name={t('If an item exists with different content')}>
           <select
             value={choices.policy}
@@ -208,11 +208,11 @@ interface Fields {
   choose: (change: Partial<Choices>) => void;
   onZip: (zip: File) => void;
   about: ErrorField | '';
-  said: string;
+  errorText: string;
 }
 
 /** Where the other registry is, and the login there. */
-function Registry({ choices, choose, onZip, about, said }: Fields) {
+function Registry({ choices, choose, onZip, about, errorText }: Fields) {
   const { t } = useTranslation();
   const chooseFile = (input: HTMLInputElement): void => {
     const file = input.files?.[0] ?? null;
@@ -227,7 +227,7 @@ function Registry({ choices, choose, onZip, about, said }: Fields) {
         <Field
           name={t('Dump of the Nacos database, or exported configs')}
           help={t('A .sql file from your project or from mysqldump, or a .zip file from Nacos, r-nacos or rnacos.')}
-          error={said}
+          error={errorText}
         >
           <input
             key="dump"
@@ -254,7 +254,7 @@ function Registry({ choices, choose, onZip, about, said }: Fields) {
         help={t(
           'Export it from the r-nacos console. For a SQLite file or data directory, run rnacos import r-nacos FILE.',
         )}
-        error={said}
+        error={errorText}
       >
         {/* With a key: a file field keeps no value from another field. */}
         <input
@@ -268,13 +268,13 @@ function Registry({ choices, choose, onZip, about, said }: Fields) {
     );
   }
   const isBackup = choices.from === 'r-nacos' && choices.token !== '';
-  const loginError = about === 'login' ? said : '';
+  const loginError = about === 'login' ? errorText : '';
   return (
     <>
       <Field
         name={t('Address')}
         help={t('For example, http://10.0.0.1:8848. It must be reachable from this cluster.')}
-        error={about === 'address' ? said : ''}
+        error={about === 'address' ? errorText : ''}
       >
         <input
           className="mono"

@@ -32,8 +32,11 @@ export function useLoad(range: Range | undefined, about: ActivityFilter) {
       const trends = isAdministrator
         ? get('v3/console/rnacos/trends', { range: range === 'hour' ? 'hour' : 'day' })
         : null;
-      const [nodes, happened] = await Promise.all([trends, fetchActivity({ ...about, ...span }, sees, CHANGES_MAX)]);
-      return { span, nodes, happened };
+      const [nodes, activityPage] = await Promise.all([
+        trends,
+        fetchActivity({ ...about, ...span }, sees, CHANGES_MAX),
+      ]);
+      return { span, nodes, activityPage };
     },
     // The axis stays while the user types a filter.
     placeholderData: before => (range ? before : undefined),
@@ -46,16 +49,16 @@ export function useLoad(range: Range | undefined, about: ActivityFilter) {
 export function Load({
   span,
   nodes,
-  happened,
+  activityPage,
   to,
 }: {
   span: Span;
   nodes: NodeMetrics[] | null;
-  happened: ActivityPage;
+  activityPage: ActivityPage;
   to: (part: Span) => string;
 }) {
   const { t } = useTranslation();
-  const { all, hasMore } = happened;
+  const { all, hasMore } = activityPage;
   const wide = span.toMs - span.fromMs;
   const lanes = nodes && [
     { name: t('Requests'), values: totalLoad(nodes, ['http', 'grpc'], span.fromMs, wide) },
@@ -86,7 +89,7 @@ export function Load({
     ];
     const ofChanges = changes === 1 && pin.rows.length === 1 ? `${count}${punct(': ')}${notify(pin.rows[0]!)}` : count;
     const hasChanges = changes > 0 || pin.hasMore;
-    const told = [
+    const pinLabel = [
       named.length > 0 && `${t('{{count}} services', { count: ofServices.length })}${punct(': ')}${joinList(named)}`,
       hasChanges && ofChanges,
     ]
@@ -97,7 +100,7 @@ export function Load({
     return {
       atMs: pin.toMs,
       many,
-      text: `${formatClockTime(new Date(lost?.atMs ?? pin.fromMs))} ${told}`,
+      text: `${formatClockTime(new Date(lost?.atMs ?? pin.fromMs))} ${pinLabel}`,
       to: to({ fromMs: pin.fromMs, toMs: pin.toMs + 1 }),
       isBad: lost !== undefined,
     };

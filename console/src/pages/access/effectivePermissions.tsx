@@ -33,7 +33,7 @@ export function EffectivePermissions() {
     queryFn: () => get('v3/console/rnacos/access/effective', params),
   });
   const actions = useAllowed();
-  const told = (rule: Rule | null, may: string, mayNot: string): string =>
+  const describeDecision = (rule: Rule | null, may: string, mayNot: string): string =>
     rule ? `${may} (${rule.role}${punct(': ')}${rule.resource})` : mayNot;
   return (
     <>
@@ -94,9 +94,9 @@ export function EffectivePermissions() {
                   <p>
                     <code>{found.decision.resource}</code>
                     <br />
-                    {told(found.decision.read, t('Can read'), t('Cannot read'))}
+                    {describeDecision(found.decision.read, t('Can read'), t('Cannot read'))}
                     <br />
-                    {told(found.decision.write, t('Can write'), t('Cannot write'))}
+                    {describeDecision(found.decision.write, t('Can write'), t('Cannot write'))}
                   </p>
                 </div>
               )}

@@ -67,12 +67,12 @@ export function Tokens() {
           action={t('Create token')}
           onClose={() => setAdding(false)}
           onDo={async form => {
-            const told = await post('v3/console/rnacos/access/tokens', {
+            const createdToken = await post('v3/console/rnacos/access/tokens', {
               name: form.get('name') as string,
               role: await roleOfToken(user, form),
               days: form.get('days') as string,
             });
-            setMade(told.token);
+            setMade(createdToken.token);
             await refresh();
           }}
         >

@@ -24,7 +24,7 @@ import { VersionContent } from './versionContent';
 import { type Draft, type Published, baseOf, publishedOf, useDraft, useDraftName } from './promptDraft';
 import type { Entry, Prompt } from './entryLoading';
 import { Publish } from './publishPrompt';
-import type { About } from './rollback';
+import type { PromptAttributes } from './rollback';
 
 const Editor = lazyComponent(() => import('../../ui/editor'), 'Editor');
 
@@ -85,7 +85,7 @@ function Writing({ name, published }: { name: AiName; published: Published }) {
   const draft = useDraft(name, published);
   const { writing } = draft;
   /** The payload of the release dialog. */
-  const [review, setReview] = useState<{ before: Published; after: Prompt; about: About } | null>(null);
+  const [review, setReview] = useState<{ before: Published; after: Prompt; about: PromptAttributes } | null>(null);
   /** Input saved from a dialog that was closed by a conflict. */
   const [why, setWhy] = useState('');
   /** Another user's version that was merged into the draft. */

@@ -7,7 +7,7 @@ import { normalizeLineEndings, restoreLineEndings } from '../../lib/text/lineEnd
 import { useSession } from '../../session';
 import { type Base, useDraftState } from '../config/editorState';
 import { type Entry, type Prompt, entryOf, mainVersion, promptOf } from './entryLoading';
-import { type About, aboutOf } from './rollback';
+import { type PromptAttributes, aboutOf } from './rollback';
 import { type Edit, declared, variablesOf } from './promptVariables';
 
 /** A prompt as it is on the server. A new one has no entry, no version and an empty template. */
@@ -81,9 +81,9 @@ export function useDraft(name: AiName, published: Published) {
       return { template, variables: declared(variablesOf(template, published, edits), published) };
     },
     /** Description and tags to publish. Unedited fields come from `now`. */
-    about: (now: Published): About => {
+    about: (now: Published): PromptAttributes => {
       const [shown, newest] = [aboutOf(published.entry), aboutOf(now.entry)];
-      const pick = (field: keyof About): string =>
+      const pick = (field: keyof PromptAttributes): string =>
         writing.fields[field] === shown[field] && now.entry ? newest[field] : writing.fields[field];
       return { description: pick('description'), tags: pick('tags') };
     },

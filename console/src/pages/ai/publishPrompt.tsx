@@ -11,14 +11,14 @@ import { Diffs } from './diffs';
 import type { Published } from './promptDraft';
 import { type Prompt, newestOf, nextOf, routeOf } from './entryLoading';
 import { NumberField, isFree } from './versionNumberField';
-import { type About, AboutChanges, RollBack, aboutOf } from './rollback';
+import { type PromptAttributes, AboutChanges, RollBack, aboutOf } from './rollback';
 import { changesBetween, textsOfContent } from './comparableTexts';
 
 interface Props {
   name: AiName;
   before: Published;
   after: Prompt;
-  about: About;
+  about: PromptAttributes;
   reason: string;
   /** Another user has published first. */
   onConflict: (typed: ReleaseInput) => Promise<void>;

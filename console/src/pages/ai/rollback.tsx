@@ -12,13 +12,13 @@ import { type Entry, isResource, newestOf, nextOf, releasedCard, routeOf } from 
 import { compare } from './versionNumbers';
 
 /** The unversioned attributes of a prompt. */
-export interface About {
+export interface PromptAttributes {
   description: string;
   /** Separated by commas. */
   tags: string;
 }
 
-export const aboutOf = (entry: Entry | null): About => ({
+export const aboutOf = (entry: Entry | null): PromptAttributes => ({
   description: entry?.description ?? '',
   tags: entry?.tags.join(', ') ?? '',
 });
@@ -27,7 +27,7 @@ interface Props {
   name: AiName;
   version: string;
   /** Restored with the content. */
-  about?: About;
+  about?: PromptAttributes;
   onClose: () => void;
 }
 
@@ -96,7 +96,7 @@ function Asking({ entry, version, about, onClose }: Props & { entry: Entry }) {
   );
 }
 
-export function AboutChanges({ before, after }: { before: About; after: About }) {
+export function AboutChanges({ before, after }: { before: PromptAttributes; after: PromptAttributes }) {
   const { t } = useTranslation();
   const names = { description: t('Description'), tags: t('Tags') };
   return (['description', 'tags'] as const)

@@ -26,12 +26,12 @@ export async function grayReasonOf(name: ConfigName, gray: GrayVersion): Promise
     withMd5: true,
   });
   const isOwn = (row: HistoryRow): boolean => row.grayName === gray.grayName;
-  const told = (row: HistoryRow) => partsOfReason(row.changeMessage ?? '');
+  const reasonParts = (row: HistoryRow) => partsOfReason(row.changeMessage ?? '');
   // A gray version that an undo has restored keeps its earlier descriptions.
-  const start = pageItems.findIndex(row => isOwn(row) && row.opType.trim() === 'I' && !told(row).undoes);
+  const start = pageItems.findIndex(row => isOwn(row) && row.opType.trim() === 'I' && !reasonParts(row).undoes);
   const since = start < 0 ? pageItems : pageItems.slice(0, start + 1);
   const reasons = since
-    .filter(row => isOwn(row) && row.opType.trim() !== 'D' && !told(row).undoes)
-    .map(row => told(row).words);
+    .filter(row => isOwn(row) && row.opType.trim() !== 'D' && !reasonParts(row).undoes)
+    .map(row => reasonParts(row).words);
   return joined(reasons.reverse());
 }

@@ -26,13 +26,14 @@ export function Finish({ onClose }: { onClose: () => void }) {
       wide={remaining.length > 0}
       onClose={onClose}
       onDo={async () => {
-        const told = await remove(FOLLOW, {
+        const finishResult = await remove(FOLLOW, {
           force: force || remaining.length > 0,
         });
-        setRemaining(told.remaining);
-        if (told.done && told.warnings?.length) notify({ text: t('The sync is finishing.'), warnings: told.warnings });
+        setRemaining(finishResult.remaining);
+        if (finishResult.done && finishResult.warnings?.length)
+          notify({ text: t('The sync is finishing.'), warnings: finishResult.warnings });
         await refresh();
-        return told.done ? null : STAY;
+        return finishResult.done ? null : STAY;
       }}
     >
       {remaining.length > 0 ? (

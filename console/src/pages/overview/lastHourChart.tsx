@@ -10,11 +10,11 @@ export function LastHourChart() {
   const { data } = useLoad('hour', {});
   if (!data) return null;
   const span = reportedSpan(data.span, data.nodes ?? []);
-  const events = data.happened.all.filter(event => event.atMs >= span.fromMs);
-  const happened = {
-    ...data.happened,
+  const events = data.activityPage.all.filter(event => event.atMs >= span.fromMs);
+  const activityPage = {
+    ...data.activityPage,
     all: events,
-    hasMore: data.happened.hasMore && events.length === data.happened.all.length,
+    hasMore: data.activityPage.hasMore && events.length === data.activityPage.all.length,
   };
   return (
     <>
@@ -29,7 +29,7 @@ export function LastHourChart() {
         <Load
           span={span}
           nodes={data.nodes}
-          happened={happened}
+          activityPage={activityPage}
           to={({ fromMs, toMs }) => `/activity?range=hour&from=${fromMs}&to=${toMs}`}
         />
       </div>

@@ -132,7 +132,7 @@ export function Undoing({
   const [staying, setStaying] = useState<Step[]>([]);
   const [end, setEnd] = useState<NotRevertibleError | null>(null);
   const isKnown = Boolean(made.changes?.length);
-  const told = ({ changes }: Undone): string => {
+  const describeUndo = ({ changes }: Undone): string => {
     const count = changes.filter(one => one.action === 'keep').length;
     const left = [
       count > 0 && t('{{count}} configs were changed later and were not reverted.', { count }),
@@ -156,7 +156,7 @@ export function Undoing({
   const leadOn = async (undone: Undone): Promise<void> => {
     const grayRelease = grayReleaseIn(undone.changes);
     if (grayRelease) await go(`${configPath(grayRelease)}/readers`);
-    notify({ text: told(undone) });
+    notify({ text: describeUndo(undone) });
   };
   if (end) return <DeadEnd end={end} made={made.changes ?? []} onClose={onClose} />;
   return (
