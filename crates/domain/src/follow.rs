@@ -43,6 +43,7 @@ mod service;
 mod task;
 mod three_way_merge;
 
+pub use crate::application_data::{DUBBO_MAPPING_GROUP as MAPPING_GROUP, is_mapping_name};
 pub use crate::naming::StoredInstance as Registered;
 pub use address::{
     AmbiguousAddress, CONFLICT_MESSAGE_PREFIX, SYNCED_CONFIG_MESSAGE_PREFIX, normalize_registry_address,
@@ -53,10 +54,7 @@ pub use base::{
     Sides, SyncGuard, SyncSide, Synced,
 };
 pub use consistency::{DifferenceTracker, describe_difference};
-pub use dubbo_mapping::{
-    DUBBO_MAPPING_GROUP as MAPPING_GROUP, application_names, is_application_list, is_mapping_name,
-    keep_providers, merge_application_lists,
-};
+pub use dubbo_mapping::{application_names, is_application_list, keep_providers, merge_application_lists};
 pub use fingerprint::{Field, Fingerprint};
 pub use instance_merge::diff_as_patches;
 pub use last_synced::{LastSyncedEntry, LastSyncedMd5Pair, RegistryId, resembling_registries};

@@ -6,6 +6,7 @@
 pub mod access;
 pub mod ai;
 pub mod api;
+pub mod application_data;
 pub mod archive;
 pub mod config;
 pub mod distro;

@@ -22,6 +22,23 @@ pub fn is_internal_ai_config(group: &str, attributes: &Attributes) -> bool {
     is_mcp_group(group) || ai_config_owner(group, attributes).is_some()
 }
 
+/// Whether a config stores an agent. Agents can have any Data ID, so only the tag identifies them.
+pub(crate) fn is_agent_config(group: &str, attributes: &Attributes) -> bool {
+    !is_mcp_group(group) && ai_config_owner(group, attributes).is_some()
+}
+
+/// Whether a config has a name under which the registry stores a part of an MCP server.
+pub(crate) fn is_mcp_config_name(group: &str, data_id: &str) -> bool {
+    let suffix = match group {
+        mcp::MCP_SUMMARY_GROUP => "-mcp-versions.json",
+        mcp::MCP_SERVER_GROUP => "-mcp-server.json",
+        mcp::MCP_TOOLS_GROUP => "-mcp-tools.json",
+        mcp::MCP_RESOURCES_GROUP => "-mcp-resources.json",
+        _ => return false,
+    };
+    data_id.ends_with(suffix)
+}
+
 fn is_mcp_group(group: &str) -> bool {
     [
         mcp::MCP_SUMMARY_GROUP,

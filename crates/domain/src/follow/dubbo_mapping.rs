@@ -6,15 +6,6 @@
 
 use std::collections::BTreeSet;
 
-/// The config group of Dubbo's mappings.
-pub const DUBBO_MAPPING_GROUP: &str = "mapping";
-
-/// Whether a config has the name of a mapping: that of a Java interface, in the group of mappings.
-pub fn is_mapping_name(group: &str, data_id: &str) -> bool {
-    let class_name = data_id.rsplit_once('.').map(|(_, name)| name);
-    group == DUBBO_MAPPING_GROUP && class_name.is_some_and(|name| name.starts_with(char::is_uppercase))
-}
-
 /// The content that a copy of a mapping gets in a target that has the mapping `existing`. It keeps every application
 /// of the target. `None` if either content is not a list of applications.
 pub fn keep_providers(copied: &str, existing: &str) -> Option<String> {
@@ -65,13 +56,6 @@ mod tests {
         assert_eq!(kept("shop", "pay").as_deref(), Some("pay,shop"));
         assert_eq!(kept("a: 1", "pay"), None);
         assert_eq!(kept("pay", "a: 1"), None);
-    }
-
-    #[test]
-    fn only_interfaces_in_their_group_are_mappings() {
-        assert!(is_mapping_name("mapping", "com.example.OrderService"));
-        assert!(!is_mapping_name("mapping", "routes.yaml"));
-        assert!(!is_mapping_name("DEFAULT_GROUP", "com.example.OrderService"));
     }
 
     #[test]
