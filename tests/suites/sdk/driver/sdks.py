@@ -273,7 +273,6 @@ SHARED_LISTENERS = "the SDK notifies listeners of same-named services in all nam
 
 SENDS_PASSWORD = "the SDK sends its password with every request"
 NEEDS_GRPC = "the SDK registers addresses over gRPC only"
-NO_SKILLS = "the SDK does not download skills"
 OLD_CARDS = "the SDK supports only the old agent card format"
 LISTENER_STOPS = "a second reconnect can cancel the listener task"
 NO_CACHE_QUERY = "the SDK does not respond to queries for its cached configs"
@@ -315,7 +314,7 @@ ALL = [
     Python3(
         "python3",
         "3.2.0",
-        {**PYTHON_OR_RUST, "skills": NO_SKILLS, "heartbeats": NEEDS_GRPC},
+        {**PYTHON_OR_RUST, "heartbeats": NEEDS_GRPC},
         quirks={
             "bulk": 6,
             "compares": COMPARES,

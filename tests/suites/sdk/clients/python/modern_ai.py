@@ -1,5 +1,8 @@
 """The AI registry API of nacos-sdk-python 3.x, controlled by the line protocol of tests/suites/sdk."""
 
+import base64
+import logging
+
 clients = {}
 
 
@@ -8,6 +11,8 @@ async def connect(command, config):
     from v2.nacos.ai.nacos_ai_service import NacosAIService
 
     clients[command["client"]] = await NacosAIService.create_ai_service(config)
+    # Each client adds a handler for the same file, so every line would be written once per client.
+    del logging.getLogger("naming").handlers[1:]
     return True
 
 
@@ -23,7 +28,9 @@ async def run(command, say):
         return await subscribe(registry, command, say)
     if op == "release":
         return await registry.release_mcp_server(
-            ai_param.ReleaseMcpServerParam(server_spec=command["server"], tool_spec=command["tools"])
+            ai_param.ReleaseMcpServerParam(
+                server_spec=command["server"], tool_spec=command["tools"], mcp_endpoint_spec=command.get("endpoint")
+            )
         )
     if op == "server":
         return shown(await registry.get_mcp_server(ai_param.GetMcpServerParam(mcp_name=name, version=version)))
@@ -34,10 +41,9 @@ async def run(command, say):
             )
         )
     if op == "release-card":
+        options = {"set_as_latest": command["latest"]} if "latest" in command else {}
         return await registry.release_agent_card(
-            ai_param.ReleaseAgentCardParam(
-                agent_card=command["card"], registration_type=command["type"], set_as_latest=True
-            )
+            ai_param.ReleaseAgentCardParam(agent_card=command["card"], registration_type=command["type"], **options)
         )
     if op == "card":
         return shown(await registry.get_agent_card(ai_param.GetAgentCardParam(agent_name=name, version=version)))
@@ -48,7 +54,10 @@ async def run(command, say):
             )
         )
     if op == "prompt":
-        return shown(await registry.get_prompt(ai_param.GetPromptParam(prompt_key=name)))
+        return shown(await registry.get_prompt(ai_param.GetPromptParam(prompt_key=name, label=command.get("label"))))
+    if op == "skill":
+        archive = await registry.download_skill_zip(ai_param.DownloadSkillParam(skill_name=name))
+        return base64.b64encode(archive).decode()
     raise ValueError(f"unsupported: {op}")
 
 

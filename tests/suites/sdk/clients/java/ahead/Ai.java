@@ -46,8 +46,12 @@ public final class Ai {
                         name, Client.text(command, "address"), command.get("port").getAsInt(), version);
                 return true;
             case "release-card":
-                registry.releaseAgentCard(
-                        JSON.fromJson(command.get("card"), AgentCard.class), Client.text(command, "type"), true);
+                AgentCard card = JSON.fromJson(command.get("card"), AgentCard.class);
+                if (command.has("latest")) {
+                    registry.releaseAgentCard(card, Client.text(command, "type"), command.get("latest").getAsBoolean());
+                } else {
+                    registry.releaseAgentCard(card, Client.text(command, "type"));
+                }
                 return true;
             case "card":
                 return registry.getAgentCard(name, version);
@@ -56,7 +60,8 @@ public final class Ai {
                         name, version, Client.text(command, "address"), command.get("port").getAsInt());
                 return true;
             case "prompt":
-                return registry.getPrompt(name);
+                String label = Client.text(command, "label");
+                return label.isEmpty() ? registry.getPrompt(name) : registry.getPromptByLabel(name, label);
             case "skill":
                 return Base64.getEncoder().encodeToString(registry.downloadSkillZip(name));
             case "subscribe":
