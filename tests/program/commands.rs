@@ -9,6 +9,7 @@ mod copied_attributes;
 #[cfg(feature = "mysql")]
 pub(crate) mod database;
 mod directory;
+mod directory_diff;
 mod doc_examples;
 mod gray;
 mod instances;
@@ -18,7 +19,9 @@ mod migration;
 mod mistyped_targets;
 mod nacos_replacement;
 mod outdated_changes;
+mod pipelines_of_0_8;
 mod pipes;
+mod push_conflicts;
 mod results;
 mod rollback;
 mod run;

@@ -2,6 +2,7 @@
 
 mod copies;
 mod leaks;
+mod literal_references;
 mod rotations;
 mod test_server;
 
@@ -253,25 +254,6 @@ async fn new_reference_is_rejected_while_listener_would_be_denied() {
     site.grant("app", "prod:*:secret/db r");
     assert_eq!(sdk.next_notification().await, "plain.yaml");
     assert_eq!(sdk.query("plain.yaml").await["content"], resolved(VALUE));
-}
-
-#[test]
-fn references_stay_literal_in_namespace_without_secrets() {
-    let site = Site::start("");
-    let (app, route) = (site.create_application_user(), SDK_ROUTE.replace("prod", "test"));
-    site.admin("config put app.yaml - -n test", STORED);
-    assert_eq!(site.read_route("", &route).unwrap(), STORED);
-    assert!(
-        site.admin("config put app.yaml - -n test", STORED)
-            .contains("unchanged")
-    );
-    assert!(
-        site.admin("secret set db -n test", "of-test")
-            .contains("literal text")
-    );
-    assert_eq!(site.read_route("", &route).unwrap(), STORED);
-    site.admin("config put app.yaml - -n test", STORED);
-    assert_eq!(site.read_route(&app, &route), Ok(resolved("of-test")));
 }
 
 #[test]

@@ -20,6 +20,11 @@ const RECORDED_RESULTS_PATH: &str = concat!(
 
 /// The deliberate differences from version 0.8: each recorded case with its current result.
 const INTENDED_DIFFERENCES: &[(&str, &str)] = &[
+    // A pulled directory is pushed to its own namespace, where nothing differs.
+    (
+        "config push pulled --yes --json",
+        "0 json .changes:list .counts.conflict:number-or-null .counts.create:number-or-null .counts.delete:number-or-null .counts.skip:number-or-null .counts.unchanged:number-or-null .counts.update:number-or-null .counts:object .done:bool .message:string .namespace:string",
+    ),
     // A restored node without a choice of authentication serves only this machine, so there is no warning.
     (
         "restore all.backup --data-dir restored --json",

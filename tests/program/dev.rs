@@ -173,6 +173,23 @@ fn serves_directories_on_loopback_until_stdin_closes() {
 }
 
 #[test]
+fn config_that_refers_to_a_secret_is_not_loaded() {
+    let project = ProjectDir::new();
+    project.write("configs/DEFAULT_GROUP/db.yaml", "password: ${rnacos.secret.db}");
+    let mut server = spawn_dev_server(&mut project.rnacos_command("dev --load configs --free-ports --json"));
+    let address = read_server_address(&mut server);
+    let listed = project.run_ok(&format!("config ls --url http://{address}"));
+    assert!(
+        listed.contains("app.yaml") && !listed.contains("db.yaml"),
+        "{listed}"
+    );
+
+    drop(server.stdin.take());
+    let warning = String::from_utf8(project.wait_for_exit(server).stderr).expect("text");
+    assert!(warning.contains("`rnacos secret set db -n public`"), "{warning}");
+}
+
+#[test]
 fn flags_enable_auth_and_signal_stops_server() {
     let project = ProjectDir::new();
     let logins = "--enable-open-api-auth true --init-admin-password only-for-tests";

@@ -17,6 +17,7 @@ mod logins;
 mod lost_disks;
 mod mcp_atomicity;
 mod pauses;
+mod pipeline;
 mod proposals;
 mod raw_grpc;
 mod released;

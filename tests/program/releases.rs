@@ -83,7 +83,7 @@ async fn every_command_supports_every_publish_mode() {
         ("config undo --yes --release ID".to_owned(), "old"),
         ("config undo prod --yes -m again".to_owned(), "old"),
         ("config promote public prod --yes".to_owned(), "old"),
-        ("config push copy -n prod --yes".to_owned(), "old"),
+        ("config push copy -n prod --yes --force".to_owned(), "old"),
         ("restore all.backup --configs-of prod --yes".to_owned(), "old"),
         ("config rm a -n prod".to_owned(), ""),
     ];

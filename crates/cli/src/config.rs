@@ -2,6 +2,7 @@
 
 mod compare;
 mod delivery;
+mod diff;
 mod directory;
 mod directory_scan;
 mod dubbo;
@@ -11,17 +12,16 @@ pub(crate) mod plan;
 mod promote;
 pub(crate) mod proposals;
 mod rollback;
+mod syntax;
 pub(crate) mod text_file;
 mod undo;
 mod write;
 
-use std::path::Path;
-
+pub(crate) use self::diff::unified_diff;
 pub(crate) use self::directory::load;
 use self::edit::edit;
 use self::promote::promote;
 use self::rollback::rollback;
-use self::text_file::read_text;
 use self::write::{ChangeOptions, put_file, remove};
 use crate::arguments::config::{ConfigCommand, ConfigName};
 use crate::arguments::gray::GrayTarget;
@@ -110,12 +110,10 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             )
             .await
         }
-        ConfigCommand::Diff {
-            name,
-            file,
-            with,
-            server,
-        } => diff(read_only(server).await?, name, file.as_deref(), &or_empty(with)).await,
+        ConfigCommand::Diff(command) if command.compares_directory() => {
+            Box::pin(directory::diff(read_only(&command.server).await?, command)).await
+        }
+        ConfigCommand::Diff(command) => diff::diff_config(read_only(&command.server).await?, command).await,
         ConfigCommand::Watch { name, count, server } => {
             watch::watch_config(read_only(server).await?, config_key(name), *count).await
         }
@@ -178,11 +176,11 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             .await
         }
         // `--prune` deletes files, so it must not act on stale data.
-        ConfigCommand::Pull { dir, options } if options.prune => {
-            directory::pull(open(&options.server).await?, dir, options).await
+        ConfigCommand::Pull { dir, force, options } if options.prune => {
+            directory::pull(open(&options.server).await?, dir, options, *force).await
         }
-        ConfigCommand::Pull { dir, options } => {
-            directory::pull(read_only(&options.server).await?, dir, options).await
+        ConfigCommand::Pull { dir, force, options } => {
+            directory::pull(read_only(&options.server).await?, dir, options, *force).await
         }
         ConfigCommand::Push {
             dir,
@@ -203,32 +201,6 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             .await
         }
     }
-}
-
-async fn diff(
-    mut context: Context,
-    name: &ConfigName,
-    file: Option<&Path>,
-    other_namespace: &str,
-) -> CommandResult {
-    let server_content = get_existing_config(&mut context, name).await?.content;
-    let other_content = match file {
-        Some(file) => read_text(file)?.text,
-        None => {
-            let mut name_in_other_namespace = name.clone();
-            other_namespace.clone_into(&mut name_in_other_namespace.place.namespace);
-            get_existing_config(&mut context, &name_in_other_namespace)
-                .await?
-                .content
-        }
-    };
-    let diff = unified_diff(&server_content, &other_content);
-    let output = if context.json {
-        Output::json(&serde_json::json!({"isEqual": diff.is_empty(), "diff": diff}))
-    } else {
-        Output::text(diff)
-    };
-    Ok(output.with_failure_exit_code(server_content != other_content))
 }
 
 async fn list(mut context: Context, namespace: &str, group: &str, pattern: &str) -> CommandResult {
@@ -277,14 +249,6 @@ async fn get(mut context: Context, name: &ConfigName) -> CommandResult {
         return Ok(Output::json(&config));
     }
     Ok(Output::text(config.content))
-}
-
-/// Returns the diff in the format of `diff -u`; empty if the contents are equal.
-pub(super) fn unified_diff(before: &str, after: &str) -> String {
-    if before == after {
-        return String::new();
-    }
-    diffy::create_patch(before, after).to_string()
 }
 
 async fn search(mut context: Context, text: &str, namespace: &str) -> CommandResult {

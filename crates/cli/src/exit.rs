@@ -13,7 +13,7 @@ pub enum Exit {
     Success = 0,
     /// The command failed, or its result is negative (for example, `config diff` found differences).
     Failed = 1,
-    /// The command line is invalid.
+    /// The command line is invalid, or `config diff DIR` has failed.
     InvalidArguments = 2,
     /// The outcome is unknown: the command may have taken effect, or may take effect later.
     Unknown = 3,
@@ -27,7 +27,10 @@ const EXIT_CODE_DESCRIPTIONS: &[(Exit, &str)] = &[
         Exit::Failed,
         "failure or negative result (for example, `config diff` found differences); the message says what to do",
     ),
-    (Exit::InvalidArguments, "invalid arguments"),
+    (
+        Exit::InvalidArguments,
+        "invalid arguments, or any error of `config diff DIR`",
+    ),
     (
         Exit::Unknown,
         "outcome unknown. A `cluster` command is safe to retry; a `user`, `role` or `permission` command stays queued \

@@ -85,7 +85,7 @@ pub fn start() -> StartupAction {
         },
         Action::PrintSettings => {
             let printed = Ok(Output::text(loaded.printed + "\n"));
-            StartupAction::Exit(print_result(printed, Exit::Failed, false))
+            StartupAction::Exit(print_result(printed, Exit::Failed, Exit::Failed, false))
         }
         Action::Run(command) => StartupAction::Exit(run(
             command,
@@ -165,10 +165,15 @@ fn run(mut command: Command, mut settings: Settings, selection: &ServerSelection
         Ok(runtime) => runtime,
         Err(error) => return report_failure(error),
     };
+    // For a directory, `config diff` keeps code 1 for differences, as `diff` does.
+    let on_failure = match &command {
+        Command::Config(config) if config.compares_directory() => Exit::InvalidArguments,
+        _ => Exit::Failed,
+    };
     // If a cluster command cannot print its result, the outcome is reported as unknown; retrying the command is safe.
     let without_output = match command {
         Command::Cluster(_) => Exit::Unknown,
-        _ => Exit::Failed,
+        _ => on_failure,
     };
     // Data on standard output must not be followed by a JSON error.
     let is_streamed = standard_streams::writes_data(&mut command);
@@ -178,7 +183,7 @@ fn run(mut command: Command, mut settings: Settings, selection: &ServerSelection
     });
     // Does not wait for blocking tasks, such as the resolution of a host name.
     runtime.shutdown_background();
-    print_result(result, without_output, json && !is_streamed)
+    print_result(result, on_failure, without_output, json && !is_streamed)
 }
 
 /// Resolves the target server of a command.
@@ -267,12 +272,12 @@ async fn execute(command: Command, settings: &Settings, selection: &ServerSelect
 
 /// Prints the result of a command, and returns its exit code. `without_output` is the code if the output cannot be
 /// written. With `json`, a failure also prints a JSON document.
-fn print_result(result: CommandResult, without_output: Exit, json: bool) -> ExitCode {
+fn print_result(result: CommandResult, on_failure: Exit, without_output: Exit, json: bool) -> ExitCode {
     let mut output = result.unwrap_or_else(|failure| Output {
         exit: if matches!(failure, Failure::Unknown(_)) {
             Exit::Unknown
         } else {
-            Exit::Failed
+            on_failure
         },
         note: Some(format!("rnacos: {failure}")),
         ..if json {

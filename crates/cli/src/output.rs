@@ -115,6 +115,16 @@ impl Output {
         Output { exit, ..self }
     }
 
+    /// Reports a failure after the output, which shows what the command would have done.
+    pub(crate) fn with_failure(mut self, failure: &Failure) -> Output {
+        for result in &mut self.results {
+            let shown = result["message"].as_str().unwrap_or_default();
+            result["message"] = format!("{shown}\n{failure}").into();
+        }
+        self.with_stderr_message(Some(format!("rnacos: {failure}")))
+            .with_failure_exit_code(true)
+    }
+
     /// A table with a header, or `value` as JSON.
     pub(crate) fn table<const N: usize>(
         json: bool,

@@ -96,6 +96,41 @@ impl Client {
         Ok(versions.into_iter().find(|version| !version.is_gray))
     }
 
+    /// The history ID and the MD5 of each version that the config has had after the change `id`, and no longer has,
+    /// newest first. Only rnacos reports them, for the latest 100 changes.
+    ///
+    /// # Errors
+    /// The server rejects the request or does not respond.
+    pub async fn versions_replaced_since(
+        &mut self,
+        key: ResourceKey<'_>,
+        id: u64,
+    ) -> Result<Vec<(String, String)>> {
+        let size = HISTORY_PAGE_SIZE.to_string();
+        let page = vec![("pageNo", "1"), ("pageSize", &size), ("withMd5", "true")];
+        let params = [v3_config_params(key), page].concat();
+        let response = self
+            .request_v3(Method::GET, "/v3/admin/cs/history/list", &params)
+            .await?;
+        let (rows, _) = page_rows_and_total(&response.unwrap_or_default());
+
+        let mut replaced = Vec::new();
+        for row in &rows {
+            let field = |name: &str| first_field_as_string(row, &[name]);
+            // The rows of updates and deletions describe the version from before the change. The update of a gray
+            // version may have kept its content.
+            let is_replaced = match field("opType").trim() {
+                "D" => true,
+                "U" => field("publishType") != "gray",
+                _ => false,
+            };
+            if is_replaced && field("id").parse().is_ok_and(|own: u64| own > id) {
+                replaced.push((field("id"), field("md5")));
+            }
+        }
+        Ok(replaced)
+    }
+
     async fn history_page(&mut self, key: ResourceKey<'_>, number: usize) -> Result<(Vec<Version>, u64)> {
         self.history_page_of_size(key, number, HISTORY_PAGE_SIZE).await
     }

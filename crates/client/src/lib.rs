@@ -26,6 +26,7 @@ mod namespaces;
 mod no_grpc;
 mod product_detection;
 mod public_tenant;
+mod pushes;
 mod registry_sync;
 mod releases;
 mod sdk_reads;

@@ -21,7 +21,8 @@ pub struct ReleaseOptions {
     pub is_dry_run: bool,
     /// ID of an earlier release to which these changes are added.
     pub part_of: Option<u64>,
-    /// Whether a reference to a secret is added even if current listeners may not read the secret.
+    /// Whether a reference to a secret is added even if current listeners may not read the secret, and whether a
+    /// push ignores its conflicts.
     pub is_forced: bool,
 }
 
@@ -55,6 +56,16 @@ impl ReleaseOptions {
         let fields = self.non_default_fields(reason).into_iter();
         let text = |value: Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         fields.map(|(name, value)| (name, text(value))).collect()
+    }
+
+    /// The JSON body of a release request with these options and additional fields.
+    pub(super) fn request_body(
+        &self,
+        fields: impl IntoIterator<Item = (&'static str, Value)>,
+        reason: &str,
+    ) -> bytes::Bytes {
+        let fields = self.non_default_fields(reason).into_iter().chain(fields);
+        Value::from_iter(fields).to_string().into()
     }
 
     /// The release options that differ from the server's defaults.
@@ -165,8 +176,7 @@ pub(super) fn release_request_body(
     reason: &str,
     route: &ReleaseOptions,
 ) -> bytes::Bytes {
-    let fields = route.non_default_fields(reason).into_iter().chain([(name, what)]);
-    Value::from_iter(fields).to_string().into()
+    route.request_body([(name, what)], reason)
 }
 
 pub(super) fn parse_response<T: serde::de::DeserializeOwned>(response: Value) -> Result<T> {

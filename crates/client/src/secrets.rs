@@ -108,13 +108,32 @@ impl Client {
         {
             return Ok(());
         }
+        self.require_secret_support().await
+    }
+
+    /// Fails unless the server resolves references to secrets.
+    ///
+    /// # Errors
+    /// The server is not rnacos, or does not respond.
+    pub async fn require_secret_support(&mut self) -> Result<()> {
+        if self.supports_secrets().await? {
+            return Ok(());
+        }
+        Err(ClientError::Refused(
+            "the content refers to secrets, which this server does not support".into(),
+        ))
+    }
+
+    /// Whether the server has secrets, as every supported release of rnacos does.
+    ///
+    /// # Errors
+    /// The server does not respond.
+    pub async fn supports_secrets(&mut self) -> Result<bool> {
         match self.list_secrets("public").await {
-            Err(error) if error.is_unsupported() => Err(ClientError::Refused(
-                "the content refers to secrets, which this server does not support".into(),
-            )),
+            Err(error) if error.is_unsupported() => Ok(false),
             Err(error @ ClientError::Unreachable(_)) => Err(error),
             // A server that denies permission to list secrets still supports them.
-            _ => Ok(()),
+            _ => Ok(true),
         }
     }
 }

@@ -16,6 +16,7 @@ mod metadata;
 pub(super) mod openapi;
 mod proposals;
 mod publishing;
+mod pushes;
 mod reading;
 mod releases;
 mod removal;
@@ -40,6 +41,7 @@ pub(super) static ROUTE_TABLE: &[&[Route]] = &[
     listener::ROUTE_TABLE,
     metadata::ROUTE_TABLE,
     proposals::ROUTE_TABLE,
+    pushes::ROUTE_TABLE,
     releases::ROUTE_TABLE,
     removal::ROUTE_TABLE,
     secrets::ROUTE_TABLE,

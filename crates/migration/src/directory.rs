@@ -9,6 +9,7 @@ use crate::item::{Config, Item, ItemName, SkippedItem};
 use crate::source::{self, ItemCallback, SourceError};
 use domain::archive::{MANIFEST_FILE_NAME, read_manifest};
 use domain::model::text::decode_text;
+use domain::secret::reference;
 
 /// Files that operating systems create in directories.
 const OS_METADATA_FILES: [&str; 4] = ["thumbs.db", "ehthumbs.db", "desktop.ini", "__macosx"];
@@ -50,12 +51,16 @@ pub fn read_directory(dir: &Path, namespace: &str, each: ItemCallback<'_>) -> so
             }
             let listed = manifest.get(&format!("{group}/{data_id}"));
             let (group, data_id) = listed.map_or((&group, &data_id), |it| (&it.group, &it.data_id));
-            let config = Config {
+            let mut config = Config {
                 name: ItemName::new(namespace, group, data_id),
                 content: read_text(&path)?,
                 attributes: listed.map(archived_attributes).unwrap_or_default(),
                 ..Config::default()
             };
+            // No registry has served a file, so its references must resolve. The server ignores the version numbers.
+            if reference::is_in(config.content.as_bytes()) && config.attributes.secret_versions.is_empty() {
+                config.attributes.secret_versions = [(String::new(), 0)].into_iter().collect();
+            }
             each(Item::Config(Box::new(config)).into())?;
             result = Ok(());
         }

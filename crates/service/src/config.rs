@@ -39,13 +39,14 @@ use super::namespace::quota::Quotas;
 use super::release::{Release, Releases, ValidatedPublish};
 use domain::access::VisibilityFilter;
 use domain::config::gray_base::BaseUpdate;
+use domain::config::provenance::ChangeSource;
 use domain::config::{
     Authorship, Client, ConfigId, Entry, EntryWithAuthor, GrayVersion, GrayVersions, Publish,
     PublishPrecondition, Query, Removal, SelectedVersion, VersionSelector,
 };
 use domain::model::validate::{self, ValidationError};
 use domain::model::{Attributes, ConfigKey, ConfigType, Md5, Page, PageRequest, reserved_names};
-use domain::state::{REMOVE_BATCH_MAX, Reader};
+use domain::state::{Feature, REMOVE_BATCH_MAX, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::push::ConfigPush;
@@ -522,6 +523,11 @@ impl Configs {
             ip: caller.ip.clone(),
             message: String::new(),
             history_max: self.settings.history_max,
+            source: if self.state.has_feature(Feature::PushConflicts) {
+                ChangeSource::Other
+            } else {
+                ChangeSource::Unrecorded
+            },
         }
     }
 }

@@ -22,12 +22,13 @@ use super::secret_resolver::SecretResolver;
 use super::syntax::{SyntaxChecker, impossible_pattern_error};
 use crate::base::blocking::read_storage;
 use domain::access::Action;
+use domain::config::Publish;
 use domain::config::batch::{BatchStepError, BatchStepOperation, BatchStepPrecondition};
 use domain::model::NamespaceId;
 use domain::proposal::{
     Edit, Proposal, ProposalError, ProposedChange, ProposedRules, RULES_MAX, Rule, ScheduledTime,
 };
-use domain::secret::{PinnedVersion, SecretId};
+use domain::secret::{PinnedVersion, SecretId, reference};
 use domain::state::{BATCH_STEPS_MAX, Command, Outcome, ProposalEdit, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
@@ -442,6 +443,7 @@ self.check_predecessors_approved(existing.clone()).await?;
                         .check_any_member_has_key(&secret, request.version.number())
                         .await?;
                 }
+                self.check_no_new_literal_reference(&publish).await?;
                 let syntax_result = self.syntax.check_syntax(&mut publish, false).await;
                 syntax_result.map_err(|error| match error {
                     Error::Invalid(reason) => Error::Invalid(format!(
@@ -454,6 +456,24 @@ self.check_predecessors_approved(existing.clone()).await?;
             }
         }
         Ok(proposal.configs.iter().all(|change| change.new_md5.is_empty()))
+    }
+
+    /// Rejects references to secrets that would reach applications as literal text for the first time. Proposals from
+    /// before feature level 9 can contain them.
+    async fn check_no_new_literal_reference(&self, publish: &Publish) -> Result<()> {
+        if !publish.secrets.is_empty() || !reference::is_in(&publish.content) {
+            return Ok(());
+        }
+        let stored = self.state.all_versions(&publish.key);
+        let is_current = stored.iter().any(|version| version.md5() == publish.md5);
+        if is_current || self.syntax.attributes_in_history(publish).await?.is_some() {
+            return Ok(());
+        }
+        Err(Error::Invalid(format!(
+            "{}/{}: applications would get references to secrets as literal text; create the secrets, and propose the change again",
+            publish.key.group(),
+            publish.key.data_id()
+        )))
     }
 
     fn check_rules(&self, proposed_rules: &ProposedRules) -> Result<()> {

@@ -13,6 +13,7 @@ use crate::peer_queries::{PeerQuery, QueriedService};
 pub use crate::peer_queries::{RelayedCaller, RelayedConfigRead};
 use crate::service_layer::Services;
 use domain::access::{AccessDenied, Action, Resource, TokenError};
+use domain::config::provenance::Provenance;
 use domain::config::{Client, ConfigId, Entry, GrayRule, GrayVersion, PackedHistoryRange, RuleKind};
 use domain::model::{Attributes, ConfigKey, ConfigType, HttpDate, Md5, NamespaceId, ServiceKey};
 use domain::naming::Filter;
@@ -86,6 +87,7 @@ impl RelayedConfig {
             created_ms: modified_ms,
             modified_ms,
             last_modified: HttpDate::from_ms(modified_ms),
+            provenance: Provenance::default(),
             history: PackedHistoryRange::default(),
         };
         Ok(Some(match requested_tag.filter(|tag| !tag.trim().is_empty()) {
@@ -113,6 +115,7 @@ fn as_gray_version(entry: Entry, rule: GrayRule) -> Arc<GrayVersion> {
         name: Box::default(),
         rule,
         base: None,
+        provenance: entry.provenance,
         id: entry.id,
         content: entry.content,
         md5: entry.md5,

@@ -16,6 +16,7 @@ mod edit_base;
 pub mod gray_base;
 mod gray_checks;
 mod model;
+mod push;
 mod rotation;
 mod secret_references;
 mod secret_values;
@@ -250,7 +251,12 @@ impl Releases {
             let BatchStepOperation::Publish(publish) = &mut step.change else {
                 continue;
             };
-            let syntax_result = self.syntax.check_syntax(publish, release.is_copy).await;
+            let syntax_result = match self.syntax.check_syntax(publish, release.is_copy).await {
+                Ok(None) if caller.release_options.is_dry_run => {
+                    Box::pin(self.syntax.find_unchecked_error(publish)).await
+                }
+                checked => checked,
+            };
             let with_config_name = |text: String| {
                 if is_batch {
                     format!("{}: {text}", config_display_name(&publish.key))

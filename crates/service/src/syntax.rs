@@ -87,12 +87,7 @@ impl SyntaxChecker {
         let Some((format, mode)) = self.required_check(publish)? else {
             return Ok(None);
         };
-        let content = if publish.secrets.is_empty() {
-            publish.content.clone()
-        } else {
-            reference::replace(&publish.content, |_| None).into()
-        };
-        let Some(warning) = find_syntax_error(format, content).await? else {
+        let Some(warning) = find_syntax_error(format, masked_content(publish)).await? else {
             return Ok(None);
         };
         if mode == Mode::Refuse && !is_copy && !self.is_previous_content(publish).await? {
@@ -104,6 +99,17 @@ impl SyntaxChecker {
         }
         message.push_str(syntax::without_content_excerpt(&warning));
         Ok(Some(warning))
+    }
+
+    /// For a dry run: the syntax error of content that the rules of its namespace do not check.
+    ///
+    /// # Errors
+    /// The rules cannot be read.
+    pub(super) async fn find_unchecked_error(&self, publish: &Publish) -> Result<Option<String>> {
+        match self.format_and_mode(publish)? {
+            Some((format, Mode::Off)) => find_syntax_error(format, masked_content(publish)).await,
+            _ => Ok(None),
+        }
     }
 
     /// Checks the content of a publish with a new value of one of its secrets. The other references stay masked, so
@@ -142,6 +148,13 @@ impl SyntaxChecker {
 
     /// The format to check the content against, and the action on an error. `None` if the content is not checked.
     fn required_check(&self, publish: &Publish) -> Result<Option<(Format, Mode)>> {
+        Ok(self
+            .format_and_mode(publish)?
+            .filter(|(_, mode)| *mode != Mode::Off))
+    }
+
+    /// The format of the content, and the rule for it. `None` if the content cannot be checked.
+    fn format_and_mode(&self, publish: &Publish) -> Result<Option<(Format, Mode)>> {
         let key = &publish.key;
         let Some(format) =
             Format::for_config(publish.kind, key.data_id()).filter(|_| !publish.is_encrypted_by_client())
@@ -149,9 +162,6 @@ impl SyntaxChecker {
             return Ok(None);
         };
         let mode = self.rules(&key.namespace_id())?.mode_for_data_id(key.data_id());
-        if mode == Mode::Off {
-            return Ok(None);
-        }
         let is_gray = publish.version != VersionSelector::Stable;
         let stable = is_gray.then(|| self.state.get(key)).flatten();
         // A client that encrypts a config also encrypts its gray versions.
@@ -175,6 +185,15 @@ impl SyntaxChecker {
         let key = publish.key.clone();
         let md5 = publish.md5;
         read_storage(&self.state, move |state| state.history_attributes(&key, md5)).await
+    }
+}
+
+/// The content with a placeholder for each secret.
+fn masked_content(publish: &Publish) -> Bytes {
+    if publish.secrets.is_empty() {
+        publish.content.clone()
+    } else {
+        reference::replace(&publish.content, |_| None).into()
     }
 }
 

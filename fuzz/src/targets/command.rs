@@ -352,6 +352,7 @@ fn arbitrary_authorship(input: &mut FuzzInput<'_>) -> Authorship {
         ip: input.read_string(),
         message: input.read_string(),
         history_max: input.read_u32(),
+        ..Authorship::default()
     }
 }
 

@@ -143,7 +143,11 @@ impl CliTestCase {
                 return self.write_test_value(trial, admin, true).await;
             }
             CommandKind::Put => admin.run_cli(&["config", "put", "-g", GROUP, &name, &name]).await,
-            CommandKind::Push => admin.run_cli(&["config", "push", &name, "--yes"]).await,
+            CommandKind::Push => {
+                admin
+                    .run_cli(&["config", "push", &name, "--yes", "--force"])
+                    .await
+            }
             CommandKind::Promote => {
                 admin
                     .run_cli(&["config", "promote", SOURCE_NAMESPACE, "public", &name, "--yes"])

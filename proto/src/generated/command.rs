@@ -24,7 +24,7 @@ pub struct Envelope {
     /// The command. A node stops applying entries if the kind is unknown.
     #[prost(
         oneof = "envelope::Command",
-        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 40, 41, 42, 44, 45"
+        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 40, 41, 42, 44, 45, 46"
     )]
     pub command: ::core::option::Option<envelope::Command>,
 }
@@ -114,6 +114,9 @@ pub mod envelope {
         /// Stores, copies or removes a secret, or records its export. Level 5.
         #[prost(message, tag = "45")]
         SecretEdit(super::SecretEdit),
+        /// Records that a push has found configs equal to its files. Level 9.
+        #[prost(message, tag = "46")]
+        ConfigAdopt(super::ConfigAdopt),
     }
 }
 /// An update of the state of the sync with a remote registry; see crates/domain/src/follow.
@@ -842,6 +845,9 @@ pub struct Origin {
     /// Maximum number of history rows of the config; this change removes older rows.
     #[prost(uint32, tag = "5")]
     pub history_max: u32,
+    /// How the change is made; see crates/domain/src/config/provenance.rs. From feature level 9 on.
+    #[prost(uint32, tag = "6")]
+    pub source: u32,
 }
 /// A list of tags; present and empty is not the same as absent.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -996,6 +1002,15 @@ pub struct ConfigRemoveBatch {
     /// Author and time.
     #[prost(message, optional, tag = "2")]
     pub origin: ::core::option::Option<Origin>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ConfigAdopt {
+    /// At most 1,000 configs. `id` is the revision of the stable version or of its deletion; another one is not adopted.
+    #[prost(message, repeated, tag = "1")]
+    pub configs: ::prost::alloc::vec::Vec<Numbered>,
+    /// The source that these revisions get.
+    #[prost(uint32, tag = "2")]
+    pub source: u32,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ConfigBatch {

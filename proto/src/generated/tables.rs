@@ -51,6 +51,19 @@ pub struct ConfigRow {
     /// The secret versions that the content refers to, sorted by name. Level 5.
     #[prost(message, repeated, tag = "16")]
     pub secrets: ::prost::alloc::vec::Vec<SecretPin>,
+    /// The change that made this version. Level 9.
+    #[prost(message, optional, tag = "17")]
+    pub provenance: ::core::option::Option<Provenance>,
+}
+/// The change that made a version of a config, or deleted it.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Provenance {
+    /// ID of its history row.
+    #[prost(uint64, tag = "1")]
+    pub revision: u64,
+    /// How it was made; see crates/domain/src/config/provenance.rs.
+    #[prost(uint32, tag = "2")]
+    pub source: u32,
 }
 /// The version of a secret that a config pins.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -77,6 +90,9 @@ pub struct HistoryHead {
     /// Whether the newest row records a publish that changed nothing. Since feature level 9.
     #[prost(bool, tag = "4")]
     pub ends_with_repetition: bool,
+    /// The deletion of the stable version, while there is no new one. Level 9.
+    #[prost(message, optional, tag = "5")]
+    pub deletion: ::core::option::Option<Provenance>,
 }
 /// A gray version of a config.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -120,6 +136,9 @@ pub struct GrayRow {
     /// MD5 of the stable content that this version is based on; zeros if it is unknown. From feature level 7 on.
     #[prost(bytes = "bytes", optional, tag = "13")]
     pub base: ::core::option::Option<::prost::bytes::Bytes>,
+    /// The change that made this content. Level 9.
+    #[prost(message, optional, tag = "14")]
+    pub provenance: ::core::option::Option<Provenance>,
 }
 /// Additional attributes of a gray version or a history row. Level 3.
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -150,6 +150,7 @@ fn authorship() -> Authorship {
         ip: String::new(),
         message: String::new(),
         history_max: 100,
+        ..Authorship::default()
     }
 }
 

@@ -328,8 +328,20 @@ fn copied_mcp_server_refers_to_services_of_target_namespace() {
     run(dir, &["config", "promote", "test", "promoted", "--yes"]);
     run(dir, &["export", "zip", "all.zip", "-n", "test"]);
     run(dir, &["import", "zip", "all.zip", "-n", "zipped"]);
-    run(dir, &["config", "pull", "tree", "-n", "test"]);
-    run(dir, &["config", "push", "tree", "-n", "pushed", "--yes"]);
+    run(dir, &["config", "pull", "tree", "-n", "test", "--include", "*"]);
+    run(
+        dir,
+        &[
+            "config",
+            "push",
+            "tree",
+            "-n",
+            "pushed",
+            "--yes",
+            "--include",
+            "*",
+        ],
+    );
     for namespace in ["promoted", "zipped", "put", "pushed"] {
         let get = |name| run_json(dir, &["mcp", "get", name, "-n", namespace]);
         let stock = get("stock");

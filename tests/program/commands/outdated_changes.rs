@@ -93,7 +93,7 @@ fn push_keeps_dubbo_providers() {
         server.write("tree/mapping/com.example.Api", applications);
         assert!(
             server
-                .run_ok("config push tree -y")
+                .run_ok("config push tree -y --force --include mapping/*")
                 .contains("keeps its providers")
         );
         assert_eq!(server.run_ok("config get com.example.Api -g mapping"), expected);
@@ -101,7 +101,7 @@ fn push_keeps_dubbo_providers() {
     server.write("other/DEFAULT_GROUP/app", "text");
     assert!(
         server
-            .run_ok("config push other -y --prune")
+            .run_ok("config push other -y --prune --include mapping/*")
             .contains("mapping is kept")
     );
     assert_eq!(
@@ -117,7 +117,7 @@ fn push_names_the_changes_that_it_overwrites() {
     server.run_ok("config put a hotfix -m incident");
     server.run_ok("config put b hotfix -m created");
     server.write("tree/DEFAULT_GROUP/a", "old");
-    let plan = server.run_ok("config push tree --prune --dry-run");
+    let plan = server.run_ok("config push tree --prune --dry-run --force");
     for (start, end) in [
         ("~ DEFAULT_GROUP/a (", "by command line: incident)"),
         ("- DEFAULT_GROUP/b (", "by command line: created)"),
@@ -140,7 +140,7 @@ fn every_change_reports_and_cancels_the_schedule_that_it_outdates() {
     for change in [
         "config put a hotfix",
         "config rm a",
-        "config push tree -y",
+        "config push tree -y --force",
         "config publish {}",
     ] {
         server.run_ok("config put a old");

@@ -17,7 +17,7 @@ fn copy_to_other_namespace_needs_its_own_secret() {
     site.admin("backup backup", "");
     let commands = [
         "config promote prod test --yes",
-        "config push pulled -n test --yes",
+        "config push pulled -n test --yes --force",
         "restore backup --configs-of prod --as test --yes",
     ];
     let id = serde_json::from_str::<serde_json::Value>(

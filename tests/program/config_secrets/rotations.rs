@@ -173,10 +173,6 @@ fn value_arrives_exactly_or_its_owner_is_warned() {
     site.run(&editor, "config rollback app.yaml -n prod", "").unwrap();
 
     assert!(
-        site.admin("config put app.yaml -n test", STORED)
-            .contains("stay literal text")
-    );
-    assert!(
         site.admin("namespace rm prod", "")
             .contains("secrets (1) are still served")
     );

@@ -215,6 +215,11 @@ async fn check_proposal_routes(api: &mut ValidatingClient) {
     api.call("getProposalContents", &id).await;
     api.call("planRollback", CONFIG_KEY_QUERY).await;
     api.call("planAdminRollback", CONFIG_KEY_QUERY).await;
+    api.call("listConfigRevisions", "").await;
+    let pushed = json!({"changes": [{"groupName": "g", "dataId": "a"}]});
+    api.call_with_body("findPushConflicts", "", pushed).await;
+    let adopted = json!({"revisions": [{"groupName": "g", "dataId": "a", "revision": 1}]});
+    api.call_with_body("adoptConfigRevisions", "", adopted).await;
     let mapping = json!([{"groupName": "mapping", "dataId": "com.example.Api", "content": "shop"}]);
     api.call_with_body("createRelease", "", json!({"changes": mapping}))
         .await;

@@ -342,6 +342,17 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
         case("namespaceId=nosuch&mode=off", 404, "not exist"),
     ];
     row("PUT", syntax, modes);
+    row(
+        "GET",
+        "/v3/admin/rnacos/pushes/revisions",
+        vec![case("namespaceId=t@t", 400, "illegal characters")],
+    );
+    for path in [
+        "/v3/admin/rnacos/pushes/conflicts",
+        "/v3/admin/rnacos/pushes/adoptions",
+    ] {
+        row("POST", path, vec![case("", 400, "not a valid JSON object")]);
+    }
     for rollback in [
         "/v3/admin/rnacos/releases/rollback",
         "/v3/console/rnacos/releases/rollback",

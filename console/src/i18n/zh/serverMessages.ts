@@ -158,6 +158,17 @@ export const server: Record<string, string> = {
     '操作 {1} 不是 approve、reject、withdraw、comment、schedule 或 publish',
   'the request body must be a JSON array of items: {}': '请求内容不是条目的 JSON 列表：{1}',
   'variables must be a JSON array of variables: {}': 'variables 不是变量的 JSON 列表：{1}',
+  'the request body is not a valid JSON object: {}': '请求内容不是有效的 JSON 对象：{1}',
+  'the config was changed on the server, and the directory has not pulled that change':
+    '配置已在服务端被修改，而目录尚未拉取该变更',
+  'the config was deleted on the server, and the directory has not pulled that deletion':
+    '配置已在服务端被删除，而目录尚未拉取该删除',
+  'the config has a gray release that no push has started': '配置有不是由推送发起的灰度发布',
+  'a gray release of this content was stopped': '该内容的灰度发布已被停止',
+  'an earlier scheduled release changes the config': '更早的定时发布会修改该配置',
+  'a config that clients encrypt cannot refer to secrets': '由客户端加密的配置不能引用凭据',
+  '{}/{}: applications would get references to secrets as literal text; create the secrets, and propose the change again':
+    '{1}/{2}：应用会收到未替换的凭据引用；请先创建凭据，再重新提交变更',
   '{} is not a valid MD5 hash': '{1} 不是有效的 MD5',
   'rules must be a JSON array: {}': 'rules 不是 JSON 列表：{1}',
   'the scheduled time was missed by more than an hour: publish the proposal now, or reschedule it':

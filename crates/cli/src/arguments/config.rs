@@ -7,6 +7,7 @@ use clap::{Args, Subcommand, ValueHint};
 use super::gray::{GrayCommand, GrayTarget};
 use super::release_options::{ApprovalFlags, ReleaseModeFlags};
 use super::server::ConnectionArgs;
+use domain::application_data::ApplicationData;
 use domain::config::Pattern;
 
 /// The key of a config.
@@ -142,21 +143,10 @@ pub(crate) enum ConfigCommand {
         #[command(flatten)]
         server: ConnectionArgs,
     },
-    /// Compare a config with a file, or with the same config in another namespace.
+    /// Compare a directory with its namespace, or a config with a file or with another namespace.
     ///
-    /// Exits with code 1 if they differ.
-    Diff {
-        #[command(flatten)]
-        name: ConfigName,
-        /// File to compare with; `-` for standard input.
-        #[arg(value_hint = ValueHint::FilePath, required_unless_present = "with")]
-        file: Option<PathBuf>,
-        /// Compare with the config of the same name in this namespace.
-        #[arg(long, value_name = "NAMESPACE", conflicts_with = "file")]
-        with: Option<String>,
-        #[command(flatten)]
-        server: ConnectionArgs,
-    },
+    /// Exits with code 1 if they differ. With a directory, an error gives code 2.
+    Diff(DiffCommand),
     /// Watch a config and print each change.
     Watch {
         #[command(flatten)]
@@ -270,10 +260,19 @@ pub(crate) enum ConfigCommand {
         /// Target directory, for example in a Git repository.
         #[arg(value_hint = ValueHint::DirPath, value_parser = super::directory_parser())]
         dir: PathBuf,
+        /// Also overwrite or delete files that have local changes.
+        #[arg(long)]
+        force: bool,
         #[command(flatten)]
         options: DirectoryOptions,
     },
     /// Publish the configs in a directory written by `pull`, skipping those that are unchanged.
+    ///
+    /// Nothing is published if that would revert a change on the server that the directory has not pulled.
+    #[command(mut_arg("force", |force| force.help(
+        "Overwrite changes on the server that the directory has not pulled, and add a reference to a secret even if \
+         current listeners may not read it"
+    )))]
     Push {
         /// Source directory.
         #[arg(value_hint = ValueHint::DirPath, value_parser = super::directory_parser())]
@@ -292,6 +291,11 @@ pub(crate) enum ConfigCommand {
 }
 
 impl ConfigCommand {
+    /// Whether this is `config diff DIR`.
+    pub(crate) fn compares_directory(&self) -> bool {
+        matches!(self, Self::Diff(command) if command.compares_directory())
+    }
+
     /// The IDs of the namespaces that the command operates on.
     pub(crate) fn namespaces(&self) -> Vec<&str> {
         let ids = match self {
@@ -304,14 +308,14 @@ impl ConfigCommand {
             | Self::History { name, .. }
             | Self::Listeners { name, .. }
             | Self::Rollback { name, .. } => vec![&name.place.namespace],
-            Self::Diff { name, with, .. } => [&name.place.namespace].into_iter().chain(with).collect(),
+            Self::Diff(command) => command.namespace.iter().chain(&command.with).collect(),
             Self::Ls { namespace, .. } => vec![namespace],
             Self::Search { namespace, .. } | Self::Undo(UndoCommand { namespace, .. }) => {
                 namespace.iter().collect()
             }
             Self::Compare { namespaces, .. } => namespaces.iter().collect(),
             Self::Promote(command) => vec![&command.from, &command.to],
-            Self::Pull { options, .. } | Self::Push { options, .. } => vec![&options.namespace],
+            Self::Pull { options, .. } | Self::Push { options, .. } => options.namespace.iter().collect(),
             Self::Gray(_)
             | Self::Proposals { .. }
             | Self::Approve { .. }
@@ -349,6 +353,50 @@ pub(crate) struct PutCommand {
     pub(crate) route: ReleaseModeFlags,
     #[command(flatten)]
     pub(crate) server: ConnectionArgs,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Args)]
+pub(crate) struct DiffCommand {
+    /// A directory of GROUP/DATA_ID files. With a file or --with, the Data ID of a config.
+    #[arg(value_name = "DIR_OR_DATA_ID", value_hint = ValueHint::AnyPath)]
+    pub(crate) data_id: String,
+    /// File to compare the config with; `-` for standard input.
+    #[arg(value_hint = ValueHint::FilePath, conflicts_with_all = ["prune", "exclude", "include"])]
+    pub(crate) file: Option<PathBuf>,
+    /// Compare with the config of the same name in this namespace.
+    #[arg(long, value_name = "NAMESPACE", conflicts_with_all = ["file", "prune", "exclude", "include"])]
+    pub(crate) with: Option<String>,
+    /// ID of the namespace. A pulled directory defaults to its own [default: public].
+    #[arg(short, long, env = "RNACOS_NAMESPACE", value_name = "NAMESPACE")]
+    pub(crate) namespace: Option<String>,
+    /// Group of the config, or of the files that are directly in the directory [default: DEFAULT_GROUP].
+    #[arg(short, long, value_name = "GROUP")]
+    pub(crate) group: Option<String>,
+    /// Also show the configs that are not in the directory, as deletions.
+    #[arg(long, conflicts_with = "group")]
+    pub(crate) prune: bool,
+    #[command(flatten)]
+    pub(crate) excluded: ExcludePatterns,
+    #[command(flatten)]
+    pub(crate) server: ConnectionArgs,
+}
+
+impl DiffCommand {
+    /// Whether the command compares a directory instead of one config.
+    pub(crate) fn compares_directory(&self) -> bool {
+        self.file.is_none() && self.with.is_none()
+    }
+
+    /// The config that the command compares, unless it compares a directory.
+    pub(crate) fn config_name(&self) -> ConfigName {
+        ConfigName {
+            data_id: self.data_id.clone(),
+            place: NamespacedGroup {
+                namespace: self.namespace.as_deref().unwrap_or("public").to_owned(),
+                group: self.group.as_deref().unwrap_or("DEFAULT_GROUP").to_owned(),
+            },
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
@@ -396,15 +444,9 @@ pub(crate) struct UndoCommand {
 /// Options of `pull` and `push`.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct DirectoryOptions {
-    /// ID of the namespace.
-    #[arg(
-        short,
-        long,
-        env = "RNACOS_NAMESPACE",
-        value_name = "ID",
-        default_value = "public"
-    )]
-    pub(crate) namespace: String,
+    /// ID of the namespace. A pulled directory defaults to its own [default: public].
+    #[arg(short, long, env = "RNACOS_NAMESPACE", value_name = "NAMESPACE")]
+    pub(crate) namespace: Option<String>,
     /// With `pull`, delete files that are not in the namespace. With `push`, delete configs that are not in the
     /// directory.
     #[arg(long)]
@@ -427,9 +469,44 @@ pub(crate) struct ExcludePatterns {
     /// Skip configs whose Data ID or GROUP/DATA_ID matches this pattern; `*` matches any string. Can be repeated.
     #[arg(long, value_name = "PATTERN")]
     exclude: Vec<String>,
+    /// Do not skip the configs that match this pattern although applications write them, such as Dubbo's metadata and
+    /// the configs of the AI registry. Can be repeated.
+    #[arg(long, value_name = "PATTERN")]
+    include: Vec<String>,
 }
 
 impl ExcludePatterns {
+    /// Skips no config, not even those that applications write.
+    pub(crate) fn including_all() -> ExcludePatterns {
+        ExcludePatterns {
+            exclude: Vec::new(),
+            include: vec!["*".to_owned()],
+        }
+    }
+
+    /// Whether applications write this config, and no `--include` pattern matches it.
+    pub(crate) fn skips_application_data(
+        &self,
+        group: &str,
+        data_id: &str,
+        attributes: Option<&client::Attributes>,
+    ) -> bool {
+        let kind = match attributes {
+            Some(attributes) => {
+                ApplicationData::of(group, data_id, &attributes.to_stored_attributes(data_id))
+            }
+            None => ApplicationData::of_name(group, data_id),
+        };
+        let is_included = |pattern: &String| pattern_matches_config(pattern, group, data_id);
+        kind.is_some() && !self.include.iter().any(is_included)
+    }
+
+    /// Whether a config on the server is excluded, or is written by applications and not included.
+    pub(crate) fn skips(&self, config: &client::ListedConfig) -> bool {
+        self.contains(&config.group, &config.data_id)
+            || self.skips_application_data(&config.group, &config.data_id, config.attributes.as_deref())
+    }
+
     pub(crate) fn contains(&self, group: &str, data_id: &str) -> bool {
         self.exclude
             .iter()

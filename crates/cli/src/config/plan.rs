@@ -2,27 +2,37 @@
 //!
 //! Changes that the server would reject are detected before anything is written, including in a dry run.
 
+mod conflicts;
 mod copies;
+mod diffs;
+mod document;
+mod execute;
 mod overwritten;
+mod push;
 mod release;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 pub(crate) use self::copies::publish_copies;
+use self::document::LastChange;
+use self::execute::execute_plan;
+use self::push::PushBase;
+pub(super) use self::push::{PushPlan, PushSource};
 use crate::arguments::config::ExcludePatterns;
 use crate::config::directory_scan::is_valid_file_name;
 use crate::config::dubbo;
 use crate::progress::{Progress, Unit};
-use crate::release_report::{local_dry_run_result, release_summary, unsupported_release_mode_error};
 use crate::{CommandResult, Context, Failure};
 use client::{
     Attributes, ClientError, Condition, Config, DATA_KEYS_UNSUPPORTED_REASON, ListedConfig, NewConfig,
-    ReleaseOptions, ReleaseResult,
+    ReleaseOptions,
 };
 use domain::ai::mcp;
 use domain::archive::infer_config_type_name;
+use domain::config::push::PushConflict;
 use domain::follow::{application_names, keep_providers};
 use domain::model::{ConfigKey, Md5, Md5Hex, NamespaceId, validate};
+use domain::secret::reference;
 
 /// The desired state of a config.
 #[derive(Debug, Default)]
@@ -41,6 +51,14 @@ pub(crate) struct DesiredConfig {
 impl DesiredConfig {
     fn name(&self) -> String {
         format!("{}/{}", self.group, self.data_id)
+    }
+
+    fn has_valid_name(&self) -> bool {
+        validate::group(&self.group).is_ok() && validate::data_id(&self.data_id).is_ok()
+    }
+
+    fn has_references(&self) -> bool {
+        reference::is_in(self.content.as_bytes())
     }
 
     /// Returns a warning if a new config looks encrypted and its data key is unknown. Client plugins decrypt every
@@ -91,8 +109,8 @@ impl DesiredConfig {
 #[derive(Clone, Copy)]
 pub(crate) struct PlanOptions<'a> {
     pub(crate) message: &'a str,
-    /// If set, server configs that are not being published are deleted, except those that match these patterns or
-    /// cannot be stored in a directory.
+    /// If set, server configs that are not being published are deleted, except those that these patterns skip or
+    /// that cannot be stored in a directory.
     pub(crate) prune: Option<&'a ExcludePatterns>,
     pub(crate) release_options: &'a ReleaseOptions,
     pub(crate) yes: bool,
@@ -105,6 +123,8 @@ struct ChangedConfig {
     /// A remark that is printed after the config's name, such as the changed attributes or an encryption warning; may
     /// be empty.
     note: String,
+    /// Names of the attributes that change.
+    attribute_names: Vec<&'static str>,
 }
 
 /// The writes that bring the server's configs to the desired state.
@@ -119,7 +139,13 @@ struct PublishPlan {
     /// Dubbo mappings that keep their providers, with the explanation. Unlike `skipped`, they are no failure.
     kept: Vec<String>,
     /// Who has published each version that the plan replaces or deletes, when and why. The key is GROUP/DATA_ID.
-    overwritten: BTreeMap<String, String>,
+    overwritten: BTreeMap<String, LastChange>,
+    /// For a push: the changes that would revert one on the server, by GROUP/DATA_ID.
+    conflicts: BTreeMap<String, PushConflict>,
+    /// The diffs that have been computed, by GROUP/DATA_ID.
+    diffs: BTreeMap<String, String>,
+    /// For a push: what its directory has seen.
+    push: Option<PushBase>,
 }
 
 impl PublishPlan {
@@ -130,11 +156,22 @@ impl PublishPlan {
         prune: Option<&ExcludePatterns>,
         at_ms: Option<i64>,
     ) -> Result<PublishPlan, Failure> {
+        let server_configs = context.client.configs_with_attributes(namespace).await?;
+        PublishPlan::from_listing(context, namespace, server_configs, desired_configs, prune, at_ms).await
+    }
+
+    async fn from_listing(
+        context: &mut Context,
+        namespace: &str,
+        server_configs: Vec<ListedConfig>,
+        desired_configs: Vec<DesiredConfig>,
+        prune: Option<&ExcludePatterns>,
+        at_ms: Option<i64>,
+    ) -> Result<PublishPlan, Failure> {
         let scheduled = match at_ms {
             Some(at_ms) => super::proposals::scheduled_changes(context, at_ms).await?,
             None => HashMap::new(),
         };
-        let server_configs = context.client.configs_with_attributes(namespace).await?;
         let server_configs = server_configs
             .into_iter()
             .map(|config| ((config.group.to_string(), config.data_id.to_string()), config));
@@ -193,7 +230,7 @@ impl PublishPlan {
             let is_prunable = |config: &ListedConfig| {
                 is_valid_file_name(&config.group)
                     && is_valid_file_name(&config.data_id)
-                    && !excluded.contains(&config.group, &config.data_id)
+                    && !excluded.skips(config)
             };
             let prunable = server_configs.into_values().filter(is_prunable).collect();
             plan.plan_deletions(context, namespace, prunable).await?;
@@ -279,7 +316,8 @@ impl PublishPlan {
                 .differing_attribute_names(stored),
             _ => Vec::new(),
         };
-        if has_same_content && changed_attributes.is_empty() && earlier_proposal.is_none() {
+        let is_equal = has_same_content && changed_attributes.is_empty() && earlier_proposal.is_none();
+        if is_equal && !resolves_literal_references(context, namespace, &desired, &current).await? {
             self.unchanged_count += 1;
             return Ok(());
         }
@@ -288,7 +326,9 @@ impl PublishPlan {
             .attributes
             .as_ref()
             .is_some_and(|stored| stored.is_encrypted());
-        let note = if let Some(id) = earlier_proposal.filter(|_| has_same_content) {
+        let note = if is_equal {
+            "resolves the references to secrets".to_owned()
+        } else if let Some(id) = earlier_proposal.filter(|_| has_same_content) {
             format!("reverts proposal {id}")
         } else if has_same_content {
             changed_attributes.join(", ")
@@ -304,6 +344,7 @@ impl PublishPlan {
             desired,
             current,
             note,
+            attribute_names: changed_attributes,
         });
         Ok(())
     }
@@ -312,102 +353,64 @@ impl PublishPlan {
         self.new.len() + self.changed.len() + self.deleted.len()
     }
 
-    /// Returns one line of text for each planned write.
-    fn describe(&self) -> String {
-        let new = self.new.iter().map(|config| match config.encryption_warning() {
-            None => format!("+ {}\n", config.name()),
-            Some(warning) => format!("+ {} ({warning})\n", config.name()),
-        });
-        let line = |sign: char, name: String, note: &str| {
-            let overwritten = self.overwritten.get(&name).map(String::as_str);
-            let notes = Vec::from_iter(
-                Some(note)
-                    .filter(|note| !note.is_empty())
-                    .into_iter()
-                    .chain(overwritten),
-            );
-            match notes.join("; ").as_str() {
-                "" => format!("{sign} {name}\n"),
-                notes => format!("{sign} {name} ({notes})\n"),
-            }
-        };
-        let changed = self
-            .changed
+    /// The configs to publish.
+    fn published(&self) -> impl Iterator<Item = &DesiredConfig> {
+        self.new
             .iter()
-            .map(|change| line('~', change.desired.name(), &change.note));
-        let deleted = self
-            .deleted
-            .iter()
-            .map(|config| line('-', format!("{}/{}", config.group, config.data_id), ""));
-        let skipped = self
-            .skipped
-            .iter()
-            .chain(&self.kept)
-            .map(|reason| format!("! {reason}\n"));
-        new.chain(changed).chain(deleted).chain(skipped).collect()
+            .chain(self.changed.iter().map(|change| &change.desired))
     }
 
-    fn format_counts(&self, namespace: &str) -> String {
-        let mut counts = format!(
-            "{namespace}: {} new, {} changed, {} deleted, {} unchanged",
-            self.new.len(),
-            self.changed.len(),
-            self.deleted.len(),
-            self.unchanged_count
-        );
-        if !self.skipped.is_empty() {
-            counts.push_str(&format!(", {} skipped", self.skipped.len()));
-        }
-        counts
-    }
-
-    /// Returns the changes that the server would reject, with the reasons.
-    async fn rejected_changes(
+    /// Returns the changes that the caller may not make.
+    async fn forbidden_changes(
         &self,
         context: &mut Context,
         namespace: &str,
         options: PlanOptions<'_>,
     ) -> Result<Vec<String>, Failure> {
+        // A proposal requires only read permission.
+        if options.release_options.is_proposed {
+            return Ok(Vec::new());
+        }
+        let published = self.published();
+        let published = published.map(|config| (config.group.as_str(), config.data_id.as_str()));
+        let deleted = self.deleted.iter();
+        let deleted = deleted.map(|config| (config.group.as_str(), config.data_id.as_str()));
+        let configs: Vec<_> = published.chain(deleted).collect();
+
+        let unwritable = context
+            .client
+            .find_unwritable_configs(namespace, &configs)
+            .await?;
+        let describe = |(group, data_id)| format!("{group}/{data_id}: no write permission");
+        Ok(unwritable.into_iter().map(describe).collect())
+    }
+
+    /// Returns the changes that the server would reject as invalid, with the reasons.
+    async fn invalid_changes(
+        &self,
+        context: &mut Context,
+        namespace: &str,
+        message: &str,
+    ) -> Result<Vec<String>, Failure> {
         let limits = context.client.fetch_limits().await?;
-        let mut rejected: Vec<_> = limits.check_message(options.message).err().into_iter().collect();
-        for desired in self
-            .new
-            .iter()
-            .chain(self.changed.iter().map(|change| &change.desired))
-        {
+        let mut rejected: Vec<_> = limits.check_message(message).err().into_iter().collect();
+        for desired in self.published() {
             if let Err(reason) = limits.check_config(&desired.content, &desired.attributes) {
                 rejected.push(format!("{}: {reason}", desired.name()));
             }
         }
-        let published = self
-            .new
-            .iter()
-            .chain(self.changed.iter().map(|change| &change.desired));
-        let published = published.map(|config| (config.group.as_str(), config.data_id.as_str()));
-        let deleted = self
-            .deleted
-            .iter()
-            .map(|config| (config.group.as_str(), config.data_id.as_str()));
-        let configs_to_authorize: Vec<_> = published.chain(deleted).collect();
-        // A proposal requires only read permission.
-        let configs_to_authorize = if options.release_options.is_proposed {
-            &[]
-        } else {
-            configs_to_authorize.as_slice()
-        };
-        let unwritable_configs = context
-            .client
-            .find_unwritable_configs(namespace, configs_to_authorize)
-            .await?;
-        rejected.extend(
-            unwritable_configs
-                .iter()
-                .map(|(group, data_id)| format!("{group}/{data_id}: no write permission")),
-        );
+
+        let with_references = self.published().filter(|config| config.has_references());
+        let with_references: Vec<_> = with_references.map(DesiredConfig::name).collect();
+        if !with_references.is_empty() && !context.client.supports_secrets().await? {
+            let reason = "the content refers to secrets, which this server does not support";
+            rejected.extend(with_references.iter().map(|name| format!("{name}: {reason}")));
+        }
+
         // Validation rules differ between servers, so a group or Data ID that is invalid locally is checked with the
         // server.
         for desired in &self.new {
-            if validate::group(&desired.group).is_ok() && validate::data_id(&desired.data_id).is_ok() {
+            if desired.has_valid_name() {
                 continue;
             }
             match context
@@ -456,6 +459,38 @@ impl PublishPlan {
         }
         failures
     }
+}
+
+/// Whether the server has this content with its references to secrets as literal text, and publishing it again would
+/// resolve them. Warns if they stay literal.
+async fn resolves_literal_references(
+    context: &mut Context,
+    namespace: &str,
+    desired: &DesiredConfig,
+    current: &ListedConfig,
+) -> Result<bool, Failure> {
+    let has_pins = |attributes: &Attributes| !attributes.secret_versions.is_empty();
+    if !desired.has_references() || current.attributes.as_deref().is_some_and(has_pins) {
+        return Ok(false);
+    }
+
+    let secrets = match context.client.list_secrets(namespace).await {
+        Ok(list) => list.secrets,
+        Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
+        // The server has no secrets, or the user may use none.
+        Err(_) => Vec::new(),
+    };
+    let exists = |name: &&str| secrets.iter().any(|secret| secret.name == *name);
+    let can_resolve =
+        reference::names(desired.content.as_bytes()).is_ok_and(|names| names.iter().all(exists));
+    if !can_resolve {
+        crate::output::warn(format_args!(
+            "{}: applications get the references to secrets as literal text; create the secrets with \
+             `rnacos secret set`, and run this command again as a user who may use them",
+            desired.name()
+        ));
+    }
+    Ok(can_resolve)
 }
 
 /// Fails if an earlier schedule creates a config that the plan would have to prune. A proposal cannot delete a config
@@ -544,107 +579,6 @@ pub(crate) async fn revert_release(
              restore a version".to_owned()));
     }
     execute_plan(context, namespace, plan, options, "").await
-}
-
-async fn execute_plan(
-    mut context: Context,
-    namespace: &str,
-    mut plan: PublishPlan,
-    options: PlanOptions<'_>,
-    notes: &str,
-) -> CommandResult {
-    plan.find_overwritten_changes(&mut context, namespace).await?;
-    let write_count = plan.write_count();
-    let mut counts = plan.format_counts(namespace);
-    let description = format!("{notes}{}", plan.describe());
-    // Servers accept configs in a nonexistent namespace, but do not show that namespace in the namespace list.
-    let is_new_namespace = write_count > 0 && !namespace_exists(&mut context, namespace).await?;
-    if is_new_namespace {
-        let validation = validate::namespace_id(namespace);
-        validation.map_err(|reason| Failure::Failed(format!("nothing was changed: {reason}")))?;
-        counts.push_str("; the namespace does not exist yet");
-    }
-    if write_count > 0 {
-        ensure_none_rejected(&plan.rejected_changes(&mut context, namespace, options).await?)?;
-    }
-    if plan.batch_count() > 1 {
-        counts.push_str(&format!(
-            "; clients receive the changes in {} batches",
-            plan.batch_count()
-        ));
-    }
-    let release_options = options.release_options;
-    let is_partial = !plan.skipped.is_empty();
-    let to_output = |context: &Context, released: &ReleaseResult| {
-        release_summary(
-            context,
-            format!("{description}{counts}"),
-            released,
-            release_options,
-        )
-        .with_failure_exit_code(is_partial)
-    };
-    // Validate with a server-side dry run first. This is unnecessary if the real publish is a single request with no
-    // confirmation prompt or other write before it.
-    if release_options.is_dry_run || is_new_namespace || !options.yes || plan.batch_count() > 1 {
-        let dry_run_result = plan
-            .publish_in_batches(
-                &mut context,
-                namespace,
-                options.message,
-                &release_options.dry_run(),
-            )
-            .await?;
-        if write_count == 0 || release_options.is_dry_run {
-            return Ok(to_output(
-                &context,
-                &dry_run_result.map_or_else(|| local_dry_run_result(release_options), Ok)?,
-            ));
-        }
-    } else if write_count == 0 {
-        return Ok(to_output(&context, &ReleaseResult::default()));
-    }
-    context.confirm_changes(&format!("{description}{counts}"), options.yes)?;
-    if is_new_namespace {
-        context.client.create_namespace(namespace, namespace, "").await?;
-    }
-    match plan
-        .publish_in_batches(&mut context, namespace, options.message, release_options)
-        .await?
-    {
-        Some(released) => return Ok(to_output(&context, &released)),
-        None if release_options.needs_login() => return Err(unsupported_release_mode_error()),
-        None => {}
-    }
-    let failures = plan
-        .apply_one_by_one(&mut context, namespace, options.message)
-        .await;
-    if failures.is_empty() {
-        return Ok(to_output(&context, &ReleaseResult::default()));
-    }
-    Err(failed_writes_error(&failures, write_count))
-}
-
-/// Fails with the reasons if the server would reject any change.
-fn ensure_none_rejected(rejected: &[String]) -> Result<(), Failure> {
-    if !rejected.is_empty() {
-        return Err(Failure::Failed(format!(
-            "nothing was changed:\n{}",
-            rejected.join("\n")
-        )));
-    }
-    Ok(())
-}
-
-/// Returns the error for a partly or fully failed plan. `write_count` is the total number of writes; `failures` has one
-/// line for each failed write.
-fn failed_writes_error(failures: &[String], write_count: usize) -> Failure {
-    Failure::Failed(format!(
-        "failed to write {} of {}; it is safe to run the command again:\n{}",
-        failures.len(),
-        crate::output::format_count(write_count, "config"),
-        failures.join("\n")
-    ))
 }
 
 /// Whether a namespace exists.

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use super::proposals::escape_lines;
+use super::syntax::warn_about_syntax_error;
 use super::text_file::read_config;
 use super::{config_key, delivery, full_name, get_existing_config, unified_diff};
 use crate::arguments::config::{ConfigName, PutCommand};
@@ -11,7 +12,8 @@ use crate::release_report::{
 };
 use crate::{CommandResult, Context, Failure, Output};
 use client::{
-    Attributes, ClientError, Condition, Config, ConfigChange, NewConfig, ReleaseOptions, ReleaseResult,
+    Attributes, ClientError, Condition, Config, ConfigChange, NewConfig, Reason, ReleaseOptions,
+    ReleaseResult,
 };
 use domain::archive::infer_config_type_name;
 use domain::secret::reference;
@@ -287,10 +289,16 @@ pub(super) async fn try_put(
         changed if existing.is_none() || changed.is_empty() => String::new(),
         changed => format!(" (also changes: {})", changed.join(", ")),
     };
-    let diff = format!(
-        "{attribute_note}\n{}",
-        unified_diff(&current.content, new.content)
-    );
+    let is_dry_run = options.release_options.is_dry_run;
+    let diff = if is_dry_run || context.is_protected {
+        let diff = escape_lines(&unified_diff(&current.content, new.content));
+        format!("{attribute_note}\n{diff}")
+    } else {
+        String::new()
+    };
+    if reference::is_in(new.content.as_bytes()) && !reference::is_in(current.content.as_bytes()) {
+        context.client.require_secret_support().await?;
+    }
     options.confirm_if_protected(context, &format!("{}{diff}", full_name(name)))?;
     let config = NewConfig {
         content: new.content,
@@ -303,11 +311,58 @@ pub(super) async fn try_put(
             (None, None) => Condition::Absent,
         },
     };
-    let released = options.publish(context, name, config).await?;
-    let mut message = options.outcome_message(name, ConfigOperation::Publish, &released);
-    if options.release_options.is_dry_run {
-        message.push_str(diff.trim_end());
+    if is_dry_run {
+        return dry_run(context, name, config, options, diff.trim_end()).await;
     }
+    let released = options.publish(context, name, config).await?;
+    let message = options.outcome_message(name, ConfigOperation::Publish, &released);
+    Ok(release_report::release_output(context, message, &released))
+}
+
+/// Shows the diff and the syntax errors of a publish, also if it would need an approval.
+async fn dry_run(
+    context: &mut Context,
+    name: &ConfigName,
+    config: NewConfig<'_>,
+    options: ChangeOptions<'_>,
+    diff: &str,
+) -> CommandResult {
+    let check_syntax = || {
+        warn_about_syntax_error(
+            &name.place.group,
+            &name.data_id,
+            config.content,
+            config.attributes,
+        )
+    };
+    let change = ConfigChange::publish(&name.place.group, &name.data_id, config);
+    let checked = context
+        .client
+        .publish_release(
+            &name.place.namespace,
+            &[change],
+            options.message,
+            options.release_options,
+        )
+        .await;
+    let released = match checked {
+        Ok(Some(released)) => released,
+        Ok(None) => {
+            check_syntax();
+            local_dry_run_result(options.release_options)?
+        }
+        Err(error) if error.reason() == Some(Reason::ApprovalRequired) => {
+            check_syntax();
+            let shown = format!("{}{diff}", full_name(name));
+            let released = ReleaseResult {
+                is_dry_run: true,
+                ..ReleaseResult::default()
+            };
+            return Ok(release_report::release_output(context, shown, &released).with_failure(&error.into()));
+        }
+        Err(error) => return Err(error.into()),
+    };
+    let message = options.outcome_message(name, ConfigOperation::Publish, &released) + diff;
     Ok(release_report::release_output(context, message, &released))
 }
 

@@ -221,7 +221,7 @@ impl BatchStep {
         }
     }
 
-    fn authorship(&self) -> &Authorship {
+    pub(crate) fn authorship(&self) -> &Authorship {
         match &self.change {
             BatchStepOperation::Publish(publish) => &publish.authorship,
             BatchStepOperation::Remove(removal) => &removal.authorship,

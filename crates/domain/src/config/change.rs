@@ -9,6 +9,7 @@ use bytes::Bytes;
 
 use super::gray::{GRAY_NAME_BYTES_MAX, GRAY_VERSIONS_MAX};
 use super::gray_base::BaseUpdate;
+use super::provenance::{ChangeSource, Provenance};
 use super::{
     ConfigHistoryRow, ConfigId, Entry, EntryWithAuthor, GrayError, GrayRule, GrayVersion, GrayVersions,
     HistoryId, Operation, PackedHistoryRange,
@@ -71,6 +72,8 @@ pub struct Authorship {
     pub message: String,
     /// Number of history rows to keep for the config after this change; 0 keeps none.
     pub history_max: u32,
+    /// Whether the change is part of a push. Unrecorded below feature level 9.
+    pub source: ChangeSource,
 }
 
 /// Condition for a publish.
@@ -395,15 +398,15 @@ fn publish_stable(
     let old = before.stable;
     check_precondition(publish, old.map(|entry| entry.md5))?;
     let now_ms = publish.authorship.now_ms;
+    let attributes = before.new_attributes(publish, old.map(|entry| &*entry.attributes))?;
     let entry = Entry {
         key: old.map_or_else(|| publish.key.clone(), |entry| entry.key.clone()),
         id: old.map_or(numbers.config, |entry| entry.id),
         content: copy_content(&publish.content),
         md5: publish.md5,
         md5_hex: publish.md5.hex(),
-        attributes: before
-            .new_attributes(publish, old.map(|entry| &*entry.attributes))?
-            .into_shared(),
+        provenance: Provenance::of_stable_version(old, before.grays, publish, &attributes, numbers.history),
+        attributes: attributes.into_shared(),
         created_ms: old.map_or(now_ms, |entry| entry.created_ms),
         modified_ms: now_ms,
         last_modified: HttpDate::from_ms(now_ms),
@@ -457,6 +460,7 @@ fn publish_gray(
         name: name.into(),
         rule: rule.clone(),
         base: publish.gray_base.apply(old.map(|gray| &**gray), before.stable),
+        provenance: Provenance::of_gray_version(old.map(|gray| &**gray), publish, numbers.history),
         id: old.map_or(numbers.config, |gray| gray.id),
         content: copy_content(&publish.content),
         md5: publish.md5,

@@ -47,6 +47,8 @@ pub struct GrayVersion {
     pub rule: GrayRule,
     /// The [base](super::gray_base) of the version; `None` if it was started below feature level 7.
     pub base: Option<Md5>,
+    /// The change that made this content.
+    pub provenance: super::provenance::Provenance,
     /// ID of the gray version.
     pub id: ConfigId,
     /// The content in UTF-8, in its own allocation; see [`super::Entry::content`].

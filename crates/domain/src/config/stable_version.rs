@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::provenance::Provenance;
 use crate::model::{Attributes, ConfigKey, HttpDate, Md5, Md5Hex};
 
 /// ID of a config, used in lists and for deletion by ID. It is derived from the log index of the first publish. A
@@ -34,6 +35,8 @@ pub struct Entry {
     pub modified_ms: i64,
     /// `modified_ms` in the format of the `Last-Modified` header.
     pub last_modified: HttpDate,
+    /// The change that made this version.
+    pub provenance: Provenance,
     /// Cached range of this config's history rows, which saves a table lookup on the next write.
     pub history: PackedHistoryRange,
 }

@@ -1,6 +1,7 @@
 //! Applies a range of committed log entries.
 
 mod access;
+mod adoption;
 mod audit_target;
 mod batch;
 mod commit;
@@ -288,6 +289,7 @@ impl State {
                 if let Ok(
                     Command::TrimHistory { .. }
                     | Command::TrimAudit { .. }
+                    | Command::ConfigAdopt { .. }
                     | Command::Secret(_)
                     | Command::Proposal(_)
                     | Command::RaiseFeatureLevel(..=super::FEATURE_LEVEL_MAX),
@@ -458,6 +460,7 @@ impl State {
             Command::ConfigRemoveBatch { configs, authorship } => {
                 self.remove_config_batch(pending, configs, &authorship, index)
             }
+            Command::ConfigAdopt { revisions, source } => self.adopt_configs(pending, revisions, source),
             Command::Resource(put) => self.put_resource(pending, *put, index),
             Command::Secret(edit) => self.apply_secret_edit(pending, edit.0, edit.1),
             Command::ConfigBatch(steps) => self.apply_config_batch(pending, steps, index),

@@ -313,6 +313,7 @@ pub(super) fn describe_command(command: &Command, level: u32) -> Option<(Action,
         | Command::ConfigRemove(_)
         | Command::ConfigRemoveBatch { .. }
         | Command::ConfigBatch(_)
+        | Command::ConfigAdopt { .. }
         | Command::TrimHistory { .. }
         | Command::TrimAudit { .. }
         | Command::Lock(_)

@@ -19,8 +19,8 @@ pub(super) mod sync_base;
 pub(super) use access::{account_from_wire, account_to_wire};
 pub(super) use batch::{from_wire as batch_from_wire, to_wire as batch_to_wire};
 pub(super) use config::{
-    md5_from_wire, rule_from_wire, rule_to_wire, type_from_wire, type_to_wire, version_selector_from_wire,
-    version_selector_to_wire,
+    md5_from_wire, rule_from_wire, rule_to_wire, source_from_wire, type_from_wire, type_to_wire,
+    version_selector_from_wire, version_selector_to_wire,
 };
 pub use envelope::{ENVELOPE_VERSION, Envelope};
 pub(super) use follow::{sync_record_from_wire, sync_record_to_wire, task_from_wire, task_to_wire};
@@ -38,6 +38,7 @@ pub use secret::{SecretEdit, decode_secret, encode_secret};
 use crate::access::DirectoryEdit;
 use crate::ai::prompts_and_skills::AiResourceWrite;
 use crate::config::batch::BatchStep;
+use crate::config::provenance::ChangeSource;
 use crate::config::{Authorship, ConfigId, Publish, Removal};
 use crate::model::{ConfigKey, NamespaceId};
 use crate::namespace::NamespaceFields;
@@ -82,6 +83,13 @@ pub enum Command {
     },
     /// Atomically publishes and removes up to [`BATCH_STEPS_MAX`] config versions.
     ConfigBatch(Vec<BatchStep>),
+    /// Records that a push has found configs equal to its files, so that later pushes may replace them.
+    ConfigAdopt {
+        /// At most [`BATCH_STEPS_MAX`] configs, each with the revision of its stable version or of its deletion.
+        revisions: Vec<(ConfigKey, u64)>,
+        /// The source that these revisions get.
+        source: ChangeSource,
+    },
     /// Changes a prompt or a skill.
     Resource(Box<AiResourceWrite>),
     /// Changes a proposal or the approval rules.

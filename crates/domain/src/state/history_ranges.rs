@@ -13,6 +13,7 @@ use storage::{StorageError, Tables};
 
 use super::row_codec::{self, HistoryRowRange, RowError};
 use super::{ApplyError, OpenError};
+use crate::config::provenance::Provenance;
 use crate::config::{Entry, PackedHistoryRange};
 use crate::model::ConfigKey;
 
@@ -57,6 +58,8 @@ pub(super) fn unpack(PackedHistoryRange(mark): PackedHistoryRange) -> Option<His
         next,
         day: mark & 0xffff,
         ends_with_repetition: mark & REPETITION_BIT != 0,
+        // Only the ranges of configs with a stable version are packed.
+        deletion: Provenance::default(),
     })
 }
 
@@ -235,7 +238,7 @@ mod tests {
             oldest,
             next,
             day,
-            ends_with_repetition: false,
+            ..HistoryRowRange::default()
         };
         let max = u64::from(u32::MAX);
         for kept in [
@@ -269,7 +272,7 @@ mod tests {
             oldest: 0,
             next,
             day: 1,
-            ends_with_repetition: false,
+            ..HistoryRowRange::default()
         };
         let mut orphans = OrphanedHistories::default();
         let come = HistoryRangeChange {

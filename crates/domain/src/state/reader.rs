@@ -7,6 +7,7 @@ mod naming;
 mod object_counts;
 mod prompts_and_skills;
 mod proposal;
+mod push;
 mod release;
 mod schedules;
 mod secret;

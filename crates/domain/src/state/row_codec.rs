@@ -60,11 +60,12 @@ use raft::{Boot, Configuration, Incarnation, Index, NodeId};
 use storage::{StateLayout, StorageError, Table, TablesBatch};
 
 use super::command::{
-    CommandError, md5_from_wire, rule_from_wire, rule_to_wire, type_from_wire, type_to_wire,
-    version_selector_from_wire, version_selector_to_wire,
+    CommandError, md5_from_wire, rule_from_wire, rule_to_wire, source_from_wire, type_from_wire,
+    type_to_wire, version_selector_from_wire, version_selector_to_wire,
 };
 use super::dedup::{OUTCOME_BLOCK_SIZE, Session};
 use super::outcome::Outcome;
+use crate::config::provenance::Provenance;
 use crate::config::{
     ConfigHistoryRow, ConfigId, Entry, EntryWithAuthor, GrayVersion, HistoryId, Operation,
     PackedHistoryRange, VersionSelector,
@@ -130,6 +131,8 @@ pub(super) struct HistoryRowRange {
     pub(super) day: u64,
     /// Whether the newest row records a publish that changed nothing. Always false below feature level 9.
     pub(super) ends_with_repetition: bool,
+    /// The deletion of the stable version, while there is no new one. It expires with the history.
+    pub(super) deletion: Provenance,
 }
 
 /// Encodes a row directly into the batch. Used for the rows that every publish writes.
@@ -286,7 +289,23 @@ pub(super) fn encode_config(detail: &EntryWithAuthor) -> wire::ConfigRow {
         user: detail.user.clone(),
         ip: detail.ip.clone(),
         secrets: pins_to_wire(secret_versions),
+        provenance: provenance_to_wire(entry.provenance),
     }
+}
+
+fn provenance_to_wire(provenance: Provenance) -> Option<wire::Provenance> {
+    (provenance != Provenance::default()).then_some(wire::Provenance {
+        revision: provenance.revision,
+        source: provenance.source as u32,
+    })
+}
+
+fn provenance_from_wire(provenance: Option<wire::Provenance>) -> Result<Provenance, CommandError> {
+    let wire::Provenance { revision, source } = provenance.unwrap_or_default();
+    Ok(Provenance {
+        revision,
+        source: source_from_wire(source)?,
+    })
 }
 
 pub(super) fn read_config(key: &[u8], row: Bytes) -> Result<EntryWithAuthor, RowError> {
@@ -316,6 +335,7 @@ pub(super) fn read_config(key: &[u8], row: Bytes) -> Result<EntryWithAuthor, Row
         created_ms: row.created_ms,
         modified_ms: row.modified_ms,
         last_modified: HttpDate::from_ms(row.modified_ms),
+        provenance: provenance_from_wire(row.provenance).map_err(row_error(table))?,
         history: PackedHistoryRange::default(),
     };
     Ok(EntryWithAuthor {
@@ -428,6 +448,7 @@ pub(super) fn encode_gray_version(gray: &GrayVersion) -> Bytes {
         ip: gray.ip.as_ref().to_owned(),
         rule: Some(rule_to_wire(&gray.rule)),
         base: gray.base.map(|base| base.to_bytes()),
+        provenance: provenance_to_wire(gray.provenance),
         // Below feature level 3, gray versions do not store these additional attributes.
         more: Some(extra_attributes_to_wire(&gray.attributes))
             .filter(|more| *more != wire::MoreAttributes::default()),
@@ -459,6 +480,7 @@ pub(super) fn read_gray_version(key: &[u8], row: Bytes) -> Result<GrayVersion, R
             .map(md5_from_wire)
             .transpose()
             .map_err(row_error(table))?,
+        provenance: provenance_from_wire(row.provenance).map_err(row_error(table))?,
         id: ConfigId(row.id),
         content: Bytes::copy_from_slice(&row.content),
         md5,
@@ -478,6 +500,7 @@ pub(super) fn encode_history_row_range(head: HistoryRowRange) -> wire::HistoryHe
         next: head.next,
         day: head.day,
         ends_with_repetition: head.ends_with_repetition,
+        deletion: provenance_to_wire(head.deletion),
     }
 }
 
@@ -493,6 +516,7 @@ pub(super) fn read_history_row_range(row: Bytes) -> Result<HistoryRowRange, RowE
         next: row.next,
         day: row.day,
         ends_with_repetition: row.ends_with_repetition,
+        deletion: provenance_from_wire(row.deletion).map_err(row_error("history heads"))?,
     })
 }
 

@@ -36,8 +36,8 @@ pub(super) struct ChangeJson {
     effect: Option<String>,
     schema: Option<String>,
     encrypted_data_key: Option<String>,
-    /// The attribute of the config from which the content was copied. If it is not empty, the change is rejected unless
-    /// the namespace has the secrets. The version numbers are ignored.
+    /// The attribute of the config from which the content was copied. If it is not empty, the references must resolve
+    /// even if the config once had this content with them as literal text. The version numbers are ignored.
     secret_versions: SecretPins,
     /// The expected MD5 of the current content; empty if the config must not exist. If absent, there is no
     /// precondition.
@@ -62,7 +62,7 @@ impl ChangeJson {
         }
     }
 
-    fn key(&self, namespace: Option<&str>) -> Result<ConfigKey> {
+    pub(super) fn key(&self, namespace: Option<&str>) -> Result<ConfigKey> {
         self.name(namespace).key()
     }
 

@@ -9,6 +9,7 @@ use crate::openapi::{
     v3_json,
 };
 use domain::api::proposals::SavedProposalJson;
+use domain::config::push::{AdoptionRequest, ConflictRequest, PushConflict, RevisionList};
 use domain::config::rollback::RollbackPlan;
 use domain::proposal::{self, review::ProposedContent};
 use domain::secret::listing::SecretList;
@@ -56,6 +57,17 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
 
     /// Like `createRelease`, in the admin API.
     Post "/v3/admin/rnacos/releases" createAdminRelease (ReleaseJson) [RELEASE_OPTIONS] => v3_json::<ReleaseOutcomeJson>();
+
+    /// Lists the change that made each config of a namespace, and the deletions that a push may not revert.
+    Get "/v3/admin/rnacos/pushes/revisions" listConfigRevisions {
+        Optional "namespaceId": String, "The namespace. The default is `public`.";
+    } => v3_json::<RevisionList>();
+
+    /// Returns the conflict of each change of a push, or null if it has none.
+    Post "/v3/admin/rnacos/pushes/conflicts" findPushConflicts (ConflictRequest) => v3_json::<Vec<Option<PushConflict>>>();
+
+    /// Records that a directory matches these revisions, so that later pushes may replace them.
+    Post "/v3/admin/rnacos/pushes/adoptions" adoptConfigRevisions (AdoptionRequest) => v3_json::<bool>();
 
     /// Returns the version that a rollback of a config restores, or the reason why there is none.
     Get "/v3/console/rnacos/releases/rollback" planRollback [CONFIG_KEY_PARAMETERS, ROLLBACK_PARAMETERS] => v3_json::<RollbackPlan>();

@@ -1,6 +1,7 @@
 //! The single route that releases config changes: immediately, as a dry run, as a proposal, at a scheduled time or as
 //! an emergency change. A second route plans the rollback of a config.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -8,8 +9,9 @@ use serde::{Deserialize, Serialize};
 use super::change_json::ChangeJson;
 use crate::handler_output::HandlerOutput;
 use crate::routes::{Call, Route, route_table};
-use domain::model::NamespaceId;
+use domain::config::push::SeenVersion;
 use domain::model::gray_step::GrayStep;
+use domain::model::{ConfigKey, NamespaceId};
 use engine::error::{Error, Result};
 use rnacos_service::Caller;
 use rnacos_service::base::release_options::{MultiPartRelease, ProposalOptions, ProposalRevision};
@@ -43,8 +45,11 @@ pub(super) struct ReleaseJson {
     proposal: Option<u64>,
     revision: u64,
     emergency_reason: String,
-    /// Adds references to secrets even if current listeners may not read them.
+    /// Adds references to secrets even if current listeners may not read them, and lets a push ignore its conflicts.
     force: bool,
+    /// Marks `changes` as a push from a directory. It is rejected if it would revert a change that was made in another
+    /// way, and that the directory has not seen.
+    push: bool,
     /// ID of an earlier release to which these changes are added.
     part_of: Option<u64>,
 }
@@ -55,6 +60,9 @@ pub(super) struct ReleaseJson {
 pub(super) struct NamespacedChangeJson {
     #[serde(rename = "namespaceId", default)]
     namespace: String,
+    /// In a push: the version that the directory has pulled.
+    #[serde(default)]
+    seen: Option<SeenVersion>,
     #[serde(flatten)]
     change: ChangeJson,
 }
@@ -95,6 +103,16 @@ pub(super) fn build_release(
         change.add_to_release(&mut release, &call.services.configs, Some(namespace), caller)?;
     }
     Ok(release)
+}
+
+fn seen_versions(changes: &[NamespacedChangeJson]) -> Result<HashMap<ConfigKey, SeenVersion>> {
+    let mut versions = HashMap::new();
+    for change in changes {
+        if let Some(seen) = &change.seen {
+            versions.insert(change.change.key(Some(&change.namespace))?, seen.clone());
+        }
+    }
+    Ok(versions)
 }
 
 /// The caller with its release options, which may be in the body or in parameters.
@@ -147,6 +165,14 @@ fn release(call: Call<'_>) -> Result<HandlerOutput> {
             let result = services.configs.execute_gray_step(&caller, &step).await?;
             Ok(ReleaseOutcomeJson::Gray(result))
         }),
+        (None, None, false) if body.push => {
+            let release = build_release(&call, &body.changes, &caller)?;
+            let seen = seen_versions(&body.changes)?;
+            call.reply_async(async move {
+                let released = services.configs.releases.push(&caller, release, &seen).await?;
+                Ok(ReleaseOutcomeJson::Released(released))
+            })
+        }
         (None, None, false) => {
             let release = build_release(&call, &body.changes, &caller)?;
             call.reply_async(async move {

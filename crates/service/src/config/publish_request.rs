@@ -98,8 +98,8 @@ pub struct PublishRequest<'a> {
     /// Whether the attributes were copied from a config, in which case they may exceed the length limits for user
     /// input.
     pub is_copy: bool,
-    /// Whether the content was copied from a config that uses secrets. Its references must then resolve, even in a
-    /// namespace without secrets.
+    /// Whether the content was copied from a config that uses secrets. Its references must then resolve, even in an
+    /// import or a rollback.
     pub requires_secrets: bool,
 }
 

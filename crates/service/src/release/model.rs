@@ -28,7 +28,7 @@ pub struct ValidatedPublish {
 /// How the references to secrets in published content are treated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum References {
-    /// Secret references are resolved if the namespace has secrets, and are literal text otherwise.
+    /// Secret references must resolve, unless applications have already got this content with them as literal text.
     #[default]
     Detect,
     /// The content was copied from a config that uses secrets, so its secret references must resolve.

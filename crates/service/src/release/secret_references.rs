@@ -12,6 +12,7 @@ use crate::base::caller::{Caller, Identity};
 use crate::peer_queries::SecretListenerPermissionQuery;
 use crate::secret_resolver::check_resolved_size;
 use domain::config::batch::{BatchStepOperation, StoredConfigVersions};
+use domain::config::provenance::ChangeSource;
 use domain::config::{Publish, SelectedVersion, VersionSelector};
 use domain::kinds::StoredKind;
 use domain::secret::{
@@ -19,6 +20,19 @@ use domain::secret::{
 };
 use engine::cluster::BoxFuture;
 use engine::error::{Error, Result};
+
+/// Where applications have got a content with its references as literal text. Only such content may stay literal,
+/// because those applications may resolve the placeholders themselves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum LiteralUse {
+    Never,
+    /// In the history of the config, or in the registry from which it is imported.
+    Earlier,
+    /// In a current version of the config.
+    Current,
+    /// In a current version, of which the publish changes only the attributes.
+    CurrentWithOtherAttributes,
+}
 
 impl Releases {
     /// Whether [`Releases::pin_secrets`] must run. This check is the only overhead for a publish without secrets.
@@ -41,23 +55,27 @@ impl Releases {
         warnings: &'a mut Vec<String>,
     ) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
-            // Catch up first: a stale node could miss the first secret of a namespace, and treat a reference as literal
-            // text.
+            // Catch up first: a stale node could miss a new secret, and reject a reference to it.
             self.log.catch_up().await?;
             for (position, step) in release.steps.iter_mut().enumerate() {
                 let BatchStepOperation::Publish(publish) = &mut step.change else {
                     continue;
                 };
                 let stored = self.state.all_versions(&publish.key);
-                let references = release.references.get(&position);
-                if references != Some(&References::Planned) && !publish.is_encrypted_by_client() {
-                    publish.secrets = self
-                        .detect_references(caller, publish, &stored, references.is_some(), warnings)
-                        .await?;
-                    self.check_no_secret_value_in_content(caller, publish, &stored)?;
-                } else {
+                let references = release.references.get(&position).copied().unwrap_or_default();
+                if references == References::Planned {
                     self.check_pin_requests(caller, publish, &publish.secrets, &stored)
                         .await?;
+                } else if reference::is_in(&publish.content) {
+                    let literal = self
+                        .literal_use(publish, &stored, references, release.is_copy)
+                        .await?;
+                    publish.secrets = self
+                        .resolve_references(caller, publish, &stored, literal, warnings)
+                        .await?;
+                }
+                if references != References::Planned && !publish.is_encrypted_by_client() {
+                    self.check_no_secret_value_in_content(caller, publish, &stored)?;
                 }
                 if caller.identity != Identity::RegistrySync && !release.is_rotation {
                     warnings.extend(removed_references_warning(publish, &stored));
@@ -73,63 +91,76 @@ impl Releases {
         })
     }
 
+    /// Finds out whether applications have already been served this content with its references as literal text.
+    async fn literal_use(
+        &self,
+        publish: &Publish,
+        stored: &StoredConfigVersions,
+        references: References,
+        is_imported: bool,
+    ) -> Result<LiteralUse> {
+        if references == References::Required {
+            return Ok(LiteralUse::Never);
+        }
+        if let Some(version) = stored.iter().find(|version| version.md5() == publish.md5) {
+            let attributes = version.attributes();
+            return Ok(if !version.pins().is_empty() {
+                LiteralUse::Never
+            } else if publish.attributes(Some(attributes)) == *attributes {
+                LiteralUse::Current
+            } else {
+                LiteralUse::CurrentWithOtherAttributes
+            });
+        }
+        if is_imported && !stored.uses_secrets() {
+            return Ok(LiteralUse::Earlier);
+        }
+        // A push is no rollback, even if its file has an earlier content.
+        if publish.authorship.source == ChangeSource::Push {
+            return Ok(LiteralUse::Never);
+        }
+        Ok(match self.syntax.attributes_in_history(publish).await? {
+            Some(earlier) if earlier.secret_versions.is_empty() => LiteralUse::Earlier,
+            _ => LiteralUse::Never,
+        })
+    }
+
     /// Returns the pin requests for the secret references in the content; none if the references stay literal text.
-    async fn detect_references(
+    async fn resolve_references(
         &self,
         caller: &Caller,
         publish: &Publish,
         stored: &StoredConfigVersions,
-        must_resolve: bool,
+        literal: LiteralUse,
         warnings: &mut Vec<String>,
     ) -> Result<Vec<PinRequest>> {
-        if !reference::is_in(&publish.content) {
-            return Ok(Vec::new());
-        }
-        // Whether the config used secrets when it last had this content. This matters for a rollback, and for a change
-        // of only the attributes.
-        let version_with_same_content = stored.iter().find(|version| version.md5() == publish.md5);
-        let had_pins = match &version_with_same_content {
-            Some(version) => Some(!version.pins().is_empty()),
-            None => self
-                .syntax
-                .attributes_in_history(publish)
-                .await?
-                .map(|old| !old.secret_versions.is_empty()),
+        let may_stay_literal = match literal {
+            LiteralUse::CurrentWithOtherAttributes => return Ok(Vec::new()),
+            LiteralUse::Current => true,
+            LiteralUse::Earlier => !self.can_resolve(publish),
+            LiteralUse::Never => false,
         };
-        let was_literal = !must_resolve && had_pins == Some(false);
-        let namespace = publish.key.namespace_id();
-        let resolves_references = must_resolve
-            || had_pins == Some(true)
-            || stored.uses_secrets()
-            || self.state.secrets().in_namespace(&namespace).next().is_some();
-        let changes_only_attributes = version_with_same_content
-            .is_some_and(|version| publish.attributes(Some(version.attributes())) != *version.attributes());
-        let literal_text_warning = |reason: &dyn std::fmt::Display| {
-            format!(
-                "{}: references to secrets stay literal text: {reason}",
-                config_display_name(&publish.key)
-            )
-        };
-        if !resolves_references || (was_literal && changes_only_attributes) {
-            warnings.extend(
-                (!resolves_references && self.state.has_secrets())
-                    .then(|| literal_text_warning(&format!("namespace {namespace} has no secrets"))),
-            );
-            return Ok(Vec::new());
-        }
+        let config = config_display_name(&publish.key);
         match self.request_pins(caller, publish, stored).await {
-            // Content whose references were literal text can always be published again, because applications may
-            // resolve such references on their own.
-            Err(error) if was_literal => {
-                warnings.push(literal_text_warning(&error));
+            Err(reason) if may_stay_literal => {
+                warnings.push(format!(
+                    "{config}: references to secrets stay literal text: {reason}"
+                ));
                 Ok(Vec::new())
             }
-            Err(Error::Invalid(reason)) => Err(Error::Invalid(format!(
-                "{}: {reason}",
-                config_display_name(&publish.key)
-            ))),
+            Err(Error::Invalid(reason)) => Err(Error::Invalid(format!("{config}: {reason}"))),
             requests => requests,
         }
+    }
+
+    /// Whether the config can refer to secrets, and all of its references name existing ones.
+    fn can_resolve(&self, publish: &Publish) -> bool {
+        let secrets = self.state.secrets();
+        let namespace = publish.key.namespace_id();
+        let exists = |name: &&str| secrets.get(&SecretId::new(&namespace, name)).is_some();
+        !publish.is_encrypted_by_client()
+            && !StoredKind::is_ai_group(publish.key.group())
+            && reference::names(&publish.content).is_ok_and(|names| names.iter().all(exists))
     }
 
     async fn request_pins(
@@ -138,6 +169,11 @@ impl Releases {
         publish: &Publish,
         stored: &StoredConfigVersions,
     ) -> Result<Vec<PinRequest>> {
+        if publish.is_encrypted_by_client() {
+            return Err(Error::Invalid(
+                "a config that clients encrypt cannot refer to secrets".to_owned(),
+            ));
+        }
         let names =
             reference::names(&publish.content).map_err(|invalid| Error::Invalid(invalid.to_string()))?;
         let request = |name: &str| PinRequest {
@@ -217,16 +253,16 @@ impl Releases {
             {
                 return Err(denied);
             }
-            if caller.identity != Identity::RegistrySync {
-                self.resolver
-                    .check_any_member_has_key(&secret_id, request.version.number())
-                    .await?;
-            }
             if secrets.get(&secret_id).is_none() {
                 return Err(Error::Invalid(format!(
                     "secret {} does not exist in namespace {namespace}; create it under Secrets in the console, or with `rnacos secret set`",
                     secret_id.name
                 )));
+            }
+            if caller.identity != Identity::RegistrySync {
+                self.resolver
+                    .check_any_member_has_key(&secret_id, request.version.number())
+                    .await?;
             }
         }
         self.check_size_with_secret_values(caller, publish, requests, stored)

@@ -37,6 +37,29 @@ def concurrent_change_is_never_overwritten(fixture: Fixture) -> None:
     equal(remote.config(APP).content, "a: 8\n", "the content after promote")
 
 
+def state_file_decides_the_conflicts_of_a_push(fixture: Fixture) -> None:
+    remote, other = fixture.remote, "public/DEFAULT_GROUP/other.yaml"
+    remote.put(APP, "a: 1\n")
+    remote.put(other, "b: 1\n")
+    fixture.on_remote("config", "pull", "tree")
+    for content in "a: 2\n", "a: 3\n":
+        fixture.write("tree/DEFAULT_GROUP/app.yaml", content)
+        fixture.on_remote("config", "push", "tree", "--yes")
+
+    remote.put(APP, "a: hotfix\n")
+    fixture.on_remote("config", "rm", "other.yaml")
+    output = fixture.on_remote("config", "push", "tree", "--yes", code=1)
+    for expected in "-a: hotfix", "app.yaml: the config was changed", "other.yaml: the config was deleted":
+        must_contain(output, expected)
+    fixture.on_remote("config", "diff", "tree", code=1)
+
+    fixture.on_remote("config", "pull", "tree", "--prune", "--yes")
+    fixture.on_remote("config", "diff", "tree")
+    fixture.write("tree/DEFAULT_GROUP/app.yaml", "a: ${rnacos.secret.db}\n")
+    must_contain(fixture.on_remote("config", "push", "tree", "--yes", code=1), "does not support")
+    equal(remote.config(APP).content, "a: hotfix\n", "the content")
+
+
 def edit_merges_concurrent_publish(fixture: Fixture) -> None:
     template = "a: {}\nx: 0\ny: 0\nz: 0\nb: {}\n"
     fixture.remote.put(APP, template.format(1, 1))
@@ -73,7 +96,7 @@ def encrypted_config_is_copied_with_key_or_not_at_all(fixture: Fixture) -> None:
     remote.put("from/g/cipher.yaml", "CIPHER", "KEY1", **ATTRIBUTES)
     remote.put("from/g/plain.yaml", "a: 1\n")
     fixture.on_remote("config", "pull", "tree", "-n", "from")
-    for command, target in (["promote", "from", "to"], "to"), (["push", "tree"], "public"):
+    for command, target in (["promote", "from", "to"], "to"), (["push", "tree", "-n", "public"], "public"):
         copy = f"{target}/g/cipher.yaml"
         if accepts_keys:
             fixture.on_remote("config", *command, "--yes")
@@ -130,6 +153,7 @@ def rejection_without_reason_is_failure(fixture: Fixture) -> None:
 
 CASES: dict[Case, list[Version]] = {
     concurrent_change_is_never_overwritten: [NACOS_3_0, NACOS_2_4, NACOS_2_2, R_NACOS],
+    state_file_decides_the_conflicts_of_a_push: [NACOS_3_0, NACOS_2_4, R_NACOS],
     edit_merges_concurrent_publish: [NACOS_3_0, NACOS_2_4],
     new_content_keeps_attributes: [NACOS_3_0, NACOS_2_4],
     encrypted_config_is_copied_with_key_or_not_at_all: [NACOS_3_0, NACOS_2_4, NACOS_2_2],

@@ -87,7 +87,7 @@ impl PublishPlan {
         };
         for (position, batch) in batches.iter().enumerate() {
             let is_only_batch = batches.len() == 1;
-            let mut released = match batch.send(context, namespace, message, &options).await {
+            let mut released = match batch.send(context, self, namespace, message, &options).await {
                 Ok(Some(released)) => released,
                 Ok(None) if position == 0 => return Ok(None),
                 Ok(None) => {
@@ -128,6 +128,7 @@ impl ReleaseBatch<'_> {
     async fn send(
         &self,
         context: &mut Context,
+        plan: &PublishPlan,
         namespace: &str,
         message: &str,
         options: &ReleaseOptions,
@@ -154,7 +155,16 @@ impl ReleaseBatch<'_> {
         let deleted = self.deleted.iter();
         let deleted =
             deleted.map(|config| ConfigChange::delete(&config.group, &config.data_id, config.md5()));
-        let changes: Vec<_> = published.chain(deleted).collect();
+        let changes = published.chain(deleted);
+        if plan.push.as_ref().is_some_and(|base| base.is_recorded) {
+            let changes = changes.map(|change| (change, plan.seen_version(change.group, change.data_id)));
+            let changes: Vec<_> = changes.collect();
+            return context
+                .client
+                .push_release(namespace, &changes, message, options)
+                .await;
+        }
+        let changes: Vec<_> = changes.collect();
         context
             .client
             .publish_release(namespace, &changes, message, options)

@@ -15,6 +15,7 @@ fn authorship(now_ms: i64) -> Authorship {
         ip: text("ip"),
         message: text("m"),
         history_max: 100,
+        ..Authorship::default()
     }
 }
 

@@ -8,6 +8,7 @@ use super::history::{append_history, append_or_replace_repetition};
 use super::{ApplyError, PendingChanges, allocate_ids};
 use crate::config::batch::StoredConfigVersions;
 use crate::config::change::{self, VersionsAfterChange, VersionsBeforeChange};
+use crate::config::provenance::Provenance;
 use crate::config::{
     Authorship, ConfigChangeResult, ConfigId, ConfigVersionMd5s, Entry, GrayVersions, Operation, Publish,
     Removal,
@@ -185,6 +186,13 @@ impl State {
             append_history(&mut pending.batch, &mut head.now, &edit.history, true, authorship)
         };
         self.trim_from.rewind_to_day(day);
+        match edit.after {
+            VersionsAfterChange::NoStable if !head.now.is_empty() => {
+                head.now.deletion = Provenance::new(authorship.source, edit.history.id);
+            }
+            VersionsAfterChange::Stable(_) => head.now.deletion = Provenance::default(),
+            _ => {}
+        }
         if audit::is_config_change_audited(&edit, stable.as_deref(), &grays, self.level) {
             let md5s = md5s_before_and_after(&edit.after, stable.as_deref(), &grays);
             let record = audit::config_change_record(&edit.history, md5s, self.level);

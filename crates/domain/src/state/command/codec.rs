@@ -4,11 +4,11 @@ use proto::command as wire;
 
 use super::config::{
     authorship_from_wire, authorship_to_wire, key_from_wire, key_to_wire, namespace_from_wire,
-    publish_from_wire, publish_to_wire, removal_from_wire, removal_to_wire,
+    publish_from_wire, publish_to_wire, removal_from_wire, removal_to_wire, source_from_wire,
 };
 use super::{
-    Command, CommandError, HistoryRetentionBoundary, NamingCommand, REMOVE_BATCH_MAX, access, batch, follow,
-    lock, prompts_and_skills, proposal, secret,
+    BATCH_STEPS_MAX, Command, CommandError, HistoryRetentionBoundary, NamingCommand, REMOVE_BATCH_MAX,
+    access, batch, follow, lock, prompts_and_skills, proposal, secret,
 };
 use crate::config::ConfigId;
 use crate::model::ConfigKey;
@@ -34,6 +34,16 @@ impl Command {
                 Wire::ConfigRemoveBatch(wire::ConfigRemoveBatch {
                     configs: configs.iter().map(numbered).collect(),
                     origin: Some(authorship_to_wire(authorship)),
+                })
+            }
+            Command::ConfigAdopt { revisions, source } => {
+                let numbered = |(key, revision): &(ConfigKey, u64)| wire::Numbered {
+                    key: Some(key_to_wire(key)),
+                    id: *revision,
+                };
+                Wire::ConfigAdopt(wire::ConfigAdopt {
+                    configs: revisions.iter().map(numbered).collect(),
+                    source: *source as u32,
                 })
             }
             Command::NamespaceCreate(wanted) => Wire::NamespaceCreate(wire::NamespaceCreate {
@@ -94,6 +104,17 @@ impl Command {
                 Command::ConfigRemoveBatch {
                     configs: configs.collect::<Result<_, CommandError>>()?,
                     authorship: authorship_from_wire(batch.origin)?,
+                }
+            }
+            Wire::ConfigAdopt(adoption) => {
+                if adoption.configs.len() > BATCH_STEPS_MAX {
+                    return Err(CommandError::Malformed("too many configs in a batch"));
+                }
+                let revisions = adoption.configs.into_iter();
+                let revisions = revisions.map(|one| Ok((key_from_wire(one.key)?, one.id)));
+                Command::ConfigAdopt {
+                    revisions: revisions.collect::<Result<_, CommandError>>()?,
+                    source: source_from_wire(adoption.source)?,
                 }
             }
             Wire::NamespaceCreate(wanted) => Command::NamespaceCreate(NamespaceFields {

@@ -5,6 +5,7 @@ use proto::command as wire;
 
 use super::{CommandError, IMPORTED_HISTORY_MAX, imported_history, secret};
 use crate::config::gray_base::BaseUpdate;
+use crate::config::provenance::ChangeSource;
 use crate::config::{Authorship, GrayRule, Publish, PublishPrecondition, Removal, RuleKind, VersionSelector};
 use crate::model::{ConfigKey, ConfigType, Md5, NamespaceId};
 use crate::state::KEY_BYTES_MAX;
@@ -138,6 +139,7 @@ pub(super) fn authorship_to_wire(authorship: &Authorship) -> wire::Origin {
         ip: authorship.ip.clone(),
         message: authorship.message.clone(),
         history_max: authorship.history_max,
+        source: authorship.source as u32,
     }
 }
 
@@ -149,7 +151,12 @@ pub(super) fn authorship_from_wire(origin: Option<wire::Origin>) -> Result<Autho
         ip: origin.ip,
         message: origin.message,
         history_max: origin.history_max,
+        source: source_from_wire(origin.source)?,
     })
+}
+
+pub(in crate::state) fn source_from_wire(number: u32) -> Result<ChangeSource, CommandError> {
+    ChangeSource::from_number(number).ok_or(CommandError::Malformed("unknown source of a change"))
 }
 
 pub(in crate::state) fn version_selector_to_wire(selector: &VersionSelector) -> Option<wire::Variant> {

@@ -8,7 +8,8 @@ use raft::{Boot, Incarnation, NodeId};
 use super::{Author, AuthorType, Command, CommandError, sync_base};
 use crate::access::DirectoryEdit;
 use crate::config::batch::BatchStep;
-use crate::config::{RuleKind, VersionSelector};
+use crate::config::provenance::ChangeSource;
+use crate::config::{Authorship, RuleKind, VersionSelector};
 use crate::model::OperationId;
 use crate::state::{FEATURE_LEVEL_FLOOR, FEATURE_LEVEL_MIN, Feature};
 
@@ -111,7 +112,23 @@ impl Command {
                 Some(Feature::DisabledLogins)
             }
             Command::Proposal(proposal) if proposal.edit.has_warnings() => Some(Feature::ProposalWarnings),
-            _ => None,
+            _ => self.records_source().then_some(Feature::PushConflicts),
+        }
+    }
+
+    /// Whether the command stores how a config was changed.
+    fn records_source(&self) -> bool {
+        let has_source = |authorship: &Authorship| authorship.source != ChangeSource::Unrecorded;
+        let any_has_source = |steps: &[BatchStep]| steps.iter().any(|step| has_source(step.authorship()));
+        match self {
+            Command::ConfigAdopt { .. } => true,
+            Command::ConfigPut(publish) => has_source(&publish.authorship),
+            Command::ConfigRemove(removal) => has_source(&removal.authorship),
+            Command::ConfigRemoveBatch { authorship, .. } => has_source(authorship),
+            Command::ConfigBatch(steps) => any_has_source(steps),
+            Command::Proposal(edit) => any_has_source(&edit.steps),
+            Command::SyncWrite(write) => write.1.records_source(),
+            _ => false,
         }
     }
 

@@ -45,6 +45,7 @@ impl Command {
                 services.map(|service| service.namespace_id()).collect()
             }
             Command::OpenSession
+            | Command::ConfigAdopt { .. }
             | Command::NamespaceCreate(_)
             | Command::NamespaceUpdate(_)
             | Command::TrimHistory { .. }
@@ -142,6 +143,7 @@ impl Command {
             }
             Command::Access(edit) => access::deleted_object_kind(edit).is_some_and(removes),
             Command::ConfigPut(_)
+            | Command::ConfigAdopt { .. }
             | Command::NamespaceCreate(_)
             | Command::NamespaceUpdate(_)
             | Command::Naming(

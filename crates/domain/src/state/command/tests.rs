@@ -8,6 +8,7 @@ use raft::{Boot, Incarnation, Index, NodeId};
 
 use super::config::publish_from_wire;
 use super::*;
+use crate::config::provenance::ChangeSource;
 use crate::config::{GrayError, GrayRule, PublishPrecondition, RuleKind, VersionSelector};
 use crate::model::{ConfigType, Endpoint, Md5, OperationId, ServiceKey};
 use crate::naming::{
@@ -28,6 +29,7 @@ fn all_commands() -> Vec<(&'static str, Command)> {
         ip: "10.0.0.7".into(),
         message: "because".into(),
         history_max: 100,
+        ..Authorship::default()
     };
     let full = Publish {
         kind: ConfigType::Yaml,
@@ -110,7 +112,25 @@ fn all_commands() -> Vec<(&'static str, Command)> {
     .chain(naming_commands())
     .chain(with_secrets)
     .chain(of_level_6)
+    .chain(push_commands())
     .collect()
+}
+
+fn push_commands() -> Vec<(&'static str, Command)> {
+    let key = ConfigKey::new(&NamespaceId::new("dev"), "DEFAULT_GROUP", "app.yaml");
+    let authorship = Authorship {
+        source: ChangeSource::Push,
+        ..Authorship::default()
+    };
+    let publish = Publish::new(key.clone(), "x", authorship);
+    let adoption = Command::ConfigAdopt {
+        revisions: vec![(key, 4_096)],
+        source: ChangeSource::ReadOnlyPush,
+    };
+    vec![
+        ("level-9-push", Command::ConfigPut(Box::new(publish))),
+        ("level-9-adoption", adoption),
+    ]
 }
 
 fn secret_commands(key: &ConfigKey) -> Vec<(&'static str, Command)> {
@@ -389,6 +409,7 @@ fn commands_round_trip() {
             low_watermark: 69_000,
             level: match command {
                 Command::OpenSession | Command::RaiseFeatureLevel(_) => FEATURE_LEVEL_MIN,
+                _ if name.starts_with("level-9") => 9,
                 _ => FEATURE_LEVEL_FLOOR,
             },
             author: None,
@@ -416,7 +437,9 @@ fn empty_string_differs_from_missing() {
 
 /// Encodes a command with the feature level that the fixture has recorded for it.
 fn encode_as_recorded(name: &str, command: &Command) -> Bytes {
-    let level = if name.starts_with("level-7") {
+    let level = if name.starts_with("level-9") {
+        9
+    } else if name.starts_with("level-7") {
         7
     } else if name.starts_with("level-6") {
         6

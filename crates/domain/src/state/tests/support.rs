@@ -53,6 +53,7 @@ pub(super) fn authorship(now_ms: i64) -> Authorship {
         ip: "127.0.0.1".into(),
         message: String::new(),
         history_max: 100,
+        ..Authorship::default()
     }
 }
 

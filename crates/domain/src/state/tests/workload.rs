@@ -45,6 +45,7 @@ impl Workload {
             ip: "10.0.0.1".into(),
             message: self.random.pick_word(&["", "because"]).into(),
             history_max: *self.random.pick(&[0, 1, 3, 3, 3, 100]),
+            ..Authorship::default()
         }
     }
 
