@@ -12,7 +12,8 @@ use tempfile::TempDir;
 use support::process::{Node, run_and_capture_output};
 
 /// Guides whose examples need other software. The suites in `tests/suites` run them.
-const GUIDES_TESTED_BY_SUITES: [&str; 5] = [
+const GUIDES_TESTED_BY_SUITES: [&str; 6] = [
+    "configs-in-git.md",
     "dev-server.md",
     "dns.md",
     "ldap.md",
