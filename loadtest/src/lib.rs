@@ -5,7 +5,7 @@
 //! subcommand is named after its module, and `run` calls [`harness::load::run`].
 //!
 //! - [`fanout`]: time until listeners are notified; [`idle_connections`]: many idle connections;
-//! - [`mcp_polling`]: many clients that poll for MCP servers;
+//! - [`mcp_polling`]: many clients that poll for MCP servers; [`ai_versions`]: entries with many versions;
 //! - [`authentication`]: the cost of token validation; [`login_storm`]: many applications that log in simultaneously;
 //! - [`capacity`]: memory and bytes sent at maximum scale; [`app_simulation`]: many applications over a working day;
 //! - [`follow`]: the cost of syncing with another registry, and the lists that subscribers see during a migration;
@@ -17,6 +17,7 @@
 //!   delay ([`delay_proxy`]); [`growth`]: costs as the number of configs grows;
 //! - [`report`]: measures and writes the published benchmarks.
 
+pub mod ai_versions;
 pub mod app_simulation;
 pub mod authentication;
 mod baseline_grpc;

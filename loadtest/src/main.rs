@@ -11,6 +11,7 @@ use harness::child_process::{Child, ScratchDir};
 use harness::load::{FSYNC_COUNT_METRIC, LoadPlan, VerificationLevel, Workload, run};
 use harness::node::NodeSpec;
 
+use loadtest::ai_versions::{AiVersionsPlan, COST_RATIO_MAX, measure_ai_versions};
 use loadtest::baseline_server;
 use loadtest::compare::Comparison;
 use loadtest::fanout::{FanoutPlan, config as fanout};
@@ -63,6 +64,8 @@ enum Command {
     IdleConnections(IdleArguments),
     /// Measure CPU usage and latency while thousands of clients poll for MCP servers, as SDKs do.
     McpPolling(McpPollingArguments),
+    /// Check that the cost of a query of the AI registry does not grow with the number of versions.
+    AiVersions(AiVersionsArguments),
     /// Publish many configs once, and measure the memory and disk usage of the node.
     Footprint(FootprintArguments),
     /// Fill a node with a million configs, and check that the cost per write, page and config stays constant.
@@ -145,6 +148,15 @@ struct IdleArguments {
     /// Seed for choosing the connections to close.
     #[arg(long, default_value_t = 1)]
     seed: u64,
+}
+
+#[derive(Debug, Args)]
+struct AiVersionsArguments {
+    #[command(flatten)]
+    target: TargetArguments,
+    /// Number of queries in each round of a measurement.
+    #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(1..))]
+    queries: u32,
 }
 
 #[derive(Debug, Args)]
@@ -295,6 +307,7 @@ fn main() -> anyhow::Result<()> {
             Command::Fanout(fanout) => Box::pin(run_fanout(fanout)).await,
             Command::IdleConnections(idle) => Box::pin(run_idle_connections(idle)).await,
             Command::McpPolling(polling) => Box::pin(run_mcp_polling(polling)).await,
+            Command::AiVersions(arguments) => Box::pin(run_ai_versions(arguments)).await,
             Command::Footprint(arguments) => Box::pin(run_footprint(arguments)).await,
             Command::Growth(growth) => Box::pin(growth_cli::run_growth(growth)).await,
             Command::Follow(follow) => Box::pin(follow_cli::run(follow)).await,
@@ -397,6 +410,28 @@ async fn run_idle_connections(arguments: IdleArguments) -> anyhow::Result<()> {
         last.errors == 0,
         "{} heartbeats or connections failed",
         last.errors
+    );
+    Ok(())
+}
+
+async fn run_ai_versions(arguments: AiVersionsArguments) -> anyhow::Result<()> {
+    let served = arguments.target.start_or_connect().await?;
+    let &[pid] = &served.pids[..] else {
+        anyhow::bail!("specify one --pid");
+    };
+    let plan = AiVersionsPlan {
+        addresses: served.addresses.clone(),
+        versions: [50, 500],
+        queries: arguments.queries,
+        pid,
+    };
+    let costs = measure_ai_versions(&plan).await?;
+    for cost in &costs {
+        print_figures(arguments.target.json, cost, cost.summary_line())?;
+    }
+    anyhow::ensure!(
+        costs.iter().all(|cost| cost.ratio() <= COST_RATIO_MAX),
+        "VIOLATED: a query costs more than {COST_RATIO_MAX} times as much with 500 versions as with 50"
     );
     Ok(())
 }

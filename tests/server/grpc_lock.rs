@@ -157,6 +157,33 @@ async fn locks_are_released_on_lease_expiry_or_disconnect() {
     node.close().await;
 }
 
+/// A holder that reconnects cannot be told from one that has crashed, and may still be working.
+#[tokio::test(flavor = "multi_thread")]
+async fn lock_outlasts_a_node_restart_until_its_lease_ends() {
+    let dir = std::sync::Arc::new(tempfile::tempdir().expect("a directory"));
+    let node = TestServer::start_in_directory(std::sync::Arc::clone(&dir), &[]).await;
+    node.wait_until_ready().await;
+    let long_lease = lock_request("ACQUIRE", "NACOS_LOCK", None, (1_800_000, -1));
+    let mut short_lease = lock_request("ACQUIRE", "NACOS_LOCK", None, (1_000, -1));
+    short_lease.instance.key = "k2".into();
+    let mut holder = node.client().await;
+    for request in [&long_lease, &short_lease] {
+        assert_eq!(lock_result(&mut holder, request).await, lock_acquired_result(1));
+    }
+    node.close().await;
+    drop(holder);
+
+    let node = TestServer::start_in_directory(dir, &[]).await;
+    node.wait_until_ready().await;
+    let mut next = node.client().await;
+    wait_until("the short lease ends", async || {
+        lock_result(&mut next, &short_lease).await["success"] == true
+    })
+    .await;
+    assert_eq!(lock_result(&mut next, &long_lease).await["success"], false);
+    node.close().await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn renewal_outlasts_a_short_quorum_loss() {
     let mut cluster = Cluster::start_with_voters(2, small_log_tuning()).await;

@@ -8,6 +8,7 @@ mod addresses;
 mod ai;
 mod ai_permissions;
 mod ai_releases;
+mod ai_serving;
 mod approvals;
 mod bad_input;
 mod capacity;

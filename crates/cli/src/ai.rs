@@ -79,7 +79,7 @@ impl AiEntryKind {
     /// Extracts the latest version from a row of a list response.
     fn latest_version(self, row: &Value) -> Option<String> {
         let found = match self {
-            AiEntryKind::Mcp | AiEntryKind::Agent => row.get("latestPublishedVersion"),
+            AiEntryKind::Mcp | AiEntryKind::Agent => row.get("version").or(row.get("latestPublishedVersion")),
             AiEntryKind::Prompt => row.get("latestVersion"),
             AiEntryKind::Skill => row.pointer("/labels/latest"),
         };
@@ -300,6 +300,12 @@ pub(super) async fn run_mcp_or_agent_command(
             way,
             place,
         } => mcp_and_agents::put(kind, file, *latest, way, place, settings).await,
+        McpOrAgentCommand::SetLatest {
+            name,
+            release,
+            way,
+            place,
+        } => mcp_and_agents::set_latest(kind, name, release, way, place, settings).await,
         McpOrAgentCommand::Rm {
             name,
             release,

@@ -1,7 +1,7 @@
 //! The AI registry: MCP servers, agents, prompts and skills.
 //!
 //! - [`mcp`] and [`agent`]: MCP servers and agents are ordinary configs, whose names and contents gateways depend on.
-//!   These modules build and parse such configs. `summary` has their shared code.
+//!   These modules build and parse such configs. [`summary`] has their shared code.
 //! - [`prompts_and_skills`]: the life cycle rules for versions of prompts and skills; [`version`] orders versions.
 //! - [`prompt`] and [`skill`]: their contents. A skill's zip file is untrusted input.
 //! - [`copy`]: transfer of a prompt or skill version to another registry.
@@ -18,7 +18,7 @@ pub mod promotion;
 pub mod prompt;
 pub mod prompts_and_skills;
 pub mod skill;
-mod summary;
+pub mod summary;
 pub mod version;
 
 use serde_json::{Map, Value};

@@ -104,10 +104,9 @@ impl Call {
         let mut caller = self.caller();
         // The access check has already logged anonymous clients as unauthorized.
         let is_recorded = caller.identity != Identity::Anonymous
-            && self
-                .gateway
-                .access_control()
-                .is_some_and(|access| access.is_recording_unauthorized_requests());
+            && self.gateway.access_control().is_some_and(|access| {
+                access.is_recording_unauthorized_requests() || access.requires_auth(caller.area)
+            });
         caller.request_info = is_recorded.then(|| {
             Arc::new(RequestInfo {
                 client: self.client.setup.version.to_string(),

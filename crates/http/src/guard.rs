@@ -389,12 +389,7 @@ impl Call<'_> {
             && self.identity != Identity::Anonymous
             && is_checked_by_handler(self)
             && (access.is_recording_unauthorized_requests() || access.requires_auth(area));
-        let asked = is_recorded.then(|| RequestInfo {
-            client: self.request.header("user-agent").unwrap_or_default().to_owned(),
-            application: self.request.application_name().to_owned(),
-            method: self.route.method.as_str(),
-            request: self.route.path.to_owned(),
-        });
+        let asked = is_recorded.then(|| self.request_info());
         Caller {
             sync_guard: None,
             is_importing_accounts: false,
@@ -410,6 +405,25 @@ impl Call<'_> {
             queue_time: self.queue_time,
             waiting_client: self.request.waiting_client.clone(),
             authorization: self.authorization.clone(),
+        }
+    }
+
+    /// Like `caller`, for a read whose response may omit parts. These denials are recorded for every program, also for
+    /// one that uses the administration API or has no login.
+    pub(super) fn caller_with_denial_log(&self) -> Caller {
+        let mut caller = self.caller();
+        if caller.area != ApiArea::Access && self.services.access.requires_auth(caller.area) {
+            caller.request_info = Some(Arc::new(self.request_info()));
+        }
+        caller
+    }
+
+    fn request_info(&self) -> RequestInfo {
+        RequestInfo {
+            client: self.request.header("user-agent").unwrap_or_default().to_owned(),
+            application: self.request.application_name().to_owned(),
+            method: self.route.method.as_str(),
+            request: self.route.path.to_owned(),
         }
     }
 }

@@ -4,8 +4,8 @@
 //! release changes all configs of a server or agent in one log entry. Editing such a config manually changes the
 //! registry, because lookups by name use an index derived from the configs ([`index`]).
 //!
-//! The endpoints of MCP servers and agents are service instances. This module checks every permission before any
-//! lookup.
+//! The endpoints of MCP servers and agents are service instances, and decide which version clients get (`serving`).
+//! This module checks every permission before any lookup.
 //!
 //! Prompts and skills have a table of their own ([`prompts_and_skills`]).
 
@@ -17,7 +17,10 @@ pub mod index;
 mod mcp;
 mod mcp_changes;
 mod mcp_services;
+mod mcp_updates;
+mod notices;
 pub mod prompts_and_skills;
+mod serving;
 pub mod skills;
 mod store;
 mod undo;
@@ -26,12 +29,13 @@ use std::sync::Arc;
 
 use serde_json::value::RawValue;
 
-pub use self::agents::{AgentRelease, Agents};
+pub use self::agents::{AgentQuery, AgentRelease, Agents};
 pub use self::find::AiSearchHit;
 use self::index::McpIndex;
-pub use self::mcp::{McpClientKind, McpServerJson, McpServers};
+pub use self::mcp::{McpClientKind, McpServerJson, McpServers, McpVersion};
 pub use self::mcp_changes::{McpRelease, McpReleaseMode};
 use self::prompts_and_skills::{AiResourceIndex, AiResources};
+pub use self::serving::{ReadTransport, VersionCatalogs, VersionStatus};
 pub use self::store::{AiStore, parse_namespace};
 use super::base::dependencies::SharedDependencies;
 use super::base::readiness::Readiness;

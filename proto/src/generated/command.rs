@@ -1127,6 +1127,12 @@ pub struct ResourceVersion {
     /// Time of the version's last change, milliseconds since the epoch.
     #[prost(int64, tag = "8")]
     pub modified_ms: i64,
+    /// The version whose release rolled this one back; empty if there is none. Feature level 9.
+    #[prost(string, tag = "9")]
+    pub rolled_back_by: ::prost::alloc::string::String,
+    /// The version is a draft whose release rolls back the latest version. Feature level 9.
+    #[prost(bool, tag = "10")]
+    pub is_rollback_draft: bool,
 }
 /// New content of one version of a prompt or a skill.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

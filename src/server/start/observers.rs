@@ -12,6 +12,7 @@ use crate::server::membership::feature_level::ServiceTasks;
 use crate::server::run_blocking;
 use crate::server::tasks::health_checks::HealthCheckRunner;
 use crate::server::tasks::{lock_expiry, naming_cleanup};
+use crate::service::ai::VersionCatalogs;
 use crate::service::ai::index::McpIndex;
 use crate::service::ai::prompts_and_skills::AiResourceIndex;
 use crate::service::follow::loops::pending_changes::LocalChanges;
@@ -50,6 +51,8 @@ pub(crate) struct Observers {
     pub(crate) schedules: Arc<ScheduleWaker>,
     /// MCP servers by name.
     pub(crate) mcp_servers: Arc<McpIndex>,
+    /// The parsed summaries of MCP servers and agents.
+    pub(crate) version_catalogs: Arc<VersionCatalogs>,
     /// Index of AI prompts and skills.
     pub(crate) resources: Arc<AiResourceIndex>,
     /// Health checks of persistent instances.
@@ -93,6 +96,8 @@ impl Observers {
         let mcp_servers = run_blocking(move || McpIndex::open(state)).await?;
         let state = Arc::clone(reader);
         let resources = run_blocking(move || AiResourceIndex::open(state)).await??;
+        let state = Arc::clone(reader);
+        let version_catalogs = run_blocking(move || VersionCatalogs::open(state)).await??;
         let checks =
             HealthCheckRunner::open(&settings.naming, Arc::clone(&discovery), Arc::clone(reader)).await?;
         Ok(Observers {
@@ -106,6 +111,7 @@ impl Observers {
             locks,
             schedules: Arc::default(),
             mcp_servers: Arc::new(mcp_servers),
+            version_catalogs: Arc::new(version_catalogs),
             resources: Arc::new(resources),
             checks,
             config_push: ConfigPush::new(Arc::clone(capacity)),
@@ -128,6 +134,7 @@ impl Observers {
             parts.schedules.on_change(&events);
             parts.sync_changes.on_state_events(&events);
             parts.mcp_servers.on_change(&events);
+            parts.version_catalogs.on_change(&events);
             parts.resources.on_change(&events);
             parts.config_push.on_change(events);
             let current = parts.reader.feature_level();

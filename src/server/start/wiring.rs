@@ -243,6 +243,7 @@ fn build_operator_notices(
             listed_members: from.settings.cluster.members.clone(),
             legacy_settings: from.settings.persistent_warnings.clone(),
             newer_database: Default::default(),
+            ai_registry: Default::default(),
         },
         CapacityGauges {
             capacity: Arc::clone(&from.ports.capacity),
@@ -319,6 +320,7 @@ fn build_ai_registry(
     let store = ai::AiStore {
         configs: Arc::clone(configs),
         registry: Arc::clone(registry),
+        catalogs: Arc::clone(&from.observers.version_catalogs),
         releases: Arc::clone(&configs.releases),
         log: shared.log.clone(),
         is_public: from.settings.access.ai_is_public,
@@ -357,6 +359,7 @@ pub(crate) async fn start_service_tasks(
     let checked = Arc::clone(&services.access);
     tasks.spawn(async move { checked.public_passwords.watch().await });
     tasks.spawn(log_dns_summary(Arc::clone(services)));
+    tasks.spawn(report_ai_notices(Arc::clone(services)));
     start_client_tasks(services, tasks);
     tasks.spawn(Arc::clone(&services.naming.subscribers).serve_udp(udp));
     let subscribers = Arc::clone(&services.naming.subscribers);
@@ -412,6 +415,17 @@ pub(crate) async fn start_service_tasks(
 }
 
 /// The served namespaces depend on the state.
+async fn report_ai_notices(services: Arc<Services>) {
+    loop {
+        tokio::time::sleep(AiRegistry::NOTICE_INTERVAL).await;
+        let checked = Arc::clone(&services);
+        match tokio::task::spawn_blocking(move || checked.ai.notices()).await {
+            Ok(notices) => services.cluster.notices.set_ai_registry(notices),
+            Err(error) => tracing::warn!(%error, "failed to check the versions of MCP servers and agents"),
+        }
+    }
+}
+
 async fn log_dns_summary(services: Arc<Services>) {
     if let Some(dns) = &services.naming.dns {
         while services.cluster.readiness.wait_until_loaded().await.is_err() {}

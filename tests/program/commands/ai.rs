@@ -389,3 +389,34 @@ fn repeated_build_keeps_withdrawn_content_offline_and_drafts_intact() {
     assert!(run_expecting_failure(dir, &["skill", "push", "tidy"]).contains("draft"));
     node.stop();
 }
+
+#[test]
+fn agent_put_uses_registered_endpoints_and_does_not_undo_a_rollback() {
+    let (dir, node) = start_node_in_temp_dir();
+    let dir = dir.path();
+    let put = |version: &str| {
+        let card = json!({"name": "travel", "version": version, "url": "http://card.example/"});
+        fs::write(dir.join("card.json"), card.to_string()).expect("a file");
+        run(dir, &["agent", "put", "card.json"])
+    };
+    put("1.0.0");
+    let provider = "serviceName=travel::1.0.0&groupName=agent-endpoints&ip=10.0.0.1&port=80\
+        &metadata=preserved.heart.beat.timeout%3D600000,preserved.ip.delete.timeout%3D600000";
+    node.send_request("POST", &format!("/nacos/v1/ns/instance?{provider}"))
+        .assert_ok();
+    let output = put("1.1.0");
+    assert!(
+        output.contains("clients get 1.0.0 until a provider of 1.1.0 registers"),
+        "{output}"
+    );
+    assert_eq!(
+        run_json(dir, &["agent", "get", "travel"])["url"],
+        "http://10.0.0.1:80"
+    );
+
+    run(dir, &["agent", "set-latest", "travel", "1.0.0"]);
+    let output = put("1.1.0");
+    assert!(output.contains("was rolled back"), "{output}");
+    let versions = send_request(&node, "GET", "/a2a/version/list?agentName=travel");
+    assert_eq!([&versions[0]["marked"], &versions[1]["rolledBack"]], [true, true]);
+}

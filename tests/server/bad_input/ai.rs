@@ -257,6 +257,7 @@ fn agent_routes() -> Routes {
         ("POST", "/v3/admin/ai/a2a", card()),
         ("PUT", "/v3/admin/ai/a2a", card()),
         ("DELETE", "/v3/admin/ai/a2a", agent()),
+        ("POST", "/v3/admin/ai/a2a/latest", agent()),
         ("GET", "/v3/admin/ai/a2a/list", pagination_cases("")),
         ("GET", "/v3/admin/ai/a2a/version/list", unknown()),
     ]

@@ -216,21 +216,8 @@ impl Registry {
                 send_ok("POST", "/v3/console/ai/prompt/draft", &params).await;
             }
             Entry::Agent => {
-                let params = [
-                    namespace_id,
-                    ("agentName", name),
-                    ("version", version),
-                    ("registrationType", "URL"),
-                ];
-                let mut card = send_ok("GET", "/v3/admin/ai/a2a", &params).await;
-                card.as_object_mut().expect("a card").remove("latestVersion");
-                let card = card.to_string();
-                send_ok(
-                    "PUT",
-                    "/v3/admin/ai/a2a",
-                    &[namespace_id, ("agentCard", &card), ("setAsLatest", "true")],
-                )
-                .await;
+                let params = [namespace_id, ("agentName", name), ("version", version)];
+                send_ok("POST", "/v3/console/ai/a2a/latest", &params).await;
             }
             Entry::RegisteredServer | Entry::FixedServer => {
                 let params = [

@@ -1,4 +1,4 @@
-//! `rnacos mcp put` and `rnacos agent put`
+//! The commands `put` and `set-latest` of `rnacos mcp` and `rnacos agent`
 
 use std::path::Path;
 
@@ -7,14 +7,12 @@ use serde_json::{Value, json};
 
 use super::mcp_file::{self, InvalidDocument, SERVER_SPEC_FIELD, invalid_document};
 use super::publishing::{AiWriteRequest, outcome_message};
-use super::{
-    AiEntryKind, confirm_if_protected, fetch_not_found_message, latest_version, not_latest_version_hint,
-};
+use super::{AiEntryKind, confirm_if_protected, latest_version, not_latest_version_hint};
 use crate::arguments::ai::{ChangeFlags, NamespaceTarget};
 use crate::config::text_file::read_text;
 use crate::output::warn;
-use crate::{CommandResult, Failure, release_report};
-use client::{ReleaseOptions, ReleaseResult};
+use crate::{CommandResult, Context, Failure, release_report};
+use client::{ClientError, ReleaseOptions, ReleaseResult};
 use domain::ai::version::{VERSION_LENGTH_MAX, Version};
 use domain::ai::{JsonObject, mcp, string_field};
 use domain::model::{NamespaceId, validate};
@@ -155,6 +153,21 @@ pub(super) async fn put(
     confirm_if_protected(&context, "release", &what, &route)?;
     let before = latest_version(&mut context, kind, &document.name, place).await?;
     let before = before.filter(|before| *before != document.version);
+    let agent_versions = match kind {
+        AiEntryKind::Agent => agent_versions(&mut context, &document.name, place).await?,
+        _ => None,
+    };
+    let mut listed = agent_versions.iter().flatten();
+    let is_rolled_back = listed.any(|it| it["version"] == *document.version && it["rolledBack"] == true);
+    if is_rolled_back && !as_latest {
+        let message =
+            format!("{what} was rolled back, so nothing was changed; see `rnacos agent set-latest`");
+        return Ok(release_report::release_output(
+            &context,
+            message,
+            &ReleaseResult::default(),
+        ));
+    }
     let is_latest = document.set_latest(before.as_deref(), as_latest);
     let parts: Vec<_> = document
         .parts
@@ -164,15 +177,16 @@ pub(super) async fn put(
     let mut params = vec![("namespaceId", place.namespace.as_str())];
     params.extend(parts.iter().map(|(name, part)| (name.as_str(), part.as_str())));
     let (method, path) = match kind {
-        AiEntryKind::Agent
-            if fetch_not_found_message(&mut context, kind, &document.name, None, place)
-                .await?
-                .is_none() =>
-        {
+        AiEntryKind::Agent if agent_versions.is_some() => {
             params.push(("setAsLatest", if is_latest { "true" } else { "false" }));
             (Method::PUT, kind.api_path())
         }
-        AiEntryKind::Agent => (Method::POST, kind.api_path()),
+        AiEntryKind::Agent => {
+            // Without registered endpoints, the type SERVICE serves the address in the card.
+            let registration_type = document.parts["agentCard"]["registrationType"].as_str();
+            params.push(("registrationType", registration_type.unwrap_or("SERVICE")));
+            (Method::POST, kind.api_path())
+        }
         _ => (Method::POST, "/mcp/version"),
     };
     let released = if kind == AiEntryKind::Mcp && route == ReleaseOptions::default() {
@@ -194,7 +208,82 @@ pub(super) async fn put(
     };
     let mut output = outcome_message(["release", "released"], &what, &released, &route);
     output.push_str(&latest_version_message(&document, before.as_deref(), is_latest));
+    let is_draft = document.parts.get("createDraft") == Some(&Value::Bool(true));
+    if is_latest && !is_draft && route == ReleaseOptions::default() {
+        output
+            .push_str(&not_running_hint(&mut context, kind, &document.name, &document.version, place).await?);
+    }
     Ok(release_report::release_output(&context, output, &released))
+}
+
+/// The versions of an agent; `None` if it does not exist.
+async fn agent_versions(
+    context: &mut Context,
+    name: &str,
+    place: &NamespaceTarget,
+) -> Result<Option<Vec<Value>>, ClientError> {
+    let params = [("namespaceId", place.namespace.as_str()), ("agentName", name)];
+    let path = "/v3/admin/ai/a2a/version/list";
+    match context.client.request_extension(Method::GET, path, &params).await {
+        Ok(versions) => Ok(Some(versions.as_array().cloned().unwrap_or_default())),
+        Err(ClientError::NotFound(_)) => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+/// Marks an existing version as the latest. The server decides whether that is a rollback.
+pub(super) async fn set_latest(
+    kind: AiEntryKind,
+    name: &str,
+    version: &str,
+    way: &ChangeFlags,
+    place: &NamespaceTarget,
+    settings: &Settings,
+) -> CommandResult {
+    let mut context = place.write_context(settings).await?;
+    let route = way.route.release_mode();
+    let what = format!(
+        "version {version} of {} {name} as the latest",
+        kind.display_name()
+    );
+    confirm_if_protected(&context, "mark", &what, &route)?;
+
+    let change = AiWriteRequest {
+        method: Method::POST,
+        path: if kind == AiEntryKind::Agent {
+            "/a2a/latest"
+        } else {
+            "/mcp/online"
+        },
+        params: &[
+            ("namespaceId", place.namespace.as_str()),
+            (kind.name_parameter(), name),
+            ("version", version),
+            ("latest", "true"),
+        ],
+        file: None,
+    };
+    let (_, released) = change.send(&mut context, &way.message, &route).await?;
+
+    let mut output = outcome_message(["mark", "marked"], &what, &released, &route);
+    if route == ReleaseOptions::default() {
+        output.push_str(&not_running_hint(&mut context, kind, name, version, place).await?);
+    }
+    Ok(release_report::release_output(&context, output, &released))
+}
+
+/// Message suffix for a version that was just marked as the latest, if the server serves another one.
+async fn not_running_hint(
+    context: &mut Context,
+    kind: AiEntryKind,
+    name: &str,
+    marked: &str,
+    place: &NamespaceTarget,
+) -> Result<String, Failure> {
+    let served = latest_version(context, kind, name, place).await?;
+    let served = served.filter(|served| served != marked);
+    let hint = served.map(|served| format!("; clients get {served} until a provider of {marked} registers"));
+    Ok(hint.unwrap_or_default())
 }
 
 /// Describes which version is the latest after `document` was released. Warns if `previous` remains the

@@ -145,8 +145,14 @@ impl NewVersion<'_> {
         } else {
             format!("this content already exists on the server as {what}")
         };
-        if created.is_some_and(|created| created.status == State::Offline) {
-            message.push_str(", which remains offline");
+        match created {
+            Some(created) if created.status == State::Offline => message.push_str(", which remains offline"),
+            Some(created) if created.rolled_back => {
+                message.push_str(
+                    ", which was rolled back; to publish it again, give it a new number with --release",
+                );
+            }
+            _ => {}
         }
         if !is_new && released.proposal.is_some() {
             message.push_str(&format!(

@@ -47,7 +47,7 @@ pub(crate) struct DeleteOptions {
     #[arg(long, value_name = "VERSION", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) release: Option<String>,
     /// Delete only old versions. Keeps this many of the newest versions, the version marked as latest, labelled
-    /// versions and the draft.
+    /// and rolled-back versions, and the draft.
     #[arg(long, value_name = "COUNT", conflicts_with = "release")]
     pub(crate) keep: Option<usize>,
     #[command(flatten)]
@@ -87,6 +87,21 @@ pub(crate) enum McpOrAgentCommand {
         /// Mark this version as latest, even if the current latest version is higher.
         #[arg(long)]
         latest: bool,
+        #[command(flatten)]
+        way: ChangeFlags,
+        #[command(flatten)]
+        place: NamespaceTarget,
+    },
+    /// Mark an existing version as the latest.
+    ///
+    /// If it is an earlier version, this is a rollback: the version that it replaces is recorded as rolled back, and
+    /// no deployment or withdrawal marks that version as the latest again.
+    SetLatest {
+        /// Name of the MCP server or agent.
+        name: String,
+        /// Version to mark.
+        #[arg(value_name = "VERSION", value_parser = NonEmptyStringValueParser::new())]
+        release: String,
         #[command(flatten)]
         way: ChangeFlags,
         #[command(flatten)]

@@ -360,6 +360,25 @@ pub fn apply_registered_endpoints(card: &mut JsonObject, endpoints: &[Endpoint],
     }
 }
 
+/// URI of the A2A extension that contains the time at which clients returned to a version.
+const RETURN_EXTENSION_URI: &str = "urn:rnacos:served-since";
+
+/// Adds the time at which clients returned to this version to a card. An optional extension is the only part of a card
+/// that SDKs keep and A2A clients ignore.
+pub fn add_time_of_return(card: &mut JsonObject, returned_ms: i64) {
+    let Some(capabilities) = card.get_mut("capabilities").and_then(Value::as_object_mut) else {
+        return;
+    };
+    let mut extensions = array_field(capabilities, "extensions").to_vec();
+    extensions.retain(|extension| extension["uri"] != RETURN_EXTENSION_URI);
+    extensions.push(json!({
+        "uri": RETURN_EXTENSION_URI,
+        "required": false,
+        "params": {"time": format_utc_timestamp(returned_ms)},
+    }));
+    capabilities.insert("extensions".to_owned(), extensions.into());
+}
+
 /// Name of the JSON field that marks the latest version of an agent.
 pub(super) const LATEST_FIELD: &str = "latest";
 
@@ -384,8 +403,8 @@ impl AgentSummary {
         summary::versions(&self.0)
     }
 
-    /// The version served when a client does not request one. Nacos servers can leave an agent without a
-    /// latest version; then the highest is used.
+    /// The version that is marked as the latest. Nacos servers can leave an agent without a mark; this is then the
+    /// version that a withdrawal selects.
     pub fn latest_version(&self) -> Option<&str> {
         summary::latest_version(&self.0)
     }
@@ -404,7 +423,9 @@ impl AgentSummary {
         now_ms: i64,
     ) {
         let version = string_field(card, "version").unwrap_or_default().to_owned();
-        let as_latest = as_latest || self.versions().next().is_none();
+        let is_first = self.versions().next().is_none();
+        let is_new = self.versions().all(|known| known != version);
+        let as_latest = as_latest || is_first || (is_new && self.latest_version().is_none());
         let mut all = array_field(&self.0, "versionDetails").to_vec();
         all.retain(|detail| detail.is_object());
         let is_it = |detail: &&mut Value| detail.get("version").is_some_and(|found| *found == version);
@@ -427,8 +448,8 @@ impl AgentSummary {
         self.mark_latest();
     }
 
-    /// Removes an agent version. If it was the latest, the highest remaining one becomes the latest. Returns
-    /// whether any version remains.
+    /// Removes an agent version. If it was the latest, the highest one that was not rolled back becomes the
+    /// latest. Returns whether any version remains.
     pub fn remove_version(&mut self, version: &str) -> bool {
         let was_latest = string_field(&self.0, "latestPublishedVersion") == Some(version);
         let is_any_left = summary::remove_version(&mut self.0, version, LATEST_FIELD);
@@ -441,6 +462,14 @@ impl AgentSummary {
     fn mark_latest(&mut self) {
         let marked = summary::version_details_with_latest_flag(&self.0, LATEST_FIELD);
         self.0.insert("versionDetails".to_owned(), marked);
+    }
+
+    /// Converts the agent summary into a list item, in which the version `served` is flagged as the latest.
+    pub fn into_list_item(mut self, served: Option<&str>) -> JsonObject {
+        let all = summary::version_details_with_flag(&self.0, LATEST_FIELD, served);
+        self.0.insert(summary::VERSION_DETAILS_FIELD.to_owned(), all);
+        self.0.insert("version".to_owned(), served.into());
+        self.0
     }
 
     /// Serializes the agent summary as config content.

@@ -83,6 +83,8 @@ mod tests {
             message: "".into(),
             created_ms: 0,
             modified_ms: 0,
+            rolled_back_by: None,
+            is_rollback_draft: false,
         };
         Resource {
             versions: versions.iter().map(stored).collect(),

@@ -196,6 +196,9 @@ impl Resource {
             self.is_disabled = settings.is_disabled;
         }
         let place = self.versions.iter().position(|stored| stored.version == version);
+        let md5 = Md5::of(&copy.content);
+        let replaced = self.version(&version).filter(|stored| stored.md5 == md5);
+        let rolled_back_by = replaced.and_then(|stored| stored.rolled_back_by.clone());
         self.versions.retain(|stored| stored.version != version);
         if let Some(draft) = self.draft().filter(|_| copy.state == State::Draft) {
             return Err(AiResourceError::HasDraft(draft.version.clone()));
@@ -204,12 +207,14 @@ impl Resource {
         let stored = StoredVersion {
             version: version.clone(),
             state: copy.state,
-            md5: Md5::of(&copy.content),
+            md5,
             bytes: copy.content.len() as u64,
             author: copy.author.as_str().into(),
             message: copy.message.as_str().into(),
             created_ms: copy.created_ms,
             modified_ms: copy.created_ms,
+            rolled_back_by,
+            is_rollback_draft: false,
         };
         self.versions.insert(place.unwrap_or(self.versions.len()), stored);
         let mut labels = self.labels.clone();

@@ -23,7 +23,7 @@ use super::{
     JsonObject, agent, array_field, format_utc_timestamp, resource_name_from_service_name, string_field,
     summary,
 };
-use crate::model::{Md5, NamespaceId, ServiceKey, address, validate};
+use crate::model::{Md5, ServiceKey, address, validate};
 
 /// Config group of the MCP server summaries.
 pub const MCP_SUMMARY_GROUP: &str = "mcp-server-versions";
@@ -358,23 +358,18 @@ fn parse_host_port(text: &str, default_port: u16) -> Address {
     (host.to_owned(), port.unwrap_or(default_port))
 }
 
-/// Dates the latest version in `allVersions` of a response to the last change of the summary.
-///
-/// An SDK compares a response with its cached one for the same version. So when a version becomes the latest again,
-/// listeners are called only if its response has changed meanwhile.
-pub fn date_latest_version(response: &mut JsonObject, changed_ms: i64) {
-    let versions = response.get_mut("allVersions").and_then(Value::as_array_mut);
-    let versions = versions.into_iter().flatten().filter_map(Value::as_object_mut);
-    for detail in versions.filter(|detail| detail.get(IS_LATEST_FIELD) == Some(&Value::Bool(true))) {
-        // The Python SDK reads only the misspelled name.
-        for field in ["release_date", "release_data"] {
-            detail.insert(field.to_owned(), format_utc_timestamp(changed_ms).into());
-        }
-    }
+/// Whether an MCP server version has an address without providers, or needs none.
+pub fn has_fixed_address(server: &JsonObject) -> bool {
+    let remote = server.get("remoteServerConfig").and_then(Value::as_object);
+    let front = remote.map_or(&[][..], |remote| array_field(remote, "frontEndpointConfigList"));
+    is_local_process_server(server)
+        || direct_address(server).is_some()
+        || !array_field(server, "remotes").is_empty()
+        || front.iter().any(|endpoint| endpoint["endpointType"] == "DIRECT")
 }
 
 /// Name of the JSON field that marks the latest version of an MCP server.
-pub(super) const IS_LATEST_FIELD: &str = "is_latest";
+pub const IS_LATEST_FIELD: &str = "is_latest";
 
 /// The fields shared by all versions of an MCP server, and the list of versions.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -397,8 +392,7 @@ impl McpServerSummary {
         summary::versions(&self.0)
     }
 
-    /// The version served when a client does not request one. Falls back to the highest version if none is
-    /// marked as latest.
+    /// The version that is marked as the latest. Without a mark, this is the version that a withdrawal selects.
     pub fn latest_version(&self) -> Option<&str> {
         summary::latest_version(&self.0)
     }
@@ -422,17 +416,24 @@ impl McpServerSummary {
         let version = specification_version(server).unwrap_or_default().to_owned();
         self.0.insert("id".to_owned(), id.into());
         let is_first = self.versions().next().is_none();
+        let is_new = self.versions().all(|known| known != version);
+        let has_no_rival = is_first || (is_new && self.latest_version().is_none());
         let mut all = array_field(&self.0, "versionDetails").to_vec();
         all.retain(|detail| detail.is_object());
         let is_it = |detail: &&mut Value| detail.get("version").is_some_and(|found| *found == version);
-        let detail = json!({"version": version, "release_date": format_utc_timestamp(now_ms)});
+        let mut detail = json!({"version": version, "release_date": format_utc_timestamp(now_ms)});
         match all.iter_mut().find(is_it) {
-            Some(known) => *known = detail,
+            Some(known) => {
+                if let Some(target) = known.get(summary::ROLLED_BACK_TO_FIELD) {
+                    detail[summary::ROLLED_BACK_TO_FIELD] = target.clone();
+                }
+                *known = detail;
+            }
             None => all.push(detail),
         }
         self.0.insert("versionDetails".to_owned(), all.into());
         self.remove_hidden_version(&version);
-        if as_latest || is_first {
+        if as_latest || has_no_rival {
             self.copy_shared_fields(server);
             self.0.insert("latestPublishedVersion".to_owned(), version.into());
         }
@@ -456,8 +457,8 @@ impl McpServerSummary {
         }
     }
 
-    /// Removes a version. If it was the latest, the highest remaining one becomes the latest. Returns whether any
-    /// version remains.
+    /// Removes a version. If it was the latest, the highest one that was not rolled back becomes the latest. Returns
+    /// whether any version remains.
     pub fn remove_version(&mut self, version: &str) -> bool {
         summary::remove_version(&mut self.0, version, IS_LATEST_FIELD)
     }
@@ -467,38 +468,17 @@ impl McpServerSummary {
         self.0.insert("versionDetails".to_owned(), marked);
     }
 
-    /// Adds the computed response fields to the specification of a version.
-    pub fn add_response_fields(
-        &self,
-        server: &mut JsonObject,
-        id: &str,
-        namespace: &NamespaceId,
-        version: &str,
-    ) {
-        let shown = [
-            ("id", Some(id.into())),
-            ("name", Some(self.name().into())),
-            ("namespaceId", Some(namespace.as_public_str().into())),
-            ("version", Some(version.into())),
-            ("versionDetail", self.version(version)),
-            ("allVersions", Some(self.all_versions())),
-            (ENABLED_FIELD, self.0.get(ENABLED_FIELD).cloned()),
-            ("status", self.0.get("status").cloned()),
-        ];
-        server.extend(
-            shown
-                .into_iter()
-                .filter_map(|(name, value)| Some((name.to_owned(), value?))),
-        );
-    }
-
-    /// Converts the MCP server summary into a list item.
-    pub fn into_list_item(mut self) -> JsonObject {
-        if let Some(latest) = self.latest_version().map(str::to_owned) {
-            let detail = self.version(&latest).unwrap_or_default();
-            self.0.insert("versionDetail".to_owned(), detail);
-            self.0.insert("version".to_owned(), latest.into());
+    /// Converts the MCP server summary into a list item, in which the version `served` is flagged as the latest.
+    pub fn into_list_item(mut self, served: Option<&str>) -> JsonObject {
+        let all = summary::version_details_with_flag(&self.0, IS_LATEST_FIELD, served);
+        if let Some(served) = served {
+            let mut details = all.as_array().into_iter().flatten();
+            let detail = details.find(|detail| detail["version"] == served).cloned();
+            self.0
+                .insert("versionDetail".to_owned(), detail.unwrap_or_default());
+            self.0.insert("version".to_owned(), served.into());
         }
+        self.0.insert(summary::VERSION_DETAILS_FIELD.to_owned(), all);
         self.0.entry(ENABLED_FIELD).or_insert(true.into());
         self.0
     }

@@ -4,14 +4,16 @@
 //! draft ──submit──▶ online ◀──▶ offline
 //! ```
 //!
-//! There is at most one draft. A submitted version is immutable. `latest` is the highest online version; other labels
-//! are user-defined. Nacos has a review step between submitting and publishing, which this server does not have: the
+//! There is at most one draft. A submitted version is immutable. `latest` is the highest online version that was not
+//! rolled back; other labels are user-defined. Nacos has a review step between submitting and publishing, which this server does not have: the
 //! review states never occur, and publishing a version that is already online succeeds, because scripts perform both
 //! steps.
 //!
 //! [`Resource`] has one method for each change, which returns the contents to store or remove. The server proposes the
 //! entire changed resource, on the condition that it was not modified in the meantime ([`AiResourceWrite`]), so that
 //! the state machine needs none of these rules.
+
+mod rollback;
 
 use std::collections::BTreeMap;
 
@@ -29,7 +31,7 @@ pub const LABELS_MAX: usize = 100;
 pub const NAME_BYTES_MAX: usize = 128;
 /// Maximum length of a description or a message, in characters.
 pub const DESCRIPTION_CHARS_MAX: usize = 2_048;
-/// The reserved label that always points to the highest online version.
+/// The reserved label that always points to the latest version.
 pub const LATEST_LABEL: &str = "latest";
 
 /// The type of an AI resource: prompt or skill.
@@ -117,6 +119,10 @@ pub struct StoredVersion {
     pub created_ms: i64,
     /// Time of the last content or state change, as Unix time in milliseconds.
     pub modified_ms: i64,
+    /// The version whose release rolled this one back.
+    pub rolled_back_by: Option<Box<str>>,
+    /// Whether this is a draft whose release rolls back the latest version.
+    pub is_rollback_draft: bool,
 }
 
 /// The metadata, labels and versions of a prompt or skill.
@@ -237,9 +243,10 @@ impl Resource {
             .filter(|stored| stored.state == State::Online)
     }
 
-    /// The highest online version.
+    /// The highest online version that was not rolled back.
     pub fn latest_version(&self) -> Option<&StoredVersion> {
         self.online_versions()
+            .filter(|stored| stored.rolled_back_by.is_none())
             .max_by_key(|stored| Version::parse_lenient(&stored.version))
     }
 
@@ -251,6 +258,17 @@ impl Resource {
         version: Option<&str>,
         label: Option<&str>,
     ) -> Option<&StoredVersion> {
+        self.select_version_with_latest(kind, version, label, self.latest_version())
+    }
+
+    /// Like [`Resource::select_version`], for a caller that has cached the latest version.
+    pub fn select_version_with_latest<'a>(
+        &'a self,
+        kind: Kind,
+        version: Option<&str>,
+        label: Option<&str>,
+        latest: Option<&'a StoredVersion>,
+    ) -> Option<&'a StoredVersion> {
         if self.is_disabled {
             return None;
         }
@@ -260,10 +278,10 @@ impl Resource {
         };
         match (version, label) {
             (Some(version), _) => online(version),
-            (None, None | Some(LATEST_LABEL)) => self.latest_version(),
+            (None, None | Some(LATEST_LABEL)) => latest,
             (None, Some(label)) => match self.labels.get(label) {
                 Some(version) => online(version),
-                None => self.latest_version().filter(|_| kind == Kind::Prompt),
+                None => latest.filter(|_| kind == Kind::Prompt),
             },
         }
     }
@@ -309,6 +327,8 @@ impl Resource {
             message: content.message,
             created_ms: content.now_ms,
             modified_ms: content.now_ms,
+            rolled_back_by: None,
+            is_rollback_draft: false,
         });
         contents.retain(|(removed, _)| *removed != version);
         contents.push((version.clone(), Some(content.bytes)));
@@ -382,12 +402,15 @@ impl Resource {
         Ok(vec![(version.into(), None)])
     }
 
-    /// Deletes all published versions except the `kept` highest ones, the latest one, and those with a label.
+    /// Deletes all published versions except the `kept` highest ones, the latest one, those with a label, and those
+    /// that were rolled back, whose content a build would otherwise publish again.
     pub fn prune_old_versions(&mut self, kept: usize) -> VersionContentChanges {
         let published = self.versions.iter().filter(|stored| stored.state != State::Draft);
-        let mut old: Vec<_> = published.map(|stored| stored.version.clone()).collect();
-        old.sort_by_cached_key(|version| Version::parse_lenient(version));
+        let mut old = Vec::from_iter(published);
+        old.sort_by_cached_key(|stored| Version::parse_lenient(&stored.version));
         old.truncate(old.len().saturating_sub(kept));
+        old.retain(|stored| stored.rolled_back_by.is_none());
+        let mut old = Vec::from_iter(old.into_iter().map(|stored| stored.version.clone()));
         let labelled = self.labels_with_latest();
         old.retain(|version| labelled.values().all(|used| used != version));
         self.versions.retain(|stored| !old.contains(&stored.version));
@@ -416,6 +439,7 @@ impl Resource {
             .iter_mut()
             .find(|stored| stored.state == State::Draft);
         let draft = draft.ok_or(AiResourceError::NoDraft)?;
+        draft.is_rollback_draft &= draft.md5 == content.md5;
         draft.md5 = content.md5;
         draft.bytes = content.bytes.len() as u64;
         draft.modified_ms = content.now_ms;
@@ -501,6 +525,9 @@ impl Resource {
         if stored.state != into {
             stored.state = into;
             stored.modified_ms = now_ms;
+        }
+        if std::mem::take(&mut stored.is_rollback_draft) {
+            self.record_rollback(version);
         }
         Ok(())
     }

@@ -21,6 +21,9 @@ pub struct ResultWithReleaseJson<T> {
 pub struct PublishedVersionJson {
     /// False if the content is unchanged, so that no version was created.
     pub is_new: bool,
+    /// Whether the version was rolled back.
+    #[serde(default)]
+    pub rolled_back: bool,
     /// State of the version.
     pub status: State,
     /// The version that has the content.

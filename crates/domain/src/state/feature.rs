@@ -74,6 +74,7 @@ features! {
     Logouts = 9, "The logout of a console session survives a restart";
     DisabledLogins = 9, "An LDAP lookup that cannot see that an account is disabled does not restore its access";
     PushConflicts = 9, "A config records whether a push has published it, so that a push reverts no other change";
+    AiRollbacks = 9, "A rollback of a prompt or skill records the version that it replaces";
 }
 
 impl Feature {

@@ -179,7 +179,7 @@ pub const SETTINGS: &[Setting] = &[
         "LIST",
         "none",
         "Origins that may send cross-site writes without authentication, such as `https://tools.example.com`. Such \
-         writes from any other origin get 403.",
+         writes from any other origin get 403. These origins may also read `/v0.1/servers` and `/registry`.",
     ),
     define_setting(
         NETWORK_HELP_GROUP,

@@ -24,7 +24,9 @@ use domain::ai::{JsonObject, mcp, string_field};
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::Instance;
 use rnacos_service::ai::skills::resource_key;
-use rnacos_service::ai::{self, AgentRelease, McpClientKind, McpRelease, McpReleaseMode};
+use rnacos_service::ai::{
+    self, AgentQuery, AgentRelease, McpClientKind, McpRelease, McpReleaseMode, ReadTransport,
+};
 use rnacos_service::naming::NewInstance;
 
 pub(super) const HANDLERS: &[HandlerEntry] = handler_table! {
@@ -90,7 +92,7 @@ async fn query_mcp<'a>(
         &namespace,
         name,
         version,
-        McpClientKind::Clients,
+        McpClientKind::Clients(ReadTransport::Grpc),
         &call.caller_with_denial_log(),
     )?;
     let server = match found.size_if_large() {
@@ -117,6 +119,10 @@ async fn query_mcp<'a>(
     })
 }
 
+/// Marks the connection of an application that is starting. After a reconnect, SDKs repeat their registrations, but
+/// not their releases.
+struct HasReleasedMcpServer;
+
 async fn release_mcp<'a>(
     call: &'a Call,
     request: ReleaseMcpServerRequest<'a>,
@@ -140,6 +146,7 @@ async fn release_mcp<'a>(
     } else {
         McpReleaseMode::Version
     };
+    call.client.get_or_init_extension(|| HasReleasedMcpServer);
     let servers = &call.services().ai.mcp;
     let caller = call.caller_with_denial_log();
     let (stored, _) = Box::pin(servers.release(&release, how, &caller)).await?;
@@ -195,10 +202,13 @@ async fn handle_mcp_endpoint<'a>(
             }
         }
     } else {
+        let is_starting = call.client.find_extension::<HasReleasedMcpServer>().is_some();
         let service = call.services().ai.mcp.registration_service(
             &namespace,
             name,
             version,
+            &instance.0,
+            |_| !is_starting,
             &call.caller_with_denial_log(),
         )?;
         apply_endpoint_operation(call, &service, wish, instance)?;
@@ -250,14 +260,15 @@ async fn query_agent<'a>(
     ensure_ready_to_read(call).await?;
     let namespace = ai::parse_namespace(Some(&request.namespace))?;
     let (version, registration_type) = version_and_registration_type(&request);
-    let card = call.services().ai.agents.card(
-        &namespace,
-        require_non_blank("agentName", &request.name)?,
+    let query = AgentQuery {
+        name: require_non_blank("agentName", &request.name)?,
         version,
         registration_type,
-        &call.client.id,
-        &call.caller_with_denial_log(),
-    )?;
+        client: &call.client.id,
+        transport: ReadTransport::Grpc,
+    };
+    let agents = &call.services().ai.agents;
+    let card = agents.card(&namespace, query, &call.caller_with_denial_log())?;
     Ok(QueryAgentCardResponse {
         card: to_json_field(Value::Object(card).to_string())?,
         ..QueryAgentCardResponse::ok()

@@ -1,5 +1,8 @@
 //! `/v3/admin/ai/a2a`: agents.
 
+use serde_json::{Value, json};
+
+use super::mcp_versions::VersionStatusJson;
 use super::request::admin_and_console_routes;
 use super::request::{
     OK, apply_change, name_pattern, non_blank_param, requested_namespace, required_param, visibility_filter,
@@ -7,9 +10,10 @@ use super::request::{
 use crate::handler_output::HandlerOutput;
 use crate::pagination::{PageJson, parse_page_v3};
 use crate::routes::{Call, Route};
+use domain::ai::string_field;
 use domain::model::NamespaceId;
 use engine::error::Result;
-use rnacos_service::ai::{self, AgentRelease};
+use rnacos_service::ai::{self, AgentQuery, AgentRelease, ReadTransport};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = admin_and_console_routes! {
@@ -17,6 +21,7 @@ pub(super) static ROUTE_TABLE: &[Route] = admin_and_console_routes! {
     Post   "/a2a"              create;
     Put    "/a2a"              update;
     Delete "/a2a"              delete;
+    Post   "/a2a/latest"       set_latest;
     Get    "/a2a/list"         list;
     Get    "/a2a/version/list" list_versions;
 };
@@ -31,10 +36,15 @@ fn requested_agent(call: &Call<'_>) -> Result<(NamespaceId, String)> {
 
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, name) = requested_agent(&call)?;
-    let [version, kind] = ["version", "registrationType"].map(|name| non_blank_param(&call.params, name));
-    let agents = &call.services.ai.agents;
     let caller = call.caller();
-    call.reply(agents.card(&namespace, &name, version, kind, &caller.ip, &caller)?)
+    let query = AgentQuery {
+        name: &name,
+        version: non_blank_param(&call.params, "version"),
+        registration_type: non_blank_param(&call.params, "registrationType"),
+        client: &caller.ip,
+        transport: ReadTransport::Http,
+    };
+    call.reply(call.services.ai.agents.card(&namespace, query, &caller)?)
 }
 
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
@@ -50,23 +60,29 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn list_versions(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, name) = requested_agent(&call)?;
-    call.reply(
-        call.services
-            .ai
-            .agents
-            .versions(&namespace, &name, &call.caller())?,
-    )
+    let caller = call.caller();
+    call.reply_blocking(move |services| {
+        let versions = services.ai.agents.versions(&namespace, &name, &caller)?;
+        let items = versions.into_iter().map(|(mut detail, status)| {
+            if let Value::Object(status) = json!(VersionStatusJson::from(status)) {
+                detail.extend(status);
+            }
+            detail
+        });
+        Ok(Vec::from_iter(items))
+    })
 }
 
 fn parse_agent_card(call: &Call<'_>, default_type: &str) -> Result<AgentRelease> {
     let card = ai::parse_json_object("agentCard", required_param(&call.params, "agentCard")?)?;
     let namespace = requested_namespace(call)?;
+    let registration_type = non_blank_param(&call.params, "registrationType")
+        .or(string_field(&card, "registrationType"))
+        .unwrap_or(default_type);
     Ok(AgentRelease {
         namespace,
+        registration_type: registration_type.to_owned(),
         card,
-        registration_type: non_blank_param(&call.params, "registrationType")
-            .unwrap_or(default_type)
-            .to_owned(),
         as_latest: call.params.flag("setAsLatest")?.unwrap_or(false),
         is_by_client: false,
     })
@@ -83,6 +99,15 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
     let new = parse_agent_card(&call, "")?;
     apply_change(&call, |services, caller| async move {
         Ok((OK, services.ai.agents.update(&new, &caller).await?))
+    })
+}
+
+fn set_latest(call: Call<'_>) -> Result<HandlerOutput> {
+    let (namespace, name) = requested_agent(&call)?;
+    let version = required_param(&call.params, "version")?.trim().to_owned();
+    apply_change(&call, |services, caller| async move {
+        let agents = &services.ai.agents;
+        Ok((OK, agents.set_latest(&namespace, &name, &version, &caller).await?))
     })
 }
 

@@ -10,9 +10,10 @@ use crate::handler_output::HandlerOutput;
 use crate::pagination::{PageJson, parse_page_v3};
 use crate::routes::{Call, Route, route_table};
 use domain::ai::mcp::{self, McpServerSummary};
+use domain::ai::string_field;
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
-use rnacos_service::ai::{self, McpClientKind, McpRelease, McpReleaseMode};
+use rnacos_service::ai::{self, McpClientKind, McpRelease, McpReleaseMode, ReadTransport};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = admin_and_console_routes! {
@@ -54,7 +55,7 @@ pub(super) fn requested_server(call: &Call<'_>) -> Result<(NamespaceId, String)>
 }
 
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
-    get_for_client_kind(&call, McpClientKind::Clients)
+    get_for_client_kind(&call, McpClientKind::Clients(ReadTransport::Http))
 }
 
 fn get_server_for_operators(call: Call<'_>) -> Result<HandlerOutput> {
@@ -65,7 +66,13 @@ fn get_for_client_kind(call: &Call<'_>, audience: McpClientKind) -> Result<Handl
     let (namespace, name) = requested_server(call)?;
     let version = non_blank_param(&call.params, "version");
     let servers = &call.services.ai.mcp;
-    let found = servers.server_json(&namespace, &name, version, audience, &call.caller())?;
+    let found = servers.server_json(
+        &namespace,
+        &name,
+        version,
+        audience,
+        &call.caller_with_denial_log(),
+    )?;
     let dialect = call.route.dialect;
     let large_bytes = found.size_if_large();
     let render = move || Ok(dialect.reply_json(found.render()?.into()));
@@ -141,6 +148,7 @@ fn release(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn update(call: Call<'_>) -> Result<HandlerOutput> {
     let new = parse_specification(&call)?;
+    check_namespace_is_intended(&call, &new)?;
     let as_latest = call.params.flag("latest")?;
     let as_latest = as_latest.unwrap_or_else(|| mcp::is_marked_latest(&new.server));
     apply_change(&call, |services, caller| async move {
@@ -150,6 +158,18 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
             .release(&new, McpReleaseMode::Change { as_latest }, &caller);
         Ok((OK, changed.await?.1))
     })
+}
+
+/// Rejects a specification from another namespace if the request names none. `nacos-mcp-router` omits the parameter,
+/// and would change the server of the same name in the default namespace.
+fn check_namespace_is_intended(call: &Call<'_>, new: &McpRelease) -> Result<()> {
+    let origin = string_field(&new.server, "namespaceId");
+    match origin.filter(|origin| NamespaceId::new(origin) != new.namespace) {
+        Some(origin) if call.params.get("namespaceId").is_none() => Err(Error::Invalid(format!(
+            "serverSpecification belongs to namespace {origin}: specify the parameter namespaceId"
+        ))),
+        _ => Ok(()),
+    }
 }
 
 fn delete(call: Call<'_>) -> Result<HandlerOutput> {
@@ -193,7 +213,7 @@ pub(super) fn set_field_on_all_versions(
 ) -> Result<HandlerOutput> {
     let (namespace, name) = requested_server(call)?;
     apply_change(call, |services, caller| async move {
-        let set = |summary: &mut McpServerSummary, _: &str| {
+        let set = |summary: &mut McpServerSummary| {
             let value = value(summary)?;
             summary.0.insert(field.to_owned(), value);
             Ok(OK)

@@ -15,9 +15,10 @@ use crate::routes::{Call, Route};
 use domain::ai::mcp::{McpServerSummary, VersionTransition, specification_version};
 use domain::ai::prompts_and_skills::State;
 use domain::ai::string_field;
+use domain::model::Page;
 use engine::error::{Error, Result};
 use rnacos_service::ai::McpServerJson;
-use rnacos_service::ai::{McpClientKind, McpRelease, McpReleaseMode};
+use rnacos_service::ai::{McpClientKind, McpRelease, McpReleaseMode, McpVersion, VersionStatus};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = admin_and_console_routes! {
@@ -34,50 +35,90 @@ pub(super) static ROUTE_TABLE: &[Route] = admin_and_console_routes! {
     Put    "/mcp/labels"        set_labels;
 };
 
+/// Whether a version of an MCP server or agent runs and is served.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[schemars(rename = "AiVersionStatus")]
+#[serde(rename_all = "camelCase")]
+pub(super) struct VersionStatusJson {
+    /// Whether clients that name no version get this one.
+    latest: bool,
+    /// Whether the version is stored as the latest, so that gateways use it.
+    marked: bool,
+    /// Whether the version has a fixed address or a provider.
+    running: bool,
+    /// Whether an operator has rolled the version back.
+    rolled_back: bool,
+    /// For the version that clients get, the one that they get if it is withdrawn.
+    fallback_version: Option<String>,
+}
+
+impl From<VersionStatus> for VersionStatusJson {
+    fn from(status: VersionStatus) -> VersionStatusJson {
+        VersionStatusJson {
+            latest: status.is_served,
+            marked: status.is_marked,
+            running: status.is_running,
+            rolled_back: status.is_rolled_back,
+            fallback_version: status.fallback,
+        }
+    }
+}
+
 /// A version of an MCP server in lists.
 #[derive(Debug, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct McpVersionJson {
     version: String,
     status: &'static str,
-    latest: bool,
+    #[serde(flatten)]
+    serving: VersionStatusJson,
     /// As the client has specified it, like the times.
     description: Option<Value>,
     create_time: Option<Value>,
     update_time: Option<Value>,
 }
 
-impl McpVersionJson {
-    fn new(summary: &McpServerSummary, version: &str, state: State) -> McpVersionJson {
-        let detail = summary.version(version).unwrap_or_default();
-        let since = summary.hidden_since(version).map(Value::from);
-        let since = since.or_else(|| detail.get("release_date").cloned());
+impl From<McpVersion> for McpVersionJson {
+    fn from(listed: McpVersion) -> McpVersionJson {
         McpVersionJson {
-            version: version.to_owned(),
-            status: state.as_str(),
-            latest: summary.latest_version() == Some(version),
-            description: summary.0.get("description").cloned(),
-            create_time: since.clone(),
-            update_time: since,
+            version: listed.version,
+            status: listed.state.as_str(),
+            serving: listed.status.into(),
+            description: listed.description,
+            create_time: listed.time.clone(),
+            update_time: listed.time,
         }
     }
+}
+
+/// The response to a change of a version's state. The change may only be proposed, so `latest` is the mark.
+fn changed_version_json(summary: &McpServerSummary, version: &str) -> Value {
+    let detail = summary.version(version).unwrap_or_default();
+    let since = summary.hidden_since(version).map(Value::from);
+    let since = since.or_else(|| detail.get("release_date").cloned());
+    json!({
+        "version": version,
+        "status": summary.version_state(version).unwrap_or(State::Offline).as_str(),
+        "latest": summary.latest_version() == Some(version),
+        "description": summary.0.get("description"),
+        "createTime": since,
+        "updateTime": since,
+    })
 }
 
 fn list_versions(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, name) = requested_server(&call)?;
     let page = parse_page_v3(&call.params)?;
-    let summary =
-        call.services
+    let state = non_blank_param(&call.params, "status").map(str::to_owned);
+    let caller = call.caller();
+    call.reply_blocking(move |services| {
+        let found = services
             .ai
             .mcp
-            .summary(&namespace, &name, McpClientKind::Operators, &call.caller())?;
-    let wanted = non_blank_param(&call.params, "status");
-    let all = summary.version_states();
-    let all = all.filter(|(_, state)| wanted.is_none_or(|wanted| wanted == state.as_str()));
-    let all: Vec<_> = all
-        .map(|(version, state)| McpVersionJson::new(&summary, version, state))
-        .collect();
-    call.reply(PageJson::from(page.paginate(all)))
+            .versions(&namespace, &name, state.as_deref(), page, &caller)?;
+        let items = Vec::from_iter(found.items.into_iter().map(McpVersionJson::from));
+        Ok(PageJson::from(Page::new(page, found.total, items)))
+    })
 }
 
 /// Parses an MCP server draft from the form. Name and version may be given as separate parameters.
@@ -162,8 +203,7 @@ fn transition_version(
                 .mcp
                 .change_version_state(&namespace, &name, version.as_deref(), turn, &caller);
         let ((version, summary), released) = turned.await?;
-        let state = summary.version_state(&version).unwrap_or(State::Offline);
-        Ok((McpVersionJson::new(&summary, &version, state), released))
+        Ok((changed_version_json(&summary, &version), released))
     })
 }
 

@@ -84,6 +84,8 @@ impl<'a> PromptSummaryJson<'a> {
 pub(super) struct PromptDetailJson<'a> {
     #[serde(flatten)]
     summary: PromptSummaryJson<'a>,
+    /// The version that becomes the latest if the current one is withdrawn.
+    fallback_version: Option<&'a str>,
     versions: Vec<&'a str>,
     version_details: Vec<ListedVersionJson<'a>>,
 }
@@ -110,6 +112,8 @@ pub(super) struct ListedVersionJson<'a> {
     name: Option<&'a str>,
     version: &'a str,
     status: &'static str,
+    /// Whether an operator has rolled the version back, so that it cannot become the latest.
+    rolled_back: bool,
     md5: String,
     commit_msg: &'a str,
     author: &'a str,
@@ -128,6 +132,7 @@ impl<'a> ListedVersionJson<'a> {
             name: (key.kind == Kind::Skill).then_some(&*key.name),
             version: &stored.version,
             status: stored.state.as_str(),
+            rolled_back: stored.rolled_back_by.is_some(),
             md5: stored.md5.hex().as_str().to_owned(),
             commit_msg: &stored.message,
             author: &stored.author,
@@ -170,6 +175,7 @@ fn get_governance_details(call: Call<'_>) -> Result<HandlerOutput> {
     let versions = resource.versions.iter().rev();
     call.reply(PromptDetailJson {
         summary: PromptSummaryJson::new(&key.name, &resource),
+        fallback_version: resource.fallback_version().map(|stored| &*stored.version),
         versions: versions.clone().map(|stored| &*stored.version).collect(),
         version_details: versions
             .map(|stored| ListedVersionJson::new(&key, stored))
@@ -263,6 +269,7 @@ pub(super) fn parse_new_version(call: &Call<'_>, version: &str) -> Result<NewVer
 pub(super) fn published_version_json((stored, is_new): &(StoredVersion, bool)) -> Value {
     json!(PublishedVersionJson {
         is_new: *is_new,
+        rolled_back: stored.rolled_back_by.is_some(),
         status: stored.state,
         version: stored.version.clone(),
     })
@@ -273,12 +280,13 @@ pub(super) fn add_version(
     call: &Call<'_>,
     key: Key,
     body: Option<VersionContent>,
-    new: NewVersion,
+    mut new: NewVersion,
 ) -> Result<HandlerOutput> {
     let based_on = non_blank_param(&call.params, "basedOnVersion")
         .unwrap_or_default()
         .trim()
         .to_owned();
+    new.based_on = body.is_none().then(|| based_on.clone());
     apply_change(call, |services, caller| async move {
         let resources = &services.ai.resources;
         let body = match body {

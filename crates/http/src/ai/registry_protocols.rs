@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use http::header::{ACCESS_CONTROL_ALLOW_ORIGIN, CONTENT_TYPE, HeaderValue};
+use http::header::{ACCESS_CONTROL_ALLOW_ORIGIN, CONTENT_TYPE, HeaderValue, VARY};
 use serde_json::{Value, json};
 
 use super::request::{non_blank_param, requested_namespace};
@@ -48,18 +48,34 @@ const DEFAULT_PAGE_SIZE: usize = 30;
 /// The schema URL by which clients recognize the Agent Skills index format.
 const SKILLS_SCHEMA: &str = "https://schemas.agentskills.io/discovery/0.2.0/schema.json";
 
+/// The origin of the desktop application VS Code, which reads the MCP Registry. No web page can have it.
+const VS_CODE_ORIGIN: &str = "vscode-file://vscode-app";
+
 /// A view of the registry, restricted to the resources that a client may see.
 struct AiRegistryView {
     services: Arc<Services>,
     caller: Caller,
+    /// The value of `Access-Control-Allow-Origin`; `None` if the page that has sent the request may not read the response.
+    allowed_origin: Option<HeaderValue>,
 }
 
 impl AiRegistryView {
     fn from_request(call: &Call<'_>) -> AiRegistryView {
+        let caller = call.caller_with_denial_log();
         AiRegistryView {
             services: Arc::clone(call.services),
-            caller: call.caller(),
+            allowed_origin: allowed_origin(call, &caller),
+            caller,
         }
+    }
+
+    fn with_cors_headers(&self, mut reply: Reply) -> Reply {
+        let headers = reply.headers_mut();
+        headers.append(VARY, HeaderValue::from_static("Origin"));
+        if let Some(origin) = &self.allowed_origin {
+            headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin.clone());
+        }
+        reply
     }
 
     /// A version of a server in the format of the MCP Registry.
@@ -74,16 +90,16 @@ impl AiRegistryView {
     }
 }
 
-/// Allows cross-origin reads from any web page, because such requests only see public data.
-fn with_cors_header(mut reply: Reply) -> Reply {
-    reply
-        .headers_mut()
-        .insert(ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
-    reply
-}
-
-fn json_reply(value: &Value) -> Result<HandlerOutput> {
-    Ok(HandlerOutput::Ready(with_cors_header(reply::json(JSON, value))))
+/// If logins are required, any page may read: without credentials, it sees only public entries. Otherwise it would see
+/// all entries, so its origin must be trusted.
+fn allowed_origin(call: &Call<'_>, caller: &Caller) -> Option<HeaderValue> {
+    if call.services.access.requires_auth(caller.area) {
+        return Some(HeaderValue::from_static("*"));
+    }
+    let origin = call.request.header("origin")?;
+    let trusted = &call.services.node.trusted.origins;
+    let is_trusted = origin == VS_CODE_ORIGIN || trusted.iter().any(|trusted| trusted == origin);
+    HeaderValue::from_str(origin).ok().filter(|_| is_trusted)
 }
 
 /// Runs an expensive read on a blocking thread. `bytes` is the maximum memory that it needs.
@@ -93,7 +109,9 @@ fn reply_on_blocking_thread(
     read: impl FnOnce(&AiRegistryView) -> Result<Reply> + Send + 'static,
 ) -> Result<HandlerOutput> {
     let reader = AiRegistryView::from_request(call);
-    let response = HandlerOutput::blocking(call.services, move |_| Ok(with_cors_header(read(&reader)?)));
+    let response = HandlerOutput::blocking(call.services, move |_| {
+        Ok(reader.with_cors_headers(read(&reader)?))
+    });
     call.run_with_read_permit(bytes, response)
 }
 
@@ -240,19 +258,19 @@ fn list_servers(call: Call<'_>) -> Result<HandlerOutput> {
 fn list_versions(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = requested_namespace(&call)?;
     let name = call.request.segment_from_end(1)?;
-    let reader = AiRegistryView::from_request(&call);
-    let summary = call
-        .services
-        .ai
-        .mcp
-        .summary(&namespace, &name, McpClientKind::Registry, &reader.caller)?;
-    let versions = summary.versions();
-    let versions = versions.map(|version| reader.server_json(&namespace, &name, Some(version)));
-    // Skip unreadable versions, so that the others are still listed.
-    let (read, failed): (Vec<_>, Vec<_>) = versions.partition(Result::is_ok);
-    let versions = if read.is_empty() { failed } else { read };
-    let versions = versions.into_iter().collect::<Result<Vec<_>>>()?;
-    json_reply(&json!({"servers": versions, "metadata": {"count": versions.len()}}))
+    reply_on_blocking_thread(&call, LIST_RESERVATION_BYTES, move |reader| {
+        let servers = &reader.services.ai.mcp;
+        let versions = servers.online_versions(&namespace, &name, McpClientKind::Registry, &reader.caller)?;
+        let versions = versions
+            .iter()
+            .map(|version| reader.server_json(&namespace, &name, Some(version)));
+        // Skip unreadable versions, so that the others are still listed.
+        let (read, failed): (Vec<_>, Vec<_>) = versions.partition(Result::is_ok);
+        let versions = if read.is_empty() { failed } else { read };
+        let versions = versions.into_iter().collect::<Result<Vec<_>>>()?;
+        let response = json!({"servers": versions, "metadata": {"count": versions.len()}});
+        Ok(reply::json(JSON, &response))
+    })
 }
 
 fn get_version(call: Call<'_>) -> Result<HandlerOutput> {
@@ -260,7 +278,11 @@ fn get_version(call: Call<'_>) -> Result<HandlerOutput> {
     let name = call.request.segment_from_end(2)?;
     let version = call.request.segment_from_end(0)?;
     let version = (version != "latest").then_some(version.as_str());
-    json_reply(&AiRegistryView::from_request(&call).server_json(&namespace, &name, version)?)
+    let reader = AiRegistryView::from_request(&call);
+    let server = reader.server_json(&namespace, &name, version)?;
+    Ok(HandlerOutput::Ready(
+        reader.with_cors_headers(reply::json(JSON, &server)),
+    ))
 }
 
 /// Renders an MCP server in the JSON format of the MCP Registry.

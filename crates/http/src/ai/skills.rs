@@ -82,9 +82,12 @@ impl<'a> SkillSummaryJson<'a> {
 
 /// A skill with its versions, the newest first.
 #[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
 pub(super) struct SkillDetailJson<'a> {
     #[serde(flatten)]
     summary: SkillSummaryJson<'a>,
+    /// The version that becomes the latest if the current one is withdrawn.
+    fallback_version: Option<&'a str>,
     versions: Vec<ListedVersionJson<'a>>,
 }
 
@@ -121,6 +124,7 @@ fn get(call: Call<'_>) -> Result<HandlerOutput> {
     let versions = resource.versions.iter().rev();
     call.reply(SkillDetailJson {
         summary: SkillSummaryJson::new(&key.namespace, &key.name, &resource),
+        fallback_version: resource.fallback_version().map(|stored| &*stored.version),
         versions: versions
             .map(|stored| ListedVersionJson::new(&key, stored))
             .collect(),

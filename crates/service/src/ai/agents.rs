@@ -4,13 +4,16 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use super::store::{AiConfigDocument, AiStore, ai_rejection_error, check_version, retry_on_conflict};
+use super::serving::{AddressSource, ReadTransport, VersionCatalog, VersionSelection, VersionStatus};
+use super::store::{
+    AiConfigDocument, AiStore, ai_rejection_error, check_version, retry_on_conflict, rolled_back_error,
+};
 use crate::base::caller::Caller;
-use crate::naming::ServiceName;
+use crate::naming::{ServiceName, ServiceRegistry};
 use crate::release::{Release, ReleaseResult};
 use domain::access::{Action, Resource, VisibilityFilter};
 use domain::ai::agent::{self, AgentSummary, InvalidAgentCard};
-use domain::ai::{JsonObject, resource_name_from_service_name, string_field};
+use domain::ai::{JsonObject, resource_name_from_service_name, string_field, summary};
 use domain::config::batch::BatchStepPrecondition;
 use domain::config::{Entry, Pattern, Query};
 use domain::model::{ConfigKey, NamespaceId, Page, PageRequest, ServiceKey};
@@ -33,6 +36,66 @@ pub struct AgentRelease {
     /// Upsert mode: a missing agent is created, and an existing version is not an error. SDKs rely on this;
     /// operators use separate requests to create and update agents.
     pub is_by_client: bool,
+}
+
+/// A request for the card of an agent.
+#[derive(Clone, Copy, Debug)]
+pub struct AgentQuery<'a> {
+    /// Name of the agent.
+    pub name: &'a str,
+    /// The version; `None` for the served one.
+    pub version: Option<&'a str>,
+    /// The source of the addresses; `None` for the type that is stored with the card.
+    pub registration_type: Option<&'a str>,
+    /// Each client ID gets a stable choice among the registered addresses.
+    pub client: &'a str,
+    /// Only SDKs subscribe to agents, and they use gRPC.
+    pub transport: ReadTransport,
+}
+
+/// Card field with the source of the addresses.
+const REGISTRATION_TYPE_FIELD: &str = "registrationType";
+/// Card field that flags the served version in a response.
+const LATEST_VERSION_FIELD: &str = "latestVersion";
+
+/// A stored agent, opened for queries.
+pub(super) struct StoredAgent<'a> {
+    agents: &'a Agents,
+    catalog: Arc<VersionCatalog>,
+}
+
+impl VersionSelection for StoredAgent<'_> {
+    fn catalog(&self) -> &VersionCatalog {
+        &self.catalog
+    }
+
+    fn registry(&self) -> &ServiceRegistry {
+        &self.agents.store.registry
+    }
+
+    fn address_source(&self, version: &str) -> AddressSource {
+        let namespace = self.catalog.entry.key.namespace_id();
+        let name = self.catalog.name();
+        match self.agents.stored_card(&namespace, name, version) {
+            Ok(card) if !registration_type(&card).eq_ignore_ascii_case("SERVICE") => AddressSource::Fixed,
+            Ok(_) => AddressSource::Providers(service_key(&namespace, name, version).into_iter().collect()),
+            Err(_) => AddressSource::Providers(Vec::new()),
+        }
+    }
+}
+
+fn registration_type(stored_card: &JsonObject) -> &str {
+    string_field(stored_card, REGISTRATION_TYPE_FIELD).unwrap_or("SERVICE")
+}
+
+/// The service in which the endpoints of an agent version are registered.
+fn service_key(namespace: &NamespaceId, name: &str, version: &str) -> Result<ServiceKey> {
+    let service = ServiceName {
+        namespace: Some(namespace.as_str()),
+        group: Some(agent::AGENT_ENDPOINT_GROUP),
+        service: Some(&agent::service_name(name, version)),
+    };
+    service.key()
 }
 
 fn invalid_card_error(error: &InvalidAgentCard) -> Error {
@@ -87,16 +150,51 @@ impl Agents {
         let card = &self.validated_card(new, caller)?;
         let [name, version] = ["name", "version"].map(|field| string_field(card, field).unwrap_or_default());
         retry_on_conflict(|| async move {
-            let known = self
+            let mut known = self
                 .agent_summary(&new.namespace, name)
                 .ok_or_else(|| agent_not_found(name))?;
-            if let Ok(stored) = self.stored_card(&new.namespace, name, version)
-                && card.iter().any(|(field, value)| stored.get(field) != Some(value))
-            {
-                let text = format!("agent {name} already has version {version} with different content");
-                return Err(ai_rejection_error(AiRejection::AgentVersionExists, text));
+            if let Ok(stored) = self.stored_card(&new.namespace, name, version) {
+                if card.iter().any(|(field, value)| stored.get(field) != Some(value)) {
+                    let text = format!("agent {name} already has version {version} with different content");
+                    return Err(ai_rejection_error(AiRejection::AgentVersionExists, text));
+                }
+                if new.as_latest {
+                    let agent = self.open_entry(&known.0).ok_or_else(|| agent_not_found(name))?;
+                    if agent.catalog.is_rolled_back(version) {
+                        return Err(rolled_back_error("agent", "agent", name, version));
+                    }
+                    summary::record_rollback(&mut known.1.0, version, &agent.versions_in_use()?);
+                }
             }
             let release = self.plan_release(new, card, Some(known), caller)?;
+            self.store.releases.execute(caller, release).await
+        })
+        .await
+    }
+
+    /// Marks an existing version as the latest, even if it was rolled back.
+    ///
+    /// # Errors
+    /// The agent or the version does not exist, or the release fails.
+    pub async fn set_latest(
+        &self,
+        namespace: &NamespaceId,
+        name: &str,
+        version: &str,
+        caller: &Caller,
+    ) -> Result<ReleaseResult> {
+        self.store.check_write_permission(caller, namespace, name)?;
+        retry_on_conflict(|| async move {
+            let agent = self.open_agent(namespace, name)?;
+            let card = self.stored_card(namespace, name, version)?;
+            let mut summary = AgentSummary(agent.catalog.summary.clone());
+            summary::record_rollback(&mut summary.0, version, &agent.versions_in_use()?);
+            summary.release_version(&card, registration_type(&card), true, clock::wall_ms());
+
+            let expected = BatchStepPrecondition::Content(agent.catalog.entry.md5);
+            let document = agent_summary_config(namespace, name, &summary, expected);
+            let mut release = Release::for_mcp_server_or_agent(namespace, name);
+            self.store.add_publish_step(&mut release, document, caller)?;
             self.store.releases.execute(caller, release).await
         })
         .await
@@ -109,7 +207,10 @@ impl Agents {
             &new.namespace,
             string_field(&new.card, "name").unwrap_or_default(),
         )?;
-        let card = agent::normalize_card(new.card.clone()).map_err(|error| invalid_card_error(&error))?;
+        let mut card = agent::normalize_card(new.card.clone()).map_err(|error| invalid_card_error(&error))?;
+        // A card that was read has the fields of a response.
+        card.remove(REGISTRATION_TYPE_FIELD);
+        card.remove(LATEST_VERSION_FIELD);
         check_version(string_field(&card, "version").unwrap_or_default())?;
         Ok(card)
     }
@@ -128,9 +229,12 @@ impl Agents {
                 BatchStepPrecondition::Content(entry.md5)
             });
         let mut summary = known.map(|(_, summary)| summary).unwrap_or_default();
-        let before = summary.registration_type().unwrap_or("SERVICE").to_owned();
+        let [name, version] = ["name", "version"].map(|field| string_field(card, field).unwrap_or_default());
         let registration_type = match release.registration_type.trim() {
-            "" => before,
+            "" => match self.stored_card(namespace, name, version) {
+                Ok(stored) => registration_type(&stored).to_owned(),
+                Err(_) => summary.registration_type().unwrap_or("SERVICE").to_owned(),
+            },
             kind if kind.eq_ignore_ascii_case("URL") => "URL".to_owned(),
             kind if kind.eq_ignore_ascii_case("SERVICE") => "SERVICE".to_owned(),
             kind => {
@@ -139,9 +243,6 @@ impl Agents {
                 )));
             }
         };
-        let (name, version) = ["name", "version"]
-            .map(|field| string_field(card, field).unwrap_or_default())
-            .into();
         if self.is_card_of_another_agent(namespace, name, version) {
             let text = format!(
                 "the card of another agent is already stored as {name}-{version}: choose a different version"
@@ -150,7 +251,7 @@ impl Agents {
         }
         summary.release_version(card, &registration_type, release.as_latest, clock::wall_ms());
         let mut stored = card.clone();
-        stored.insert("registrationType".to_owned(), registration_type.into());
+        stored.insert(REGISTRATION_TYPE_FIELD.to_owned(), registration_type.into());
         let mut changes = Release::for_mcp_server_or_agent(namespace, name);
         let key = ConfigKey::new(
             namespace,
@@ -192,14 +293,44 @@ impl Agents {
     }
 
     fn agent_summary(&self, namespace: &NamespaceId, name: &str) -> Option<(Arc<Entry>, AgentSummary)> {
+        let catalog = self.open_agent(namespace, name).ok()?.catalog;
+        Some((Arc::clone(&catalog.entry), AgentSummary(catalog.summary.clone())))
+    }
+
+    fn open_entry(&self, entry: &Arc<Entry>) -> Option<StoredAgent<'_>> {
+        let catalog = self.store.catalogs.get(entry)?;
+        Some(StoredAgent {
+            agents: self,
+            catalog,
+        })
+    }
+
+    fn open_agent(&self, namespace: &NamespaceId, name: &str) -> Result<StoredAgent<'_>> {
         let key = ConfigKey::new(
             namespace,
             agent::AGENT_SUMMARY_GROUP,
             &agent::encode_agent_name(name),
         );
-        let entry = self.store.configs.state.get(&key)?;
-        let summary = AgentSummary::parse(&entry.content)?;
-        Some((entry, summary))
+        let entry = self.store.configs.state.get(&key);
+        let agent = entry.and_then(|entry| self.open_entry(&entry));
+        agent.ok_or_else(|| agent_not_found(name))
+    }
+
+    /// All agents of a namespace, sorted by name.
+    pub(super) fn open_all(&self, namespace: &NamespaceId) -> Vec<StoredAgent<'_>> {
+        let query = Query {
+            group: Pattern::Exact(agent::AGENT_SUMMARY_GROUP.into()),
+            ..Query::all(namespace.clone())
+        };
+        let mut entries = Vec::new();
+        let state = &self.store.configs.state;
+        state.for_each(&query, &VisibilityFilter::allow_all(), |entry| {
+            entries.push(entry)
+        });
+
+        let mut agents = Vec::from_iter(entries.iter().filter_map(|entry| self.open_entry(entry)));
+        agents.sort_by(|one, other| one.catalog.name().cmp(other.catalog.name()));
+        agents
     }
 
     /// Whether the config for this version belongs to another agent. For example, version `b-1` of agent `a` and
@@ -237,9 +368,7 @@ impl Agents {
         })
     }
 
-    /// Returns the card of an agent with its addresses. The version defaults to the latest. `registration_type` selects
-    /// the source of the addresses; blank uses the type stored with the card. Each `client` ID gets a stable choice
-    /// among the registered addresses.
+    /// Returns the card of an agent with its addresses.
     ///
     /// # Errors
     /// The card does not exist, this node has not loaded all instances yet, or [`Agents::endpoint_service`]
@@ -247,27 +376,28 @@ impl Agents {
     pub fn card(
         &self,
         namespace: &NamespaceId,
-        name: &str,
-        version: Option<&str>,
-        registration_type: Option<&str>,
-        client: &str,
+        query: AgentQuery<'_>,
         caller: &Caller,
     ) -> Result<JsonObject> {
+        let name = query.name;
         self.store.check_read_permission(caller, namespace, name)?;
-        let (_, summary) = self
-            .agent_summary(namespace, name)
-            .ok_or_else(|| agent_not_found(name))?;
-        let version = version.map(str::trim).filter(|version| !version.is_empty());
-        let version = version
-            .or(summary.latest_version())
+        let stored_agent = self.open_agent(namespace, name)?;
+        let named = query.version.map(str::trim).filter(|version| !version.is_empty());
+        let served = match named {
+            Some(_) => stored_agent.served_or_marked(),
+            None => stored_agent.served()?,
+        };
+        let version = named
+            .or(served)
             .ok_or_else(|| version_not_found(name, "latest"))?;
         let stored = self.stored_card(namespace, name, version)?;
-        let stored_type = string_field(&stored, "registrationType")
-            .unwrap_or("SERVICE")
-            .to_owned();
+        let stored_type = registration_type(&stored).to_owned();
         // Normalize the agent card, because Nacos servers store only one of the two A2A card formats.
         let mut card = agent::normalize_card(stored).map_err(|error| Error::Internal(error.to_string()))?;
-        let asked = registration_type.map(str::trim).filter(|kind| !kind.is_empty());
+        let asked = query
+            .registration_type
+            .map(str::trim)
+            .filter(|kind| !kind.is_empty());
         if asked.unwrap_or(&stored_type).eq_ignore_ascii_case("SERVICE") {
             let service = self.endpoint_service(namespace, name, version, Action::Read, caller)?;
             let filter = Filter {
@@ -290,11 +420,17 @@ impl Agents {
                     .map(|(name, value)| (name.to_owned(), value.to_owned()))
                     .collect(),
             });
-            agent::apply_registered_endpoints(&mut card, &endpoints.collect::<Vec<_>>(), client);
+            agent::apply_registered_endpoints(&mut card, &endpoints.collect::<Vec<_>>(), query.client);
         }
-        card.insert("registrationType".to_owned(), stored_type.into());
-        if summary.latest_version() == Some(version) {
-            card.insert("latestVersion".to_owned(), true.into());
+        card.insert(REGISTRATION_TYPE_FIELD.to_owned(), stored_type.into());
+        card.remove(LATEST_VERSION_FIELD);
+        if served == Some(version) {
+            card.insert(LATEST_VERSION_FIELD.to_owned(), true.into());
+            if query.transport == ReadTransport::Grpc
+                && let Some(returned_ms) = stored_agent.catalog.time_of_return(version, query.transport)
+            {
+                agent::add_time_of_return(&mut card, returned_ms);
+            }
         }
         Ok(card)
     }
@@ -307,37 +443,36 @@ impl Agents {
         visible: &VisibilityFilter,
         page: PageRequest,
     ) -> Page<JsonObject> {
-        let query = Query {
-            group: Pattern::Exact(agent::AGENT_SUMMARY_GROUP.into()),
-            ..Query::all(namespace.clone())
-        };
-        let mut found = Vec::new();
-        self.store
-            .configs
-            .state
-            .for_each(&query, &VisibilityFilter::allow_all(), |entry| {
-                let summary = AgentSummary::parse(&entry.content);
-                let summary = summary.filter(|summary| pattern.matches(summary.name()));
-                found.extend(summary.filter(|summary| {
-                    visible.is_visible(&Resource::for_ai_resource(namespace, Some(summary.name())))
-                }));
-            });
-        found.sort_by(|one, other| one.name().cmp(other.name()));
-        let total = found.len();
-        let items = found.into_iter().skip(page.offset()).take(page.size);
-        Page::new(page, total, items.map(|summary| summary.0).collect())
+        let mut found = self.open_all(namespace);
+        found.retain(|agent| {
+            let name = agent.catalog.name();
+            pattern.matches(name) && visible.is_visible(&Resource::for_ai_resource(namespace, Some(name)))
+        });
+        let items = found.iter().skip(page.offset()).take(page.size);
+        let items = items.map(|agent| {
+            AgentSummary(agent.catalog.summary.clone()).into_list_item(agent.served_or_marked())
+        });
+        Page::new(page, found.len(), items.collect())
     }
 
-    /// The versions of an agent.
+    /// The versions of an agent: their stored details, and their status.
     ///
     /// # Errors
     /// There is no such agent.
-    pub fn versions(&self, namespace: &NamespaceId, name: &str, caller: &Caller) -> Result<Value> {
+    pub fn versions(
+        &self,
+        namespace: &NamespaceId,
+        name: &str,
+        caller: &Caller,
+    ) -> Result<Vec<(JsonObject, VersionStatus)>> {
         self.store.check_read_permission(caller, namespace, name)?;
-        let (_, summary) = self
-            .agent_summary(namespace, name)
-            .ok_or_else(|| agent_not_found(name))?;
-        Ok(summary.0.get("versionDetails").cloned().unwrap_or_default())
+        let agent = self.open_agent(namespace, name)?;
+        let served = agent.served_or_marked();
+        let versions = summary::versions(&agent.catalog.summary).filter_map(|version| {
+            let detail = agent.catalog.detail(version)?.clone();
+            Some((detail, agent.version_status(version, served)))
+        });
+        Ok(versions.collect())
     }
 
     /// Deletes one version of an agent, or the entire agent. Succeeds if it does not exist.
@@ -401,12 +536,7 @@ impl Agents {
     ) -> Result<ServiceKey> {
         agent::check_name(name).map_err(|error| invalid_card_error(&error))?;
         check_version(version)?;
-        let service = ServiceName {
-            namespace: Some(namespace.as_str()),
-            group: Some(agent::AGENT_ENDPOINT_GROUP),
-            service: Some(&agent::service_name(name, version)),
-        }
-        .key()?;
+        let service = service_key(namespace, name, version)?;
         if resource_name_from_service_name(service.name()) != Some(&agent::encode_agent_name(name)) {
             self.store
                 .releases

@@ -57,7 +57,7 @@ impl AiRegistry {
                 let field = |name| string_field(summary, name).map(str::to_owned);
                 AiSearchHit {
                     id: field("id").filter(|_| kind == StoredKind::McpServer),
-                    version: field("latestPublishedVersion"),
+                    version: field("version"),
                     description: field("description").unwrap_or_default(),
                     is_off: summary.get(mcp::ENABLED_FIELD) == Some(&Value::Bool(false)),
                     ..entry(kind, string_field(summary, "name").unwrap_or_default())
@@ -66,12 +66,8 @@ impl AiRegistry {
             if kinds.contains(&StoredKind::McpServer) {
                 let names = self.mcp.index.find_matching(namespace, &Pattern::blur(""));
                 let wanted = names.iter().filter(|(name, _)| is_wanted(name));
-                let known = wanted.filter_map(|(_, data_id)| {
-                    self.mcp
-                        .index
-                        .find_by_id(namespace, mcp::parse_summary_data_id(data_id)?)
-                });
-                found.extend(known.map(|known| summary(StoredKind::McpServer, &known.summary.0)));
+                let stored = wanted.filter_map(|(_, data_id)| self.mcp.open_summary(namespace, data_id));
+                found.extend(stored.map(|stored| summary(StoredKind::McpServer, &stored.list_item())));
             }
             if kinds.contains(&StoredKind::Agent) {
                 let agents = self.visible_agents(namespace, visible);

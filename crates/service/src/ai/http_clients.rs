@@ -14,7 +14,7 @@ use domain::access::{Action, Resource};
 use domain::ai::mcp::INSTANCE_VERSION_KEY;
 use domain::model::NamespaceId;
 use domain::model::address;
-use domain::naming::{InstanceKind, preserved};
+use domain::naming::{Instance, InstanceKind, preserved};
 use engine::error::{AiRejection, Error, Result};
 
 /// Interval at which clients are asked to send heartbeats, in milliseconds.
@@ -73,13 +73,12 @@ impl McpServers {
     ) -> Result<()> {
         let server = &*registration.server;
         let client = &*registration.client_id;
-        let service = self.registration_service(&registration.namespace, server, version, caller)?;
         let times = [
             (preserved::HEARTBEAT_TIMEOUT_KEY, UNHEALTHY_TIMEOUT_MS.to_string()),
             (preserved::DELETE_TIMEOUT_KEY, EXPIRY_TIMEOUT_MS.to_string()),
         ];
         let times = times.iter().map(|(name, ms)| (*name, ms.as_str()));
-        let version = version.map(|version| (INSTANCE_VERSION_KEY, version));
+        let version_metadata = version.map(|version| (INSTANCE_VERSION_KEY, version));
         let new = NewInstance {
             ip: registration.address.as_str().into(),
             port: registration.port,
@@ -88,11 +87,15 @@ impl McpServers {
                     (CLIENT_ID_METADATA_KEY, client),
                     (SERVER_NAME_METADATA_KEY, server),
                 ])
-                .chain(version)
+                .chain(version_metadata)
                 .collect(),
             ..NewInstance::default()
         };
         let (endpoint, instance) = new.validate(self.store.registry.metadata_length_max())?;
+        let is_same_client = |listed: &Instance| listed.metadata.get(CLIENT_ID_METADATA_KEY) == Some(client);
+        let namespace = &registration.namespace;
+        let service =
+            self.registration_service(namespace, server, version, &endpoint, is_same_client, caller)?;
         let place = ClientEndpoint {
             server: server.into(),
             service: service.clone(),

@@ -166,13 +166,19 @@ impl McpIndex {
 
     /// The summary (version list) of an MCP server, with the config in which it is stored.
     pub(super) fn find(&self, namespace: &NamespaceId, name: &str) -> Option<IndexedMcpServer> {
+        self.summary(namespace, self.entry(namespace, name)?.key.data_id())
+    }
+
+    /// The config that stores the summary of an MCP server. Every query calls this, so it parses nothing.
+    pub(super) fn entry(&self, namespace: &NamespaceId, name: &str) -> Option<Arc<Entry>> {
         let data_id = {
             let names = self.names.read();
             let from = (namespace.clone(), Box::from(name), Box::default());
             let (of_namespace, found, data_id) = names.by_name.range(from..).next()?;
             (of_namespace == namespace && &**found == name).then(|| data_id.clone())?
         };
-        self.summary(namespace, &data_id)
+        self.state
+            .get(&ConfigKey::new(namespace, mcp::MCP_SUMMARY_GROUP, &data_id))
     }
 
     /// The summary (version list) of the MCP server with this ID.

@@ -8,14 +8,17 @@ use serde_json::value::RawValue;
 
 use super::client_endpoints::ClientEndpointCache;
 use super::index::{IndexedMcpServer, McpIndex};
+use super::serving::{AddressSource, ReadTransport, VersionCatalog, VersionSelection, VersionStatus};
 use super::store::{AiStore, ai_rejection_error, referenced_service_key};
 use crate::base::caller::Caller;
+use crate::naming::ServiceRegistry;
 use domain::access::{Action, Resource, VisibilityFilter};
 use domain::ai::mcp::{self, McpServerSummary, ServiceRef};
-use domain::ai::{JsonObject, string_field};
-use domain::config::Pattern;
-use domain::model::{ConfigKey, NamespaceId, Page, PageRequest, ServiceKey};
-use domain::naming::Filter;
+use domain::ai::prompts_and_skills::State;
+use domain::ai::{JsonObject, string_field, summary};
+use domain::config::{Entry, Pattern};
+use domain::model::{ConfigKey, Endpoint, NamespaceId, Page, PageRequest, ServiceKey};
+use domain::naming::{Filter, Instance};
 use engine::error::{AiRejection, Error, Result};
 
 /// An MCP server version that is ready to be rendered as JSON. Its tools and resources may be megabytes in
@@ -23,18 +26,15 @@ use engine::error::{AiRejection, Error, Result};
 #[derive(Debug)]
 pub struct McpServerJson {
     server: JsonObject,
+    /// The JSON of the field `allVersions`.
+    all_versions: Option<String>,
     /// Configs to embed in the JSON, each with its field name.
-    parts: Vec<(&'static str, Arc<domain::config::Entry>)>,
+    parts: Vec<(&'static str, Arc<Entry>)>,
 }
 
 impl McpServerJson {
     /// Total size of the embedded configs above which rendering takes too long for a runtime worker thread, in bytes.
     const LARGE_THRESHOLD_BYTES: usize = 256 << 10;
-
-    fn new(server: JsonObject) -> McpServerJson {
-        let parts = Vec::new();
-        McpServerJson { server, parts }
-    }
 
     /// Returns the total size of the embedded configs, if it is large. Rendering then needs an expensive-read
     /// permit and a blocking thread.
@@ -49,12 +49,18 @@ impl McpServerJson {
     /// An embedded config is not valid JSON.
     pub fn render(self) -> Result<String> {
         let mut json = Value::Object(self.server).to_string();
+        let mut append = |field: &str, value: &str| {
+            json.pop();
+            json.reserve_exact(field.len() + value.len() + 5);
+            json.extend([",\"", field, "\":", value, "}"]);
+        };
+        if let Some(all_versions) = &self.all_versions {
+            append("allVersions", all_versions);
+        }
         for (field, part) in self.parts {
             let value: &RawValue =
                 serde_json::from_slice(&part.content).map_err(|_| unreadable_config_error(&part.key))?;
-            json.pop();
-            json.reserve_exact(field.len() + value.get().len() + 5);
-            json.extend([",\"", field, "\":", value.get(), "}"]);
+            append(field, value.get());
         }
         Ok(json)
     }
@@ -76,12 +82,141 @@ pub enum McpClientKind {
     /// Operators, who also see drafts and offline versions.
     Operators,
     /// Nacos clients, which see published versions, and no endpoints of a disabled server.
-    Clients,
+    Clients(ReadTransport),
     /// MCP Registry clients, which see only enabled servers, and need no permission for public ones.
     Registry,
 }
 
+/// A version of an MCP server, as operators see it in a list.
+#[derive(Debug)]
+pub struct McpVersion {
+    /// The version number.
+    pub version: String,
+    /// Whether the version is a draft, online or offline.
+    pub state: State,
+    /// Whether the version runs and is served.
+    pub status: VersionStatus,
+    /// The description of the server.
+    pub description: Option<Value>,
+    /// When the version entered its state.
+    pub time: Option<Value>,
+}
+
+/// A stored MCP server, opened for queries.
+pub(super) struct StoredMcpServer<'a> {
+    servers: &'a McpServers,
+    catalog: Arc<VersionCatalog>,
+}
+
+impl StoredMcpServer<'_> {
+    fn id(&self) -> &str {
+        mcp::parse_summary_data_id(self.catalog.entry.key.data_id()).unwrap_or_default()
+    }
+
+    fn specification(&self, version: &str) -> Result<JsonObject> {
+        let namespace = self.catalog.entry.key.namespace_id();
+        self.servers
+            .stored_specification(&namespace, self.catalog.name(), self.id(), version)
+    }
+
+    fn summary(&self) -> McpServerSummary {
+        McpServerSummary(self.catalog.summary.clone())
+    }
+
+    /// The server as an item of a list.
+    pub(super) fn list_item(&self) -> JsonObject {
+        self.summary().into_list_item(self.served_or_marked())
+    }
+
+    /// The version that operators get if none is served: the draft, or else one that was rolled back.
+    fn unserved_version(&self) -> Option<String> {
+        let summary = self.summary();
+        summary.draft().or(summary.versions().last()).map(str::to_owned)
+    }
+
+    /// Adds the fields that come from the summary to the specification of a version.
+    fn add_response_fields(&self, server: &mut JsonObject, version: &str, is_served: bool) {
+        let catalog = &self.catalog;
+        let namespace = catalog.entry.key.namespace_id();
+        let detail = catalog.detail(version).cloned().map(|mut detail| {
+            detail.insert(mcp::IS_LATEST_FIELD.to_owned(), is_served.into());
+            Value::Object(detail)
+        });
+        let fields = [
+            ("id", Some(self.id().into())),
+            ("name", Some(catalog.name().into())),
+            ("namespaceId", Some(namespace.as_public_str().into())),
+            ("version", Some(version.into())),
+            ("versionDetail", detail),
+            (
+                mcp::ENABLED_FIELD,
+                catalog.summary.get(mcp::ENABLED_FIELD).cloned(),
+            ),
+            ("status", catalog.summary.get("status").cloned()),
+        ];
+        let present = fields
+            .into_iter()
+            .filter_map(|(name, value)| Some((name.to_owned(), value?)));
+        server.extend(present);
+        server.remove("allVersions");
+    }
+
+    /// The date of the served version in responses for SDKs. It changes with each switch to that version.
+    fn date_for_subscribers(&self, served: &str, transport: ReadTransport) -> Option<i64> {
+        let entry = &self.catalog.entry;
+        let changed_ms = Some(entry.modified_ms).filter(|modified_ms| *modified_ms > entry.created_ms);
+        changed_ms.max(self.catalog.time_of_return(served, transport))
+    }
+}
+
+impl VersionSelection for StoredMcpServer<'_> {
+    fn catalog(&self) -> &VersionCatalog {
+        &self.catalog
+    }
+
+    fn registry(&self) -> &ServiceRegistry {
+        &self.servers.store.registry
+    }
+
+    fn address_source(&self, version: &str) -> AddressSource {
+        let Ok(server) = self.specification(version) else {
+            return AddressSource::Providers(Vec::new());
+        };
+        let backend = mcp::backend_service_ref(&server);
+        let references = mcp::service_references(&server);
+        if mcp::has_fixed_address(&server) || references.is_empty() {
+            return AddressSource::Fixed;
+        }
+        // Other references lead to gateways, which run whether or not this version does.
+        let own = backend.iter().chain(references.first());
+        AddressSource::Providers(own.filter_map(|it| referenced_service_key(it).ok()).collect())
+    }
+}
+
 impl McpServers {
+    pub(super) fn open_entry(&self, entry: &Arc<Entry>) -> Option<StoredMcpServer<'_>> {
+        let catalog = self.store.catalogs.get(entry)?;
+        Some(StoredMcpServer {
+            servers: self,
+            catalog,
+        })
+    }
+
+    pub(super) fn open_server(&self, namespace: &NamespaceId, name: &str) -> Option<StoredMcpServer<'_>> {
+        self.open_entry(&self.index.entry(namespace, name)?)
+    }
+
+    pub(super) fn open_indexed(&self, known: &IndexedMcpServer) -> Result<StoredMcpServer<'_>> {
+        self.open_entry(&known.entry)
+            .ok_or_else(|| unreadable_config_error(&known.entry.key))
+    }
+
+    /// Opens the server whose summary has this Data ID.
+    pub(super) fn open_summary(&self, namespace: &NamespaceId, data_id: &str) -> Option<StoredMcpServer<'_>> {
+        let key = ConfigKey::new(namespace, mcp::MCP_SUMMARY_GROUP, data_id);
+        self.open_entry(&self.store.configs.state.get(&key)?)
+    }
+
     pub(super) fn require_server(&self, namespace: &NamespaceId, name: &str) -> Result<IndexedMcpServer> {
         self.index
             .find(namespace, name)
@@ -94,14 +229,16 @@ impl McpServers {
         name: &str,
         audience: McpClientKind,
         caller: &Caller,
-    ) -> Result<IndexedMcpServer> {
-        if audience != McpClientKind::Registry {
+    ) -> Result<StoredMcpServer<'_>> {
+        let is_registry = audience == McpClientKind::Registry;
+        if !is_registry {
             self.store.check_read_permission(caller, namespace, name)?;
-            return self.require_server(namespace, name);
         }
-        let known = self.index.find(namespace, name);
-        let known = known.filter(|known| self.is_listed_in_mcp_registry(namespace, &known.summary.0, caller));
-        known.ok_or_else(|| server_not_found(namespace, name))
+        let is_visible = |server: &StoredMcpServer<'_>| {
+            !is_registry || self.is_listed_in_mcp_registry(namespace, &server.catalog.summary, caller)
+        };
+        let server = self.open_server(namespace, name).filter(is_visible);
+        server.ok_or_else(|| server_not_found(namespace, name))
     }
 
     /// Whether the server with this summary is visible to [`McpClientKind::Registry`].
@@ -119,30 +256,69 @@ impl McpServers {
                 .is_visible(caller, namespace, name.unwrap_or_default(), is_public)
     }
 
-    /// The fields shared by all versions of an MCP server.
+    /// The online versions of an MCP server, in the order in which they were released.
     ///
     /// # Errors
     /// The caller may not read the server, or it does not exist.
-    pub fn summary(
+    pub fn online_versions(
         &self,
         namespace: &NamespaceId,
         name: &str,
         audience: McpClientKind,
         caller: &Caller,
-    ) -> Result<McpServerSummary> {
-        Ok(self.visible_server(namespace, name, audience, caller)?.summary)
+    ) -> Result<Vec<String>> {
+        let stored = self.visible_server(namespace, name, audience, caller)?;
+        Ok(summary::versions(&stored.catalog.summary)
+            .map(str::to_owned)
+            .collect())
+    }
+
+    /// A page of the versions of an MCP server. `state` restricts it to the state of that name.
+    ///
+    /// # Errors
+    /// Same as [`McpServers::online_versions`].
+    pub fn versions(
+        &self,
+        namespace: &NamespaceId,
+        name: &str,
+        state: Option<&str>,
+        page: PageRequest,
+        caller: &Caller,
+    ) -> Result<Page<McpVersion>> {
+        let stored = self.visible_server(namespace, name, McpClientKind::Operators, caller)?;
+        let summary = stored.summary();
+        let served = stored.served_or_marked();
+        let all = summary.version_states();
+        let all = Vec::from_iter(all.filter(|(_, found)| state.is_none_or(|state| state == found.as_str())));
+
+        let items = all.iter().skip(page.offset()).take(page.size);
+        let items = items.map(|&(version, state)| {
+            let time = match stored.catalog.detail(version) {
+                Some(detail) => detail.get("release_date").cloned(),
+                None => summary.hidden_since(version).map(Value::from),
+            };
+            McpVersion {
+                version: version.to_owned(),
+                state,
+                status: stored.version_status(version, served),
+                description: summary.0.get("description").cloned(),
+                time,
+            }
+        });
+        Ok(Page::new(page, all.len(), items.collect()))
     }
 
     /// The name of the MCP server with this ID.
     pub fn server_name_by_id(&self, namespace: &NamespaceId, id: &str) -> Option<String> {
-        Some(self.index.find_by_id(namespace, id)?.summary.name().to_owned())
+        let stored = self.open_summary(namespace, &mcp::summary_data_id(id))?;
+        Some(stored.catalog.name().to_owned())
     }
 
-    /// The JSON of an MCP server with its tools and addresses. The version defaults to the latest or, for
+    /// The JSON of an MCP server with its tools and addresses. The version defaults to the served one or, for
     /// operators, falls back to the draft. Addresses in a service that the caller may not read are omitted.
     ///
     /// # Errors
-    /// Same as [`McpServers::summary`]; one of the configs was edited and can no longer be parsed; or this
+    /// Same as [`McpServers::online_versions`]; one of the configs was edited and can no longer be parsed; or this
     /// node has not loaded all instances yet.
     pub fn server_json(
         &self,
@@ -152,18 +328,63 @@ impl McpServers {
         audience: McpClientKind,
         caller: &Caller,
     ) -> Result<McpServerJson> {
-        let known = self.visible_server(namespace, name, audience, caller)?;
-        let id = known.id();
-        let summary = &known.summary;
-        let version = version.map(str::trim).filter(|version| !version.is_empty());
-        let draft = summary.draft().filter(|_| audience == McpClientKind::Operators);
-        let version = version.or(summary.latest_version()).or(draft).unwrap_or("latest");
-        if audience != McpClientKind::Operators
-            && summary.hidden_versions().any(|(hidden, _)| hidden == version)
-        {
+        let stored = self.visible_server(namespace, name, audience, caller)?;
+        let is_operator = audience == McpClientKind::Operators;
+        let named = version.map(str::trim).filter(|version| !version.is_empty());
+        let served = match named {
+            Some(_) => stored.served_or_marked(),
+            None => stored.served()?,
+        };
+        let version = named.or(served).map(str::to_owned);
+        let version = version.or_else(|| stored.unserved_version().filter(|_| is_operator));
+        let version = version.as_deref().unwrap_or("latest");
+        if !is_operator && stored.catalog.is_hidden(version) {
             return Err(version_not_found(name, version));
         }
-        let mut server = self.stored_specification(namespace, name, id, version)?;
+
+        let mut server = stored.specification(version)?;
+        let parts = self.take_parts(&mut server, namespace, stored.id(), caller);
+        let is_served = served == Some(version);
+        stored.add_response_fields(&mut server, version, is_served);
+        if !mcp::is_local_process_server(&server) {
+            // SDKs do not check whether a server is enabled.
+            let is_disabled = server.get(mcp::ENABLED_FIELD) == Some(&Value::Bool(false));
+            let (back, front) = if is_disabled && matches!(audience, McpClientKind::Clients(_)) {
+                (Vec::new(), Vec::new())
+            } else {
+                self.endpoints(&server, namespace, name, caller)?
+            };
+            server.insert("backendEndpoints".to_owned(), back.into());
+            server.insert("frontendEndpoints".to_owned(), front.into());
+        }
+
+        let date_ms = match audience {
+            // The format of the MCP Registry has no tools, resources or other versions.
+            McpClientKind::Registry => {
+                return Ok(McpServerJson {
+                    server,
+                    all_versions: None,
+                    parts: Vec::new(),
+                });
+            }
+            McpClientKind::Clients(transport) if is_served => stored.date_for_subscribers(version, transport),
+            _ => None,
+        };
+        Ok(McpServerJson {
+            server,
+            all_versions: Some(stored.catalog.render_all_versions(served, date_ms)),
+            parts,
+        })
+    }
+
+    /// Removes the references to the tools and resources from a specification, and returns those configs.
+    fn take_parts(
+        &self,
+        server: &mut JsonObject,
+        namespace: &NamespaceId,
+        id: &str,
+        caller: &Caller,
+    ) -> Vec<(&'static str, Arc<Entry>)> {
         let parts = [
             (
                 "toolSpec",
@@ -176,26 +397,8 @@ impl McpServers {
                 mcp::MCP_RESOURCES_GROUP,
             ),
         ];
-        summary.add_response_fields(&mut server, id, namespace, version);
-        let is_latest = summary.latest_version() == Some(version);
-        let has_changed = known.entry.modified_ms > known.entry.created_ms;
-        if audience == McpClientKind::Clients && is_latest && has_changed {
-            mcp::date_latest_version(&mut server, known.entry.modified_ms);
-        }
-        if !mcp::is_local_process_server(&server) {
-            // SDKs do not check whether a server is enabled.
-            let is_disabled = server.get(mcp::ENABLED_FIELD) == Some(&Value::Bool(false));
-            let (back, front) = if is_disabled && audience == McpClientKind::Clients {
-                (Vec::new(), Vec::new())
-            } else {
-                self.endpoints(&server, namespace, name, caller)?
-            };
-            server.insert("backendEndpoints".to_owned(), back.into());
-            server.insert("frontendEndpoints".to_owned(), front.into());
-        }
-        let mut json = McpServerJson::new(server);
-        // The format of the MCP Registry has neither tools nor resources.
-        for (field, data_id, group) in parts.into_iter().filter(|_| audience != McpClientKind::Registry) {
+        let mut found = Vec::new();
+        for (field, data_id, group) in parts {
             let Some(Value::String(data_id)) = data_id else {
                 continue;
             };
@@ -213,10 +416,10 @@ impl McpServers {
                 continue;
             }
             if let Some(part) = self.store.configs.state.get(&key) {
-                json.parts.push((field, part));
+                found.push((field, part));
             }
         }
-        Ok(json)
+        found
     }
 
     /// The backend and frontend endpoints of a version of the server `name`.
@@ -311,6 +514,8 @@ impl McpServers {
                 .check_service_permission(caller, &service, Action::Read)
                 .is_err()
         {
+            // An error would keep applications that first read their own server from registering.
+            self.store.record_omission(caller);
             return Ok(Vec::new());
         }
         let filter = Filter {
@@ -340,18 +545,15 @@ impl McpServers {
         names.retain(|(name, _)| visible.is_visible(&Resource::for_ai_resource(namespace, Some(name))));
         let total = names.len();
         let items = names.into_iter().skip(page.offset()).take(page.size);
-        let items = items.filter_map(|(_, data_id)| {
-            self.index
-                .find_by_id(namespace, mcp::parse_summary_data_id(&data_id)?)
-        });
-        Page::new(
-            page,
-            total,
-            items.map(|known| known.summary.into_list_item()).collect(),
-        )
+        let items = items.filter_map(|(_, data_id)| self.open_summary(namespace, &data_id));
+        Page::new(page, total, items.map(|stored| stored.list_item()).collect())
     }
 
-    /// The service in which providers of this MCP server version register.
+    /// The service in which a provider of this MCP server version registers.
+    ///
+    /// Without a version, that is the service of the marked version. However, SDKs repeat the request after a
+    /// reconnect, when the mark may have moved. So an `endpoint` stays in the version that still lists it, if
+    /// `is_same_provider` accepts that instance.
     ///
     /// # Errors
     /// The caller may not write the server or the service, the version does not exist, or the server is started locally
@@ -361,6 +563,8 @@ impl McpServers {
         namespace: &NamespaceId,
         name: &str,
         version: Option<&str>,
+        endpoint: &Endpoint,
+        is_same_provider: impl Fn(&Instance) -> bool,
         caller: &Caller,
     ) -> Result<ServiceKey> {
         self.store.releases.check_permission(
@@ -369,11 +573,24 @@ impl McpServers {
             Action::Write,
         )?;
         let known = self.require_server(namespace, name)?;
-        let service = self.service_for_version(
-            namespace,
-            &known,
-            version.or(known.summary.latest_version()).unwrap_or_default(),
-        )?;
+        let lists_provider = |service: &ServiceKey| {
+            self.store
+                .registry
+                .instance(service, endpoint)
+                .is_ok_and(|listed| {
+                    let has_version = listed.instance.metadata.get(mcp::INSTANCE_VERSION_KEY).is_some();
+                    !has_version && is_same_provider(&listed.instance)
+                })
+        };
+        let previous = match version {
+            Some(_) => None,
+            None => self
+                .registration_services(namespace, name)?
+                .into_iter()
+                .rfind(lists_provider),
+        };
+        let version = version.or(known.summary.latest_version()).unwrap_or("latest");
+        let service = previous.map_or_else(|| self.service_for_version(namespace, &known, version), Ok)?;
         self.store
             .check_service_permission(caller, &service, Action::Write)?;
         Ok(service)

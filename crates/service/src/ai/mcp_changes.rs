@@ -5,6 +5,8 @@ use serde_json::value::RawValue;
 
 use super::index::IndexedMcpServer;
 use super::mcp::{McpServers, server_not_found, version_not_found};
+use super::mcp_updates::is_tool_report;
+use super::serving::VersionSelection as _;
 use super::store::{
     AiConfigDocument, ai_rejection_error, check_version, referenced_service_key, retry_on_conflict,
 };
@@ -13,7 +15,7 @@ use crate::release::{Release, ReleaseResult};
 use domain::access::{Action, Resource};
 use domain::ai::mcp::{self, McpServerSummary, VersionTransition};
 use domain::ai::prompts_and_skills::State;
-use domain::ai::{JsonObject, string_field, version};
+use domain::ai::{JsonObject, string_field, summary, version};
 use domain::config::batch::BatchStepPrecondition;
 use domain::model::{ConfigKey, NamespaceId};
 use engine::clock;
@@ -99,6 +101,11 @@ impl McpServers {
         let now_ms = clock::wall_ms();
         let given_id = string_field(&new.server, "id");
         let known = self.find_release_target(namespace, name, given_id, how, caller)?;
+        if let (McpReleaseMode::Change { .. }, Some(known)) = (how, &known)
+            && is_tool_report(new)
+        {
+            return self.plan_tool_report(new, known, caller);
+        }
         let id = match &known {
             Some(known) => known.id().to_owned(),
             None => self.new_id(namespace, name, given_id)?,
@@ -107,19 +114,19 @@ impl McpServers {
             BatchStepPrecondition::Absent,
             IndexedMcpServer::write_precondition,
         );
-        let known = known.map(|known| known.summary);
+        let mut summary = known
+            .as_ref()
+            .map(|known| known.summary.clone())
+            .unwrap_or_default();
         let mut given = new.server.clone();
         if matches!(how, McpReleaseMode::Draft { .. }) && mcp::specification_version(&given).is_none() {
-            given.insert(
-                "version".to_owned(),
-                known.clone().unwrap_or_default().next_version().into(),
-            );
+            given.insert("version".to_owned(), summary.next_version().into());
         }
         let version = mcp::specification_version(&given).ok_or(Error::missing_parameter(
             "serverSpecification.versionDetail.version",
         ))?;
         check_version(version)?;
-        check_release_mode(known.as_ref(), how, namespace, name, version)?;
+        check_release_mode(known.is_some().then_some(&summary), how, namespace, name, version)?;
         let endpoint = new.endpoint.clone();
         let endpoint = endpoint.or_else(|| self.own_service_for_copy(&given, namespace, name, version));
         let server = mcp::add_service_reference(&given, endpoint.as_ref(), namespace);
@@ -132,7 +139,6 @@ impl McpServers {
             new.resources.is_some(),
             now_ms,
         );
-        let mut summary = known.unwrap_or_default();
         match how {
             McpReleaseMode::Draft { .. } => summary.add_draft(&id, name, version, now_ms),
             McpReleaseMode::Version => {
@@ -140,11 +146,8 @@ impl McpServers {
             }
             McpReleaseMode::Server => summary.release_version(&id, &server, true, now_ms),
             McpReleaseMode::Change { as_latest } => {
-                summary.release_version(&id, &server, as_latest, now_ms);
-                // Only an operator can re-enable a disabled MCP server.
-                if as_latest && given.get(mcp::ENABLED_FIELD) == Some(&Value::Bool(true)) {
-                    summary.0.insert(mcp::ENABLED_FIELD.to_owned(), true.into());
-                }
+                let known = known.ok_or_else(|| server_not_found(namespace, name))?;
+                summary = self.apply_update(&known, &given, &server, as_latest)?;
             }
         }
         let mut release = self.plan_version(new, &server, caller)?;
@@ -201,6 +204,15 @@ impl McpServers {
         caller: &Caller,
     ) -> Result<Option<IndexedMcpServer>> {
         let mut known = self.index.find(namespace, name);
+        if let (McpReleaseMode::Change { .. }, Some(named), Some(id)) = (how, &known, given_id)
+            && self
+                .server_name_by_id(namespace, id)
+                .is_some_and(|other| other != named.summary.name())
+        {
+            return Err(Error::Invalid(
+                "serverSpecification.id belongs to another MCP server".to_owned(),
+            ));
+        }
         if let (McpReleaseMode::Change { .. }, None, Some(id)) = (how, &known, given_id) {
             // This is a rename. It cannot be proposed, because approvers would be checked only against the
             // new name.
@@ -223,7 +235,12 @@ impl McpServers {
     }
 
     /// Builds a release that publishes the configs of a fully specified MCP server version.
-    fn plan_version(&self, new: &McpRelease, server: &JsonObject, caller: &Caller) -> Result<Release> {
+    pub(super) fn plan_version(
+        &self,
+        new: &McpRelease,
+        server: &JsonObject,
+        caller: &Caller,
+    ) -> Result<Release> {
         let namespace = &new.namespace;
         let [id, name, version] =
             ["id", "name", "version"].map(|field| string_field(server, field).unwrap_or_default());
@@ -356,7 +373,7 @@ impl McpServers {
         Ok(released)
     }
 
-    /// Changes the fields shared by all versions of an MCP server. `change` also receives the server ID.
+    /// Changes the fields shared by all versions of an MCP server.
     ///
     /// # Errors
     /// The server does not exist, `change` fails, or the release fails.
@@ -364,7 +381,19 @@ impl McpServers {
         &self,
         namespace: &NamespaceId,
         name: &str,
-        change: impl Fn(&mut McpServerSummary, &str) -> Result<T> + Sync,
+        change: impl Fn(&mut McpServerSummary) -> Result<T> + Sync,
+        caller: &Caller,
+    ) -> Result<(T, ReleaseResult)> {
+        self.change_summary(namespace, name, |summary, _| change(summary), caller)
+            .await
+    }
+
+    /// Like [`McpServers::update_summary`]. `change` also receives the stored server.
+    async fn change_summary<T>(
+        &self,
+        namespace: &NamespaceId,
+        name: &str,
+        change: impl Fn(&mut McpServerSummary, &IndexedMcpServer) -> Result<T> + Sync,
         caller: &Caller,
     ) -> Result<(T, ReleaseResult)> {
         self.store.check_write_permission(caller, namespace, name)?;
@@ -373,7 +402,7 @@ impl McpServers {
             let known = self.require_server(namespace, name)?;
             let mut release = Release::for_mcp_server_or_agent(namespace, name);
             let mut summary = known.summary.clone();
-            let value = change(&mut summary, known.id())?;
+            let value = change(&mut summary, &known)?;
             if summary != known.summary {
                 let document =
                     server_summary_config(known.entry.key.clone(), &summary, known.write_precondition());
@@ -398,7 +427,8 @@ impl McpServers {
         turn: VersionTransition,
         caller: &Caller,
     ) -> Result<((String, McpServerSummary), ReleaseResult)> {
-        let change = |summary: &mut McpServerSummary, id: &str| {
+        let change = |summary: &mut McpServerSummary, known: &IndexedMcpServer| {
+            let id = known.id();
             let version = version.or(summary.draft()).map(str::to_owned);
             let version = version.ok_or_else(|| version_not_found(name, "in draft state"))?;
             let from = summary
@@ -411,6 +441,10 @@ impl McpServers {
                 ))
             })?;
             let wants_latest = matches!(turn, VersionTransition::MakeLatest);
+            if wants_latest {
+                let stored = self.open_indexed(known)?;
+                summary::record_rollback(&mut summary.0, &version, &stored.versions_in_use()?);
+            }
             if (from != to || wants_latest) && to == State::Online {
                 let is_newer = wants_latest
                     || summary
@@ -430,11 +464,11 @@ impl McpServers {
             }
             Ok((version, summary.clone()))
         };
-        self.update_summary(namespace, name, change, caller).await
+        self.change_summary(namespace, name, change, caller).await
     }
 }
 
-fn server_summary_config(
+pub(super) fn server_summary_config(
     key: ConfigKey,
     summary: &McpServerSummary,
     expected: BatchStepPrecondition,

@@ -28,7 +28,29 @@ const RESOURCES_MAX: usize = 100_000;
 #[derive(Debug)]
 pub struct AiResourceIndex {
     state: Arc<Reader>,
-    known: RwLock<BTreeMap<Key, Arc<Resource>>>,
+    known: RwLock<BTreeMap<Key, IndexedResource>>,
+}
+
+#[derive(Clone, Debug)]
+struct IndexedResource {
+    resource: Arc<Resource>,
+    /// The position of the latest version. Finding it parses all version numbers, which is too slow for a query.
+    latest: Option<usize>,
+}
+
+impl IndexedResource {
+    fn new(resource: Arc<Resource>) -> IndexedResource {
+        let latest = resource.latest_version().map(|latest| &latest.version);
+        let latest = resource
+            .versions
+            .iter()
+            .position(|stored| Some(&stored.version) == latest);
+        IndexedResource { resource, latest }
+    }
+
+    fn latest_version(&self) -> Option<&StoredVersion> {
+        self.resource.versions.get(self.latest?)
+    }
 }
 
 impl AiResourceIndex {
@@ -51,9 +73,10 @@ impl AiResourceIndex {
         for event in events {
             match event {
                 Event::ResourceChanged { key, resource, .. } => {
+                    let indexed = resource.clone().map(IndexedResource::new);
                     let mut known = self.known.write();
-                    match resource {
-                        Some(resource) => drop(known.insert(key.clone(), Arc::clone(resource))),
+                    match indexed {
+                        Some(indexed) => drop(known.insert(key.clone(), indexed)),
                         None => drop(known.remove(key)),
                     }
                 }
@@ -69,16 +92,20 @@ impl AiResourceIndex {
 
     fn reload(&self) -> std::result::Result<(), ReadError> {
         let mut found = BTreeMap::new();
-        self.state
-            .for_each_resource(|key, resource| drop(found.insert(key, Arc::new(resource))))?;
+        self.state.for_each_resource(|key, resource| {
+            drop(found.insert(key, IndexedResource::new(Arc::new(resource))))
+        })?;
         *self.known.write() = found;
         Ok(())
     }
 
     /// Looks up a prompt or a skill by key.
     pub(super) fn find(&self, key: &Key) -> Option<Arc<Resource>> {
-        let known = self.known.read();
-        known.get(key).cloned()
+        self.find_indexed(key).map(|indexed| indexed.resource)
+    }
+
+    fn find_indexed(&self, key: &Key) -> Option<IndexedResource> {
+        self.known.read().get(key).cloned()
     }
 
     /// All prompts or skills of a namespace, by name.
@@ -95,12 +122,12 @@ impl AiResourceIndex {
         };
         let all = known.range(from..);
         let all = all.take_while(|(key, _)| key.kind == kind && key.namespace == *namespace);
-        all.map(|(key, resource)| (key.name.clone(), Arc::clone(resource)))
+        all.map(|(key, indexed)| (key.name.clone(), Arc::clone(&indexed.resource)))
             .collect()
     }
 
     /// Reads the content of a prompt or skill version from storage.
-    fn content(&self, key: &Key, version: &str) -> Result<Bytes> {
+    pub(super) fn content(&self, key: &Key, version: &str) -> Result<Bytes> {
         let found = self.state.resource_content(key, version);
         found
             .map_err(table_read_error)?
@@ -221,13 +248,16 @@ impl AiResources {
         label: Option<&str>,
         caller: &Caller,
     ) -> Result<StoredVersion> {
-        let public = self
-            .applied
-            .find(key)
-            .filter(|it| key.kind == Kind::Skill && it.is_public && self.store.is_public);
-        let resource = public.map_or_else(|| self.get(key, caller), Ok)?;
-        resource
-            .select_version(key.kind, version, label)
+        let indexed = self.applied.find_indexed(key);
+        let is_public = indexed.as_ref().is_some_and(|indexed| indexed.resource.is_public);
+        if !(is_public && key.kind == Kind::Skill && self.store.is_public) {
+            self.store
+                .check_read_permission(caller, &key.namespace, &key.name)?;
+        }
+        let indexed = indexed.ok_or_else(|| resource_not_found(key))?;
+        indexed
+            .resource
+            .select_version_with_latest(key.kind, version, label, indexed.latest_version())
             .cloned()
             .ok_or_else(|| {
                 let kind = key.kind.as_str();

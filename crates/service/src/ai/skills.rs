@@ -20,6 +20,7 @@ use domain::ai::prompts_and_skills::{
 use domain::ai::skill::{self, InvalidSkill, Skill};
 use domain::ai::version::{VERSION_LENGTH_MAX, Version};
 use domain::model::{Md5, NamespaceId};
+use domain::state::Feature;
 use engine::clock;
 use engine::error::{Error, Result};
 
@@ -48,6 +49,8 @@ pub struct NewVersion {
     pub tags: Option<Vec<Box<str>>>,
     /// Whether the resource can be read without permission; `None` keeps the current scope.
     pub is_public: Option<bool>,
+    /// The existing version of which this is an unedited copy.
+    pub based_on: Option<String>,
     /// Whether to replace an existing draft.
     pub overwrites: bool,
     /// Precondition: the expected latest online version; empty if no version may be online.
@@ -138,23 +141,30 @@ fn specified_version(skill: &Skill, requested: Option<&str>) -> Result<Option<Ve
 }
 
 impl AiResources {
-    /// Finds the content in the highest version, or in an offline one: withdrawn content must not return under a new number.
+    /// Finds the content in the highest version, or in one that is offline or was rolled back: a build must not publish
+    /// such content under a new number. Only an operator's copy of a rolled-back version may.
     async fn find_duplicate<'r>(
         &self,
         key: &Key,
         resource: &'r Resource,
         md5: Md5,
         body: &VersionContent,
+        is_copy: bool,
     ) -> Result<Option<&'r StoredVersion>> {
-        let mut candidates = Vec::from_iter(resource.highest_published_version());
+        let highest = resource.highest_published_version();
+        let mut candidates = Vec::from_iter(highest.filter(|stored| stored.rolled_back_by.is_none()));
         candidates.extend(
             resource
                 .versions
                 .iter()
                 .filter(|stored| stored.state == State::Offline),
         );
+        if !is_copy {
+            candidates.extend(resource.versions_with_rejected_content());
+        }
+        let latest = resource.latest_version();
         for stored in candidates {
-            if md5 == stored.md5 || self.has_same_files(key, &stored.version, body).await? {
+            if md5 == stored.md5 || self.has_same_source(key, &stored.version, latest, body).await? {
                 return Ok(Some(stored));
             }
         }
@@ -191,7 +201,9 @@ impl AiResources {
             let content = body.to_stored_content(&new.message, caller).await?;
             if new.publishes
                 && !has_number
-                && let Some(existing) = self.find_duplicate(key, &before, content.md5, body).await?
+                && let Some(existing) = self
+                    .find_duplicate(key, &before, content.md5, body, new.based_on.is_some())
+                    .await?
             {
                 body.update_description(&mut after, &existing.version);
                 let released = self
@@ -202,6 +214,11 @@ impl AiResources {
             let (version, contents) = after
                 .create_draft(version.as_deref(), new.overwrites, content)
                 .map_err(rejection_error)?;
+            if let Some(base) = &new.based_on
+                && self.store.configs.state.has_feature(Feature::AiRollbacks)
+            {
+                after.set_draft_base(base);
+            }
             if new.publishes {
                 after
                     .submit(Some(&version), clock::wall_ms())
@@ -227,20 +244,33 @@ impl AiResources {
         .await
     }
 
-    /// Whether a stored skill has the same files as `body`, regardless of how they were archived.
-    async fn has_same_files(&self, key: &Key, version: &str, body: &VersionContent) -> Result<bool> {
-        let VersionContent::Skill(skill) = body else {
-            return Ok(false);
-        };
+    /// Whether a stored version was built from the same source as `body`. For a skill, these are its files, regardless
+    /// of how they were archived. For a prompt, it is the template, if the variables were only carried over from
+    /// `latest`.
+    async fn has_same_source(
+        &self,
+        key: &Key,
+        version: &str,
+        latest: Option<&StoredVersion>,
+        body: &VersionContent,
+    ) -> Result<bool> {
         let applied = Arc::clone(&self.applied);
-        let skill = Arc::clone(skill);
+        let body = body.clone();
         let key = key.clone();
         let version = version.to_owned();
-        // An unreadable stored version counts as different, so that a new version can repair the skill.
-        run_blocking(move || {
-            applied
+        let latest = latest.map(|latest| latest.version.clone());
+        // An unreadable stored version counts as different, so that a new version can repair it.
+        run_blocking(move || match body {
+            VersionContent::Skill(skill) => applied
                 .skill(&key, &version)
-                .is_ok_and(|stored| stored.has_same_contents_and_modes(&skill))
+                .is_ok_and(|stored| stored.has_same_contents_and_modes(&skill)),
+            VersionContent::Prompt(new) => {
+                let read = |version: &str| Prompt::from_json(&applied.content(&key, version).ok()?).ok();
+                let carries_variables =
+                    |latest: Prompt| latest.variables == new.variables && latest.template != new.template;
+                read(&version).is_some_and(|stored| stored.template == new.template)
+                    && latest.as_deref().and_then(read).is_some_and(carries_variables)
+            }
         })
         .await
     }

@@ -6,6 +6,8 @@
 
 use std::sync::Arc;
 
+use super::serving::VersionCatalogs;
+use crate::access::{AccessDenied, CallerPermissions};
 use crate::base::caller::Caller;
 use crate::base::replicated_log::ReplicatedLog;
 use crate::config::{Configs, PublishRequest, RawConfigName};
@@ -28,6 +30,8 @@ pub struct AiStore {
     pub configs: Arc<Configs>,
     /// Stores the addresses of MCP servers and agents as service instances.
     pub registry: Arc<ServiceRegistry>,
+    /// The parsed summaries of MCP servers and agents.
+    pub catalogs: Arc<VersionCatalogs>,
     /// Commits all changes.
     pub releases: Arc<Releases>,
     /// Reports whether this node is the leader.
@@ -98,6 +102,12 @@ impl AiStore {
         }
         self.releases
             .check_permission(caller, Resource::service(service), action)
+    }
+
+    /// Records for `rnacos clients --refused` that a response omits something that the caller may not read.
+    pub(super) fn record_omission(&self, caller: &Caller) {
+        CallerPermissions::new(&self.releases.access, caller.clone())
+            .record_rejected(AccessDenied::NotAllowed);
     }
 
     /// Adds a config publish step to the release.
@@ -173,6 +183,15 @@ pub(super) fn referenced_service_key(service: &ServiceRef) -> Result<ServiceKey>
 /// Builds an AI registry rejection error.
 pub(super) fn ai_rejection_error(refusal: AiRejection, text: String) -> Error {
     Error::Ai { refusal, text }
+}
+
+/// The error for an update that would mark a rolled-back version as the latest.
+pub(super) fn rolled_back_error(noun: &str, command: &str, name: &str, version: &str) -> Error {
+    let text = format!(
+        "version {version} of {noun} {name} was rolled back: to mark it as the latest again, use the console or \
+         `rnacos {command} set-latest`"
+    );
+    ai_rejection_error(AiRejection::Exists, text)
 }
 
 /// Validates an MCP server or agent version, which becomes part of Data IDs.

@@ -146,7 +146,10 @@ fn revert(current: &Resource, changes: &[Record]) -> std::result::Result<Resourc
             (State::Online, _) if reverted.labels.values().any(|labelled| labelled == version) => {
                 return Err(UndoEffect::Keep);
             }
-            (State::Online, Some(State::Online)) => reverted.take_offline(version, now_ms),
+            (State::Online, Some(State::Online)) => {
+                reverted.undo_rollback(version);
+                reverted.take_offline(version, now_ms)
+            }
             (State::Offline, Some(State::Offline)) => reverted.publish(version, now_ms),
             _ => return Err(UndoEffect::Keep),
         };

@@ -50,7 +50,7 @@ pub struct ThisNode {
 pub struct TrustedSources {
     /// Proxies and NAT gateways that may report the client address of a request.
     pub proxies: Vec<Subnet>,
-    /// Origins of other sites whose pages may write without a login.
+    /// Origins of other sites whose pages may write, and read the registry protocols, without a login.
     pub origins: Vec<String>,
     /// Domain names under which the HTTP server responds; empty for all.
     pub hosts: Vec<String>,

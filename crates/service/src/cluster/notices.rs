@@ -90,6 +90,11 @@ impl Notices {
         *self.operation.newer_database.lock() = message;
     }
 
+    /// Replaces the notices about entries of the AI registry.
+    pub fn set_ai_registry(&self, messages: Vec<String>) {
+        *self.operation.ai_registry.lock() = messages;
+    }
+
     /// All notices of this node.
     pub fn all(&self) -> Vec<Notice> {
         let now_ms = clock::wall_ms();

@@ -25,6 +25,8 @@ pub struct OperationNotices {
     pub legacy_settings: Vec<String>,
     /// Set while the Nacos database has changes that this cluster lacks.
     pub newer_database: Mutex<Option<String>>,
+    /// Messages about entries of the AI registry.
+    pub ai_registry: Mutex<Vec<String>>,
 }
 
 impl OperationNotices {
@@ -38,7 +40,9 @@ impl OperationNotices {
             is_problem: false,
             is_node_specific: true,
         });
-        let of_cluster = self.webhooks.describe_inactive().map(|message| Notice {
+        let mut cluster_messages = self.ai_registry.lock().clone();
+        cluster_messages.extend(self.webhooks.describe_inactive());
+        let of_cluster = cluster_messages.into_iter().map(|message| Notice {
             message,
             is_problem: false,
             is_node_specific: false,

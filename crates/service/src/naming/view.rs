@@ -1,5 +1,7 @@
 //! The instances of a service, as consumers see them. Adapters get copies and never take the registry's lock.
 
+use std::collections::BTreeMap;
+
 use super::ServiceRegistry;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{Filter, InstanceView, View};
@@ -16,6 +18,24 @@ impl ServiceRegistry {
             .discovery
             .with_registry(|registry, _| registry.view(service, filter));
         Ok(view.unwrap_or_default())
+    }
+
+    /// Whether a service has a healthy instance that consumers see.
+    pub(crate) fn has_provider(&self, service: &ServiceKey) -> bool {
+        self.discovery
+            .with_registry(|registry, _| registry.has_provider(service))
+    }
+
+    /// Returns the lowest rank among those of the given services that have a provider.
+    pub(crate) fn lowest_rank_with_provider(&self, ranks: &BTreeMap<ServiceKey, usize>) -> Option<usize> {
+        self.discovery
+            .with_registry(|registry, _| registry.lowest_rank_with_provider(ranks))
+    }
+
+    /// A counter that increases with each visible change of any service.
+    pub(crate) fn change_count(&self) -> u64 {
+        self.discovery
+            .with_registry(|registry, _| registry.change_count())
     }
 
     /// Returns an instance, even if it is disabled.

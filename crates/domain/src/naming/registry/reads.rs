@@ -1,5 +1,6 @@
 //! Queries of the registry.
 
+use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use crate::model::{Endpoint, ServiceKey};
@@ -114,6 +115,38 @@ impl Registry {
     pub fn has_instances(&self, service: &ServiceKey) -> bool {
         let service = self.services.get(service);
         service.is_some_and(|service| service.empty_since.is_none())
+    }
+
+    /// Whether a service has a healthy instance that consumers see.
+    pub fn has_provider(&self, service: &ServiceKey) -> bool {
+        let mut instances = self.instances(service);
+        instances.any(|(_, seen)| seen.healthy && seen.instance.enabled)
+    }
+
+    /// Returns the lowest rank among those of the given services that have a provider. Both key sets are sorted, so
+    /// the search skips each run of services that the registry does not know.
+    pub fn lowest_rank_with_provider(&self, ranks: &BTreeMap<ServiceKey, usize>) -> Option<usize> {
+        let mut lowest = None;
+        let mut next = ranks.keys().next();
+        while let Some(wanted) = next {
+            let Some(known) = self.services.names().range::<ServiceKey, _>(wanted..).next() else {
+                break;
+            };
+            if let Some(&rank) = ranks.get(known)
+                && lowest.is_none_or(|lowest| rank < lowest)
+                && self.has_provider(known)
+            {
+                lowest = Some(rank);
+            }
+            let mut later = ranks.range::<ServiceKey, _>((Bound::Excluded(known), Bound::Unbounded));
+            next = later.next().map(|(service, _)| service);
+        }
+        lowest
+    }
+
+    /// A counter that increases with each visible change of any service.
+    pub fn change_count(&self) -> u64 {
+        self.index.change_count
     }
 
     /// Scans the next `count` services after `after` in its namespace. Returns those that have instances, and the last

@@ -20,6 +20,8 @@ pub(in crate::naming) struct ServiceIndex {
     /// Approximate memory of the instances of all services, including those that consumers do not see.
     pub(in crate::naming) entry_bytes: usize,
     count: usize,
+    /// Number of visible changes of all services so far.
+    pub(super) change_count: u64,
     /// The listed services by DNS name; `None` if this node does not serve DNS.
     pub(in crate::naming) dns: Option<Box<DnsIndex>>,
 }
@@ -27,6 +29,7 @@ pub(in crate::naming) struct ServiceIndex {
 impl ServiceIndex {
     /// Sets whether a service appears in service lists.
     pub(super) fn set_listed(&mut self, key: &ServiceKey, listed: bool) {
+        self.change_count += 1;
         if let Some(dns) = &mut self.dns {
             dns.set_service_exists(key, listed);
         }
@@ -53,6 +56,7 @@ impl ServiceIndex {
 
     /// Records a visible change to a service.
     pub(super) fn on_service_changed(&mut self, key: &ServiceKey) {
+        self.change_count += 1;
         if let Some(dns) = &mut self.dns {
             dns.invalidate(key);
         }

@@ -112,6 +112,15 @@ impl Command {
                 Some(Feature::DisabledLogins)
             }
             Command::Proposal(proposal) if proposal.edit.has_warnings() => Some(Feature::ProposalWarnings),
+            Command::Resource(put) if put.records_rollback() => Some(Feature::AiRollbacks),
+            Command::Proposal(proposal)
+                if proposal
+                    .resource
+                    .as_ref()
+                    .is_some_and(|put| put.records_rollback()) =>
+            {
+                Some(Feature::AiRollbacks)
+            }
             _ => self.records_source().then_some(Feature::PushConflicts),
         }
     }

@@ -116,6 +116,8 @@ fn version_to_wire(stored: &StoredVersion) -> wire::ResourceVersion {
         message: stored.message.to_string(),
         created_ms: stored.created_ms,
         modified_ms: stored.modified_ms,
+        rolled_back_by: stored.rolled_back_by.as_deref().unwrap_or_default().to_owned(),
+        is_rollback_draft: stored.is_rollback_draft,
     }
 }
 
@@ -134,5 +136,7 @@ fn version_from_wire(stored: wire::ResourceVersion) -> Result<StoredVersion, Com
         message: stored.message.into(),
         created_ms: stored.created_ms,
         modified_ms: stored.modified_ms,
+        rolled_back_by: Some(stored.rolled_back_by.into_boxed_str()).filter(|version| !version.is_empty()),
+        is_rollback_draft: stored.is_rollback_draft,
     })
 }
