@@ -44,7 +44,7 @@ const OF_OTHERS = new RegExp(
   [
     'tests|bugs[.]rs',
     // MCP servers and agents are published by applications and gateways.
-    'crates/http/src/ai/(a2a|client|lifecycle|mcp|registry)|crates/service/src/ai/(agents|http_clients|mcp|mcp_changes|mcp_services|store)[.]rs|crates/service/src/ai[.]rs',
+    'crates/http/src/ai/(a2a|client|lifecycle|mcp|registry)|crates/service/src/ai/(agents|http_clients|mcp|mcp_changes|mcp_services|mcp_updates|store)[.]rs|crates/service/src/ai[.]rs',
     'crates/http/src/(cluster|form[.]rs|multipart|config/(capacity|client_metrics|history|listener|reading|v1|v2)|server/listener|naming/(admission|batch|heartbeat|catalog|health|metadata|params|prometheus))',
     'crates/service/src/(fuzzy|naming[.]rs|config/watch|naming/(client|switches)[.]rs)',
     'crates/migration/src/(archive|directory|mysql|r_nacos/(data_dir|role_mapping|tarball|replay|sqlite|writer)|remote_writes)',

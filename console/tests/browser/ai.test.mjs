@@ -331,6 +331,7 @@ releasing('an MCP server shows parameters and endpoints without credentials, and
   await button(page, 'Roll back to version 1.0.0…').click();
   await release(page, 'Roll back to version 1.0.0');
   assert.equal(await served(), '1.0.0*,1.1.0');
+  await page.getByRole('row', { name: /1\.1\.0.*rolled back/ }).waitFor();
   await page.getByRole('radio', { name: 'Version 1.1.0' }).click();
   await button(page, 'Delete version 1.1.0…').click();
   await release(page, 'Delete version 1.1.0', { isOwn: true });
@@ -348,6 +349,37 @@ releasing('an MCP server shows parameters and endpoints without credentials, and
     .waitFor();
   await shoot(page, 'ai-activity');
   assert.doesNotMatch(await all.innerText(), /other|mcp-tools/);
+  assert.deepEqual(wrong, []);
+});
+
+releasing('the version that clients get is shown while the marked one does not run, and can be marked', async () => {
+  await putServer('tides', '1.0.0', []);
+  const waiting = { name: 'tides', protocol: 'mcp-streamable', versionDetail: { version: '1.1.0', is_latest: true } };
+  await at.server.ask('POST', `${AI}/mcp/version`, { serverSpecification: JSON.stringify(waiting) });
+  const { page, wrong } = await visit(at, 'ai');
+  await page.getByRole('link', { name: 'tides' }).click();
+  await page.getByText('Version 1.1.0 is marked as the latest, but is not running. Clients get 1.0.0').waitFor();
+  await tab(page, 'Versions').click();
+  await page.getByRole('row', { name: /1\.1\.0.*marked, not running/ }).waitFor();
+  await page.getByRole('row', { name: /1\.0\.0.*latest/ }).waitFor();
+  await button(page, 'Roll back to version 1.0.0…').click();
+  await release(page, 'Roll back to version 1.0.0');
+  await page.getByRole('row', { name: /1\.1\.0.*rolled back/ }).waitFor();
+  await button(page, 'Take 1.0.0 offline…').click();
+  await sees(page.getByRole('dialog'), 'There will be no default version');
+  assert.deepEqual(wrong, []);
+});
+
+releasing('the withdrawal of a prompt version names the fallback that was not rolled back', async () => {
+  await putPrompt('slogan', '1.0.0', 'Good');
+  await putPrompt('slogan', '1.0.1', 'Bad');
+  await at.server.ask('POST', `${AI}/prompt/draft`, { promptKey: 'slogan', basedOnVersion: '1.0.0', publish: true });
+  const { page, wrong } = await visit(at, 'ai/prompts/public/slogan/versions');
+  await page.getByRole('row', { name: /1\.0\.1.*rolled back/ }).waitFor();
+  await button(page, 'Take 1.0.2 offline…').click();
+  await sees(page.getByRole('dialog'), '1.0.0 becomes the default version.');
+  await release(page, 'Take 1.0.2 offline');
+  await becomes('slogan', '1.0.0', 'Good');
   assert.deepEqual(wrong, []);
 });
 
@@ -375,6 +407,7 @@ releasing('an agent shows its card and skills, is rolled back, and is restored a
   await release(page, 'Roll back to version 1.0.0');
   const card = await at.server.ask('GET', `${AI}/a2a`, { agentName: 'travel agent' });
   assert.deepEqual([card.version, card.registrationType], ['1.0.0', 'URL']);
+  await page.getByRole('row', { name: /2\.0\.0.*rolled back/ }).waitFor();
   await button(page, 'Delete…').click();
   await release(page, 'Delete travel agent');
   await go(page, 'ai/agents/public/travel%20agent');

@@ -7,7 +7,6 @@ import { joinList } from '../../lib/common/punctuation';
 import { Change, WithEntry, useNamed } from './changeFlow';
 import { Compared } from './diffs';
 import { type Entry, lifecycleKindOf, routeOf } from './entryLoading';
-import { compare } from './versionNumbers';
 import { labelsOf } from './sharedComponents';
 
 interface Props {
@@ -57,25 +56,26 @@ function Turning({ entry, version, isOn, onClose }: Props & { entry: Entry; vers
     >
       {!isOn && <p className="second">{t('Clients can no longer fetch this version. It is not deleted.')}</p>}
       {!isOn && labels && <p className="warn">{t('These labels point to it: {{labels}}', { labels })}</p>}
-      <DefaultVersionPreview
-        entry={entry}
-        latest={isOn ? (compare(version, entry.latest) > 0 ? version : entry.latest) : latestWithout(entry, version)}
-      />
+      {isOn ? (
+        <>
+          <p className="second">
+            {t('Clients can fetch this version. They get it by default if it is the highest one, unless it was rolled back or does not run.')}
+          </p>
+          <Compared name={entry} before={entry.latest} after={version} />
+        </>
+      ) : (
+        <WithdrawalPreview entry={entry} version={version} />
+      )}
     </Change>
   );
 }
 
-/** The latest version once this one is gone or offline. */
-export const latestWithout = (entry: Entry, version: string): string =>
-  entry.latest === version
-    ? (entry.versions.find(one => one.state === 'online' && one.version !== version)?.version ?? '')
-    : entry.latest;
-
-/** Shows the version that clients get after a change, and its diff from the current one. */
-export function DefaultVersionPreview({ entry, latest }: { entry: Entry; latest: string }) {
+/** Shows the version that clients get once this one is deleted or offline, and its diff from the current one. */
+export function WithdrawalPreview({ entry, version }: { entry: Entry; version: string }) {
   const { t } = useTranslation();
+  const latest = version === entry.latest ? entry.fallback : entry.latest;
   if (latest === '')
-    return <p className="warn">{t('No version will be online, so clients cannot fetch this entry.')}</p>;
+    return <p className="warn">{t('There will be no default version, so clients that name none cannot fetch this entry.')}</p>;
   if (latest === entry.latest)
     return <p className="second">{t('{{version}} remains the default version.', { version: latest })}</p>;
   return (

@@ -13,7 +13,7 @@ import { Diffs } from './diffs';
 import { type Content, type Entry, isResource, newestOf, routeOf, useContent } from './entryLoading';
 import { Labels } from './labels';
 import { labelsOf } from './sharedComponents';
-import { DefaultVersionPreview, latestWithout } from './availabilityDialogs';
+import { WithdrawalPreview } from './availabilityDialogs';
 import { changesBetween, textsOfContent } from './comparableTexts';
 
 interface Props {
@@ -113,7 +113,7 @@ function Asking({ entry, version, onClose }: { entry: Entry; version?: string; o
             : t('The server keeps no copy. This cannot be undone.')}
         </p>
       )}
-      {!isWhole && <DefaultVersionPreview entry={entry} latest={latestWithout(entry, version)} />}
+      {!isWhole && <WithdrawalPreview entry={entry} version={version} />}
     </Change>
   );
 }

@@ -11,6 +11,9 @@ import { type Files, skillIn, unzip } from './zipReader';
 export interface Version {
   version: string;
   state: 'draft' | 'online' | 'offline';
+  isRolledBack: boolean;
+  /** False for a version of an MCP server or agent that has no address. */
+  isRunning: boolean;
   /** Known for prompts and skills. */
   author: string;
   message: string;
@@ -19,8 +22,12 @@ export interface Version {
 
 export interface Entry extends AiName {
   description: string;
-  /** The default version; empty if none is online. */
+  /** The version that clients get by default; empty if there is none. */
   latest: string;
+  /** The version that is stored as the latest. Clients get another one while it does not run. */
+  marked: string;
+  /** The version that clients get if `latest` is withdrawn; empty if there is none. */
+  fallback: string;
   /** Highest version first. */
   versions: Version[];
   /** Versions by label, without `latest`. */
@@ -66,21 +73,42 @@ const PAGE_MAX = 500;
 type Details = Omit<Entry, keyof AiName>;
 
 function versionOf(
-  row: Pick<Schemas['ListedAiVersion'], 'version' | 'status' | 'author' | 'commitMsg' | 'createTime'>,
+  row: Pick<Schemas['ListedAiVersion'], 'version' | 'status' | 'author' | 'commitMsg' | 'createTime' | 'rolledBack'>,
 ): Version {
   return {
     version: row.version,
     state: row.status === 'draft' || row.status === 'offline' ? row.status : 'online',
+    isRolledBack: row.rolledBack,
+    isRunning: true,
     author: row.author,
     message: row.commitMsg,
     atMs: row.createTime,
   };
 }
 
-/** MCP servers and agents have no authors, and clients may specify the time. */
-function specifiedVersionOf(version: unknown, status: unknown, time: unknown): Version {
-  const createTime = typeof time === 'number' ? time : Date.parse(textOf(time)) || 0;
-  return versionOf({ version: textOf(version), status: textOf(status), author: '', commitMsg: '', createTime });
+type Serving = Pick<Details, 'latest' | 'marked' | 'fallback' | 'versions'>;
+
+/** Reads the version list of an MCP server or agent. These have no authors, and clients may specify the time. */
+function servingOf(rows: Row[]): Serving {
+  const served = rows.find(row => row.latest === true);
+  const versions = rows.map(row => {
+    const time = row.createTime ?? row.createdAt;
+    const version = versionOf({
+      version: textOf(row.version),
+      status: textOf(row.status),
+      author: '',
+      commitMsg: '',
+      createTime: typeof time === 'number' ? time : Date.parse(textOf(time)) || 0,
+      rolledBack: row.rolledBack === true,
+    });
+    return { ...version, isRunning: row.running === true };
+  });
+  return {
+    latest: textOf(served?.version),
+    marked: textOf(rows.find(row => row.marked === true)?.version),
+    fallback: textOf(served?.fallbackVersion),
+    versions,
+  };
 }
 
 async function promptDetails(params: Params): Promise<Details> {
@@ -89,6 +117,8 @@ async function promptDetails(params: Params): Promise<Details> {
   return {
     description: prompt.description,
     latest,
+    marked: latest,
+    fallback: prompt.fallbackVersion ?? '',
     versions: prompt.versionDetails.map(versionOf),
     labels,
     tags: prompt.bizTags,
@@ -103,6 +133,8 @@ async function skillDetails(params: Params): Promise<Details> {
   return {
     description: skill.description,
     latest,
+    marked: latest,
+    fallback: skill.fallbackVersion ?? '',
     versions: skill.versions.map(versionOf),
     labels,
     tags: skill.bizTags.split(',').filter(Boolean),
@@ -112,15 +144,14 @@ async function skillDetails(params: Params): Promise<Details> {
 }
 
 /** The attributes that all versions of an MCP server or agent share. */
-async function summaryOf(kind: 'mcpServer' | 'agent', params: Params): Promise<Omit<Details, 'versions'>> {
+async function summaryOf(kind: 'mcpServer' | 'agent', params: Params): Promise<Omit<Details, keyof Serving>> {
   const { pageItems } = await get(routeOf(kind, '/list'), { ...params, search: 'accurate' });
   const summary = rowOf(pageItems[0]);
   const labelled = Object.entries(rowOf(summary.labels)).map(([label, version]) => [label, textOf(version)] as const);
-  const { latest = '', ...labels } = Object.fromEntries(labelled);
+  const labels = Object.fromEntries(labelled.filter(([label]) => label !== 'latest'));
   const tags = Array.isArray(summary.bizTags) ? summary.bizTags.map(textOf) : textOf(summary.bizTags).split(',');
   return {
     description: textOf(summary.description),
-    latest,
     labels,
     tags: tags.filter(Boolean),
     isOff: summary.enabled === false || summary.enable === false,
@@ -139,11 +170,7 @@ async function mcpVersions(params: Params): Promise<Schemas['McpVersion'][]> {
 
 async function mcpServerDetails(params: Params): Promise<Details> {
   const [summary, rows] = await Promise.all([summaryOf('mcpServer', params), mcpVersions(params)]);
-  return {
-    ...summary,
-    latest: rows.find(row => row.latest)?.version ?? '',
-    versions: rows.map(row => specifiedVersionOf(row.version, row.status, row.createTime)),
-  };
+  return { ...summary, ...servingOf(rows) };
 }
 
 async function agentDetails(params: Params): Promise<Details> {
@@ -151,12 +178,7 @@ async function agentDetails(params: Params): Promise<Details> {
     summaryOf('agent', params),
     get(routeOf('agent', '/version/list'), params),
   ]);
-  const rows = listOf(listed);
-  return {
-    ...summary,
-    latest: textOf(rows.find(row => row.latest === true)?.version) || summary.latest,
-    versions: rows.map(row => specifiedVersionOf(row.version, row.status, row.createTime ?? row.createdAt)),
-  };
+  return { ...summary, ...servingOf(listOf(listed)) };
 }
 
 const DETAILS = { mcpServer: mcpServerDetails, agent: agentDetails, prompt: promptDetails, skill: skillDetails };
@@ -182,7 +204,7 @@ export const useEntry = (name: AiName) =>
 /** The version that represents an entry: the latest, or else the highest. */
 export const mainVersion = (entry: Entry): string => entry.latest || (entry.versions[0]?.version ?? '');
 
-/** Prompts and skills have no separate history, and their latest version is always the highest online one. */
+/** Prompts and skills have no separate history, and are rolled back by publishing a new version. */
 export const isResource = <Name extends AiName>(name: Name): name is Name & { kind: 'prompt' | 'skill' } =>
   name.kind === 'prompt' || name.kind === 'skill';
 
@@ -195,7 +217,7 @@ export const draftOf = (entry: Entry | null): Version | undefined => entry?.vers
 export const nextOf = (entry: Entry | null): string => nextAfter(entry?.versions.map(one => one.version) ?? []);
 
 /** A card as it was released, with its own addresses. */
-export const releasedCard = (name: AiName, version: string): Promise<Row> =>
+const releasedCard = (name: AiName, version: string): Promise<Row> =>
   get(routeOf('agent'), { ...paramsOf(name), version, registrationType: 'URL' });
 
 export async function promptOf(name: AiName, version: string): Promise<Prompt> {

@@ -92,6 +92,7 @@ function Readable({ name, tab, path }: { name: AiName; tab: string; path: React.
           {canWrite && button('on', t('Enable…'))}
         </div>
       )}
+      {entry && <StoppedMark entry={entry} />}
       {entry && tab === '' && <Unpublished entry={entry} />}
       {tab === 'activity' ? (
         <Activity name={name} />
@@ -112,6 +113,22 @@ function Readable({ name, tab, path }: { name: AiName; tab: string; path: React.
   );
 }
 
+/** Warns if clients and gateways get different versions. */
+function StoppedMark({ entry: { latest, marked } }: { entry: Entry }) {
+  const { t } = useTranslation();
+  if (marked === '' || marked === latest) return null;
+  return (
+    <div className="note warn" role="status">
+      <p>
+        {t(
+          'Version {{marked}} is marked as the latest, but is not running. Clients get {{latest}}, but gateways follow the mark.',
+          { marked, latest },
+        )}
+      </p>
+    </div>
+  );
+}
+
 /** Warns if the stored entry is not served to clients. */
 function Unpublished({ entry }: { entry: Entry }) {
   const { t } = useTranslation();
@@ -122,7 +139,9 @@ function Unpublished({ entry }: { entry: Entry }) {
       <p>
         {draft
           ? t('Version {{version}} is a draft on the server and is not served to clients.', { version: draft })
-          : t('No version is online, so clients cannot fetch this entry.')}
+          : entry.versions.some(one => one.state === 'online')
+ ? t('All online versions were rolled back, so clients that name no version cannot fetch this entry.')
+ : t('No version is online, so clients cannot fetch this entry.')}
       </p>
       <Link className="button" to={aiVersionsPath(entry.kind, entry.namespaceId, entry.name, draft)}>
         {t('Show versions')}

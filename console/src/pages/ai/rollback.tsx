@@ -1,14 +1,13 @@
-// Rolls back to an earlier version. For an MCP server or agent, that version becomes the latest again. For a prompt or skill,
-// the latest is always the highest, so the content is published as a new version.
+// Rolls back to an earlier version. For an MCP server or agent, that version is marked as the latest again. For a prompt or skill,
+// its content is published as a new version. The server decides which versions it records as rolled back.
 
 import { useTranslation } from 'react-i18next';
-import { type Params, post, put } from '../../api/requests';
+import { type Params, post } from '../../api/requests';
 import type { AiName } from '../../lib/ai/entries';
 import { punct } from '../../lib/common/punctuation';
 import { Change, ReplacesDraft, WithEntry, asVersion, useNamed } from './changeFlow';
 import { Compared } from './diffs';
-import { textOf, without } from './untypedJson';
-import { type Entry, isResource, newestOf, nextOf, releasedCard, routeOf } from './entryLoading';
+import { type Entry, isResource, newestOf, nextOf, routeOf } from './entryLoading';
 import { compare } from './versionNumbers';
 
 /** The unversioned attributes of a prompt. */
@@ -22,6 +21,10 @@ export const aboutOf = (entry: Entry | null): PromptAttributes => ({
   description: entry?.description ?? '',
   tags: entry?.tags.join(', ') ?? '',
 });
+
+/** Whether choosing this version is presented as a rollback. */
+export const goesBack = (entry: Entry, version: string): boolean =>
+  [entry.latest, entry.marked].some(current => current !== '' && compare(version, current) < 0);
 
 interface Props {
   name: AiName;
@@ -41,26 +44,25 @@ function Asking({ entry, version, about, onClose }: Props & { entry: Entry }) {
   const { t } = useTranslation();
   const facts = { ...useNamed(entry), version };
   const { kind, latest } = entry;
-  const isEarlier = compare(version, latest) <= 0;
+  const isEarlier = goesBack(entry, version) || (isResource(entry) && version === latest);
+  const isRunning = entry.versions.some(one => one.version === version && one.isRunning);
   /** Without a version number, the server does not create a version for unchanged content. */
   const next = isResource(entry) && (version !== latest || version !== newestOf(entry)) ? nextOf(entry) : undefined;
-  const send = async (params: Params): Promise<unknown> => {
+  const send = (params: Params): Promise<unknown> => {
     if (kind === 'mcpServer') return post(routeOf(kind, '/online'), { ...params, version, latest: true });
-    if (kind !== 'agent')
-      return post(routeOf(kind, '/draft'), {
-        ...asVersion(params, entry, next),
-        basedOnVersion: version,
-        description: about?.description,
-        bizTags: about?.tags,
-      });
-    const card = await releasedCard(entry, version);
-    return put(routeOf(kind), {
-      ...params,
-      agentCard: JSON.stringify(without(card, 'latestVersion')),
-      registrationType: textOf(card.registrationType),
-      setAsLatest: true,
+    if (kind === 'agent') return post(routeOf(kind, '/latest'), { ...params, version });
+    return post(routeOf(kind, '/draft'), {
+      ...asVersion(params, entry, next),
+      basedOnVersion: version,
+      description: about?.description,
+      bizTags: about?.tags,
     });
   };
+  /** Only reverting the release restores the exact state of an MCP server or agent. */
+  const back = isResource(entry)
+    ? latest !== '' &&
+      ((close: () => void) => <RollBack name={entry} version={latest} about={about && aboutOf(entry)} onClose={close} />)
+    : undefined;
   return (
     <Change
       name={entry}
@@ -76,19 +78,22 @@ function Asking({ entry, version, about, onClose }: Props & { entry: Entry }) {
           ? t('Published the content of {{version}} as version {{next}}.', { version, next })
           : t('Version {{version}} is the latest.', facts)
       }
-      back={
-        latest !== '' &&
-        (close => <RollBack name={entry} version={latest} about={about && aboutOf(entry)} onClose={close} />)
-      }
+      back={back}
       asked={latest}
       send={send}
       onClose={onClose}
     >
-      <p className="second">
-        {next
-          ? t('Its content will be published as version {{next}}, which becomes the default version.', { next })
-          : t('{{version}} becomes the default version.', facts)}
-      </p>
+      {isRunning ? (
+        <p className="second">
+          {next
+            ? t('Its content will be published as version {{next}}, which becomes the default version.', { next })
+            : t('{{version}} becomes the default version.', facts)}
+        </p>
+      ) : (
+        <p className="warn">
+          {t('{{version}} is not running. Until it does, clients get another version if one runs.', facts)}
+        </p>
+      )}
       {isResource(entry) && <ReplacesDraft entry={entry} />}
       {about && <AboutChanges before={aboutOf(entry)} after={about} />}
       <Compared name={entry} before={latest} after={version} />

@@ -44,11 +44,13 @@ export function Folded({ title, children }: { title: string; children: () => Rea
 }
 
 /** The state of a version, and its labels. */
-export function Marks({ entry, version: { version, state } }: { entry: Entry; version: Version }) {
+export function Marks({ entry, version: { version, state, isRolledBack } }: { entry: Entry; version: Version }) {
   const { t } = useTranslation();
   return (
     <>
       {version === entry.latest && <span className="tag">{t('latest')}</span>}
+      {version === entry.marked && version !== entry.latest && <span className="tag">{t('marked, not running')}</span>}
+      {isRolledBack && <span className="tag">{t('rolled back')}</span>}
       {state !== 'online' && <span className="tag">{state === 'draft' ? t('draft') : t('offline')}</span>}
       {labelsOf(entry, version).map(label => (
         <span key={label} className="tag gray">

@@ -12,9 +12,8 @@ import { useFilters } from '../../ui/urlFilters';
 import { Delete } from './delete';
 import { Compared } from './diffs';
 import { type Entry, type Version, isResource, mainVersion } from './entryLoading';
-import { compare } from './versionNumbers';
 import { Marks } from './sharedComponents';
-import { RollBack } from './rollback';
+import { RollBack, goesBack } from './rollback';
 import { ChangeVersionState } from './availabilityDialogs';
 
 const SIZE = 50;
@@ -131,14 +130,12 @@ function Actions({
 }) {
   const { t } = useTranslation();
   const { version, state } = chosen;
-  const isEarlier = (one: Version): boolean => compare(one.version, entry.latest) < 0;
-  // A greater version of a prompt or skill is offline, and becomes the latest when it is put online.
+  const isEarlier = (one: Version): boolean => goesBack(entry, one.version);
+  // A higher version of a prompt or skill that is offline becomes the latest when it is brought online.
+  const canBeChosen = (one: Version): boolean =>
+    isEarlier(one) || one.isRolledBack || (!isResource(entry) && one.version !== entry.marked);
   const targets = [chosen, other].filter(
-    (one): one is Version =>
-      one !== undefined &&
-      one.state !== 'draft' &&
-      one.version !== entry.latest &&
-      (isEarlier(one) || !isResource(entry)),
+    (one): one is Version => one !== undefined && one.state !== 'draft' && canBeChosen(one),
   );
   const button = (asked: Asked, text: string, className = 'button') => (
     <button key={`${asked.what} ${asked.version}`} type="button" className={className} onClick={() => onAsk(asked)}>
