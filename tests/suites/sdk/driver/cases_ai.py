@@ -251,6 +251,20 @@ def promotion(run):
     operator(node, "POST", "mcp/offline", namespaceId=target, mcpName=name, version="1.1.0")
     expect_event("1.0.0", 8001)
 
+    # By default, no SDK asks for its version to become the latest. It is served once the latest has stopped.
+    upgraded = Registry(run, "upgraded", [node], namespace=target)
+    upgraded.call("release", server=server(name, "1.2.0"), tools=TOOLS)
+    upgraded.call("serve", name=name, version="1.2.0", address=IP, port=8003)
+    equal(summary(subscriber.call("server", name=name)), ("1.0.0", [f"{IP}:8001"]), "the server next to a canary")
+    prod.call("close")
+    expect_event("1.2.0", 8003)
+
+    # The rollback of the deployment starts the old version at its old address, which the subscriber has seen before.
+    rolled_back = Registry(run, "rolled-back", [node], namespace=target)
+    rolled_back.call("serve", name=name, version="1.0.0", address=IP, port=8001)
+    upgraded.call("close")
+    expect_event("1.0.0", 8001)
+
 
 def provider(run):
     """After kill -9 of a program its address is gone from every node within 5 s. Another one stays."""
