@@ -9,6 +9,7 @@ import mcp_nacos
 import nacos_cli
 import nacos_mcp_router
 import nacos_mcp_server
+import nacos_mcp_wrapper
 import prometheus
 import scripts
 from checks import Checks
@@ -23,6 +24,7 @@ async def check(checks: Checks, binary: Path, programs: Path, folder: Path, logi
         prometheus.check(checks, server, programs / "conda/bin/prometheus", folder)
         nacos_cli.check(checks, server, programs / "nacos-cli/node_modules/.bin/nacos-cli", folder)
         await nacos_mcp_router.check(checks, server, programs / "nacos-mcp-router/bin/python", folder)
+        await nacos_mcp_wrapper.check(checks, server, programs, folder)
         await gateway.check(checks, server, folder)
         scripts.check(checks, server)
 

@@ -4,6 +4,8 @@ import asyncio
 import json
 import os
 import time
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from pathlib import Path
 
 from mcp import StdioServerParameters
@@ -62,8 +64,44 @@ async def check(checks: Checks, server: Server, python: Path, folder: Path) -> N
 
 
 async def use(checks: Checks, server: Server, relay: Relay, python: Path, folder: Path) -> None:
+    async with start_router(server, relay, python, folder / "router") as router:
+        found = await router.search("Weather of any")
+        checks.expect(f"nacos-mcp-router: {found}", '"name": "weather"' in found, True, relay)
+        added = await router.add()
+        checks.expect(f"nacos-mcp-router: {added}", "forecast" in added, True, relay)
+        said = await router.forecast()
+        checks.expect(f"nacos-mcp-router: {said}", "sunny in Hangzhou" in said, True, relay)
+
+
+class Router:
+    """The session of an editor with a router, which uses the MCP server `weather`."""
+
+    def __init__(self, client: Client) -> None:
+        self.client = client
+
+    async def call(self, tool: str, **arguments: str) -> str:
+        said = (await self.client.call_tool(tool, arguments)).content[0]
+        return said.text if isinstance(said, TextContent) else str(said)
+
+    async def search(self, words: str) -> str:
+        """Searches until the router has read the server from the registry."""
+        deadline, found = time.monotonic() + TIMEOUT, ""
+        while '"name": "weather"' not in found and time.monotonic() < deadline:
+            found = await self.call("search_mcp_server", task_description="the weather", key_words=words)
+            await asyncio.sleep(0.5)
+        return found
+
+    async def add(self) -> str:
+        return await self.call("add_mcp_server", mcp_server_name="weather")
+
+    async def forecast(self) -> str:
+        city = json.dumps({"city": "Hangzhou"})
+        return await self.call("use_tool", mcp_server_name="weather", mcp_tool_name="forecast", params=city)
+
+
+@asynccontextmanager
+async def start_router(server: Server, relay: Relay, python: Path, home: Path) -> AsyncIterator[Router]:
     # The router compares descriptions with a model, and downloads one if it finds none here.
-    home = folder / "router"
     (home / MODEL).parent.mkdir(parents=True)
     (home / MODEL).symlink_to(python.parent.parent / "model")
     environment = {
@@ -73,23 +111,7 @@ async def use(checks: Checks, server: Server, relay: Relay, python: Path, folder
         "NACOS_USERNAME": server.login.get("username", "nacos"),
         "NACOS_PASSWORD": server.login.get("password", "nacos"),
     }
-    command = StdioServerParameters(
-        command=str(python.parent / "nacos-mcp-router"), args=[], env=environment, cwd=folder
-    )
-    with (folder / "nacos-mcp-router.log").open("w") as log:
+    command = StdioServerParameters(command=str(python.parent / "nacos-mcp-router"), args=[], env=environment, cwd=home)
+    with (home / "stderr.log").open("w") as log:
         async with Client(stdio_client(command, log), mode="legacy") as client:
-
-            async def call(tool: str, **arguments: str) -> str:
-                said = (await client.call_tool(tool, arguments)).content[0]
-                return said.text if isinstance(said, TextContent) else str(said)
-
-            deadline, found = time.monotonic() + TIMEOUT, ""
-            while '"name": "weather"' not in found and time.monotonic() < deadline:
-                found = await call("search_mcp_server", task_description="the weather", key_words="Weather of any")
-                await asyncio.sleep(0.5)
-            checks.expect(f"nacos-mcp-router: {found}", '"name": "weather"' in found, True, relay)
-            added = await call("add_mcp_server", mcp_server_name="weather")
-            checks.expect(f"nacos-mcp-router: {added}", "forecast" in added, True, relay)
-            city = json.dumps({"city": "Hangzhou"})
-            said = await call("use_tool", mcp_server_name="weather", mcp_tool_name="forecast", params=city)
-            checks.expect(f"nacos-mcp-router: {said}", "sunny in Hangzhou" in said, True, relay)
+            yield Router(client)
