@@ -48,7 +48,7 @@ class Checker:
     def check(self, namespace: Namespace, is_after_restore: bool = False) -> None:
         """While providers register with a restored node, subscribers may receive any subset of them."""
         self.allow(namespace)
-        self.check_names()
+        check_unique("stored MCP servers", self.operator.stored_names())
         for entry in namespace.entries():
             self.check_query(entry)
         self.check_label(namespace.prompt)
@@ -59,10 +59,9 @@ class Checker:
         self.recent = defaultdict(set)
         self.allow(namespace)
 
-    def check_names(self) -> None:
-        for what, names in self.operator.listed_names().items():
-            if len(set(names)) < len(names):
-                raise Violation(UNIQUE_NAMES, f"the {what} are {sorted(names)}")
+    def check_lists(self) -> None:
+        check_unique("MCP servers", self.operator.listed_names("mcp"))
+        check_unique("agents", self.operator.listed_names("agent"))
 
     def check_query(self, entry: Entry) -> None:
         deadline = time.monotonic() + QUERY_SECONDS
@@ -138,6 +137,11 @@ class Checker:
         invariant = ROLLBACK if entry.is_rejected(answer) else AVAILABILITY
         expected = " or ".join(sorted(map(repr, entry.allowed())))
         return Violation(invariant, f"{who} got {answer} from {entry} instead of {expected}")
+
+
+def check_unique(what: str, names: list[str]) -> None:
+    if len(set(names)) < len(names):
+        raise Violation(UNIQUE_NAMES, f"the {what} are {sorted(names)}")
 
 
 def is_cached(answer: Answer, received: list[Answer]) -> bool:

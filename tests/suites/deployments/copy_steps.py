@@ -40,7 +40,7 @@ def unconfirmed_copy(scenario: Scenario, data_id: str | None = None) -> Iterator
     yield
 
     scenario.node.request("GET", "/v1/cs/configs", tenant=prod.model.id, group=GROUP, dataId=data_id)
-    scenario.checker.check_names()
+    scenario.checker.check_lists()
     for entry in prod.model.servers():
         expected = {version.number: version.is_online for version in entry.versions.values()}
         found = prod.operator.server_versions(entry)
@@ -52,7 +52,7 @@ def promote(scenario: Scenario) -> bool:
     test = scenario.test.model
     prod = scenario.prod.model
     scenario.log("promote the namespace")
-    with unconfirmed_copy(scenario):
+    with unconfirmed_copy(scenario), scenario.processes.skill_uploads:
         scenario.node.run_remotely("config", "promote", test.id, prod.id, "--yes")
 
     for source, target in zip(test.texts(), prod.texts(), strict=True):

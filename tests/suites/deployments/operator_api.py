@@ -97,17 +97,14 @@ class Operator:
         reply = self.node.exchange("GET", "/v3/console/ai/skills/version/download", fields)
         return documents.parse_skill(entry.name, reply.expect_ok(f"download {entry}").body).value
 
-    def listed_names(self) -> dict[str, list[str]]:
-        """The names in each list of MCP servers and agents."""
+    def listed_names(self, kind: str) -> list[str]:
         page = {"namespaceId": self.namespace, "search": "blur", "pageNo": 1, "pageSize": 100}
-        servers = self.node.json("GET", "/v3/admin/ai/mcp/list", **page)["pageItems"]
-        agents = self.node.json("GET", "/v3/admin/ai/a2a/list", **page)["pageItems"]
-        summaries = self.configs("mcp-server-versions")
-        return {
-            "MCP servers": [row["name"] for row in servers],
-            "agents": [row["name"] for row in agents],
-            "MCP servers that gateways read": [json.loads(row["content"])["name"] for row in summaries],
-        }
+        rows = self.node.json("GET", f"/v3/admin/ai/{ROUTES[kind][0]}/list", **page)["pageItems"]
+        return [row["name"] for row in rows]
+
+    def stored_names(self) -> list[str]:
+        """The names of the MCP servers in the configs that gateways read."""
+        return [json.loads(row["content"])["name"] for row in self.configs("mcp-server-versions")]
 
     def configs(self, group: str = "") -> list[Json]:
         return self.node.pages("/v1/cs/configs", search="accurate", tenant=self.namespace, group=group, dataId="")

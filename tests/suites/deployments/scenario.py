@@ -3,7 +3,8 @@
 import copy
 import itertools
 import random
-from dataclasses import dataclass
+import threading
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from applications import Consumer, Provider
@@ -27,6 +28,8 @@ class Processes:
     python: Client
     java: Client
     backup: Path
+    # A node unpacks two skills at a time, and rejects other uploads.
+    skill_uploads: threading.Semaphore = field(default_factory=lambda: threading.Semaphore(2))
 
 
 class Environment:
