@@ -11,6 +11,7 @@ pub(crate) mod database;
 mod directory;
 mod directory_diff;
 mod doc_examples;
+mod failover;
 mod gray;
 mod instances;
 mod last_synced_state;

@@ -71,7 +71,7 @@ fn grpc_port(dir: &TempDir, number: usize) -> u16 {
     port.and_then(|port| port.parse().ok()).expect("a port")
 }
 
-fn start_cluster(dir: &TempDir) -> [Node; 3] {
+pub(crate) fn start_cluster(dir: &TempDir) -> [Node; 3] {
     let http = write_node_settings(dir.path(), "");
     let start = |number: usize| Node::start(&dir.path().join(format!("node-{number}")), "env", http[number]);
     let nodes = [start(0), start(1), start(2)].map(Node::ready);

@@ -111,7 +111,7 @@ pub(crate) fn read_and_validate_profile(
         ));
     }
     values.retain(|_, value| !value.trim().is_empty());
-    match values.get("RNACOS_URL").map(|url| client::parse_nacos_url(url)) {
+    match values.get("RNACOS_URL").map(|url| client::parse_nacos_urls(url)) {
         Some(Err(error)) => return Err(format!("profile {name}: invalid RNACOS_URL: {error}")),
         None if !has_url => {
             return Err(format!(

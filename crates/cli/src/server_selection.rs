@@ -241,9 +241,9 @@ pub(crate) fn connect_address(ip: IpAddr) -> IpAddr {
     }
 }
 
-/// Whether a URL points to the local node that listens on this address. An invalid URL is reported later.
-fn is_url_of_local_node(url: &str, node: SocketAddr) -> bool {
-    let Ok(url) = client::parse_nacos_url(url) else {
+/// Whether one of the URLs points to the local node that listens on this address. An invalid URL is reported later.
+fn is_url_of_local_node(urls: &str, node: SocketAddr) -> bool {
+    let Ok(urls) = client::parse_nacos_urls(urls) else {
         return true;
     };
     let is_node = |at: SocketAddr| {
@@ -254,8 +254,8 @@ fn is_url_of_local_node(url: &str, node: SocketAddr) -> bool {
             at.ip() == node.ip()
         }
     };
-    url.port == node.port()
-        && (url.host.as_str(), url.port)
-            .to_socket_addrs()
-            .is_ok_and(|mut all| all.any(is_node))
+    urls.iter().filter(|url| url.port == node.port()).any(|url| {
+        let addresses = (url.host.as_str(), url.port).to_socket_addrs();
+        addresses.is_ok_and(|mut all| all.any(is_node))
+    })
 }

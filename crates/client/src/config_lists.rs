@@ -232,6 +232,22 @@ impl Client {
         key: ResourceKey<'_>,
         option: Option<&'static str>,
     ) -> Result<Option<Vec<ListedConfig>>> {
+        match self.stream_compact_list(key, option).await {
+            // The node has stopped during its response, so the next request fails over.
+            Err(ClientError::Unreachable(cause))
+                if cause.reason.is_none() && self.transport.node_count() > 1 =>
+            {
+                self.stream_compact_list(key, option).await
+            }
+            result => result,
+        }
+    }
+
+    async fn stream_compact_list(
+        &mut self,
+        key: ResourceKey<'_>,
+        option: Option<&'static str>,
+    ) -> Result<Option<Vec<ListedConfig>>> {
         if self.is_v1_only {
             return Ok(None);
         }

@@ -113,6 +113,15 @@ pub(super) fn error_from_response(response: &HttpResponse) -> ClientError {
     error_from_message(response, None, &reported)
 }
 
+/// The message of a server's error response, or the status of a proxy's.
+pub(super) fn describe_failure(response: &HttpResponse) -> String {
+    let body = serde_json::from_slice::<Value>(&response.body).unwrap_or_default();
+    match body.get("data").and_then(Value::as_str) {
+        Some(message) => readable_message(message),
+        None => format!("the server answered {}", response.status),
+    }
+}
+
 /// Converts the result code of a failed API v3 request into an error.
 pub(super) fn error_from_v3_code(response: &HttpResponse, code: i64, body: &Value) -> ClientError {
     let part = |name: &str| body.get(name).and_then(Value::as_str).unwrap_or_default();

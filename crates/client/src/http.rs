@@ -251,7 +251,7 @@ impl HttpClient {
             #[cfg(any(debug_assertions, feature = "simulation"))]
             if let Some(network) = simulation::NETWORK.get() {
                 let response = network(&self.route.url.host, request).await?;
-                return Ok(response.map(|body| Body::new(Either::Right(Full::new(body)), self.route.limits)));
+                return Ok(response.map(|body| Body::from_bytes(body, self.route.limits)));
             }
             let mut request = self.prepare_request(request)?;
             let within = self.route.limits.response;

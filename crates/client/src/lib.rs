@@ -11,6 +11,7 @@ mod configs;
 mod encrypted;
 mod error_message;
 mod error_responses;
+mod failover;
 mod gray_and_auth_lists;
 mod gray_steps;
 mod gray_versions;
@@ -49,6 +50,7 @@ pub use self::config_lists::ListedConfig;
 pub use self::configs::{Condition, Config, NewConfig};
 pub use self::encrypted::is_cipher_data_id;
 pub use self::error_message::Message;
+pub use self::failover::parse_nacos_urls;
 pub use self::gray_and_auth_lists::{AuthListKind, RemoteGrayVersion};
 pub use self::gray_versions::GrayReleaseTarget;
 pub use self::history::Version;
@@ -174,9 +176,17 @@ impl Client {
         self.transport.read_consistency = reads;
     }
 
+    /// The consistency level of reads, which falls to [`ReadConsistency::Local`] after a preferred one has failed.
+    pub fn read_consistency(&self) -> ReadConsistency {
+        self.transport.read_consistency
+    }
+
     /// Sets how long the server may take to respond.
     pub fn set_response_timeout(&mut self, timeout: std::time::Duration) {
         self.transport.http.set_response_timeout(timeout);
+        if let Some(failover) = &mut self.transport.failover {
+            failover.set_response_timeout(timeout);
+        }
     }
 
     /// Reuses the access token of another client that has just sent a request.

@@ -10,6 +10,7 @@ use http::{Method, Request, Response, StatusCode, request};
 use percent_encoding::percent_decode;
 use tokio::time::Instant;
 
+use super::failover::{Failover, Reading, parse_nacos_urls};
 use super::{ClientError, Result, error_responses};
 use crate::http::{Body, HttpClient, HttpError, Route, Tls, TlsFiles, Url};
 
@@ -91,6 +92,15 @@ pub struct HttpResponse {
 }
 
 impl HttpResponse {
+    pub(super) async fn read(response: Response<Body>) -> crate::http::Result<HttpResponse> {
+        let (head, body) = response.into_parts();
+        Ok(HttpResponse {
+            status: head.status,
+            headers: head.headers,
+            body: body.read_to_end().await?,
+        })
+    }
+
     /// The body as text.
     pub fn body_text(&self) -> String {
         String::from_utf8_lossy(&self.body).trim().to_owned()
@@ -126,7 +136,10 @@ pub fn parse_nacos_url(text: &str) -> crate::http::Result<Url> {
 /// An authenticating HTTP connection to a server.
 #[derive(Clone, Debug)]
 pub struct Transport {
+    /// The node that receives the next request.
     pub(super) http: HttpClient,
+    /// `None` for callers that choose the node and handle unknown outcomes themselves, such as the registry sync.
+    pub(super) failover: Option<Failover>,
     /// The gRPC port, if it is not the HTTP port + 1000.
     #[cfg(feature = "grpc")]
     pub(super) grpc_port: Option<u16>,
@@ -136,37 +149,40 @@ pub struct Transport {
     /// Time of the last login.
     logged_in: Instant,
     /// Callback for warnings in the server's responses.
-    on_warning: fn(&str),
+    pub(super) on_warning: fn(&str),
     pub(super) read_consistency: ReadConsistency,
     pub(super) write_status: WriteStatus,
 }
 
 impl Transport {
-    /// Creates a transport for `url`: `http://host:port`, optionally followed by the server's path prefix. The default
-    /// prefix is `/nacos`. Credentials in the URL are used unless `login` provides some.
+    /// Creates a transport that fails over between `urls`, which are separated by commas. Each is `http://host:port`,
+    /// optionally followed by the server's path prefix. The default prefix is `/nacos`. Credentials in the first URL are
+    /// used unless `login` provides some.
     ///
     /// # Errors
-    /// The string is not an HTTP URL, or a TLS file is unreadable or invalid.
-    pub fn new(url: &str, login: Credentials, files: &TlsFiles) -> Result<Transport> {
-        let url = parse_nacos_url(url)?;
-        let tls = url.is_tls.then(|| Tls::new(files)).transpose()?;
-        Transport::with_route(
-            Route {
-                tls,
-                ..Route::direct(url)
-            },
-            login,
-        )
+    /// An element is not an HTTP URL, or a TLS file is unreadable or invalid.
+    pub fn new(urls: &str, login: Credentials, files: &TlsFiles) -> Result<Transport> {
+        let urls = parse_nacos_urls(urls)?;
+        let has_tls = urls.iter().any(|url| url.is_tls);
+        let tls = has_tls.then(|| Tls::new(files)).transpose()?;
+        let mut routes = urls.into_iter().map(|url| Route {
+            tls: tls.clone(),
+            ..Route::direct(url)
+        });
+
+        let first = routes.next().expect("a list of URLs is never empty");
+        let standby = routes.map(http_client).collect::<Result<_>>()?;
+        Ok(Transport {
+            failover: Some(Failover::new(standby)),
+            ..Transport::with_route(first, login)?
+        })
     }
 
-    /// Like [`Transport::new`], with a proxy, an address filter or custom limits.
+    /// Creates a transport for one server, with a proxy, an address filter or custom limits.
     ///
     /// # Errors
     /// A TLS file is unreadable or invalid.
-    pub fn with_route(mut route: Route, credentials: Credentials) -> Result<Transport> {
-        if route.url.prefix.is_empty() {
-            "/nacos".clone_into(&mut route.url.prefix);
-        }
+    pub fn with_route(route: Route, credentials: Credentials) -> Result<Transport> {
         let credentials = match (credentials, &route.url.credentials) {
             (Credentials::None | Credentials::LocalCli(..), Some(in_url)) => {
                 let (name, password) = in_url.name_and_password();
@@ -174,11 +190,12 @@ impl Transport {
             }
             (credentials, _) => credentials,
         };
-        let http = HttpClient::new(route)?;
+        let http = http_client(route)?;
         Ok(Transport {
             #[cfg(feature = "grpc")]
             grpc_port: None,
             http,
+            failover: None,
             credentials,
             token: None,
             logged_in: Instant::now(),
@@ -252,11 +269,11 @@ impl Transport {
             .header(CONTENT_TYPE, content_type)
             .body(body.clone());
         let request = request.map_err(|error| ClientError::Unreachable(error.to_string().into()))?;
-        read_response(self.http.stream(request).await?).await
+        read_response(self.exchange(request, Reading::Complete).await?).await
     }
 
     async fn request_without_login(&mut self, asked: ApiRequest<'_>) -> Result<HttpResponse> {
-        let response = read_response(self.send(asked).await?).await?;
+        let response = read_response(self.send(asked, Reading::Complete).await?).await?;
         if let Some(warning) = response.headers.get("x-rnacos-warning") {
             (self.on_warning)(&percent_decode(warning.as_bytes()).decode_utf8_lossy());
         }
@@ -280,11 +297,11 @@ impl Transport {
                 params,
                 headers: &[],
             };
-            let mut response = self.send(asked).await?;
+            let mut response = self.send(asked, Reading::Streamed).await?;
             if self.prepare_retry(response.status()) {
                 read_response(response).await?;
                 self.log_in().await?;
-                response = self.send(asked).await?;
+                response = self.send(asked, Reading::Streamed).await?;
             }
             if response.status().is_success() {
                 let (head, body) = response.into_parts();
@@ -361,17 +378,22 @@ impl Transport {
         Ok(())
     }
 
-    fn send<'a>(&'a mut self, asked: ApiRequest<'a>) -> BoxFuture<'a, Result<Response<Body>>> {
+    fn send<'a>(
+        &'a mut self,
+        asked: ApiRequest<'a>,
+        reading: Reading,
+    ) -> BoxFuture<'a, Result<Response<Body>>> {
         Box::pin(async move {
-            let response = self.send_once(asked).await?;
-            let may_be_stale =
-                self.read_consistency == ReadConsistency::PreferLinearizable && asked.method == Method::GET;
+            let response = self.send_once(asked, reading).await?;
+            let may_be_stale = self.read_consistency == ReadConsistency::PreferLinearizable
+                && asked.method == Method::GET
+                && !self.has_written();
             if !may_be_stale || response.status() != StatusCode::SERVICE_UNAVAILABLE {
                 return Ok(response);
             }
             let rejection = read_response(response).await?;
             self.read_consistency = ReadConsistency::Local;
-            let response = self.send_once(asked).await;
+            let response = self.send_once(asked, reading).await;
             if response
                 .as_ref()
                 .is_ok_and(|response| response.status() != StatusCode::SERVICE_UNAVAILABLE)
@@ -387,10 +409,10 @@ impl Transport {
         })
     }
 
-    async fn send_once(&mut self, asked: ApiRequest<'_>) -> Result<Response<Body>> {
+    async fn send_once(&mut self, asked: ApiRequest<'_>, reading: Reading) -> Result<Response<Body>> {
         let request = self.build_request(asked);
         let request = request.map_err(|error| ClientError::Unreachable(error.to_string().into()))?;
-        let response = self.http.stream(request).await;
+        let response = self.exchange(request, reading).await;
         if asked.method != Method::GET && !asked.path.ends_with("/login") {
             let status = match response.as_ref().map(|it| it.status().as_u16()) {
                 Ok(300..500 | 501 | 503)
@@ -403,7 +425,7 @@ impl Transport {
         Ok(response?)
     }
 
-    fn add_token_headers(&self, request: request::Builder) -> request::Builder {
+    pub(super) fn add_token_headers(&self, request: request::Builder) -> request::Builder {
         let Some(token) = &self.token else {
             return request;
         };
@@ -442,6 +464,13 @@ impl Transport {
     }
 }
 
+fn http_client(mut route: Route) -> Result<HttpClient> {
+    if route.url.prefix.is_empty() {
+        "/nacos".clone_into(&mut route.url.prefix);
+    }
+    Ok(HttpClient::new(route)?)
+}
+
 fn url_encode_params(params: &[(&str, &str)]) -> String {
     let mut form = form_urlencoded::Serializer::new(String::new());
     form.extend_pairs(params).finish()
@@ -469,12 +498,5 @@ fn path_with_query(path: &str, params: &[(&str, &str)]) -> String {
 }
 
 fn read_response(response: Response<Body>) -> BoxFuture<'static, Result<HttpResponse>> {
-    Box::pin(async move {
-        let (head, body) = response.into_parts();
-        Ok(HttpResponse {
-            status: head.status,
-            headers: head.headers,
-            body: body.read_to_end().await?,
-        })
-    })
+    Box::pin(async move { Ok(HttpResponse::read(response).await?) })
 }

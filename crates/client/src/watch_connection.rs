@@ -111,6 +111,12 @@ impl Client {
     /// # Errors
     /// The login failed, the server did not respond, or the crate was built without the feature `grpc`.
     pub async fn open_watch_connection(&mut self, module: ConnectionModule) -> Result<WatchConnection> {
+        for _ in 1..self.transport.node_count() {
+            match self.open_named_watch_connection(CLI_CLIENT_VERSION, module).await {
+                Err(error) if error.is_transient() => self.transport.use_next_node(),
+                result => return result,
+            }
+        }
         self.open_named_watch_connection(CLI_CLIENT_VERSION, module).await
     }
 

@@ -7,8 +7,8 @@ use clap::{Args, ValueHint};
 /// The server that a command connects to, the credentials, and the output format.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub(crate) struct ConnectionArgs {
-    /// URL of the server, which can also be Nacos or r-nacos [default: the node on this machine, found by its settings,
-    /// for example --http-port].
+    /// URL of the server, which can also be Nacos or r-nacos. For failover, list several nodes of one cluster,
+    /// separated by commas [default: the node on this machine, found by its settings, for example --http-port].
     #[arg(long, env = "RNACOS_URL", hide_env_values = true, value_name = "URL", value_hint = ValueHint::Url, help_heading = "Server")]
     pub(crate) url: Option<String>,
     /// Username for authentication.

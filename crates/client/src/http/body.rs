@@ -19,6 +19,11 @@ impl Body {
         Body { incoming, limits }
     }
 
+    /// A body that has already been received.
+    pub(crate) fn from_bytes(bytes: Bytes, limits: Limits) -> Body {
+        Body::new(Either::Right(Full::new(bytes)), limits)
+    }
+
     /// Reads the next chunk of the body; `None` at the end.
     ///
     /// # Errors
